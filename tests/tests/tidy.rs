@@ -68,7 +68,7 @@ fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
 
 /// The crates of this workspace from bottom to top, each with its folder and the workspace crates
 /// on which it may depend. `protocols` stands for [`PROTOCOLS`].
-const CRATES: [(&str, &str, &[&str]); 15] = [
+const CRATES: [(&str, &str, &[&str]); 16] = [
     ("machine", "sim/machine", &[]),
     ("sim", "sim/world", &["machine"]),
     ("live", "sim/live", &["machine"]),
@@ -76,7 +76,8 @@ const CRATES: [(&str, &str, &[&str]); 15] = [
     ("zookeeper", "coordinator/zookeeper", &["machine"]),
     ("kafka-wire", "broker/protocol", &["machine"]),
     ("kafka-client", "broker/client", &["machine", "kafka-wire"]),
-    ("broker", "broker/server", &["machine", "zookeeper", "kafka-wire"]),
+    ("kraft", "coordinator/kraft", &["machine", "kafka-wire"]),
+    ("broker", "broker/server", &["machine", "zookeeper", "kafka-wire", "kraft"]),
     ("reports", "reports", &[]),
     ("cluster", "scenarios/cluster", &["protocols", "reports"]),
     ("scenario", "scenarios/language", &["protocols", "reports", "cluster"]),
@@ -97,7 +98,8 @@ const CRATES: [(&str, &str, &[&str]); 15] = [
         &["protocols", "reports", "sim", "live", "cluster", "scenario", "checks", "rehearsal"],
     ),
 ];
-const PROTOCOLS: [&str; 5] = ["machine", "zookeeper", "kafka-wire", "kafka-client", "broker"];
+const PROTOCOLS: [&str; 6] =
+    ["machine", "zookeeper", "kraft", "kafka-wire", "kafka-client", "broker"];
 
 #[test]
 fn crates_depend_only_on_those_below() {

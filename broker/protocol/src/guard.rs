@@ -9,7 +9,7 @@ use super::{Api, Malformed};
 
 /// The maximum number of elements and tagged fields in a message. More than any cluster sends, but
 /// few enough for the available memory.
-const ELEMENTS_MAX: u32 = 1 << 20;
+pub const ELEMENTS_MAX: u32 = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Direction {

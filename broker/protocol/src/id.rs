@@ -58,6 +58,57 @@ impl BrokerEpoch {
     pub const UNKNOWN: Self = Self(-1);
 }
 
+/// The id of a topic, a log directory or an incarnation of a process. As text, it is 22 characters
+/// of URL-safe Base64.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct Uuid(pub u128);
+
+const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+impl Uuid {
+    /// No id.
+    pub const ZERO: Self = Self(0);
+
+    /// Never a reserved id, or one that begins with a dash (`Uuid.randomUuid`).
+    pub fn random(rng: &mut machine::Rng) -> Self {
+        Self(u128::from(rng.between(1, (62 << 58) - 1)) << 64 | u128::from(rng.next_u64()))
+    }
+
+    pub fn parse(text: &str) -> Option<Self> {
+        let digit = |letter: &u8| Some(BASE64.iter().position(|known| known == letter)? as u128);
+        let (last, rest) = text.as_bytes().split_last().filter(|_| text.len() == 22)?;
+        let high = rest.iter().try_fold(0, |value, letter| Some(value << 6 | digit(letter)?))?;
+        Some(Self(high << 2 | digit(last)? >> 4))
+    }
+}
+
+impl fmt::Display for Uuid {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&String::from(*self))
+    }
+}
+
+impl fmt::Debug for Uuid {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl From<Uuid> for String {
+    fn from(id: Uuid) -> Self {
+        (0..22).map(|place| char::from(BASE64[(id.0 << (6 * place) >> 122) as usize])).collect()
+    }
+}
+
+impl TryFrom<String> for Uuid {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        Self::parse(&text).ok_or("an id must be 22 characters of URL-safe Base64")
+    }
+}
+
 /// An idempotent or transactional producer. A later epoch fences the earlier ones (KIP-98).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct ProducerIdAndEpoch {

@@ -10,6 +10,7 @@ mod compression;
 mod downgrade;
 pub mod error;
 pub mod fetch;
+pub mod flexible;
 mod frame;
 mod guard;
 pub mod id;

@@ -1,0 +1,6 @@
+//! KRaft (KIP-500): Kafka's metadata in a log that a quorum of controllers replicates.
+//!
+//! The crate has no process of its own. Its components run inside a Kafka server, which may be a
+//! broker, a controller or both.
+
+pub mod mechanism;
