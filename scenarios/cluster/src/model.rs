@@ -1,5 +1,5 @@
-//! The simulated cluster: hosts, networks, ZooKeeper servers, brokers and topics, each with its
-//! actual configuration.
+//! The simulated cluster: hosts, networks, ZooKeeper servers or KRaft controllers, brokers and
+//! topics, each with its actual configuration.
 //!
 //! Created by [`crate::import`] from users' files, or by the scenario language from `[cluster]`.
 
@@ -22,6 +22,9 @@ pub struct Cluster {
     pub zookeepers: Vec<ZooKeeper>,
     /// The connect string of clients, including the chroot (`zk-1:2181,zk-2:2181/kafka`).
     pub connect_string: String,
+    /// The dedicated KRaft controllers (`process.roles=controller`).
+    pub controllers: Vec<Broker>,
+    /// Includes the nodes in combined mode (`process.roles=broker,controller`).
     pub brokers: Vec<Broker>,
     /// Topics that are created before the clients start.
     pub topics: Vec<Topic>,
@@ -38,6 +41,25 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Whether a node has `process.roles`.
+    pub fn is_kraft(&self) -> bool {
+        self.kafka_nodes().any(Broker::is_kraft)
+    }
+
+    /// All Kafka processes: the dedicated controllers, then the brokers.
+    pub fn kafka_nodes(&self) -> impl Iterator<Item = &Broker> + Clone {
+        self.controllers.iter().chain(&self.brokers)
+    }
+
+    pub fn kafka_nodes_mut(&mut self) -> impl Iterator<Item = &mut Broker> {
+        self.controllers.iter_mut().chain(&mut self.brokers)
+    }
+
+    /// The nodes with the controller role, dedicated or combined.
+    pub fn all_controllers(&self) -> impl Iterator<Item = &Broker> + Clone {
+        self.kafka_nodes().filter(|node| node.is_controller())
+    }
+
     /// Whether a topic has `cleanup.policy=compact`, by its own config or that of a broker.
     pub fn is_compacted(&self, topic: &str) -> bool {
         let topic = self.topics.iter().find(|known| known.name == topic);
@@ -208,6 +230,7 @@ pub const MYID: &str = "dataDir/myid";
 /// The maximum number of listeners of a simulated broker.
 const LISTENERS_MAX: usize = 8;
 
+/// A Kafka process: a broker, a KRaft controller, or both.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
     /// The node's name in scenarios (`kafka-1`, `b1`).
@@ -292,23 +315,57 @@ impl Broker {
         Ok((config, warnings))
     }
 
-    /// `broker.id`, if it is a number.
+    /// `node.id` or its synonym `broker.id`, if it is a number.
     pub fn id(&self) -> Option<i32> {
-        self.property("broker.id")?.value.parse().ok()
+        let node_id = self.property("node.id").filter(|_| self.is_kraft());
+        node_id.or(self.property("broker.id"))?.value.trim().parse().ok()
+    }
+
+    /// Whether it has `process.roles`.
+    pub fn is_kraft(&self) -> bool {
+        self.list("process.roles").next().is_some()
+    }
+
+    /// Whether it is a KRaft controller, dedicated or combined.
+    pub fn is_controller(&self) -> bool {
+        self.list("process.roles").any(|role| role == "controller")
+    }
+
+    /// Whether it serves clients: every node but a dedicated controller.
+    pub fn is_broker(&self) -> bool {
+        !self.is_controller() || self.list("process.roles").any(|role| role == "broker")
+    }
+
+    /// The entries of a setting that is a comma-separated list.
+    pub fn list(&self, key: &str) -> impl Iterator<Item = &str> + use<'_> {
+        let value = self.property(key).map_or("", |line| &line.value);
+        value.split(',').map(str::trim).filter(|entry| !entry.is_empty())
+    }
+
+    /// The first address in `advertised.listeners`, or else in `listeners`, that belongs to the
+    /// controller or to the broker.
+    fn first_address(&self, of_controller: bool) -> Option<String> {
+        let is_of_controller = |name: &str| {
+            self.list("controller.listener.names").any(|known| known.eq_ignore_ascii_case(name))
+        };
+        let listeners = self.list("advertised.listeners").chain(self.list("listeners"));
+        let mut listeners = listeners.filter_map(|listener| listener.split_once("://"));
+        let (_, address) = listeners.find(|(name, _)| is_of_controller(name) == of_controller)?;
+        let (host, port) = address.rsplit_once(':')?;
+        let host = if matches!(host, "" | "0.0.0.0") { &self.host } else { host };
+        Some(format!("{host}:{port}"))
+    }
+
+    /// The address of a controller's listener, as for `--bootstrap-controller`.
+    pub fn controller_address(&self) -> Option<String> {
+        self.first_address(true)
     }
 
     /// The bootstrap address for clients: chosen by the import, or else the first address of
     /// `advertised.listeners`, or else of `listeners`.
     pub fn client_address(&self) -> String {
-        if let Some(address) = &self.bootstrap_address {
-            return address.clone();
-        }
-        let listeners = self.property("advertised.listeners").or(self.property("listeners"));
-        let first = listeners.and_then(|all| all.value.split(',').next()).unwrap_or_default();
-        let address = first.trim().split_once("://").map_or("", |(_, address)| address);
-        let (host, port) = address.rsplit_once(':').unwrap_or(("", "9092"));
-        let host = if matches!(host, "" | "0.0.0.0") { &self.host } else { host };
-        format!("{host}:{port}")
+        let address = self.bootstrap_address.clone().or_else(|| self.first_address(false));
+        address.unwrap_or_else(|| format!("{}:9092", self.host))
     }
 
     /// The last line with this key, which overrides earlier ones.
