@@ -4,6 +4,7 @@
 //! The message types are those of `kafka_protocol::messages`, except for the two most frequent ones
 //! ([`produce`], [`fetch`]). No announced length or count is trusted.
 
+mod api_error;
 pub mod api_versions;
 mod by_topic;
 mod compression;
@@ -17,6 +18,7 @@ pub mod id;
 pub mod partition_map;
 pub mod produce;
 pub mod record_batch;
+pub mod topic_names;
 
 use std::borrow::Cow;
 use std::fmt;
@@ -29,6 +31,7 @@ use fetch::{FetchRequest, FetchResponse};
 use guard::Direction;
 use produce::{ProduceRequest, ProduceResponse};
 
+pub use api_error::ApiError;
 pub use by_topic::Partitions;
 pub use frame::{correlation_id, decode_request, decode_response, encode_request, encode_response};
 

@@ -17,5 +17,6 @@ pub mod mechanism;
 pub mod metadata_cache;
 pub mod replica;
 mod socket_server;
-pub mod topic_names;
 pub mod zk;
+
+pub use kafka_wire::topic_names;

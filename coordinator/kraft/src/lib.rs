@@ -4,3 +4,4 @@
 //! broker, a controller or both.
 
 pub mod mechanism;
+pub mod metadata;

@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::id::BrokerId;
-use kafka_wire::{Response, error};
+use kafka_wire::{ApiError, Response, error};
 use machine::SortedMap;
 use zookeeper::error_code::{self, NO_NODE, NODE_EXISTS};
 use zookeeper::wire::client::{MAX_REQUEST_FRAME, MultiOp, Response as ZkResponse};
 
-use super::api_error::ApiError;
 use super::replica_assignment::{BrokerMetadata, ReplicaAssignment};
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;

@@ -2,8 +2,8 @@
 
 use kafka_protocol::messages as m;
 use kafka_wire::api_versions::Preset;
-use kafka_wire::error;
 use kafka_wire::id::BrokerId;
+use kafka_wire::{ApiError, error};
 use m::create_partitions_response::CreatePartitionsTopicResult;
 use machine::SortedMap;
 use zookeeper::error_code::{BAD_VERSION, NO_NODE};
@@ -12,7 +12,6 @@ use super::admin_request::{
     AdminRequest, Operation, OperationResult, RequestContext, controller_operations, done,
     error_and_message, failed, registered_brokers, write_znode, zk_failed,
 };
-use super::api_error::ApiError;
 use super::replica_assignment::{
     AssignmentStart, BrokerMetadata, RackAwareMode, ReplicaAssignment, assign_replicas_to_brokers,
     format_broker_ids, has_duplicates,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::Preset;
-use kafka_wire::error;
 use kafka_wire::id::BrokerId;
+use kafka_wire::{ApiError, error};
 use m::create_topics_request::CreatableTopic;
 use m::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use machine::SortedMap;
@@ -17,7 +17,6 @@ use super::admin_request::{
     controller_operations, done, error_and_message, failed, registered_brokers,
     set_or_create_config, write_znode, zk_failed,
 };
-use super::api_error::ApiError;
 use super::configs::topic_config_entries;
 use super::replica_assignment::{
     AssignmentStart, BrokerMetadata, RackAwareMode, ReplicaAssignment, assign_replicas_to_brokers,

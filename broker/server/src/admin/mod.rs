@@ -7,7 +7,6 @@
 
 mod acls;
 mod admin_request;
-mod api_error;
 mod configs;
 mod create_partitions;
 mod create_topics;
@@ -18,7 +17,7 @@ mod topic_metadata;
 use std::sync::Arc;
 
 use kafka_wire::id::BrokerId;
-use kafka_wire::{Request, Response, error};
+use kafka_wire::{ApiError, Request, Response, error};
 use machine::{Duration, Instant, SortedMap};
 use zookeeper::wire::client::Response as ZkResponse;
 
@@ -30,7 +29,6 @@ use crate::zk::{CallContext, Continuation, RequestOwner, ZkCall, ZkError};
 use admin_request::{
     AdminRequest, Operation, OperationResult, RequestContext, ResourceResult, Responder,
 };
-use api_error::ApiError;
 
 pub use admin_request::AdminDependencies;
 

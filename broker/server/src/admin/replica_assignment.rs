@@ -1,11 +1,9 @@
 //! Assigns the replicas of new partitions to brokers (`kafka.admin.AdminUtils`): evenly, and across
 //! racks if the brokers have them (KIP-36).
 
-use kafka_wire::error;
 use kafka_wire::id::BrokerId;
+use kafka_wire::{ApiError, error};
 use machine::{SortedMap, SortedSet};
-
-use super::api_error::ApiError;
 
 /// The replicas of each partition, preferred leader first.
 pub type ReplicaAssignment = SortedMap<i32, Vec<BrokerId>>;

@@ -1,0 +1,258 @@
+//! The state of a cluster at one offset of the metadata log (`MetadataImage`), and what has changed
+//! since an earlier one (`MetadataDelta`).
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use kafka_wire::Malformed;
+use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition, Uuid};
+use machine::{SortedMap, SortedSet};
+
+use super::records::{
+    BrokerRegistration, ConfigRecord, ControllerRegistration, MetadataRecord,
+    PartitionRegistration, ProducerIdsRecord, TopicRecord,
+};
+
+/// `ConfigResource.Type`
+pub const TOPIC_RESOURCE: i8 = 2;
+pub const BROKER_RESOURCE: i8 = 4;
+
+/// The feature that enables eligible leader replicas (KIP-966).
+pub const ELR_FEATURE: &str = "eligible.leader.replicas.version";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MetadataImage {
+    /// Levels by name. Empty until the first controller has written the bootstrap records.
+    pub features: SortedMap<String, i16>,
+    pub brokers: SortedMap<BrokerId, BrokerRegistration>,
+    pub controllers: SortedMap<BrokerId, ControllerRegistration>,
+    pub topics: SortedMap<Arc<str>, TopicImage>,
+    /// Dynamic defaults for all brokers, which override their `server.properties`.
+    pub cluster_config: SortedMap<String, String>,
+    pub next_producer_id: i64,
+    topic_names: SortedMap<Uuid, Arc<str>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TopicImage {
+    pub id: Uuid,
+    /// By number.
+    pub partitions: Vec<PartitionRegistration>,
+    /// The topic's own values.
+    pub config: SortedMap<String, String>,
+}
+
+/// What records have changed. All but the deleted topics exist in the image.
+#[derive(Clone, Debug, Default)]
+pub struct MetadataDelta {
+    /// A new topic may have the same name.
+    pub deleted_topics: Vec<(Arc<str>, TopicImage)>,
+    pub partitions: SortedSet<TopicPartition>,
+    /// Topics that are new, or whose own or inherited config has changed.
+    pub configs: SortedSet<Arc<str>>,
+    pub brokers: SortedSet<BrokerId>,
+}
+
+impl MetadataDelta {
+    pub fn is_empty(&self) -> bool {
+        self.deleted_topics.is_empty()
+            && self.partitions.is_empty()
+            && self.configs.is_empty()
+            && self.brokers.is_empty()
+    }
+}
+
+impl TopicImage {
+    pub fn partition(&self, number: i32) -> Option<&PartitionRegistration> {
+        self.partitions.get(usize::try_from(number).ok()?)
+    }
+}
+
+impl MetadataImage {
+    pub fn topic_name(&self, id: Uuid) -> Option<&Arc<str>> {
+        self.topic_names.get(&id)
+    }
+
+    pub fn partition(&self, name: &TopicPartition) -> Option<&PartitionRegistration> {
+        self.topics.get(&name.topic)?.partition(name.partition)
+    }
+
+    /// All partitions, each with the name of its topic.
+    pub fn partitions(&self) -> impl Iterator<Item = (&Arc<str>, &PartitionRegistration)> {
+        let topics = self.topics.iter();
+        topics.flat_map(|(name, topic)| topic.partitions.iter().map(move |one| (name, one)))
+    }
+
+    /// See [`BrokerRegistration::is_active`].
+    pub fn is_active(&self, broker: BrokerId) -> bool {
+        self.brokers.get(&broker).is_some_and(BrokerRegistration::is_active)
+    }
+
+    pub fn is_elr_enabled(&self) -> bool {
+        self.features.get(ELR_FEATURE).is_some_and(|level| *level > 0)
+    }
+
+    /// The value of a topic, or else of the cluster, for a config that has the same name in both.
+    pub fn dynamic_config(&self, topic: &str, name: &str) -> Option<&str> {
+        let own = self.topics.get(topic).and_then(|topic| topic.config.get(name));
+        own.or_else(|| self.cluster_config.get(name)).map(|value| value.trim())
+    }
+
+    /// Applies the next record of the log. One that refers to something unknown is skipped, as
+    /// brokers do after logging a fault. That can only happen if committed records were lost.
+    pub fn replay(&mut self, record: &MetadataRecord, delta: &mut MetadataDelta) {
+        self.try_replay(record, delta);
+    }
+
+    fn try_replay(&mut self, record: &MetadataRecord, delta: &mut MetadataDelta) -> Option<()> {
+        match record {
+            MetadataRecord::RegisterBroker(broker) => {
+                self.brokers.insert(broker.broker_id, broker.clone());
+                delta.brokers.insert(broker.broker_id);
+            }
+            MetadataRecord::BrokerRegistrationChange(change) => {
+                let broker = self.brokers.get_mut(&change.broker_id);
+                let broker = broker.filter(|broker| broker.broker_epoch == change.broker_epoch)?;
+                if change.fenced != 0 {
+                    broker.fenced = change.fenced > 0;
+                }
+                broker.in_controlled_shutdown |= change.in_controlled_shutdown;
+                delta.brokers.insert(change.broker_id);
+            }
+            MetadataRecord::RegisterController(controller) => {
+                self.controllers.insert(controller.controller_id, controller.clone());
+            }
+            MetadataRecord::Topic(TopicRecord { name, topic_id }) => {
+                let name = Arc::<str>::from(name.as_str());
+                self.remove_topic(&name, delta);
+                self.topic_names.insert(*topic_id, name.clone());
+                self.topics
+                    .insert(name.clone(), TopicImage { id: *topic_id, ..Default::default() });
+                delta.configs.insert(name);
+            }
+            MetadataRecord::RemoveTopic(topic) => {
+                self.remove_topic(&self.topic_name(topic.topic_id)?.clone(), delta);
+            }
+            MetadataRecord::Partition(partition) => {
+                let name = self.topic_names.get(&partition.topic_id)?;
+                let partitions = &mut self.topics.get_mut(name)?.partitions;
+                if usize::try_from(partition.partition_id) == Ok(partitions.len()) {
+                    partitions.push(partition.clone());
+                    let name = TopicPartition::new(name.clone(), partition.partition_id);
+                    delta.partitions.insert(name);
+                }
+            }
+            MetadataRecord::PartitionChange(change) => {
+                let name = self.topic_names.get(&change.topic_id)?;
+                let index = usize::try_from(change.partition_id).ok()?;
+                self.topics.get_mut(name)?.partitions.get_mut(index)?.merge(change);
+                delta.partitions.insert(TopicPartition::new(name.clone(), change.partition_id));
+            }
+            MetadataRecord::ClearElr(record) => self.clear_elr(&record.topic_name, delta),
+            MetadataRecord::Config(ConfigRecord { resource_type, resource_name, name, value }) => {
+                let config = match (*resource_type, resource_name.as_str()) {
+                    (TOPIC_RESOURCE, topic) => {
+                        delta.configs.insert(self.topics.get_key_value(topic)?.0.clone());
+                        &mut self.topics.get_mut(topic)?.config
+                    }
+                    (BROKER_RESOURCE, "") => {
+                        delta.configs.extend(self.topics.keys().cloned());
+                        &mut self.cluster_config
+                    }
+                    _ => return None,
+                };
+                match value {
+                    Some(value) => config.insert(name.clone(), value.clone()),
+                    None => config.remove(name),
+                };
+            }
+            MetadataRecord::FeatureLevel(feature) => {
+                self.features.insert(feature.name.clone(), feature.feature_level);
+            }
+            MetadataRecord::ProducerIds(block) => self.next_producer_id = block.next_producer_id,
+            // The only transaction, that of the bootstrap records, fits into one batch.
+            MetadataRecord::BeginTransaction(_)
+            | MetadataRecord::EndTransaction(_)
+            | MetadataRecord::ZkMigrationState(_)
+            | MetadataRecord::NoOp(_) => {}
+        }
+        Some(())
+    }
+
+    fn remove_topic(&mut self, name: &str, delta: &mut MetadataDelta) {
+        let Some((name, topic)) = self.topics.remove_entry(name) else { return };
+        self.topic_names.remove(&topic.id);
+        delta.partitions.retain(|partition| partition.topic != name);
+        delta.configs.remove(&name);
+        delta.deleted_topics.push((name, topic));
+    }
+
+    fn clear_elr(&mut self, only: &str, delta: &mut MetadataDelta) {
+        for (name, topic) in &mut self.topics {
+            for partition in &mut topic.partitions {
+                let has_elr = !partition.elr.is_empty() || !partition.last_known_elr.is_empty();
+                if has_elr && (only.is_empty() || only == &**name) {
+                    (partition.elr, partition.last_known_elr) = (Vec::new(), Vec::new());
+                    partition.partition_epoch += 1;
+                    let name = TopicPartition::new(name.clone(), partition.partition_id);
+                    delta.partitions.insert(name);
+                }
+            }
+        }
+    }
+
+    /// The values of records that result in this image.
+    pub fn snapshot(&self) -> Vec<Bytes> {
+        let (mut values, is_elr_enabled) = (Vec::new(), self.is_elr_enabled());
+        let mut write = |record: MetadataRecord| values.push(record.encode(is_elr_enabled));
+        for (name, level) in &self.features {
+            write(MetadataRecord::feature_level(name, *level));
+        }
+        for broker in self.brokers.values() {
+            write(MetadataRecord::RegisterBroker(broker.clone()));
+        }
+        for controller in self.controllers.values() {
+            write(MetadataRecord::RegisterController(controller.clone()));
+        }
+        for (name, topic) in &self.topics {
+            write(MetadataRecord::Topic(TopicRecord {
+                name: name.to_string(),
+                topic_id: topic.id,
+            }));
+            for partition in &topic.partitions {
+                write(MetadataRecord::Partition(partition.clone()));
+            }
+            for (key, value) in &topic.config {
+                write(MetadataRecord::config(TOPIC_RESOURCE, name, key, Some(value)));
+            }
+        }
+        for (key, value) in &self.cluster_config {
+            write(MetadataRecord::config(BROKER_RESOURCE, "", key, Some(value)));
+        }
+        if self.next_producer_id > 0 {
+            write(MetadataRecord::ProducerIds(ProducerIdsRecord {
+                broker_id: BrokerId::NONE,
+                broker_epoch: BrokerEpoch::UNKNOWN,
+                next_producer_id: self.next_producer_id,
+            }));
+        }
+        values
+    }
+
+    /// Replaces this image by the result of these record values. Everything in it counts as changed.
+    pub fn load_snapshot(
+        &mut self,
+        values: &[Bytes],
+        delta: &mut MetadataDelta,
+    ) -> Result<(), Malformed> {
+        let (mut image, mut loaded) = (Self::default(), MetadataDelta::default());
+        for value in values {
+            image.replay(&MetadataRecord::decode(value)?, &mut loaded);
+        }
+        let old = std::mem::replace(self, image).topics.into_iter();
+        loaded.deleted_topics = std::mem::take(&mut delta.deleted_topics);
+        loaded.deleted_topics.extend(old.filter(|(_, old)| self.topic_name(old.id).is_none()));
+        *delta = loaded;
+        Ok(())
+    }
+}
