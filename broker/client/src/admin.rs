@@ -68,7 +68,7 @@ impl AdminTool {
     pub fn new(client: &ClientConfig, config: AdminConfig, cx: &mut Cx<'_>) -> Self {
         let request_timeout = match client.preset {
             Preset::V2_3 => config.timeout,
-            Preset::V2_5 | Preset::Fixed => config.timeout.min(REQUEST_TIMEOUT),
+            _ => config.timeout.min(REQUEST_TIMEOUT),
         };
         let network = NetworkClientConfig {
             client_id: client.id.clone(),
@@ -187,7 +187,7 @@ impl AdminTool {
         let Some(call) = &self.call else { return };
         let error = match self.preset {
             Preset::V2_3 => last,
-            Preset::V2_5 | Preset::Fixed => {
+            _ => {
                 let (name, deadline) = (self.command.call_name(call.call), call.deadline_ms);
                 let (now, attempts) = (cx.wall_time().as_millis(), call.attempts);
                 let message = format!(

@@ -31,7 +31,7 @@ pub fn topics(preset: Preset, topics: &[TopicDescription]) -> String {
             topic.configs.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let blank = match preset {
             Preset::V2_3 => "",
-            Preset::V2_5 | Preset::Fixed => " ",
+            _ => " ",
         };
         let replication_factor = topic.partitions.first().map_or(0, |first| first.replicas.len());
         writeln!(

@@ -297,7 +297,7 @@ impl<T> NetworkClient<T> {
                 ConnectionState::Connecting(_) => (1, 0),
                 ConnectionState::Disconnected if connection.reconnect_at <= cx.now() => {
                     // Since KIP-601, the one that was not tried for the longest time.
-                    let takes_turns = self.config.preset == Preset::Fixed;
+                    let takes_turns = self.config.preset >= Preset::Fixed;
                     (2, if takes_turns { connection.reconnect_at.as_micros() } else { 0 })
                 }
                 ConnectionState::Ready(_) | ConnectionState::Disconnected => (3, 0),
@@ -326,7 +326,7 @@ impl<T> NetworkClient<T> {
         connection.state = ConnectionState::Connecting(conn);
         connection.frames = FrameDecoder::new(FRAME_MAX);
         // Older clients leave it to the operating system, which gives up after 127 s.
-        if self.config.preset == Preset::Fixed {
+        if self.config.preset >= Preset::Fixed {
             let jitter = cx.rng("connection set-up timeout").between(800, 1_200);
             let timeout = SETUP_TIMEOUT.saturating_mul(1 << connection.failures.min(10));
             let timeout = timeout.min(SETUP_TIMEOUT_MAX).saturating_mul(jitter).divided_by(1_000);

@@ -19,10 +19,23 @@ pub enum Preset {
     #[default]
     #[serde(rename = "fixed")]
     Fixed,
+    /// 2.8.2, on ZooKeeper.
+    #[serde(rename = "2.8")]
+    V2_8,
+    /// 3.9.0, the last release with ZooKeeper.
+    #[serde(rename = "3.9")]
+    V3_9,
+    /// 4.0.0.
+    #[serde(rename = "4.0")]
+    V4_0,
+    /// 4.1.0.
+    #[serde(rename = "4.1")]
+    V4_1,
 }
 
 impl Preset {
-    pub const ALL: [Self; 3] = [Self::V2_3, Self::V2_5, Self::Fixed];
+    pub const ALL: [Self; 7] =
+        [Self::V2_3, Self::V2_5, Self::Fixed, Self::V2_8, Self::V3_9, Self::V4_0, Self::V4_1];
 
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|preset| preset.name() == name)
@@ -33,12 +46,37 @@ impl Preset {
             Self::V2_3 => "2.3",
             Self::V2_5 => "2.5",
             Self::Fixed => "fixed",
+            Self::V2_8 => "2.8",
+            Self::V3_9 => "3.9",
+            Self::V4_0 => "4.0",
+            Self::V4_1 => "4.1",
         }
+    }
+
+    pub fn supports_zookeeper(self) -> bool {
+        self <= Self::V3_9
+    }
+
+    /// The early access of 2.8 is not simulated.
+    pub fn supports_kraft(self) -> bool {
+        self >= Self::V3_9
     }
 
     /// Features that are not simulated. Every report lists them.
     pub fn not_modelled(self) -> &'static [&'static str] {
-        &["quotas, ACLs, TLS and SASL"]
+        const FEATURES: [&str; 6] = [
+            "quotas, ACLs, TLS and SASL",
+            "tiered storage",
+            "leader hints for clients (KIP-951)",
+            "verified transactions (KIP-890)",
+            "the new group coordinator (KIP-848)",
+            "the removal of old API versions (KIP-896)",
+        ];
+        match self {
+            Self::V2_3 | Self::V2_5 | Self::Fixed | Self::V2_8 => &FEATURES[..1],
+            Self::V3_9 => &FEATURES[..4],
+            Self::V4_0 | Self::V4_1 => &FEATURES,
+        }
     }
 }
 
@@ -56,15 +94,47 @@ pub struct ApiVersionRanges {
 }
 
 impl ApiVersionRanges {
-    /// Real brokers support more APIs.
+    /// All that a release can send. Real releases have more APIs, and since 2.8 later versions.
     pub fn for_preset(preset: Preset) -> Self {
+        Self::matching(preset, |_| true)
+    }
+
+    /// What a broker answers in a cluster with ZooKeeper, where it may be the controller.
+    pub fn for_zookeeper_broker(preset: Preset) -> Self {
+        Self::matching(preset, |api| {
+            api < Api::DescribeQuorum
+                || matches!(
+                    api,
+                    Api::AlterPartition | Api::DescribeCluster | Api::AllocateProducerIds
+                )
+        })
+    }
+
+    pub fn for_kraft_broker(preset: Preset) -> Self {
+        Self::matching(preset, |api| {
+            !api.is_for_controller()
+                && !(Api::LeaderAndIsr..=Api::ControlledShutdown).contains(&api)
+        })
+    }
+
+    /// What a KRaft controller answers, besides the requests of its quorum.
+    pub fn for_controller(preset: Preset) -> Self {
+        Self::matching(preset, |api| match api {
+            Api::DescribeQuorum | Api::AddRaftVoter | Api::RemoveRaftVoter => false,
+            _ => api == Api::ApiVersions || api.is_for_controller() || api.is_forwarded(),
+        })
+    }
+
+    fn matching(preset: Preset, is_wanted: fn(Api) -> bool) -> Self {
         let range = |api: &Api| {
-            let (v2_3, v2_5) = latest_versions(*api);
             let highest = match preset {
-                Preset::V2_3 => v2_3,
-                Preset::V2_5 | Preset::Fixed => v2_5,
+                Preset::V2_3 => latest_versions(*api).0,
+                Preset::V2_5 | Preset::Fixed => latest_versions(*api).1,
+                Preset::V2_8 => later_versions(*api).0,
+                Preset::V3_9 | Preset::V4_0 | Preset::V4_1 => highest_version(*api),
             };
-            (highest != ABSENT).then_some((*api, (earliest_version(*api), highest)))
+            (highest != ABSENT && is_wanted(*api))
+                .then_some((*api, (earliest_version(*api), highest)))
         };
         Self { ranges: Api::ALL.iter().filter_map(range).collect() }
     }
@@ -94,7 +164,7 @@ const fn earliest_version(api: Api) -> i16 {
 
 /// The highest versions in 2.3.0 and in 2.5.0 (`clients/src/main/resources/common/message` at both
 /// tags).
-pub(super) const fn latest_versions(api: Api) -> (i16, i16) {
+const fn latest_versions(api: Api) -> (i16, i16) {
     match api {
         Api::Produce => (7, 8),
         Api::Fetch => (11, 11),
@@ -131,10 +201,66 @@ pub(super) const fn latest_versions(api: Api) -> (i16, i16) {
         Api::IncrementalAlterConfigs => (0, 1),
         Api::AlterPartitionReassignments | Api::ListPartitionReassignments => (ABSENT, 0),
         Api::OffsetDelete => (ABSENT, 0),
+        _ => (ABSENT, ABSENT),
     }
 }
 
+/// The highest simulated versions in 2.8, and since 3.9. Clients of these releases negotiate the
+/// versions of 2.5 for the other APIs.
+const fn later_versions(api: Api) -> (i16, i16) {
+    match api {
+        Api::Fetch => (12, 12),
+        Api::Metadata => (11, 12),
+        Api::LeaderAndIsr | Api::DeleteTopics => (5, 5),
+        Api::UpdateMetadata | Api::CreateTopics => (7, 7),
+        Api::ApiVersions => (3, 4),
+        Api::AlterConfigs => (2, 2),
+        Api::CreatePartitions => (3, 3),
+        Api::AlterPartition => (0, 3),
+        Api::DescribeCluster => (0, 1),
+        Api::DescribeQuorum => (ABSENT, 2),
+        Api::BrokerRegistration => (ABSENT, 4),
+        Api::BrokerHeartbeat => (ABSENT, 1),
+        _ if latest_versions(api).1 == ABSENT => (ABSENT, 0),
+        _ => (latest_versions(api).1, latest_versions(api).1),
+    }
+}
+
+pub(super) const fn highest_version(api: Api) -> i16 {
+    later_versions(api).1
+}
+
 impl Api {
+    /// Whether a KRaft broker passes it to the active controller (KIP-590).
+    pub const fn is_forwarded(self) -> bool {
+        matches!(
+            self,
+            Self::CreateTopics
+                | Self::DeleteTopics
+                | Self::CreatePartitions
+                | Self::AlterConfigs
+                | Self::IncrementalAlterConfigs
+                | Self::ElectLeaders
+                | Self::AlterPartitionReassignments
+                | Self::ListPartitionReassignments
+                | Self::DescribeQuorum
+                | Self::AddRaftVoter
+                | Self::RemoveRaftVoter
+        )
+    }
+
+    const fn is_for_controller(self) -> bool {
+        matches!(
+            self,
+            Self::AlterPartition
+                | Self::Envelope
+                | Self::BrokerRegistration
+                | Self::BrokerHeartbeat
+                | Self::AllocateProducerIds
+                | Self::ControllerRegistration
+        )
+    }
+
     /// The first flexible version (KIP-482), with compact lengths and tagged fields, also in
     /// headers.
     pub const fn flexible_since(self) -> i16 {
@@ -163,6 +289,8 @@ impl Api {
             Self::Heartbeat | Self::LeaveGroup | Self::SyncGroup => 4,
             Self::DeleteGroups => 2,
             Self::OffsetDelete => i16::MAX,
+            // All APIs that were added after 2.5.
+            _ => 0,
         }
     }
 
@@ -178,7 +306,7 @@ mod tests {
 
     #[test]
     fn releases_support_different_versions() {
-        let [old, new, fixed] = Preset::ALL.map(ApiVersionRanges::for_preset);
+        let [old, new, fixed, ..] = Preset::ALL.map(ApiVersionRanges::for_preset);
         assert_eq!(new, fixed);
         assert!(new.supports(Api::ElectLeaders, 2) && !old.supports(Api::ElectLeaders, 1));
         assert!(!new.supports(Api::Produce, 9) && !new.supports(Api::Produce, -1));

@@ -9,21 +9,21 @@ use smallvec::SmallVec;
 /// The partitions of a message. Most messages are about one partition, which needs no allocation.
 pub type Partitions<P> = SmallVec<[P; 1]>;
 
-/// Reads a message in a version without compact lengths and tagged fields (before KIP-482). Every
+/// Reads a message, with compact lengths and tagged fields if it is `FLEXIBLE` (KIP-482). Every
 /// method returns `None` if the message ends too early or a length is invalid, so no announced
 /// length is trusted.
-pub(crate) struct MessageReader<'a> {
+pub(crate) struct MessageReader<'a, const FLEXIBLE: bool> {
     message: &'a Bytes,
     rest: &'a [u8],
 }
 
-impl<'a> MessageReader<'a> {
+impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
     pub(crate) fn new(message: &'a Bytes) -> Self {
         Self { message, rest: message }
     }
 
     #[inline]
-    fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
+    pub(crate) fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
         let (array, rest) = self.rest.split_first_chunk()?;
         self.rest = rest;
         Some(*array)
@@ -49,6 +49,54 @@ impl<'a> MessageReader<'a> {
         self.array().map(i64::from_be_bytes)
     }
 
+    #[inline(always)]
+    fn varint(&mut self) -> Option<i32> {
+        let mut value = 0;
+        for shift in [0, 7, 14, 21] {
+            let [byte] = self.array()?;
+            value |= i32::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Some(value);
+            }
+        }
+        None
+    }
+
+    /// The length of bytes or of an array; null is -1.
+    #[inline(always)]
+    fn length(&mut self) -> Option<i32> {
+        if FLEXIBLE { Some(self.varint()? - 1) } else { self.i32() }
+    }
+
+    #[inline(always)]
+    fn text_length(&mut self) -> Option<i32> {
+        if FLEXIBLE {
+            self.length().filter(|length| *length <= i16::MAX.into())
+        } else {
+            self.i16().map(i32::from)
+        }
+    }
+
+    /// Reads the tagged fields at the end of a structure. Returns a reader for the numbers in one
+    /// of them.
+    #[inline(always)]
+    pub(crate) fn tagged_field(&mut self, wanted: u8) -> Option<Option<Self>> {
+        let mut found = None;
+        for _ in 0..if FLEXIBLE { self.varint()? } else { 0 } {
+            let (tag, size) = (self.varint()?, self.varint()? as usize);
+            if tag == i32::from(wanted) {
+                found = Some(Self { message: self.message, rest: self.rest.get(..size)? });
+            }
+            self.skip(size)?;
+        }
+        Some(found)
+    }
+
+    #[inline(always)]
+    pub(crate) fn skip_tags(&mut self) -> Option<()> {
+        self.tagged_field(0).map(drop)
+    }
+
     fn skip(&mut self, length: usize) -> Option<()> {
         self.rest = self.rest.get(length..)?;
         Some(())
@@ -65,19 +113,19 @@ impl<'a> MessageReader<'a> {
     /// Bytes that share the memory of the message. Null is read as empty.
     #[inline(always)]
     pub(crate) fn bytes(&mut self) -> Option<Bytes> {
-        let length = length_or_null(self.i32()?)?;
+        let length = length_or_null(self.length()?)?;
         self.take(length)
     }
 
     #[inline(always)]
     pub(crate) fn topic(&mut self) -> Option<TopicName> {
-        let length = usize::try_from(self.i16()?).ok()?;
+        let length = usize::try_from(self.text_length()?).ok()?;
         StrBytes::from_utf8(self.take(length)?).ok().map(TopicName)
     }
 
     #[inline]
     pub(crate) fn skip_text(&mut self) -> Option<()> {
-        let length = length_or_null(self.i16()?.into())?;
+        let length = length_or_null(self.text_length()?)?;
         self.skip(length)
     }
 
@@ -86,7 +134,7 @@ impl<'a> MessageReader<'a> {
         &mut self,
         read: impl Fn(&mut Self) -> Option<T>,
     ) -> Option<Option<Box<[T]>>> {
-        match self.i32()? {
+        match self.length()? {
             -1 => Some(None),
             count => {
                 (0..length_or_null(count)?).map(|_| read(self)).collect::<Option<_>>().map(Some)
@@ -97,7 +145,7 @@ impl<'a> MessageReader<'a> {
     /// The length of an array, of which every element has at least `min_size` bytes.
     #[inline]
     pub(crate) fn count(&mut self, min_size: usize) -> Option<usize> {
-        let count = usize::try_from(self.i32()?).ok()?;
+        let count = usize::try_from(self.length()?).ok()?;
         (count <= self.rest.len() / min_size).then_some(count)
     }
 
@@ -109,18 +157,21 @@ impl<'a> MessageReader<'a> {
         min_size: usize,
         read: impl Fn(&mut Self, TopicName) -> Option<P>,
     ) -> Option<Partitions<P>> {
-        let topics = self.count(6)?;
+        let topics = self.count(3)?;
         let mut partitions = Vec::new();
         for _ in 0..topics {
             let topic = self.topic()?;
             let count = self.count(min_size)?;
             if (topics, count) == (1, 1) {
-                return Some([read(self, topic)?].into());
+                let only = read(self, topic)?;
+                self.skip_tags()?;
+                return Some([only].into());
             }
             partitions.reserve(count);
             for _ in 0..count {
                 partitions.push(read(self, topic.clone())?);
             }
+            self.skip_tags()?;
         }
         Some(partitions.into())
     }
@@ -132,36 +183,61 @@ fn length_or_null(length: i32) -> Option<usize> {
 
 /// Writes partitions as an array of topics. Only consecutive partitions of a topic are grouped.
 #[inline(always)]
-pub(crate) fn put_by_topic<P>(
+pub(crate) fn put_by_topic<P, const FLEXIBLE: bool>(
     frame: &mut Vec<u8>,
     partitions: &[P],
     topic: impl Fn(&P) -> &TopicName,
     put: impl Fn(&mut Vec<u8>, &P),
 ) {
     if let [only] = partitions {
-        frame.put_i32(1);
-        put_topic(frame, topic(only), 1);
-        return put(frame, only);
+        put_count::<FLEXIBLE>(frame, 1);
+        put_topic::<FLEXIBLE>(frame, topic(only), 1);
+        put(frame, only);
+        return put_no_tags::<FLEXIBLE>(frame);
     }
-    let (start, mut topics) = (frame.len(), 0_i32);
-    frame.put_i32(0);
-    for of_topic in partitions.chunk_by(|one, other| topic(one) == topic(other)) {
-        put_topic(frame, topic(&of_topic[0]), of_topic.len());
+    let topics = || partitions.chunk_by(|one, other| topic(one) == topic(other));
+    put_count::<FLEXIBLE>(frame, topics().count());
+    for of_topic in topics() {
+        put_topic::<FLEXIBLE>(frame, topic(&of_topic[0]), of_topic.len());
         of_topic.iter().for_each(|partition| put(frame, partition));
-        topics += 1;
+        put_no_tags::<FLEXIBLE>(frame);
     }
-    frame[start..start + 4].copy_from_slice(&topics.to_be_bytes());
 }
 
 /// Writes a topic's name and the number of its partitions.
 #[inline(always)]
-pub(crate) fn put_topic(frame: &mut Vec<u8>, topic: &TopicName, partitions: usize) {
-    frame.put_i16(i16::try_from(topic.len()).expect("names of topics are short"));
+pub(crate) fn put_topic<const FLEXIBLE: bool>(
+    frame: &mut Vec<u8>,
+    topic: &TopicName,
+    partitions: usize,
+) {
+    if FLEXIBLE {
+        put_count::<true>(frame, topic.len());
+    } else {
+        frame.put_i16(i16::try_from(topic.len()).expect("names of topics are short"));
+    }
     frame.put_slice(topic.as_bytes());
-    put_count(frame, partitions);
+    put_count::<FLEXIBLE>(frame, partitions);
 }
 
 /// Writes the length of an array or of records.
-pub(crate) fn put_count(frame: &mut Vec<u8>, count: usize) {
-    frame.put_i32(i32::try_from(count).expect("a message is far smaller than 2 GiB"));
+#[inline(always)]
+pub(crate) fn put_count<const FLEXIBLE: bool>(frame: &mut Vec<u8>, count: usize) {
+    if !FLEXIBLE {
+        return frame.put_i32(i32::try_from(count).expect("a message is far smaller than 2 GiB"));
+    }
+    let mut rest = count + 1;
+    while rest >= 0x80 {
+        frame.push(rest as u8 | 0x80);
+        rest >>= 7;
+    }
+    frame.push(rest as u8);
+}
+
+/// Ends a structure without tagged fields.
+#[inline(always)]
+pub(crate) fn put_no_tags<const FLEXIBLE: bool>(frame: &mut Vec<u8>) {
+    if FLEXIBLE {
+        frame.push(0);
+    }
 }

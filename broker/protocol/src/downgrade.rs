@@ -32,6 +32,9 @@ fn list_offsets(mut body: m::ListOffsetsResponse, version: i16) -> m::ListOffset
 }
 
 fn metadata(mut body: m::MetadataResponse, version: i16) -> m::MetadataResponse {
+    if version > 10 {
+        body.cluster_authorized_operations = i32::MIN;
+    }
     if version < 8 {
         body.cluster_authorized_operations = i32::MIN;
         for topic in &mut body.topics {

@@ -1,16 +1,26 @@
 //! Fetch requests and responses, with own types for the same reason as in [`crate::produce`].
+//!
+//! The highest version is 12, which names its topics. Followers add two facts of later versions as
+//! tagged fields: the ids of topics (13) and their broker epoch (15).
 
 use bytes::{BufMut, Bytes};
 use kafka_protocol::messages::TopicName;
 
-use crate::by_topic::{MessageReader, Partitions, put_by_topic, put_count, put_topic};
-use crate::id::{BrokerId, LeaderEpoch, Offset};
+use crate::by_topic::{MessageReader, Partitions, put_by_topic, put_count, put_no_tags, put_topic};
+use crate::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
 use crate::produce::put_records;
+
+const DIVERGING_EPOCH_TAG: u8 = 0;
+/// Tags that Kafka does not use.
+const REPLICA_EPOCH_TAG: u8 = 100;
+const TOPIC_ID_TAG: u8 = 101;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchRequest {
     /// The follower that fetches, `NONE` for a consumer.
     pub replica_id: BrokerId,
+    /// The registration of the follower (KIP-903), or `UNKNOWN`.
+    pub replica_epoch: BrokerEpoch,
     pub max_wait_ms: i32,
     pub min_bytes: i32,
     /// Since version 3.
@@ -33,6 +43,10 @@ pub struct FetchPartition {
     /// Since version 9, otherwise `UNKNOWN`.
     pub current_leader_epoch: LeaderEpoch,
     pub fetch_offset: Offset,
+    /// The epoch of the record before `fetch_offset`. Since version 12, otherwise `UNKNOWN`.
+    pub last_fetched_epoch: LeaderEpoch,
+    /// `ZERO` if it is unknown, or the same as before in this session.
+    pub topic_id: Uuid,
     /// Since version 5, and only of followers; otherwise `UNKNOWN`.
     pub log_start_offset: Offset,
     pub max_bytes: i32,
@@ -60,6 +74,9 @@ pub struct PartitionData {
     /// With `read_committed`: the producer id and the first offset of each aborted transaction to
     /// which the records may belong.
     pub aborted_transactions: Option<Box<[(i64, Offset)]>>,
+    /// Since version 12: the last epoch that the follower may share with the leader, and where it
+    /// ends. The follower has to truncate its log (KIP-595).
+    pub diverging_epoch: Option<Box<(LeaderEpoch, Offset)>>,
     pub records: Bytes,
 }
 
@@ -68,6 +85,7 @@ impl Default for FetchRequest {
     fn default() -> Self {
         Self {
             replica_id: BrokerId::NONE,
+            replica_epoch: BrokerEpoch::UNKNOWN,
             max_wait_ms: 0,
             min_bytes: 0,
             max_bytes: i32::MAX,
@@ -80,9 +98,33 @@ impl Default for FetchRequest {
     }
 }
 
+impl Default for FetchPartition {
+    #[inline]
+    fn default() -> Self {
+        Self {
+            topic: TopicName::default(),
+            partition: 0,
+            current_leader_epoch: LeaderEpoch::UNKNOWN,
+            fetch_offset: Offset::ZERO,
+            last_fetched_epoch: LeaderEpoch::UNKNOWN,
+            topic_id: Uuid::ZERO,
+            log_start_offset: Offset::UNKNOWN,
+            max_bytes: 0,
+        }
+    }
+}
+
 impl FetchRequest {
+    #[inline]
     pub(crate) fn read(message: &Bytes, version: i16) -> Option<Self> {
-        let mut reader = MessageReader::new(message);
+        match version {
+            ..12 => Self::read_as::<false>(message, version),
+            12.. => Self::read_as::<true>(message, 12),
+        }
+    }
+
+    fn read_as<const FLEXIBLE: bool>(message: &Bytes, version: i16) -> Option<Self> {
+        let mut reader = MessageReader::<FLEXIBLE>::new(message);
         let (replica_id, max_wait_ms, min_bytes) = (reader.i32()?, reader.i32()?, reader.i32()?);
         let max_bytes = if version >= 3 { reader.i32()? } else { i32::MAX };
         let isolation_level = if version >= 4 { reader.i8()? } else { 0 };
@@ -92,6 +134,7 @@ impl FetchRequest {
             let partition = reader.i32()?;
             let current_leader_epoch = if version >= 9 { reader.i32()? } else { -1 };
             let fetch_offset = reader.i64()?;
+            let last_fetched_epoch = LeaderEpoch(if FLEXIBLE { reader.i32()? } else { -1 });
             let log_start_offset = if version >= 5 { reader.i64()? } else { -1 };
             Some(FetchPartition {
                 topic,
@@ -100,14 +143,20 @@ impl FetchRequest {
                 fetch_offset: Offset(fetch_offset),
                 log_start_offset: Offset(log_start_offset),
                 max_bytes: reader.i32()?,
+                last_fetched_epoch,
+                topic_id: match reader.tagged_field(TOPIC_ID_TAG)? {
+                    Some(mut field) => Uuid(u128::from_be_bytes(field.array()?)),
+                    None => Uuid::ZERO,
+                },
             })
         })?;
         let mut forgotten_topics = Vec::new();
         if version >= 7 {
-            for _ in 0..reader.count(6)? {
+            for _ in 0..reader.count(3)? {
                 let topic = reader.topic()?;
                 let partitions: Option<_> = (0..reader.count(4)?).map(|_| reader.i32()).collect();
                 forgotten_topics.push((topic, partitions?));
+                reader.skip_tags()?;
             }
         }
         if version >= 11 {
@@ -116,6 +165,10 @@ impl FetchRequest {
         }
         Some(Self {
             replica_id: BrokerId(replica_id),
+            replica_epoch: match reader.tagged_field(REPLICA_EPOCH_TAG)? {
+                Some(mut field) => BrokerEpoch(field.i64()?),
+                None => BrokerEpoch::UNKNOWN,
+            },
             max_wait_ms,
             min_bytes,
             max_bytes,
@@ -127,7 +180,15 @@ impl FetchRequest {
         })
     }
 
+    #[inline]
     pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
+        match version {
+            ..12 => self.write_as::<false>(frame, version),
+            12.. => self.write_as::<true>(frame, 12),
+        }
+    }
+
+    fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
         frame.put_i32(self.replica_id.0);
         frame.put_i32(self.max_wait_ms);
         frame.put_i32(self.min_bytes);
@@ -141,7 +202,7 @@ impl FetchRequest {
             frame.put_i32(self.session_id);
             frame.put_i32(self.session_epoch);
         }
-        put_by_topic(
+        put_by_topic::<_, FLEXIBLE>(
             frame,
             &self.partitions,
             |one| &one.topic,
@@ -151,28 +212,52 @@ impl FetchRequest {
                     frame.put_i32(one.current_leader_epoch.0);
                 }
                 frame.put_i64(one.fetch_offset.0);
+                if FLEXIBLE {
+                    frame.put_i32(one.last_fetched_epoch.0);
+                }
                 if version >= 5 {
                     frame.put_i64(one.log_start_offset.0);
                 }
                 frame.put_i32(one.max_bytes);
+                if FLEXIBLE && one.topic_id != Uuid::ZERO {
+                    frame.put_slice(&[1, TOPIC_ID_TAG, 16]);
+                    frame.put_u128(one.topic_id.0);
+                } else {
+                    put_no_tags::<FLEXIBLE>(frame);
+                }
             },
         );
         if version >= 7 {
-            put_count(frame, self.forgotten_topics.len());
+            put_count::<FLEXIBLE>(frame, self.forgotten_topics.len());
             for (topic, partitions) in &self.forgotten_topics {
-                put_topic(frame, topic, partitions.len());
+                put_topic::<FLEXIBLE>(frame, topic, partitions.len());
                 partitions.iter().for_each(|partition| frame.put_i32(*partition));
+                put_no_tags::<FLEXIBLE>(frame);
             }
         }
-        if version >= 11 {
+        // An empty rack, and the tagged fields.
+        if FLEXIBLE && self.replica_epoch != BrokerEpoch::UNKNOWN {
+            frame.put_slice(&[1, 1, REPLICA_EPOCH_TAG, 8]);
+            frame.put_i64(self.replica_epoch.0);
+        } else if FLEXIBLE {
+            frame.put_slice(&[1, 0]);
+        } else if version >= 11 {
             frame.put_i16(0);
         }
     }
 }
 
 impl FetchResponse {
+    #[inline]
     pub(crate) fn read(message: &Bytes, version: i16) -> Option<Self> {
-        let mut reader = MessageReader::new(message);
+        match version {
+            ..12 => Self::read_as::<false>(message, version),
+            12.. => Self::read_as::<true>(message, 12),
+        }
+    }
+
+    fn read_as<const FLEXIBLE: bool>(message: &Bytes, version: i16) -> Option<Self> {
+        let mut reader = MessageReader::<FLEXIBLE>::new(message);
         if version >= 1 {
             // The time for which the client was throttled.
             reader.i32()?;
@@ -186,9 +271,10 @@ impl FetchResponse {
             let log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
             let aborted_transactions = match version {
                 ..4 => None,
-                4.. => {
-                    reader.nullable_array(|reader| Some((reader.i64()?, Offset(reader.i64()?))))?
-                }
+                4.. => reader.nullable_array(|reader| {
+                    let aborted = (reader.i64()?, Offset(reader.i64()?));
+                    reader.skip_tags().map(|()| aborted)
+                })?,
             };
             if version >= 11 {
                 // The replica from which the consumer should read.
@@ -204,12 +290,25 @@ impl FetchResponse {
                 last_stable_offset,
                 aborted_transactions,
                 records,
+                diverging_epoch: match reader.tagged_field(DIVERGING_EPOCH_TAG)? {
+                    Some(mut it) => Some(Box::new((LeaderEpoch(it.i32()?), Offset(it.i64()?)))),
+                    None => None,
+                },
             })
         })?;
+        reader.skip_tags()?;
         Some(Self { error_code, session_id, partitions })
     }
 
+    #[inline]
     pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
+        match version {
+            ..12 => self.write_as::<false>(frame, version),
+            12.. => self.write_as::<true>(frame, 12),
+        }
+    }
+
+    fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
         if version >= 1 {
             frame.put_i32(0);
         }
@@ -217,7 +316,7 @@ impl FetchResponse {
             frame.put_i16(self.error_code);
             frame.put_i32(self.session_id);
         }
-        put_by_topic(
+        put_by_topic::<_, FLEXIBLE>(
             frame,
             &self.partitions,
             |one| &one.topic,
@@ -233,20 +332,30 @@ impl FetchResponse {
                 }
                 match &one.aborted_transactions {
                     _ if version < 4 => {}
+                    None if FLEXIBLE => frame.push(0),
                     None => frame.put_i32(-1),
                     Some(aborted) => {
-                        put_count(frame, aborted.len());
+                        put_count::<FLEXIBLE>(frame, aborted.len());
                         for (producer_id, first_offset) in aborted {
                             frame.put_i64(*producer_id);
                             frame.put_i64(first_offset.0);
+                            put_no_tags::<FLEXIBLE>(frame);
                         }
                     }
                 }
                 if version >= 11 {
                     frame.put_i32(-1);
                 }
-                put_records(frame, &one.records);
+                put_records::<FLEXIBLE>(frame, &one.records);
+                if FLEXIBLE && let Some((epoch, end)) = one.diverging_epoch.as_deref() {
+                    frame.put_slice(&[1, DIVERGING_EPOCH_TAG, 13]);
+                    frame.put_i32(epoch.0);
+                    frame.put_i64(end.0);
+                }
+                // Ends the diverging epoch, or else the partition.
+                put_no_tags::<FLEXIBLE>(frame);
             },
         );
+        put_no_tags::<FLEXIBLE>(frame);
     }
 }

@@ -145,7 +145,7 @@ pub fn correlation_id(frame: &Bytes) -> Option<i32> {
 /// # Errors
 /// As for [`decode_request`].
 pub fn decode_response(mut frame: Bytes, api: Api, version: i16) -> Result<Response, Malformed> {
-    if !(0..=api_versions::latest_versions(api).1).contains(&version) {
+    if !(0..=api_versions::highest_version(api)).contains(&version) {
         return Err(Malformed::new("a response in an unsupported version"));
     }
     if frame.len() < 4 {

@@ -34,6 +34,7 @@ enum FieldType {
     FixedArray(usize),
     TextArray,
     StructArray(Schema),
+    NullableStruct(Schema),
 }
 
 struct Schema {
@@ -117,6 +118,11 @@ impl SchemaWalker<'_> {
             FieldType::TextArray => {
                 (0..self.array_length()?).try_for_each(|_| self.skip_field(&FieldType::Text))
             }
+            FieldType::NullableStruct(schema) => match self.take()? {
+                [1] => self.skip_struct(schema),
+                [0xff] => Ok(()),
+                _ => Err(Malformed::new("a structure that is neither null nor present")),
+            },
             FieldType::StructArray(schema) => {
                 (0..self.array_length()?).try_for_each(|_| self.skip_struct(schema))
             }

@@ -31,7 +31,8 @@ numbers! {
     LeaderEpoch(i32);
     /// The number of controller elections.
     ControllerEpoch(i32);
-    /// Identifies a registration of a broker: the czxid of its znode (KIP-380).
+    /// Identifies a registration of a broker: the czxid of its znode (KIP-380), or the offset of
+    /// its record in the metadata log.
     BrokerEpoch(i64);
 }
 
@@ -92,6 +93,18 @@ impl fmt::Display for Uuid {
 impl fmt::Debug for Uuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
+    }
+}
+
+impl From<uuid::Uuid> for Uuid {
+    fn from(id: uuid::Uuid) -> Self {
+        Self(id.as_u128())
+    }
+}
+
+impl From<Uuid> for uuid::Uuid {
+    fn from(id: Uuid) -> Self {
+        Self::from_u128(id.0)
     }
 }
 

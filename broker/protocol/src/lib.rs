@@ -228,6 +228,30 @@ apis! {
         m::ListPartitionReassignmentsRequest, m::ListPartitionReassignmentsResponse;
     /// Delete committed offsets.
     OffsetDelete = 47, m::OffsetDeleteRequest, m::OffsetDeleteResponse;
+    /// Look up the voters and observers of the metadata log.
+    DescribeQuorum = 55, m::DescribeQuorumRequest, m::DescribeQuorumResponse;
+    /// Sent to the controller: a leader proposes new ISRs.
+    AlterPartition = 56, m::AlterPartitionRequest, m::AlterPartitionResponse;
+    /// Sent to the controller: the request of a client, forwarded by a broker.
+    Envelope = 58, m::EnvelopeRequest, m::EnvelopeResponse;
+    /// Look up the brokers.
+    DescribeCluster = 60, m::DescribeClusterRequest, m::DescribeClusterResponse;
+    /// Sent to the controller: a broker has started.
+    BrokerRegistration = 62, m::BrokerRegistrationRequest, m::BrokerRegistrationResponse;
+    /// Sent to the controller: a broker is alive, or wants to shut down.
+    BrokerHeartbeat = 63, m::BrokerHeartbeatRequest, m::BrokerHeartbeatResponse;
+    /// Sent to the controller: a broker needs a block of producer ids.
+    AllocateProducerIds = 67, m::AllocateProducerIdsRequest, m::AllocateProducerIdsResponse;
+    /// Sent to the active controller: a controller has started.
+    ControllerRegistration = 70,
+        m::ControllerRegistrationRequest, m::ControllerRegistrationResponse;
+    /// Look up partitions with their eligible leader replicas.
+    DescribeTopicPartitions = 75,
+        m::DescribeTopicPartitionsRequest, m::DescribeTopicPartitionsResponse;
+    /// Make a controller a voter.
+    AddRaftVoter = 80, m::AddRaftVoterRequest, m::AddRaftVoterResponse;
+    /// Make a voter an observer.
+    RemoveRaftVoter = 81, m::RemoveRaftVoterRequest, m::RemoveRaftVoterResponse;
 }
 
 #[derive(Clone, Debug, PartialEq)]

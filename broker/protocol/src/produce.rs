@@ -40,7 +40,7 @@ pub struct PartitionProduceResponse {
 
 impl ProduceRequest {
     pub(crate) fn read(message: &Bytes, version: i16) -> Option<Self> {
-        let mut reader = MessageReader::new(message);
+        let mut reader = MessageReader::<false>::new(message);
         if version >= 3 {
             // The transactional id.
             reader.skip_text()?;
@@ -61,13 +61,13 @@ impl ProduceRequest {
         }
         frame.put_i16(self.acks);
         frame.put_i32(self.timeout_ms);
-        put_by_topic(
+        put_by_topic::<_, false>(
             frame,
             &self.partitions,
             |one| &one.topic,
             |frame, one| {
                 frame.put_i32(one.partition);
-                put_records(frame, &one.records);
+                put_records::<false>(frame, &one.records);
             },
         );
     }
@@ -75,14 +75,14 @@ impl ProduceRequest {
 
 /// Writes records with their length.
 #[inline(always)]
-pub(crate) fn put_records(frame: &mut Vec<u8>, records: &Bytes) {
-    put_count(frame, records.len());
+pub(crate) fn put_records<const FLEXIBLE: bool>(frame: &mut Vec<u8>, records: &Bytes) {
+    put_count::<FLEXIBLE>(frame, records.len());
     frame.put_slice(records);
 }
 
 impl ProduceResponse {
     pub(crate) fn read(message: &Bytes, version: i16) -> Option<Self> {
-        let mut reader = MessageReader::new(message);
+        let mut reader = MessageReader::<false>::new(message);
         let partitions = reader.by_topic(14, |reader, topic| {
             let partition = PartitionProduceResponse {
                 topic,
@@ -114,7 +114,7 @@ impl ProduceResponse {
     }
 
     pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
-        put_by_topic(
+        put_by_topic::<_, false>(
             frame,
             &self.partitions,
             |one| &one.topic,

@@ -14,7 +14,7 @@ use crate::produce::{
 };
 
 fn supported() -> ApiVersionRanges {
-    ApiVersionRanges::for_preset(Preset::V2_5)
+    ApiVersionRanges::for_preset(Preset::V4_1)
 }
 
 /// Checks and removes the length prefix.
@@ -83,6 +83,7 @@ fn own_messages_have_the_fields_that_are_not_simulated() {
         fetch_offset: Offset(7),
         log_start_offset: Offset(1),
         max_bytes: 9,
+        ..FetchPartition::default()
     };
     let forgotten_topics = vec![(topic(), vec![4, 5])];
     let fetch =
@@ -123,6 +124,33 @@ fn own_messages_have_the_fields_that_are_not_simulated() {
         .with_session_id(8)
         .with_responses(vec![of_topic.with_partitions(vec![one])]);
     assert_same_bytes(&fetched, &generated, 11);
+
+    let (mut fetched, mut generated) = (fetched, generated);
+    fetched.partitions[0].diverging_epoch = Some(Box::new((LeaderEpoch(4), Offset(6))));
+    let diverging = &mut generated.responses[0].partitions[0].diverging_epoch;
+    (diverging.epoch, diverging.end_offset) = (4, 6);
+    assert_same_bytes(&fetched, &generated, 12);
+}
+
+/// Requests and their responses from real clusters of 3.9.0 and 4.1.0.
+#[test]
+fn recorded_frames_are_decoded_and_encoded_to_the_same_bytes() {
+    let from_hex = |text: &str| -> Bytes {
+        let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).expect("it is hexadecimal");
+        (0..text.len()).step_by(2).map(byte).collect()
+    };
+    for line in include_str!("../tests/recorded-frames.txt").lines() {
+        let words: Vec<_> = line.split(' ').collect();
+        let (name, request, response) = (words[0], from_hex(words[1]), from_hex(words[2]));
+        let super::DecodedRequest { version, correlation_id, body, .. } =
+            super::decode_request(request.clone(), &supported()).expect(name);
+        let client_id = String::from_utf8_lossy(&request[10..][..request[9].into()]);
+        let again = super::encode_request(&body, version, correlation_id, &client_id);
+        assert_eq!(without_length(&again), request, "{name}");
+        let body = super::decode_response(response.clone(), body.api(), version).expect(name);
+        let again = super::encode_response(&body, version, correlation_id);
+        assert_eq!(without_length(&again), response, "{name}");
+    }
 }
 
 fn assert_same_bytes(own: &impl Message, generated: &impl Message, version: i16) {

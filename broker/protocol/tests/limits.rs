@@ -20,7 +20,7 @@ const LIMIT: usize = 128 * 1024 * 1024;
 static MEMORY: Cap<System> = Cap::new(System, LIMIT);
 
 fn supported() -> ApiVersionRanges {
-    ApiVersionRanges::for_preset(Preset::V2_5)
+    ApiVersionRanges::for_preset(Preset::V4_1)
 }
 
 /// Random bytes, mixed with huge lengths and small numbers.
@@ -89,6 +89,7 @@ fn samples() -> Vec<Request> {
         fetch_offset: Offset(0),
         log_start_offset: Offset(0),
         max_bytes: 1,
+        ..FetchPartition::default()
     };
     let led = m::leader_and_isr_request::LeaderAndIsrPartitionState::default()
         .with_isr(vec![m::BrokerId(1)])

@@ -1,5 +1,5 @@
 //! Differences between versions of Kafka: one enum for each mechanism, with the versions of each
-//! variant. The default is the latest behaviour; presets set the mechanisms of a version.
+//! variant. The default is that of `fixed`; presets set the mechanisms of a version.
 //!
 //! Injected defects test that every check can fail. No version had them, except those that are
 //! named after a ticket.
@@ -18,10 +18,13 @@ pub enum Truncation {
     /// 0.11.0–1.1 (KIP-101): to the end offset of the follower's latest epoch, requested once from
     /// the leader. Logs can diverge after fast leader changes (KAFKA-6361).
     ByLeaderEpoch,
-    /// Since 2.0.0 (KIP-279): the response also contains an epoch, and the follower repeats the
+    /// 2.0–2.7 (KIP-279): the response also contains an epoch, and the follower repeats the
     /// request until both logs have that epoch.
     #[default]
     ByLeaderEpochRepeated,
+    /// Since 2.8 (KIP-595): every fetch contains the follower's latest epoch, and the leader
+    /// answers with the end of their last common epoch if the logs diverge.
+    OnFetch,
 }
 
 /// Whether requests of followers and clients contain the leader epoch they know, and are rejected
@@ -50,9 +53,12 @@ pub enum IsrExpand {
     /// Since 2.0.1: when it has also reached the start offset of the leader's epoch.
     #[default]
     AtEpochStart,
+    /// Since 3.3 (KIP-841): also only if its broker is alive and not shutting down. With KRaft
+    /// since 3.5 (KIP-903), it must have fetched in the current registration of its broker.
+    IfEligible,
 }
 
-/// How a leader changes the ISR in ZooKeeper.
+/// How a leader changes the ISR.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum IsrWrite {
@@ -63,6 +69,20 @@ pub enum IsrWrite {
     /// replies.
     #[default]
     NonBlocking,
+    /// Since 2.7 (KIP-497), and always with KRaft: the leader proposes the ISR to the controller.
+    /// Until the answer, records are committed only when the members of both ISRs have them.
+    AlterPartition,
+}
+
+/// What the high watermark does while the ISR is smaller than `min.insync.replicas`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum HighWatermarkUnderMinIsr {
+    /// Up to 3.6: consumers read what was written with acks=1, though only the leader may have it.
+    #[default]
+    Advances,
+    /// Since 3.7 (KAFKA-15583, for KIP-966): nothing is committed until the ISR has grown again.
+    Stays,
 }
 
 /// Whether control requests contain the epoch of the broker registration for which they are meant.
@@ -391,6 +411,7 @@ pub struct Mechanisms {
     pub broker_epoch: BrokerEpochCheck,
     pub controller_fencing: ControllerFencing,
     pub high_watermark_propagation: HighWatermarkPropagation,
+    pub high_watermark_under_min_isr: HighWatermarkUnderMinIsr,
     pub partition_increase: PartitionIncrease,
     pub producer_retention: ProducerRetention,
     pub injected_defects: SortedSet<InjectedDefect>,
@@ -406,7 +427,19 @@ impl Mechanisms {
             partition_increase: PartitionIncrease::Unconditional,
             ..fixed.clone()
         };
+        let v2_8 = Self {
+            truncation: Truncation::OnFetch,
+            isr_write: IsrWrite::AlterPartition,
+            partition_increase: PartitionIncrease::Unconditional,
+            ..fixed.clone()
+        };
         match preset {
+            Preset::V3_9 | Preset::V4_0 | Preset::V4_1 => Self {
+                isr_expand: IsrExpand::IfEligible,
+                high_watermark_under_min_isr: HighWatermarkUnderMinIsr::Stays,
+                ..v2_8
+            },
+            Preset::V2_8 => v2_8,
             Preset::Fixed => fixed,
             Preset::V2_5 => v2_5,
             Preset::V2_3 => Self {

@@ -125,7 +125,7 @@ impl SocketServer {
             listeners: config.listeners.iter().map(named).collect(),
             max_request_bytes: config.request_bytes_max,
             preset: config.preset,
-            api_versions: ApiVersionRanges::for_preset(config.preset),
+            api_versions: ApiVersionRanges::for_zookeeper_broker(config.preset),
             processing_requests: false,
             connections: SortedMap::new(),
             request_queue: VecDeque::new(),

@@ -5,3 +5,4 @@
 
 pub mod mechanism;
 pub mod metadata;
+pub mod raft;

@@ -70,7 +70,7 @@ impl CommandError {
     pub fn elections(printed: String, failed: Vec<String>, preset: Preset) -> Self {
         let what = match preset {
             Preset::V2_3 => "preferred replica(s)",
-            Preset::V2_5 | Preset::Fixed => "replica(s)",
+            _ => "replica(s)",
         };
         let message = format!("{} {what} could not be elected", failed.len());
         let error = Self::new(ELECTIONS_FAILED, message, ThrownBy::Tool);
@@ -142,7 +142,7 @@ pub fn elections_output(
     let kind = if unclean { "UNCLEAN" } else { "PREFERRED" };
     let what = match preset {
         Preset::V2_3 => "preferred replica election".to_owned(),
-        Preset::V2_5 | Preset::Fixed => format!("leader election ({kind})"),
+        _ => format!("leader election ({kind})"),
     };
     let is_needless = |code: i16| code == error::ELECTION_NOT_NEEDED && preset != Preset::V2_3;
     let is_done = |code: i16| {
@@ -251,10 +251,10 @@ fn elections_failure_output(
             }
             None => format!("{waited}{uncaught} {ELECTIONS_FAILED}\n{causes}"),
         },
-        (ThrownBy::Call, Preset::V2_5 | Preset::Fixed) if timed_out => {
+        (ThrownBy::Call, _) if timed_out => {
             format!("{waited}{uncaught} {ELECTIONS_FAILED}: {waited}{causes}")
         }
-        (ThrownBy::Call, Preset::V2_5 | Preset::Fixed) => {
+        (ThrownBy::Call, _) => {
             format!("{uncaught} java.util.concurrent.ExecutionException: {exception}\n{causes}")
         }
     }

@@ -81,6 +81,7 @@ impl FetchSessionHandler {
                 fetch_offset: offset,
                 log_start_offset: Offset::UNKNOWN,
                 max_bytes: PARTITION_BYTES_MAX,
+                ..FetchPartition::default()
             });
         }
         self.changed.clear();

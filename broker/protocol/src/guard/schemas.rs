@@ -1,9 +1,9 @@
-//! The schemas of all supported messages, up to the highest version of Kafka 2.5, as in the JSON
+//! The schemas of all supported messages, up to the highest supported version, as in the JSON
 //! files of `clients/src/main/resources/common/message` but without names.
 //!
 //! `i32:3+` is a field since version 3, `text:0-2` one until version 2; `i32*` is an array of
 //! numbers, `[…]` an array of structures, and `#0=` precedes a tagged field supported by the
-//! decoder. Those of Produce and Fetch are only used by tests.
+//! decoder. `? […]` is one structure or null. Those of Produce and Fetch are only used by tests.
 use std::str::SplitWhitespace;
 use std::sync::LazyLock;
 
@@ -39,6 +39,12 @@ fn parse<'a>(tokens: &mut SplitWhitespace<'a>) -> (Schema, &'a str) {
                 versions = of_array;
                 FieldType::StructArray(structure)
             }
+            "?" => {
+                tokens.next();
+                FieldType::NullableStruct(parse(tokens).0)
+            }
+            "uuid" => FieldType::Fixed(16),
+            "uuid*" => FieldType::FixedArray(16),
             "i8" => FieldType::Fixed(1),
             "i16" => FieldType::Fixed(2),
             "i32" => FieldType::Fixed(4),
@@ -71,16 +77,16 @@ fn text(direction: Direction, api: Api) -> &'static str {
     match (direction, api) {
         (Request, Api::Produce) => "text:3+ i16 i32 [text [i32 bytes]]",
         (Request, Api::Fetch) => {
-            "i32 i32 i32 i32:3+ i8:4+ i32:7+ i32:7+ [text [i32 i32:9+ i64 i64:5+ i32]] \
+            "i32 i32 i32 i32:3+ i8:4+ i32:7+ i32:7+ [text [i32 i32:9+ i64 i32:12+ i64:5+ i32]] \
              [text i32*]:7+ text:11+"
         }
         (Request, Api::ListOffsets) => "i32 i8:2+ [text [i32 i32:4+ i64 i32:0-0]]",
-        (Request, Api::Metadata) => "[text] i8:4+ i8:8+ i8:8+",
+        (Request, Api::Metadata) => "[uuid:10+ text] i8:4+ i8:8-10 i8:8+",
         // Since version 2, partitions are grouped by topic.
         (Request, Api::LeaderAndIsr) => {
-            "i32 i32 i64:2+ \
+            "i32 i32 i64:2+ i8:5+ \
              [text i32 i32 i32 i32 i32* i32 i32* i8:1+]:0-1 \
-             [text [i32 i32 i32 i32 i32* i32 i32* i32*:3+ i32*:3+ i8]]:2+ \
+             [text uuid:5+ [i32 i32 i32 i32 i32* i32 i32* i32*:3+ i32*:3+ i8]]:2+ \
              [i32 text i32]"
         }
         (Request, Api::StopReplica) => "i32 i32 i64:1+ i8 [text i32]:0-0 [text i32*]:1+",
@@ -88,7 +94,7 @@ fn text(direction: Direction, api: Api) -> &'static str {
         (Request, Api::UpdateMetadata) => {
             "i32 i32 i64:5+ \
              [text i32 i32 i32 i32 i32* i32 i32* i32*:4+]:0-4 \
-             [text [i32 i32 i32 i32 i32* i32 i32* i32*]]:5+ \
+             [text uuid:7+ [i32 i32 i32 i32 i32* i32 i32* i32*]]:5+ \
              [i32 text:0-0 i32:0-0 [i32 text text:3+ i16]:1+ text:2+]"
         }
         (Request, Api::ControlledShutdown) => "i32 i64:2+",
@@ -128,6 +134,21 @@ fn text(direction: Direction, api: Api) -> &'static str {
         (Request, Api::ListPartitionReassignments) => "i32 [text i32*]",
         (Request, Api::CreatePartitions) => "[text i32 [i32*]] i32 i8",
         (Request, Api::ElectLeaders) => "i8:1+ [text i32*] i32",
+        (Request, Api::DescribeQuorum) => "[text [i32]]",
+        (Request, Api::AlterPartition) => {
+            "i32 i64 [text:0-1 uuid:2+ [i32 i32 i32*:0-2 [i32 i64]:3+ i8:1+ i32]]"
+        }
+        (Request, Api::Envelope) => "bytes bytes bytes",
+        (Request, Api::DescribeCluster) => "i8 i8:1+",
+        (Request, Api::BrokerRegistration) => {
+            "i32 text uuid [text text i16 i16] [text i16 i16] text i8:1+ uuid*:2+ i64:3+"
+        }
+        (Request, Api::BrokerHeartbeat) => "i32 i64 i64 i8 i8 #0= uuid*",
+        (Request, Api::AllocateProducerIds) => "i32 i64",
+        (Request, Api::ControllerRegistration) => "i32 uuid i8 [text text i16 i16] [text i16 i16]",
+        (Request, Api::DescribeTopicPartitions) => "[text] i32 ? [text i32]",
+        (Request, Api::AddRaftVoter) => "text i32 i32 uuid [text text i16]",
+        (Request, Api::RemoveRaftVoter) => "text i32 uuid",
         (Response, Api::Produce) => {
             "[text [i32 i16 i64 i64:2+ i64:5+ [i32 text]:8+ text:8+]] i32:1+"
         }
@@ -138,9 +159,10 @@ fn text(direction: Direction, api: Api) -> &'static str {
         (Response, Api::ListOffsets) => "i32:2+ [text [i32 i16 i64*:0-0 i64:1+ i64:1+ i32:4+]]",
         (Response, Api::Metadata) => {
             "i32:3+ [i32 text i32 text:1+] text:2+ i32:1+ \
-             [i16 text i8:1+ [i16 i32 i32 i32:7+ i32* i32* i32*:5+] i32:8+] i32:8+"
+             [i16 text uuid:10+ i8:1+ [i16 i32 i32 i32:7+ i32* i32* i32*:5+] i32:8+] i32:8-10"
         }
-        (Response, Api::LeaderAndIsr | Api::StopReplica) => "i16 [text i32 i16]",
+        (Response, Api::LeaderAndIsr) => "i16 [text i32 i16]:0-4 [uuid [i32 i16]]:5+",
+        (Response, Api::StopReplica) => "i16 [text i32 i16]",
         (Response, Api::UpdateMetadata) => "i16",
         (Response, Api::ControlledShutdown) => "i16 [text i32]",
         (Response, Api::OffsetCommit) => "i32:3+ [text [i32 i16]]",
@@ -161,9 +183,9 @@ fn text(direction: Direction, api: Api) -> &'static str {
             "i16 [i16 i16 i16] i32:1+ #0= [text i16 i16] #1= i64 #2= [text i16 i16] #3= i8"
         }
         (Response, Api::CreateTopics) => {
-            "i32:2+ [text i16 text:1+ i32:5+ i16:5+ [text text i8 i8 i8]:5+ #0= i16]"
+            "i32:2+ [text uuid:7+ i16 text:1+ i32:5+ i16:5+ [text text i8 i8 i8]:5+ #0= i16]"
         }
-        (Response, Api::DeleteTopics) => "i32:1+ [text i16]",
+        (Response, Api::DeleteTopics) => "i32:1+ [text i16 text:5+]",
         (Response, Api::DeleteRecords) => "i32 [text [i32 i64 i16]]",
         (Response, Api::AddPartitionsToTxn | Api::TxnOffsetCommit) => "i32 [text [i32 i16]]",
         (Response, Api::AddOffsetsToTxn | Api::EndTxn) => "i32 i16",
@@ -182,5 +204,23 @@ fn text(direction: Direction, api: Api) -> &'static str {
         (Response, Api::ListPartitionReassignments) => "i32 i16 text [text [i32 i32* i32* i32*]]",
         (Response, Api::CreatePartitions) => "i32 [text i16 text]",
         (Response, Api::ElectLeaders) => "i32 i16:1+ [text [i32 i16 text]]",
+        (Response, Api::DescribeQuorum) => {
+            "i16 text:2+ [text [i32 i16 text:2+ i32 i32 i64 [i32 uuid:2+ i64 i64:1+ i64:1+] \
+             [i32 uuid:2+ i64 i64:1+ i64:1+]]] [i32 [text text i16]]:2+"
+        }
+        (Response, Api::AlterPartition) => {
+            "i32 i16 [text:0-1 uuid:2+ [i32 i16 i32 i32 i32* i8:1+ i32]]"
+        }
+        (Response, Api::Envelope) => "bytes i16",
+        (Response, Api::DescribeCluster) => "i32 i16 text i8:1+ text i32 [i32 text i32 text] i32",
+        (Response, Api::BrokerRegistration) => "i32 i16 i64",
+        (Response, Api::BrokerHeartbeat) => "i32 i16 i8 i8 i8",
+        (Response, Api::AllocateProducerIds) => "i32 i16 i64 i32",
+        (Response, Api::ControllerRegistration) => "i32 i16 text",
+        (Response, Api::DescribeTopicPartitions) => {
+            "i32 [i16 text uuid i8 [i16 i32 i32 i32 i32* i32* i32* i32* i32*] i32] ? [text i32]"
+        }
+        (Response, Api::AddRaftVoter) => "i32 i16 text",
+        (Response, Api::RemoveRaftVoter) => "i32 i16 text",
     }
 }

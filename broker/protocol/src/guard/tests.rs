@@ -8,7 +8,7 @@ use kafka_protocol::protocol::Decodable;
 use proptest::prelude::*;
 use proptest::test_runner::TestRng;
 
-use super::super::api_versions::latest_versions;
+use super::super::api_versions::highest_version;
 use super::super::fetch::{FetchPartition, FetchRequest, FetchResponse, PartitionData};
 use super::super::id::{BrokerId, LeaderEpoch, Offset};
 use super::super::produce::{
@@ -60,6 +60,10 @@ impl Writer<'_> {
                 self.noise(count * *size);
             }
             FieldType::TextArray => (0..self.count()).for_each(|_| self.field(&FieldType::Text)),
+            FieldType::NullableStruct(schema) => {
+                self.bytes.put_u8(1);
+                self.structure(schema);
+            }
             FieldType::StructArray(schema) => {
                 (0..self.count()).for_each(|_| self.structure(schema));
             }
@@ -103,7 +107,7 @@ fn is_own(api: Api) -> bool {
 /// Every API in every version, for requests and responses.
 fn all() -> impl Iterator<Item = (Direction, Api, i16)> {
     Api::ALL.iter().flat_map(|api| {
-        (0..=latest_versions(*api).1).flat_map(|version| {
+        (0..=highest_version(*api)).flat_map(|version| {
             [Direction::Request, Direction::Response].map(|way| (way, *api, version))
         })
     })
@@ -168,7 +172,7 @@ fn agrees<O: Message + PartialEq + std::fmt::Debug, G: Decodable>(
     rng: &mut TestRng,
     to_own: impl Fn(G, i16) -> O,
 ) {
-    for version in 0..=latest_versions(api).1 {
+    for version in 0..=highest_version(api) {
         let message = message(direction, api, version, rng);
         let own = O::decode(&mut message.clone(), direction, api, version).expect("it is valid");
         let generated = |mut bytes: Bytes| {
@@ -226,6 +230,8 @@ proptest! {
                     fetch_offset: Offset(one.fetch_offset),
                     log_start_offset: Offset(one.log_start_offset),
                     max_bytes: one.partition_max_bytes,
+                    last_fetched_epoch: LeaderEpoch(one.last_fetched_epoch),
+                    ..FetchPartition::default()
                 })
             });
             let forgotten = read.forgotten_topics_data.into_iter();
@@ -240,6 +246,7 @@ proptest! {
                 session_epoch: read.session_epoch,
                 partitions: partitions.collect(),
                 forgotten_topics: forgotten.collect(),
+                ..FetchRequest::default()
             }
         });
         agrees((Direction::Response, Api::Fetch), rng, |read: m::FetchResponse, version| {
@@ -252,6 +259,7 @@ proptest! {
                     high_watermark: Offset(one.high_watermark),
                     log_start_offset: Offset(one.log_start_offset),
                     last_stable_offset: Offset(one.last_stable_offset),
+                    diverging_epoch: None,
                     aborted_transactions: one.aborted_transactions.filter(|_| version >= 4).map(
                         |aborted| {
                             let all = aborted.iter();

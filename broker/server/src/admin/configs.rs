@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
 use m::alter_configs_request::AlterConfigsResource;
 use m::alter_configs_response::AlterConfigsResourceResponse;
@@ -193,8 +192,7 @@ fn broker_synonyms(broker_key: &'static str) -> Vec<&'static str> {
 }
 
 fn broker_config_entries(config: &KafkaConfig) -> Vec<ConfigEntry> {
-    let exists = |name: &str| config.preset != Preset::V2_3 || name != "fetch.max.bytes";
-    let entries = BROKER_KEYS.iter().filter(|key| exists(key.name)).map(|key| {
+    let entries = BROKER_KEYS.iter().filter(|key| key.exists_in(config.preset)).map(|key| {
         let given = config.originals.get(key.name).cloned();
         let default = key.default(config.preset).map(str::to_owned);
         let source = if given.is_some() { STATIC_BROKER_CONFIG } else { DEFAULT_CONFIG };

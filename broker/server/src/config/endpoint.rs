@@ -45,6 +45,7 @@ impl fmt::Display for Endpoint {
 pub(super) fn parse_endpoints(
     text: &str,
     protocols: &SortedMap<String, String>,
+    needs_distinct_ports: bool,
 ) -> Result<Vec<Endpoint>, String> {
     let invalid =
         |reason: String| format!("Error creating broker listeners from '{text}': {reason}");
@@ -61,7 +62,7 @@ pub(super) fn parse_endpoints(
     let names: SortedSet<_> = endpoints.iter().map(|endpoint| &endpoint.name).collect();
     let ports: Vec<_> =
         endpoints.iter().map(|endpoint| endpoint.port).filter(|port| *port != 0).collect();
-    if ports.iter().collect::<SortedSet<_>>().len() < ports.len() {
+    if needs_distinct_ports && ports.iter().collect::<SortedSet<_>>().len() < ports.len() {
         Err(format!("Each listener must have a different port, listeners: {text}"))
     } else if names.len() < endpoints.len() {
         Err(format!("Each listener must have a different name, listeners: {text}"))

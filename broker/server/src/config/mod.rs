@@ -10,6 +10,7 @@ use std::fmt;
 
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kraft::raft::{QuorumConfig, RaftConfig, StorageFormat};
 use machine::{Duration, SortedMap};
 
 use crate::mechanism::Mechanisms;
@@ -18,27 +19,72 @@ pub use endpoint::Endpoint;
 pub use topic::TopicConfig;
 pub(crate) use topic::{TOPIC_KEYS, topic_key};
 
-/// The broker keys that are modelled or are defaults of topic configs.
+/// The broker keys of 2.5 that are modelled or are defaults of topic configs.
 pub fn broker_keys() -> impl Iterator<Item = &'static str> {
-    keys::BROKER_KEYS.iter().map(|key| key.name)
+    broker_keys_of(Preset::V2_5)
+}
+
+/// The same for any version.
+pub fn broker_keys_of(preset: Preset) -> impl Iterator<Item = &'static str> {
+    keys::BROKER_KEYS.iter().filter(move |key| key.exists_in(preset)).map(|key| key.name)
+}
+
+/// Whether this version of Kafka has the key, modelled or not.
+pub fn has_broker_key(name: &str, preset: Preset) -> bool {
+    match keys::broker_key(name) {
+        Some(key) => key.exists_in(preset),
+        None => {
+            keys::is_unmodelled_key(name)
+                || preset >= Preset::V2_8 && keys::is_later_unmodelled_key(name)
+        }
+    }
+}
+
+/// The default of a modelled key; `None` for null.
+pub fn broker_key_default(name: &str, preset: Preset) -> Option<&'static str> {
+    keys::broker_key(name)?.default(preset)
 }
 
 /// Whether this is a key of Kafka, modelled or not.
 pub fn is_broker_key(name: &str) -> bool {
-    keys::broker_key(name).is_some() || keys::is_unmodelled_key(name)
+    Preset::ALL.into_iter().any(|preset| has_broker_key(name, preset))
 }
 
 pub fn topic_keys() -> impl Iterator<Item = &'static str> {
     TOPIC_KEYS.iter().map(|key| key.name)
 }
 
-/// The config of one broker. Each field names its key.
+/// The config of one broker or controller. Each field names its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KafkaConfig {
-    /// `broker.id`
+    /// `broker.id` or `node.id`
     pub id: BrokerId,
     pub preset: Preset,
     pub mechanisms: Mechanisms,
+    pub kraft_mechanisms: kraft::mechanism::Mechanisms,
+    /// `process.roles`; `None` with ZooKeeper
+    pub roles: Option<ProcessRoles>,
+    /// `controller.quorum.*` and `metadata.*`
+    pub quorum: QuorumConfig,
+    /// Not keys of Kafka: the arguments of `kafka-storage format`
+    pub format: StorageFormat,
+    /// `controller.listener.names`
+    pub controller_listener_names: Vec<String>,
+    /// Those of `listeners` that have these names
+    pub controller_listeners: Vec<Endpoint>,
+    pub advertised_controller_listeners: Vec<Endpoint>,
+    /// `metadata.log.dir`
+    pub metadata_log_dir: String,
+    /// `broker.heartbeat.interval.ms`
+    pub broker_heartbeat_interval: Duration,
+    /// `broker.session.timeout.ms`
+    pub broker_session_timeout: Duration,
+    /// `initial.broker.registration.timeout.ms`
+    pub initial_registration_timeout: Duration,
+    /// `metadata.max.idle.interval.ms`; zero for never
+    pub metadata_idle_interval_max: Duration,
+    /// `unclean.leader.election.interval.ms`
+    pub unclean_election_interval: Duration,
     /// `zookeeper.connect`, with the chroot
     pub zookeeper_connect: String,
     /// `zookeeper.session.timeout.ms`
@@ -47,7 +93,7 @@ pub struct KafkaConfig {
     pub zookeeper_connection_timeout: Duration,
     /// `zookeeper.max.in.flight.requests`
     pub zookeeper_in_flight_max: usize,
-    /// `listeners`
+    /// `listeners`, without those of the controller
     pub listeners: Vec<Endpoint>,
     /// `advertised.listeners`
     pub advertised_listeners: Vec<Endpoint>,
@@ -117,7 +163,7 @@ pub struct KafkaConfig {
     pub cleaner_backoff: Option<Duration>,
     /// `log.segment.delete.delay.ms`
     pub segment_delete_delay: Duration,
-    /// `transactional.id.expiration.ms`, also for idempotent producers
+    /// `producer.id.expiration.ms`; before 3.4 (KIP-854) that of transactional ids
     pub producer_expiration: Duration,
     /// `log.index.size.max.bytes`
     pub index_bytes_max: u32,
@@ -130,6 +176,13 @@ pub struct KafkaConfig {
     pub replaces_registration: bool,
     /// The values in `server.properties`
     pub originals: SortedMap<String, String>,
+}
+
+/// What a process is in a KRaft cluster. Both are true in combined mode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProcessRoles {
+    pub broker: bool,
+    pub controller: bool,
 }
 
 /// The config of the group coordinator (`GroupConfig`, `OffsetConfig`).
@@ -166,6 +219,8 @@ pub struct GroupConfig {
 /// The config of the transaction coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionConfig {
+    /// `transactional.id.expiration.ms`
+    pub id_expiration: Duration,
     /// `transaction.max.timeout.ms`
     pub timeout_max: Duration,
     /// `transaction.state.log.load.buffer.size`
@@ -223,10 +278,27 @@ impl fmt::Display for ConfigWarning {
 }
 
 impl KafkaConfig {
+    pub fn raft_config(&self) -> RaftConfig {
+        let advertised = self.advertised_controller_listeners.first();
+        RaftConfig {
+            node_id: self.id,
+            is_controller: self.roles.is_some_and(|roles| roles.controller),
+            preset: self.preset,
+            mechanisms: self.kraft_mechanisms.clone(),
+            metadata_log_dir: self.metadata_log_dir.clone(),
+            listener_name: self.controller_listener_names.first().cloned().unwrap_or_default(),
+            advertised_address: advertised.map(|at| format!("{}:{}", at.host, at.port)),
+            quorum: self.quorum.clone(),
+            format: self.format.clone(),
+        }
+    }
+
     /// Sets the host of advertised listeners that have none. A real broker uses the canonical name
     /// of its machine.
     pub fn fill_advertised_host(&mut self, host: &str) {
-        for endpoint in &mut self.advertised_listeners {
+        for endpoint in
+            self.advertised_listeners.iter_mut().chain(&mut self.advertised_controller_listeners)
+        {
             if endpoint.host.is_empty() {
                 host.clone_into(&mut endpoint.host);
             }

@@ -2,14 +2,18 @@
 
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kraft::raft::{QuorumConfig, StorageFormat};
 use machine::{Duration, SortedMap, SortedSet};
 
 use super::config_type::parse_boolean;
 use super::endpoint::{Endpoint, parse_endpoints, split_list};
 use super::keys;
 use super::topic::{TOPIC_KEYS, TopicConfig, duration_from_millis};
-use super::{ConfigError, ConfigWarning, GroupConfig, KafkaConfig, TransactionConfig};
-use crate::mechanism::Mechanisms;
+use super::{
+    ConfigError, ConfigWarning, GroupConfig, KafkaConfig, ProcessRoles, TransactionConfig,
+    has_broker_key,
+};
+use crate::mechanism::{IsrWrite, Mechanisms};
 
 impl KafkaConfig {
     /// The config with these properties, and warnings about keys without effect. If a key is
@@ -57,17 +61,15 @@ struct BrokerProperties {
 impl BrokerProperties {
     fn check_values(&self, warnings: &mut Vec<ConfigWarning>) -> Result<(), ConfigError> {
         for (name, value) in &self.originals {
-            // This broker-side limit was added in 2.5 (KAFKA-9137).
-            let unborn = name == "fetch.max.bytes" && self.preset == Preset::V2_3;
             match keys::broker_key(name) {
-                Some(key) if !unborn => {
+                Some(key) if key.exists_in(self.preset) => {
                     key.config_type.check(name, value).map_err(|what| config_error(name, what))?;
                     let differs = key.default(self.preset) != Some(value);
                     if !key.is_modelled && differs {
                         warnings.push(ConfigWarning::NotModelled(name.clone()));
                     }
                 }
-                None if keys::is_unmodelled_key(name) => {
+                None if has_broker_key(name, self.preset) => {
                     warnings.push(ConfigWarning::NotModelled(name.clone()));
                 }
                 _ => warnings.push(ConfigWarning::UnknownKey(name.clone())),
@@ -77,10 +79,24 @@ impl BrokerProperties {
     }
 
     fn value(&self, name: &str) -> Option<&str> {
-        match self.originals.get(name) {
-            Some(value) => Some(value),
-            None => keys::broker_key(name).and_then(|key| key.default(self.preset)),
-        }
+        let key = keys::broker_key(name)?;
+        let given = self.originals.get(name).filter(|_| key.exists_in(self.preset));
+        given.map(String::as_str).or(key.default(self.preset))
+    }
+
+    fn list(&self, name: &str) -> impl Iterator<Item = &str> {
+        split_list(self.value(name).unwrap_or_default())
+    }
+
+    fn roles(&self) -> Option<ProcessRoles> {
+        let has = |role| self.list("process.roles").any(|given| given == role);
+        let (broker, controller) = (has("broker"), has("controller"));
+        (broker || controller).then_some(ProcessRoles { broker, controller })
+    }
+
+    /// Each of the two keys is the default of the other.
+    fn node_id(&self) -> BrokerId {
+        BrokerId(self.int("node.id").max(self.int("broker.id")))
     }
 
     fn optional_number(&self, name: &str) -> Option<i64> {
@@ -125,17 +141,26 @@ impl BrokerProperties {
         self.optional_number("log.retention.ms").or_else(minutes).unwrap_or_else(hours).max(-1)
     }
 
-    /// `KafkaConfig.validateValues`
-    fn check_rules(&self, listeners: &Listeners) -> Result<(), ConfigError> {
-        let require = |holds: bool, key: &str, what: &str| {
-            if holds { Ok(()) } else { Err(config_error(key, what)) }
-        };
+    fn check_zookeeper_rules(&self, listeners: &Listeners) -> Result<(), ConfigError> {
+        require(
+            self.preset.supports_zookeeper(),
+            "process.roles",
+            "Missing required configuration \"process.roles\" which has no default value.",
+        )?;
         require(
             self.value("zookeeper.connect").is_some(),
             "zookeeper.connect",
             "Missing required configuration \"zookeeper.connect\" which has no default value.",
         )?;
-        let id = self.number("broker.id");
+        require(
+            listeners.controller_names.is_empty(),
+            CONTROLLER_NAMES,
+            "controller.listener.names must be empty when not running in KRaft mode",
+        )?;
+        let id = self
+            .optional_number("node.id")
+            .filter(|id| *id != -1)
+            .unwrap_or(self.number("broker.id"));
         if self.boolean("broker.id.generation.enable") {
             require(
                 id >= -1 && id <= self.number("reserved.broker.max.id"),
@@ -145,6 +170,122 @@ impl BrokerProperties {
             )?;
         } else {
             require(id >= 0, "broker.id", "broker.id must be equal or greater than 0")?;
+        }
+        Ok(())
+    }
+
+    fn check_kraft_rules(
+        &self,
+        roles: ProcessRoles,
+        listeners: &Listeners,
+    ) -> Result<(), ConfigError> {
+        require(
+            self.preset.supports_kraft(),
+            "process.roles",
+            "the early access of KRaft in 2.8 is not simulated: use 3.9 or later",
+        )?;
+        require(
+            self.list("process.roles").count()
+                == usize::from(roles.broker) + usize::from(roles.controller),
+            "process.roles",
+            "Duplicate role names found in `process.roles`",
+        )?;
+        let id = self.node_id();
+        require(
+            id.0 >= 0,
+            "node.id",
+            "Missing configuration `node.id` which is required when `process.roles` is defined \
+             (i.e. when running in KRaft mode).",
+        )?;
+        let QuorumConfig { voters, bootstrap_servers, .. } = self.quorum_config()?;
+        require(
+            !voters.is_empty() || !bootstrap_servers.is_empty(),
+            VOTERS,
+            "If using process.roles, either controller.quorum.bootstrap.servers must contain the \
+             set of bootstrap controllers or controller.quorum.voters must contain a parseable set \
+             of controllers.",
+        )?;
+        let ids: Vec<_> = voters.iter().map(|(id, _)| id.to_string()).collect();
+        let (role, must) = match roles.controller {
+            true => ("the 'controller'", "must"),
+            false => ("just the 'broker'", "must not"),
+        };
+        require(
+            ids.is_empty() || ids.contains(&id.to_string()) == roles.controller,
+            VOTERS,
+            &format!(
+                "If process.roles contains {role} role, the node id {id} {must} be included in the \
+                 set of voters {VOTERS}=Set({})",
+                ids.join(", ")
+            ),
+        )?;
+        // With 0, a node would act again and again without any time passing.
+        for key in [
+            "broker.heartbeat.interval.ms",
+            "broker.session.timeout.ms",
+            "controller.quorum.election.timeout.ms",
+            "controller.quorum.fetch.timeout.ms",
+            "controller.quorum.request.timeout.ms",
+            "unclean.leader.election.interval.ms",
+        ] {
+            require(self.number(key) > 0, key, "less than 1 ms is not simulated")?;
+        }
+        listeners.check_controller_listeners(roles)
+    }
+
+    fn quorum_config(&self) -> Result<QuorumConfig, ConfigError> {
+        const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
+        let address = |text: &str| {
+            let endpoint =
+                Endpoint::parse(text).or_else(|| Endpoint::parse(&format!("://{text}")))?;
+            Some(format!("{}:{}", endpoint.host, endpoint.port))
+        };
+        let invalid = |key: &str, entry: &str, form: &str| {
+            let hint = format!("Each entry should be in the form `{form}`.");
+            config_error(key, format!("Invalid value {entry} for configuration {key}: {hint}"))
+        };
+        let (mut voters, mut bootstrap_servers) = (SortedMap::new(), Vec::new());
+        for entry in self.list(VOTERS) {
+            let voter = entry.split_once('@').and_then(|(id, at)| id.parse().ok().zip(address(at)));
+            let (id, at) = voter.ok_or_else(|| invalid(VOTERS, entry, "{id}@{host}:{port}"))?;
+            voters.insert(BrokerId(id), at);
+        }
+        for entry in self.list(BOOTSTRAP) {
+            bootstrap_servers
+                .push(address(entry).ok_or_else(|| invalid(BOOTSTRAP, entry, "{host}:{port}"))?);
+        }
+        let retention_ms = self.number("metadata.max.retention.ms");
+        Ok(QuorumConfig {
+            voters: voters.into_iter().collect(),
+            bootstrap_servers,
+            election_timeout: self.duration("controller.quorum.election.timeout.ms"),
+            election_backoff_max: self.duration("controller.quorum.election.backoff.max.ms"),
+            fetch_timeout: self.duration("controller.quorum.fetch.timeout.ms"),
+            append_linger: self.duration("controller.quorum.append.linger.ms"),
+            request_timeout: self.duration("controller.quorum.request.timeout.ms"),
+            retry_backoff: self.duration("controller.quorum.retry.backoff.ms"),
+            segment_bytes: self.non_negative("metadata.log.segment.bytes").into(),
+            segment_time: self.duration("metadata.log.segment.ms"),
+            snapshot_max_bytes: self
+                .number("metadata.log.max.record.bytes.between.snapshots")
+                .unsigned_abs(),
+            snapshot_max_interval: self.duration("metadata.log.max.snapshot.interval.ms"),
+            retention_bytes: u64::try_from(self.number("metadata.max.retention.bytes")).ok(),
+            retention_time: (retention_ms >= 0).then(|| duration_from_millis(retention_ms)),
+        })
+    }
+
+    /// `KafkaConfig.validateValues`
+    fn check_rules(&self, listeners: &Listeners) -> Result<(), ConfigError> {
+        let ids = [self.int("node.id"), self.int("broker.id")];
+        require(
+            ids[0] == ids[1] || ids.contains(&-1),
+            "node.id",
+            "You must set `node.id` to the same value as `broker.id`.",
+        )?;
+        match self.roles() {
+            Some(roles) => self.check_kraft_rules(roles, listeners)?,
+            None => self.check_zookeeper_rules(listeners)?,
         }
         require(self.roll_ms() >= 1, "log.roll.ms", "log.roll.ms must be equal or greater than 1")?;
         require(
@@ -175,7 +316,7 @@ impl BrokerProperties {
             "replica.fetch.wait.max.ms should always be less than or equal to \
              replica.lag.time.max.ms to prevent frequent changes in ISR",
         )?;
-        listeners.check()
+        if self.roles().is_none_or(|roles| roles.broker) { listeners.check() } else { Ok(()) }
     }
 
     fn log_dir(&self) -> Option<&str> {
@@ -227,6 +368,7 @@ impl BrokerProperties {
 
     fn transaction_config(&self) -> TransactionConfig {
         TransactionConfig {
+            id_expiration: self.duration("transactional.id.expiration.ms"),
             timeout_max: self.duration("transaction.max.timeout.ms"),
             load_buffer_bytes: self.non_negative("transaction.state.log.load.buffer.size"),
             topic_replication_factor: self.int("transaction.state.log.replication.factor"),
@@ -245,7 +387,7 @@ impl BrokerProperties {
         listeners: Listeners,
         mechanisms: Mechanisms,
     ) -> Result<KafkaConfig, ConfigError> {
-        let id = BrokerId(self.int("broker.id"));
+        let id = self.node_id();
         if !id.is_some() {
             return Err(config_error("broker.id", "ids are not generated: set one"));
         }
@@ -254,7 +396,27 @@ impl BrokerProperties {
         Ok(KafkaConfig {
             id,
             preset: self.preset,
-            mechanisms,
+            mechanisms: match self.roles() {
+                Some(_) => Mechanisms { isr_write: IsrWrite::AlterPartition, ..mechanisms },
+                None => mechanisms,
+            },
+            kraft_mechanisms: kraft::mechanism::Mechanisms::of(self.preset),
+            roles: self.roles(),
+            quorum: self.quorum_config()?,
+            format: StorageFormat::default(),
+            controller_listener_names: listeners.controller_names,
+            controller_listeners: listeners.controller,
+            advertised_controller_listeners: listeners.advertised_controller,
+            metadata_log_dir: self
+                .value("metadata.log.dir")
+                .or(self.log_dir())
+                .unwrap_or_default()
+                .to_owned(),
+            broker_heartbeat_interval: self.duration("broker.heartbeat.interval.ms"),
+            broker_session_timeout: self.duration("broker.session.timeout.ms"),
+            initial_registration_timeout: self.duration("initial.broker.registration.timeout.ms"),
+            metadata_idle_interval_max: self.duration("metadata.max.idle.interval.ms"),
+            unclean_election_interval: self.duration("unclean.leader.election.interval.ms"),
             zookeeper_connect: self.value("zookeeper.connect").unwrap_or_default().to_owned(),
             zookeeper_session_timeout: session,
             zookeeper_connection_timeout: self
@@ -294,7 +456,7 @@ impl BrokerProperties {
                 .duration("replica.high.watermark.checkpoint.interval.ms"),
             fetch_bytes_max: match self.preset {
                 Preset::V2_3 => i32::MAX,
-                Preset::V2_5 | Preset::Fixed => self.int("fetch.max.bytes"),
+                _ => self.int("fetch.max.bytes"),
             },
             recovery_point_checkpoint_interval: self
                 .duration("log.flush.offset.checkpoint.interval.ms"),
@@ -305,7 +467,10 @@ impl BrokerProperties {
             cleaner_backoff: self
                 .boolean("log.cleaner.enable")
                 .then(|| self.duration("log.cleaner.backoff.ms")),
-            producer_expiration: self.duration("transactional.id.expiration.ms"),
+            producer_expiration: self.duration(match self.preset >= Preset::V3_9 {
+                true => "producer.id.expiration.ms",
+                false => "transactional.id.expiration.ms",
+            }),
             index_bytes_max: self.non_negative("log.index.size.max.bytes"),
             group: self.group_config(),
             transaction: self.transaction_config(),
@@ -317,6 +482,12 @@ impl BrokerProperties {
 }
 
 const HOUR: i64 = 3_600_000;
+const VOTERS: &str = "controller.quorum.voters";
+const CONTROLLER_NAMES: &str = "controller.listener.names";
+
+fn require(holds: bool, key: &str, what: &str) -> Result<(), ConfigError> {
+    if holds { Ok(()) } else { Err(config_error(key, what)) }
+}
 
 fn config_error(key: &str, what: impl Into<String>) -> ConfigError {
     ConfigError { key: key.to_owned(), message: what.into() }
@@ -328,13 +499,30 @@ struct Listeners {
     listeners: Vec<Endpoint>,
     advertised: Vec<Endpoint>,
     inter_broker: String,
+    controller_names: Vec<String>,
+    controller: Vec<Endpoint>,
+    advertised_controller: Vec<Endpoint>,
 }
 
 impl Listeners {
     fn from_properties(given: &BrokerProperties) -> Result<Self, ConfigError> {
-        let protocols = security_protocol_map(given.value(PROTOCOL_MAP).unwrap_or_default())?;
+        let mut protocols = security_protocol_map(given.value(PROTOCOL_MAP).unwrap_or_default())?;
+        let controller_names: Vec<_> =
+            given.list(CONTROLLER_NAMES).map(str::to_ascii_uppercase).collect();
+        // `effectiveListenerSecurityProtocolMap`
+        let mut names = given.list("listeners").chain(given.list(CONTROLLER_NAMES));
+        if !given.originals.contains_key(PROTOCOL_MAP)
+            && !names.any(|name| name.starts_with("SSL") || name.starts_with("SASL_"))
+        {
+            for name in &controller_names {
+                protocols.insert(name.clone(), "PLAINTEXT".to_owned());
+            }
+        }
         let read = |key: &str, text: &str| {
-            parse_endpoints(text, &protocols).map_err(|what| config_error(key, what))
+            // Advertised listeners may share a port since 2.7 (KAFKA-10478).
+            let needs_distinct_ports = key == "listeners" || given.preset < Preset::V2_8;
+            parse_endpoints(text, &protocols, needs_distinct_ports)
+                .map_err(|what| config_error(key, what))
         };
         let host = given.value("host.name").unwrap_or_default();
         let port = given.number("port");
@@ -353,7 +541,81 @@ impl Listeners {
             None => bound.clone(),
         };
         let inter_broker = inter_broker_listener(given, &protocols)?;
-        Ok(Self { protocols, listeners: bound, advertised, inter_broker })
+        let is_controllers = |endpoint: &Endpoint| controller_names.contains(&endpoint.name);
+        let (controller, listeners): (Vec<_>, _) = bound.into_iter().partition(is_controllers);
+        let (explicit, advertised): (Vec<_>, _) = advertised.into_iter().partition(is_controllers);
+        let advertised_controller = controller_names
+            .iter()
+            .filter_map(|name| {
+                let is_named = |endpoint: &&Endpoint| endpoint.name == *name;
+                if given.value("advertised.listeners").is_some()
+                    && let Some(endpoint) = explicit.iter().find(is_named)
+                {
+                    return Some(endpoint.clone());
+                }
+                // Only 3.9.0 refuses to start here instead (KAFKA-18281).
+                let mut endpoint = controller.iter().find(is_named)?.clone();
+                if endpoint.host == "0.0.0.0" {
+                    endpoint.host.clear();
+                }
+                Some(endpoint)
+            })
+            .collect();
+        Ok(Self {
+            protocols,
+            listeners,
+            advertised,
+            inter_broker,
+            controller_names,
+            controller,
+            advertised_controller,
+        })
+    }
+
+    fn check_controller_listeners(&self, roles: ProcessRoles) -> Result<(), ConfigError> {
+        let role = match roles.controller {
+            true => "the KRaft controller role",
+            false => "KRaft with just the broker role",
+        };
+        let names_must = |holds: bool, rule: &str| {
+            require(
+                holds,
+                CONTROLLER_NAMES,
+                &format!("{CONTROLLER_NAMES} must {rule} when running {role}"),
+            )
+        };
+        let listed = "appearing in the 'listeners' configuration";
+        if roles.controller {
+            require(
+                roles.broker || self.listeners.is_empty(),
+                "listeners",
+                "The listeners config must only contain KRaft controller listeners from \
+                 controller.listener.names when process.roles=controller",
+            )?;
+            names_must(
+                !self.controller.is_empty(),
+                &format!("contain at least one value {listed}"),
+            )?;
+            let are_bound = self.controller.len() == self.controller_names.len();
+            names_must(are_bound, &format!("only contain values {listed}"))?;
+        } else {
+            names_must(!self.controller_names.is_empty(), "contain at least one value")?;
+            names_must(self.controller.is_empty(), &format!("not contain a value {listed}"))?;
+        }
+        for name in &self.controller_names {
+            let what = format!(
+                "Controller listener with name {name} defined in {CONTROLLER_NAMES} not found in \
+                 {PROTOCOL_MAP}"
+            );
+            require(self.protocols.contains_key(name), CONTROLLER_NAMES, &what)?;
+        }
+        require(
+            !roles.broker || !self.advertised.is_empty(),
+            "advertised.listeners",
+            "There must be at least one broker advertised listener. Perhaps all listeners appear \
+             in controller.listener.names?",
+        )?;
+        check_routable(&self.advertised_controller)
     }
 
     fn check(&self) -> Result<(), ConfigError> {
@@ -385,19 +647,12 @@ impl Listeners {
                 ),
             ));
         }
-        if self.advertised.iter().any(|endpoint| endpoint.host == "0.0.0.0") {
-            return Err(config_error(
-                "advertised.listeners",
-                "advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a \
-                 routable IP address.",
-            ));
-        }
-        Ok(())
+        check_routable(&self.advertised)
     }
 
     /// All listeners use PLAINTEXT here.
     fn add_warnings(&self, warnings: &mut Vec<ConfigWarning>) {
-        for Endpoint { name, .. } in &self.listeners {
+        for Endpoint { name, .. } in self.listeners.iter().chain(&self.controller) {
             match self.protocols.get(name) {
                 Some(protocol) if protocol != "PLAINTEXT" => {
                     let text =
@@ -408,6 +663,15 @@ impl Listeners {
             }
         }
     }
+}
+
+fn check_routable(advertised: &[Endpoint]) -> Result<(), ConfigError> {
+    require(
+        advertised.iter().all(|endpoint| endpoint.host != "0.0.0.0"),
+        "advertised.listeners",
+        "advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP \
+         address.",
+    )
 }
 
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";

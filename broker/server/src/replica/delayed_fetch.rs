@@ -289,6 +289,7 @@ impl DelayedFetch {
                     log_start_offset: result.log_start_offset,
                     last_stable_offset: result.last_stable_offset,
                     aborted_transactions: result.aborted_transactions.take(),
+                    diverging_epoch: None,
                     records: std::mem::take(&mut result.records),
                 });
             }

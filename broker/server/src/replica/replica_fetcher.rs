@@ -141,7 +141,9 @@ impl ReplicaFetcher {
             fetch: latest(Api::Fetch, 8),
             offset_for_leader_epoch: match config.mechanisms.truncation {
                 Truncation::ByHighWatermark | Truncation::ByLeaderEpoch => 0,
-                Truncation::ByLeaderEpochRepeated => latest(Api::OffsetForLeaderEpoch, 1),
+                Truncation::ByLeaderEpochRepeated | Truncation::OnFetch => {
+                    latest(Api::OffsetForLeaderEpoch, 1)
+                }
             },
             list_offsets: latest(Api::ListOffsets, 3),
         };
@@ -507,7 +509,7 @@ impl ReplicaFetcher {
             session_epoch: self.session.epoch,
             partitions,
             forgotten_topics,
-            isolation_level: 0,
+            ..FetchRequest::default()
         };
         (body.into(), FetcherRequest::Fetch { full })
     }
@@ -534,6 +536,7 @@ impl ReplicaFetcher {
             fetch_offset: position.fetch_offset,
             log_start_offset: position.log_start_offset,
             max_bytes: self.config.replica_fetch_bytes_max,
+            ..FetchPartition::default()
         });
         if let Some(known) = known {
             known.position = position;

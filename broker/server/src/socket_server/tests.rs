@@ -197,7 +197,10 @@ fn a_client_that_is_too_new_is_told_which_versions_there_are() {
     assert_eq!(first.error_code, error::UNSUPPORTED_VERSION);
     let keys: Vec<_> = first.api_keys.iter().map(|api| (api.api_key, api.max_version)).collect();
     assert_eq!(keys, [(18, 3)]);
-    assert_eq!((second.error_code, second.api_keys.len()), (error::NONE, Api::ALL.len()));
+    assert_eq!(
+        (second.error_code, second.api_keys.len()),
+        (error::NONE, ApiVersionRanges::for_preset(Preset::V2_5).ranges.len())
+    );
 }
 
 #[test]

@@ -231,9 +231,7 @@ pub fn reassigning_topic_json(
     let (adding, removing) = (entries(|one| &one.adding), entries(|one| &one.removing));
     let (version, reassignment) = match preset {
         Preset::V2_3 => (1, String::new()),
-        Preset::V2_5 | Preset::Fixed => {
-            (2, format!(r#","adding_replicas":{{{adding}}},"removing_replicas":{{{removing}}}"#))
-        }
+        _ => (2, format!(r#","adding_replicas":{{{adding}}},"removing_replicas":{{{removing}}}"#)),
     };
     format!(r#"{{"version":{version},"partitions":{{{partitions}}}{reassignment}}}"#).into()
 }

@@ -107,6 +107,7 @@ impl Session {
             fetch_offset: Offset::ZERO,
             log_start_offset: Offset::UNKNOWN,
             max_bytes: 10_000,
+            ..FetchPartition::default()
         }];
         let request = FetchRequest {
             isolation_level: 1,

@@ -35,6 +35,7 @@ pub fn fetch(replica: i32, session: (i32, i32), partitions: &[(i32, i64, i32)]) 
         fetch_offset: Offset(*offset),
         log_start_offset: Offset::UNKNOWN,
         max_bytes: 1_048_576,
+        ..FetchPartition::default()
     });
     FetchRequest {
         replica_id: BrokerId(replica),

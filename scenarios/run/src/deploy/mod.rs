@@ -466,7 +466,7 @@ impl Deployment {
         // `request.timeout.ms` of 2.3, and `default.api.timeout.ms` of 2.5 (KIP-533).
         let default = match self.preset {
             Preset::V2_3 => Duration::from_secs(120),
-            Preset::V2_5 | Preset::Fixed => Duration::from_secs(60),
+            _ => Duration::from_secs(60),
         };
         let kind = AdminConfig {
             step_id: Arc::from(&*name),

@@ -152,7 +152,8 @@ impl TransactionCoordinator {
 
     fn run_task(&mut self, task: PeriodicTask, cx: &mut BrokerContext<'_>) {
         let now = cx.wall_time().as_millis();
-        let expired = now.saturating_sub_unsigned(self.config.producer_expiration.as_millis());
+        let expired =
+            now.saturating_sub_unsigned(self.config.transaction.id_expiration.as_millis());
         let has_defect = |defect| self.config.mechanisms.has_defect(defect);
         let mut transitions = Vec::new();
         for (&partition, owned) in self.partitions.iter().filter(|(_, it)| it.reader.is_none()) {

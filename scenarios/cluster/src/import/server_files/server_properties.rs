@@ -112,7 +112,7 @@ impl ServerProperties<'_> {
             location: reading.location(&self.file.start),
             version: match preset {
                 Preset::V2_3 => Version::assumed(2, 3, 0),
-                Preset::V2_5 | Preset::Fixed => Version::assumed(2, 5, 0),
+                _ => Version::assumed(2, 5, 0),
             },
             ports: Vec::new(),
             mounts: Vec::new(),
