@@ -129,7 +129,7 @@ fn new_frame(body: &impl Body) -> Vec<u8> {
     frame
 }
 
-fn finish_frame(mut frame: Vec<u8>) -> Bytes {
+pub fn finish_frame(mut frame: Vec<u8>) -> Bytes {
     let length = i32::try_from(frame.len() - 4).expect("a message is far smaller than 2 GiB");
     frame[..4].copy_from_slice(&length.to_be_bytes());
     Bytes::from(frame)

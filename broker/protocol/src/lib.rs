@@ -17,6 +17,7 @@ mod guard;
 pub mod id;
 pub mod partition_map;
 pub mod produce;
+pub mod quorum;
 pub mod record_batch;
 pub mod topic_names;
 

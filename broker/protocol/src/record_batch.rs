@@ -160,6 +160,11 @@ pub fn in_transaction(batch: &Bytes, producer: ProducerIdAndEpoch, base_sequence
     with_producer_state(batch, producer, base_sequence, TRANSACTIONAL)
 }
 
+/// The batch as a control batch without a producer, as in the metadata log.
+pub fn as_control(batch: &Bytes) -> Bytes {
+    with_producer_state(batch, ProducerIdAndEpoch::NONE, -1, CONTROL)
+}
+
 fn with_producer_state(
     batch: &Bytes,
     producer: ProducerIdAndEpoch,

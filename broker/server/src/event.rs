@@ -22,6 +22,8 @@ pub type PartitionLeaders = Arc<[(TopicPartition, BrokerId, Arc<[BrokerId]>)]>;
 pub enum BrokerEvent {
     /// An event of the ZooKeeper client.
     Session(ClientCnxnEvent),
+    /// An event of the replica of the metadata log.
+    Raft(kraft::raft::RaftEvent),
 
     // -- startup and shutdown
     /// The logs were loaded. Emitted once per start, before any request is served.
@@ -420,6 +422,7 @@ impl machine::Event for BrokerEvent {
     fn level(&self) -> Level {
         match self {
             Self::Session(event) => event.level(),
+            Self::Raft(event) => event.level(),
             // The first leader of a new partition is routine.
             Self::LeaderAndIsrWritten { reason: StateChangeReason::Created, .. } => Level::Info,
             Self::StartupFailed(_)
@@ -462,6 +465,7 @@ impl machine::Event for BrokerEvent {
     fn coverage_mark(&self) -> Option<&'static str> {
         Some(match self {
             Self::Session(event) => return event.coverage_mark(),
+            Self::Raft(event) => return event.coverage_mark(),
             Self::ControllerElected { .. } => "controller-elected",
             Self::ControllerResigned { .. } => "controller-resigned",
             Self::LeaderAndIsrWritten { reason, .. } => match reason {
@@ -512,6 +516,7 @@ impl fmt::Display for BrokerEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Session(event) => event.fmt(f),
+            Self::Raft(event) => event.fmt(f),
             Self::LogsLoaded { clean_shutdown, replicas } => {
                 let shutdown = if *clean_shutdown { "a clean" } else { "an unclean" };
                 write!(f, "loaded {} logs after {shutdown} shutdown", replicas.len())

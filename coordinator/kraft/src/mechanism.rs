@@ -14,7 +14,8 @@ pub enum PreVote {
     /// Up to 3.9: a voter without a leader raises its epoch again and again. When it returns from a
     /// network partition, it forces an election.
     Off,
-    /// Since 4.0 (KIP-996): it raises its epoch only if a majority would vote for it.
+    /// Since 4.0 (KIP-996): it raises its epoch only if a majority would vote for it. While it
+    /// knows no leader, it also looks for one with fetches (KAFKA-17030).
     #[default]
     On,
 }
@@ -37,10 +38,38 @@ pub enum CommitPropagation {
 #[non_exhaustive]
 pub enum InjectedDefect {
     // The quorum
-    /// A voter grants its vote to a candidate with an older log.
+    /// A leader that is restarted goes on leading in its epoch (RF-1).
+    RestartsAsLeader,
+    /// Votes are not written to `quorum-state`, so a restarted voter can vote again (RF-2).
+    ForgetsVote,
+    /// A voter grants its vote to a candidate with an older log (RF-3).
     VotesWithoutComparingLogs,
-    /// A leader that no majority fetches from stays the leader, as before 3.7 (KAFKA-15489).
+    /// A voter fetches the next records before it has flushed the last ones (RF-4).
+    FetchesWithoutFlushing,
+    /// A change of the voters is committed by a majority of the old ones (RF-4).
+    CommitsWithOldVoters,
+    /// A new leader begins with the high watermark that it knew as a follower (RF-5).
+    KeepsOldHighWatermark,
+    /// A leader commits records of earlier epochs as soon as a majority has them (RF-5).
+    CommitsOldEpochsByCounting,
+    /// A leader ignores the last epoch of a follower's log (RF-6).
+    ComparesOnlyOffsets,
+    /// A follower whose log has diverged removes all of it (RF-7).
+    TruncatesBelowHighWatermark,
+    /// Retention deletes records that no snapshot contains (RF-8).
+    DeletesLogWithoutSnapshot,
+    /// A leader changes the voters while the last change is not committed (RF-9).
+    ChangesTwoVotersAtOnce,
+    /// A voter whose pre-vote times out becomes a candidate (RF-10).
+    StandsWithoutPreVotes,
+    /// A follower grants all pre-votes although it fetches from its leader (RF-11).
+    GrantsPreVotesWhileFetching,
+    /// A leader without a majority stays the leader, as before 3.7 (KAFKA-15489) (RF-12).
     SkipsCheckQuorum,
+    /// A candidate waits for its votes for ever (RF-13).
+    NeverRepeatsElection,
+    /// A voter that has lost its pre-vote does not return to its leader (RF-14).
+    StaysProspective,
     // The controller
 }
 

@@ -1,51 +1,32 @@
-//! The Raft of `__cluster_metadata`.
+//! The Raft of `__cluster_metadata` (KIP-595), in which followers pull the log from their leader.
+//! Controllers are its voters, brokers its observers. Begin with [`KafkaRaftClient`].
+//!
+//! Not simulated: the negotiation of versions between replicas, UpdateRaftVoter, the upgrade of a
+//! static quorum to a dynamic one, and the index and checkpoint files beside the log.
 
-use kafka_wire::api_versions::Preset;
-use kafka_wire::id::{BrokerId, Uuid};
-use machine::Duration;
+mod batch;
+mod config;
+mod control_record;
+mod event;
+mod io_queue;
+mod kafka_raft_client;
+mod leader_state;
+mod listener;
+mod messages;
+mod metadata_log;
+mod quorum_state;
+mod quorum_state_store;
+mod request_manager;
+mod snapshot;
+mod storage;
+#[cfg(test)]
+mod tests;
+mod voter_set;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RaftConfig {
-    pub node_id: BrokerId,
-    pub is_controller: bool,
-    pub preset: Preset,
-    pub mechanisms: crate::mechanism::Mechanisms,
-    pub metadata_log_dir: String,
-    pub listener_name: String,
-    pub advertised_address: Option<String>,
-    pub quorum: QuorumConfig,
-    pub format: StorageFormat,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct QuorumConfig {
-    pub voters: Vec<(BrokerId, String)>,
-    pub bootstrap_servers: Vec<String>,
-    pub election_timeout: Duration,
-    pub election_backoff_max: Duration,
-    pub fetch_timeout: Duration,
-    pub append_linger: Duration,
-    pub request_timeout: Duration,
-    pub retry_backoff: Duration,
-    pub segment_bytes: u64,
-    pub segment_time: Duration,
-    pub snapshot_max_bytes: u64,
-    pub snapshot_max_interval: Duration,
-    pub retention_bytes: Option<u64>,
-    pub retention_time: Option<Duration>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct StorageFormat {
-    pub cluster_id: String,
-    pub initial_controllers: InitialControllers,
-    pub force_standalone: bool,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub enum InitialControllers {
-    #[default]
-    None,
-    Standalone,
-    List(Vec<(BrokerId, String, Uuid)>),
-}
+pub use batch::{Batch, OffsetAndEpoch};
+pub use config::{InitialControllers, QuorumConfig, RaftConfig, StorageFormat};
+pub use event::{LeaderAndEpoch, RaftContext, RaftEvent, RaftOutput, RaftRole};
+pub use kafka_raft_client::KafkaRaftClient;
+pub use messages::{api_versions, is_raft_request};
+pub use quorum_state_store::ElectionState;
+pub use voter_set::ReplicaKey;

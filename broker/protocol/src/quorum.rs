@@ -1,0 +1,202 @@
+//! Frames of the metadata quorum, and the messages with which admin tools describe and change it.
+//! The messages that only its replicas exchange are in the crate `kraft`.
+
+use bytes::{BufMut, Bytes};
+use machine::address::split_host_port;
+
+use crate::flexible::{Flexible, FlexibleReader};
+use crate::flexible_structs;
+use crate::frame::finish_frame;
+use crate::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+
+pub const METADATA_TOPIC: &str = "__cluster_metadata";
+const METADATA_TOPIC_ID: Uuid = Uuid(1);
+
+/// The APIs of the quorum with their keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QuorumApi {
+    Fetch = 1,
+    /// A leader calls it on a controller before it adds that to the voters.
+    ApiVersions = 18,
+    Vote = 52,
+    BeginQuorumEpoch = 53,
+    EndQuorumEpoch = 54,
+    DescribeQuorum = 55,
+    FetchSnapshot = 59,
+    AddRaftVoter = 80,
+    RemoveRaftVoter = 81,
+}
+
+/// The header of a request, without its client id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QuorumRequestHeader {
+    pub api: QuorumApi,
+    pub version: i16,
+    pub correlation_id: i32,
+}
+
+impl QuorumRequestHeader {
+    /// The frame of the request, with its length prefix.
+    pub fn request(self, client_id: &str, body: &impl Flexible) -> Bytes {
+        let mut frame = Vec::with_capacity(256);
+        frame.put_i32(0);
+        frame.put_i16(self.api as i16);
+        frame.put_i16(self.version);
+        frame.put_i32(self.correlation_id);
+        frame.put_i16(i16::try_from(client_id.len()).expect("client ids are short"));
+        frame.put_slice(client_id.as_bytes());
+        frame.push(0);
+        body.write(&mut frame, self.version);
+        finish_frame(frame)
+    }
+
+    /// The frame of the response, with its length prefix.
+    pub fn response(self, body: &impl Flexible) -> Bytes {
+        let mut frame = Vec::with_capacity(256);
+        frame.put_i32(0);
+        frame.put_i32(self.correlation_id);
+        frame.push(0);
+        body.write(&mut frame, self.version);
+        finish_frame(frame)
+    }
+
+    /// The header and the body of a request of this API.
+    pub fn read(api: QuorumApi, frame: Bytes) -> Option<(Self, FlexibleReader)> {
+        let mut reader = FlexibleReader::new(frame, 0);
+        reader.take(2)?;
+        reader.version = i16::read(&mut reader)?;
+        let correlation_id = i32::read(&mut reader)?;
+        let client_id_length = i16::read(&mut reader)?;
+        reader.take(client_id_length.max(0) as u32)?;
+        reader.tagged_fields(&mut |_, _| Some(()))?;
+        Some((Self { api, version: reader.version, correlation_id }, reader))
+    }
+
+    /// The body of the response to this request.
+    pub fn read_response(self, frame: Bytes) -> Option<FlexibleReader> {
+        let mut reader = FlexibleReader::new(frame, self.version);
+        i32::read(&mut reader).filter(|id| *id == self.correlation_id)?;
+        if self.api != QuorumApi::ApiVersions {
+            reader.tagged_fields(&mut |_, _| Some(()))?;
+        }
+        Some(reader)
+    }
+}
+
+/// The topics and partitions of a message: `__cluster_metadata-0` with the fields `P`, or nothing
+/// after an error. Any other partition makes the message invalid. `BY_ID`: the message has the id of
+/// the topic instead of its name.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MetadataPartition<P, const BY_ID: bool = false>(pub Option<P>);
+
+impl<P: Flexible, const BY_ID: bool> Flexible for MetadataPartition<P, BY_ID> {
+    fn read(reader: &mut FlexibleReader) -> Option<Self> {
+        let topics = reader.unsigned_varint()?.checked_sub(1)?;
+        if topics == 0 {
+            return Some(Self(None));
+        }
+        let is_metadata = match BY_ID {
+            true => Uuid::read(reader)? == METADATA_TOPIC_ID,
+            false => Bytes::read(reader)? == METADATA_TOPIC,
+        };
+        if topics != 1 || !is_metadata || reader.take(5)? != ONLY_PARTITION_0 {
+            return None;
+        }
+        let partition = P::read(reader)?;
+        reader.tagged_fields(&mut |_, _| Some(()))?;
+        Some(Self(Some(partition)))
+    }
+
+    fn write(&self, out: &mut Vec<u8>, version: i16) {
+        let Some(partition) = &self.0 else { return out.push(1) };
+        out.push(2);
+        match BY_ID {
+            true => METADATA_TOPIC_ID.write(out, version),
+            false => Bytes::from(METADATA_TOPIC).write(out, version),
+        }
+        out.put_slice(ONLY_PARTITION_0);
+        partition.write(out, version);
+        out.push(0);
+    }
+}
+
+/// The length of an array of one partition, and the index with which that begins.
+const ONLY_PARTITION_0: &[u8] = &[2, 0, 0, 0, 0];
+
+flexible_structs! {
+    struct QuorumListener {
+        name: String,
+        host: String,
+        port: u16,
+    }
+
+    struct DescribeQuorumRequest {
+        partition: MetadataPartition<DescribeQuorumPartition>,
+    }
+
+    struct DescribeQuorumPartition {}
+
+    struct DescribeQuorumResponse {
+        error_code: i16,
+        error_message: Option<String> [2..],
+        partition: MetadataPartition<QuorumInfo>,
+        nodes: Vec<QuorumNode> [2..],
+    }
+
+    struct QuorumInfo {
+        error_code: i16,
+        error_message: Option<String> [2..],
+        leader_id: BrokerId,
+        leader_epoch: LeaderEpoch,
+        high_watermark: Offset,
+        voters: Vec<QuorumReplica>,
+        observers: Vec<QuorumReplica>,
+    }
+
+    /// What the leader knows of a voter or an observer. Times are ms since 1970.
+    struct QuorumReplica {
+        id: BrokerId,
+        directory_id: Uuid [2..],
+        log_end_offset: Offset = Offset::UNKNOWN,
+        last_fetch_timestamp: i64 [1..] = -1,
+        last_caught_up_timestamp: i64 [1..] = -1,
+    }
+
+    struct QuorumNode {
+        id: BrokerId,
+        listeners: Vec<QuorumListener>,
+    }
+
+    struct AddRaftVoterRequest {
+        cluster_id: Option<String>,
+        timeout_ms: i32,
+        voter_id: BrokerId,
+        voter_directory_id: Uuid,
+        listeners: Vec<QuorumListener>,
+    }
+
+    struct RemoveRaftVoterRequest {
+        cluster_id: Option<String>,
+        voter_id: BrokerId,
+        voter_directory_id: Uuid,
+    }
+
+    /// The response to AddRaftVoter and to RemoveRaftVoter.
+    struct RaftVoterResponse {
+        throttle_time_ms: i32,
+        error_code: i16,
+        error_message: Option<String>,
+    }
+}
+
+impl QuorumListener {
+    /// `address` is `host:port`.
+    pub fn new(name: &str, address: &str) -> Self {
+        let (host, port) = split_host_port(address).unwrap_or((address, 0));
+        Self { name: name.into(), host: host.into(), port }
+    }
+
+    pub fn address(&self) -> String {
+        format!("{}:{}", self.host, self.port)
+    }
+}

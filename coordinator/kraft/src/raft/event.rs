@@ -1,0 +1,188 @@
+//! What a replica of the metadata log reports to checks and timelines ([`RaftEvent`]), and to the
+//! server in which it runs ([`RaftOutput`]).
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+use machine::{Context, Event, Level};
+use serde::Serialize;
+
+use super::batch::{Batch, OffsetAndEpoch};
+use super::quorum_state_store::ElectionState;
+use super::voter_set::ReplicaKey;
+
+pub type RaftContext<'a> = Context<'a, RaftEvent>;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LeaderAndEpoch {
+    pub leader: Option<BrokerId>,
+    pub epoch: LeaderEpoch,
+}
+
+/// Responses, and the calls of `RaftClient.Listener`.
+#[derive(Debug)]
+pub enum RaftOutput {
+    /// The storage is formatted and was read.
+    Initialized,
+    /// The frame has its length prefix. Without a frame, the connection is to be closed.
+    Response {
+        request: u64,
+        frame: Option<Bytes>,
+    },
+    Commit(Batch),
+    /// These records replace the state of the listener.
+    LoadSnapshot {
+        id: OffsetAndEpoch,
+        records: Vec<Bytes>,
+    },
+    /// A new leader learns of its election only after all commits of earlier epochs.
+    LeaderChange(LeaderAndEpoch),
+    /// The listener is to create a snapshot of what was committed so far.
+    SnapshotDue(OffsetAndEpoch),
+    ShutdownComplete,
+    /// The process must exit.
+    FatalFault(String),
+}
+
+/// The states of a replica. `quorum_state.rs` has their transitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum RaftRole {
+    Unattached,
+    Prospective,
+    Candidate,
+    Leader,
+    Follower,
+    Resigned,
+}
+
+/// Each is emitted when the disk has done what comes before it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub enum RaftEvent {
+    /// The files were read after a start.
+    Recovered(Box<RecoveredReplica>),
+    /// The state or the vote has changed.
+    Transitioned {
+        role: RaftRole,
+        election: Box<ElectionState>,
+        is_voter: bool,
+    },
+    PreVoteGranted {
+        candidate: BrokerId,
+        epoch: LeaderEpoch,
+    },
+    /// The leader is about to resign because no majority fetches.
+    CheckQuorumFailed,
+    /// The leader is about to resign because it shuts down, was removed or was told to.
+    ResignRequested,
+    AppendedAsLeader {
+        batch: Box<Batch>,
+        crc: u32,
+    },
+    AppendedAsFollower {
+        end: OffsetAndEpoch,
+        crc: u32,
+    },
+    /// The whole log is on the disk.
+    Flushed,
+    Truncated {
+        end: OffsetAndEpoch,
+    },
+    HighWatermarkMoved(Offset),
+    /// The replica uses other voters. `appended_at`: the offset at which it, the leader, wrote them.
+    VotersChanged {
+        voters: Box<[ReplicaKey]>,
+        appended_at: Option<Offset>,
+    },
+    /// An operator makes this controller the only voter.
+    ForcedStandalone,
+    SnapshotCreated(OffsetAndEpoch),
+    /// The leader's snapshot has replaced the log.
+    SnapshotFetched(OffsetAndEpoch),
+    /// The listener begins again with this snapshot.
+    SnapshotLoaded(OffsetAndEpoch),
+    LogStartMoved(Offset),
+    /// The controller at this address belongs to another cluster.
+    InconsistentClusterId(Arc<str>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct RecoveredReplica {
+    pub directory_id: Uuid,
+    pub election: ElectionState,
+    pub log_end: OffsetAndEpoch,
+    pub snapshots: Vec<OffsetAndEpoch>,
+}
+
+impl Event for RaftEvent {
+    fn level(&self) -> Level {
+        match self {
+            Self::Transitioned { role: RaftRole::Leader, .. }
+            | Self::CheckQuorumFailed
+            | Self::VotersChanged { appended_at: Some(_), .. }
+            | Self::ForcedStandalone
+            | Self::InconsistentClusterId(_) => Level::Notice,
+            Self::Transitioned { is_voter: true, .. }
+            | Self::Truncated { .. }
+            | Self::SnapshotFetched(_) => Level::Info,
+            _ => Level::Debug,
+        }
+    }
+
+    fn coverage_mark(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::CheckQuorumFailed => "check-quorum-failed",
+            Self::Truncated { .. } => "metadata-truncated",
+            Self::SnapshotFetched(_) => "metadata-snapshot-fetched",
+            _ => return None,
+        })
+    }
+}
+
+impl fmt::Display for RaftEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Recovered(replica) => write!(f, "has the metadata up to {}", replica.log_end),
+            Self::Transitioned { role, election, .. } => {
+                match (role, election.leader, election.voted) {
+                    (RaftRole::Leader, ..) => write!(f, "leads the metadata quorum"),
+                    (RaftRole::Resigned, ..) => write!(f, "resigns as the leader of the quorum"),
+                    (RaftRole::Candidate, ..) => write!(f, "is a candidate"),
+                    (RaftRole::Prospective, ..) => write!(f, "asks for pre-votes"),
+                    (RaftRole::Follower, Some(id), _) => write!(f, "follows controller {id}"),
+                    (_, _, Some(voted)) => write!(f, "has voted for controller {}", voted.id),
+                    _ => write!(f, "knows no leader of the quorum"),
+                }?;
+                write!(f, " in epoch {}", election.epoch)
+            }
+            Self::PreVoteGranted { candidate, epoch } => {
+                write!(f, "grants controller {candidate} a pre-vote in epoch {epoch}")
+            }
+            Self::CheckQuorumFailed => write!(f, "gets no fetches from a majority of the voters"),
+            Self::ResignRequested => write!(f, "hands the quorum over to another leader"),
+            Self::AppendedAsLeader { batch, .. } => {
+                write!(f, "appends metadata up to {}", batch.end())
+            }
+            Self::AppendedAsFollower { end, .. } => write!(f, "copies metadata up to {end}"),
+            Self::Flushed => write!(f, "has flushed its metadata log"),
+            Self::Truncated { end } => write!(f, "truncates its metadata log to {end}"),
+            Self::HighWatermarkMoved(offset) => write!(f, "commits metadata up to offset {offset}"),
+            Self::VotersChanged { voters, appended_at } => {
+                let ids: Vec<_> = voters.iter().map(|voter| voter.id.0).collect();
+                match appended_at {
+                    Some(_) => write!(f, "changes the voters to {ids:?}"),
+                    None => write!(f, "knows the voters {ids:?}"),
+                }
+            }
+            Self::ForcedStandalone => write!(f, "is made the only voter by force"),
+            Self::SnapshotCreated(id) => write!(f, "writes a metadata snapshot at {id}"),
+            Self::SnapshotFetched(id) => write!(f, "has fetched the metadata snapshot at {id}"),
+            Self::SnapshotLoaded(id) => write!(f, "loads the metadata snapshot at {id}"),
+            Self::LogStartMoved(offset) => write!(f, "deletes metadata below offset {offset}"),
+            Self::InconsistentClusterId(address) => {
+                write!(f, "is refused by {address}: INCONSISTENT_CLUSTER_ID")
+            }
+        }
+    }
+}

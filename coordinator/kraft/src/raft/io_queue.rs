@@ -1,0 +1,141 @@
+//! The effects of Kafka's Raft thread, in their order.
+//!
+//! That thread blocks while it writes and syncs. Here it changes its memory at once and queues the
+//! rest: a response that is queued after a sync leaves after that sync. It handles no message and no
+//! timer until the queue is empty. Any error of the disk is fatal.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use machine::{AtomicFileWrite, AtomicWriteState, DiskError, Input, Ticket};
+
+use super::event::{RaftContext, RaftEvent, RaftOutput};
+
+pub enum FileOperation {
+    CreateDir,
+    Append(Bytes),
+    Truncate(u64),
+    Remove,
+    Sync,
+    SyncDir,
+}
+
+enum QueuedIo {
+    File(Arc<str>, FileOperation),
+    Replace(AtomicFileWrite),
+    Event(RaftEvent),
+    Output(RaftOutput),
+}
+
+#[derive(Default)]
+pub struct IoQueue {
+    queue: VecDeque<QueuedIo>,
+    waits_for: Option<Ticket>,
+    has_ended: bool,
+    /// Outputs that have passed the queue.
+    pub outputs: VecDeque<RaftOutput>,
+}
+
+impl IoQueue {
+    pub fn file(&mut self, path: &Arc<str>, operation: FileOperation) {
+        self.queue.push_back(QueuedIo::File(path.clone(), operation));
+    }
+
+    /// Replaces a file atomically and durably.
+    pub fn replace(&mut self, path: String, content: Bytes) {
+        self.queue.push_back(QueuedIo::Replace(AtomicFileWrite::new(path, content, true)));
+    }
+
+    pub fn emit(&mut self, event: RaftEvent) {
+        self.queue.push_back(QueuedIo::Event(event));
+    }
+
+    pub fn output(&mut self, output: RaftOutput) {
+        self.queue.push_back(QueuedIo::Output(output));
+    }
+
+    /// Ends the thread: nothing that is queued later will happen.
+    pub fn fail(&mut self, reason: String) {
+        self.output(RaftOutput::FatalFault(reason));
+    }
+
+    /// Blocks the thread until a call may be repeated, or ends it.
+    pub fn handle_error(&mut self, error: DiskError) {
+        if let DiskError::WouldBlock(ticket) = error {
+            self.waits_for = Some(ticket);
+        } else {
+            self.queue.clear();
+            self.fail(format!("the metadata log directory has failed ({error:?})"));
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    /// Handles an input of the disk. Returns whether the thread may have waited for it.
+    pub fn handle(&mut self, input: &Input, ticket: Ticket, cx: &mut RaftContext<'_>) -> bool {
+        match (self.waits_for, self.queue.front_mut()) {
+            (Some(awaited), _) if awaited == ticket => {
+                self.waits_for = None;
+                if let Input::Synced { result: Err(error), .. } = input {
+                    self.handle_error(*error);
+                }
+            }
+            (None, Some(QueuedIo::Replace(write))) if !self.has_ended => {
+                write.handle(input, cx);
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Continues as far as the disk permits. Returns whether the thread can go on.
+    pub fn advance(&mut self, cx: &mut RaftContext<'_>) -> bool {
+        while self.waits_for.is_none() && !self.has_ended {
+            match self.queue.pop_front() {
+                None => return true,
+                Some(QueuedIo::Event(event)) => cx.emit(event),
+                Some(QueuedIo::Output(output)) => {
+                    self.has_ended =
+                        matches!(output, RaftOutput::FatalFault(_) | RaftOutput::ShutdownComplete);
+                    self.outputs.push_back(output);
+                }
+                Some(QueuedIo::Replace(mut write)) => match write.advance(cx) {
+                    AtomicWriteState::Done => {}
+                    AtomicWriteState::Failed(error) => self.handle_error(error),
+                    _ => {
+                        self.queue.push_front(QueuedIo::Replace(write));
+                        break;
+                    }
+                },
+                Some(QueuedIo::File(path, operation)) => {
+                    if let Err(error) = self.execute(&path, &operation, cx) {
+                        self.queue.push_front(QueuedIo::File(path, operation));
+                        self.handle_error(error);
+                    }
+                }
+            }
+        }
+        false
+    }
+
+    fn execute(
+        &mut self,
+        path: &str,
+        operation: &FileOperation,
+        cx: &mut RaftContext<'_>,
+    ) -> Result<(), DiskError> {
+        let disk = cx.disk();
+        match operation {
+            FileOperation::CreateDir => disk.create_dir(path)?,
+            FileOperation::Append(bytes) => disk.append(path, bytes)?,
+            FileOperation::Truncate(length) => disk.truncate(path, *length)?,
+            FileOperation::Remove => disk.remove(path)?,
+            FileOperation::Sync => self.waits_for = Some(disk.sync(path)),
+            FileOperation::SyncDir => self.waits_for = Some(disk.sync_dir(path)),
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,342 @@
+//! The segments and snapshots of `__cluster_metadata-0` (`KafkaMetadataLog`), and the voter sets in
+//! them (`VoterSetHistory`).
+//!
+//! The log is small, so it is read from the disk only at a start. It begins at offset 0 or at the
+//! end of a snapshot.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use kafka_wire::id::{LeaderEpoch, Offset, Uuid};
+
+use super::batch::{EncodedBatch, OffsetAndEpoch};
+use super::config::RaftConfig;
+use super::control_record::read_voters;
+use super::event::RaftEvent;
+use super::io_queue::{FileOperation, IoQueue};
+use super::snapshot::RaftSnapshot;
+use super::storage::{StoredMetadata, partition_dir};
+use super::voter_set::{VoterNode, VoterSet};
+use crate::mechanism::InjectedDefect;
+
+/// A file with at least one batch.
+struct MetadataSegment {
+    path: Arc<str>,
+    base_offset: Offset,
+    size: u64,
+    first_timestamp: i64,
+}
+
+/// How the end of a follower's log relates to this log.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum ValidOffsetAndEpoch {
+    Valid,
+    /// The last epoch that both logs may have in common ends here.
+    Diverging(OffsetAndEpoch),
+    /// The follower needs this snapshot.
+    Snapshot(OffsetAndEpoch),
+}
+
+pub struct MetadataLog {
+    config: Arc<RaftConfig>,
+    dir: Arc<str>,
+    segments: Vec<MetadataSegment>,
+    /// The batches of all segments.
+    batches: Vec<EncodedBatch>,
+    /// Oldest first.
+    snapshots: Vec<RaftSnapshot>,
+    start: OffsetAndEpoch,
+    static_voters: VoterSet,
+    /// By the offsets of their records. The voters of a snapshot have its last offset.
+    voter_history: Vec<(Offset, VoterSet)>,
+}
+
+impl MetadataLog {
+    pub fn new(config: Arc<RaftConfig>) -> Self {
+        let voters = config.quorum.voters.iter();
+        let voters = voters.map(|(id, address)| VoterNode::new(*id, Uuid::ZERO, address));
+        Self {
+            dir: partition_dir(&config),
+            segments: Vec::new(),
+            batches: Vec::new(),
+            snapshots: Vec::new(),
+            start: OffsetAndEpoch::default(),
+            static_voters: VoterSet::new(voters.collect()),
+            voter_history: Vec::new(),
+            config,
+        }
+    }
+
+    /// Keeps the batches up to the first invalid or missing one.
+    pub fn recover(&mut self, stored: StoredMetadata, io: &mut IoQueue) -> Result<(), String> {
+        for (id, bytes) in stored.snapshots {
+            let snapshot = RaftSnapshot::read(id, bytes);
+            self.snapshots.push(snapshot.ok_or(format!("the snapshot at {id} is corrupt"))?);
+        }
+        let first_offset = stored.segments.first().map_or(Offset::ZERO, |(offset, _)| *offset);
+        self.start.offset = first_offset;
+        for (base_offset, mut bytes) in stored.segments {
+            let (path, length) = (self.segment_path(base_offset), bytes.len() as u64);
+            let (first, mut size) = (self.batches.len(), 0);
+            while let Some(batch) = self.next_batch(&mut bytes) {
+                size += batch.bytes.len() as u64;
+                self.batches.push(batch);
+            }
+            let Some(first) = self.batches.get(first) else {
+                io.file(&path, FileOperation::Remove);
+                continue;
+            };
+            if size < length {
+                io.file(&path, FileOperation::Truncate(size));
+            }
+            let first_timestamp = first.header.max_timestamp;
+            self.segments.push(MetadataSegment { path, base_offset, size, first_timestamp });
+        }
+        if first_offset > Offset::ZERO {
+            let oldest = self.snapshots.iter().position(|one| one.id.offset >= first_offset);
+            let missing = format!("no snapshot has the metadata below offset {first_offset}");
+            self.delete_before_snapshot(oldest.ok_or(missing)?, io);
+        }
+        if self.latest_snapshot().is_some_and(|latest| latest.id > self.end()) {
+            self.truncate_to_latest_snapshot(io);
+        }
+        self.read_voter_history();
+        Ok(())
+    }
+
+    fn read_voter_history(&mut self) {
+        let latest = self.snapshots.last();
+        let from = latest.map_or(Offset::ZERO, |latest| latest.id.offset);
+        let first = latest.and_then(|latest| Some((Offset(from.0 - 1), latest.voters.clone()?)));
+        let later = self.batches_from(from).iter().filter_map(read_voters);
+        self.voter_history = first.into_iter().chain(later).collect();
+    }
+
+    fn segment_path(&self, base_offset: Offset) -> Arc<str> {
+        format!("{}/{:020}.log", self.dir, base_offset.0).into()
+    }
+
+    /// Takes the first batch from `bytes`, if it is valid and continues the log.
+    fn next_batch(&self, bytes: &mut Bytes) -> Option<EncodedBatch> {
+        let (batch, end) = (EncodedBatch::split_from(bytes)?, self.end());
+        (batch.header.base_offset == end.offset && batch.end().epoch >= end.epoch).then_some(batch)
+    }
+
+    pub fn start_offset(&self) -> Offset {
+        self.start.offset
+    }
+
+    pub fn end(&self) -> OffsetAndEpoch {
+        self.batches.last().map_or(self.start, EncodedBatch::end)
+    }
+
+    pub fn batches_from(&self, offset: Offset) -> &[EncodedBatch] {
+        &self.batches[self.batches.partition_point(|batch| batch.header.last_offset() < offset)..]
+    }
+
+    /// Whole batches, committed or not, until they have at least `max_bytes`.
+    pub fn read(&self, offset: Offset, max_bytes: usize) -> Bytes {
+        let batches = self.batches_from(offset);
+        if let [only] = batches {
+            return only.bytes.clone();
+        }
+        let mut bytes = Vec::new();
+        for batch in batches {
+            if bytes.len() >= max_bytes {
+                break;
+            }
+            bytes.extend_from_slice(&batch.bytes);
+        }
+        bytes.into()
+    }
+
+    /// The end of this epoch, or of the last one before it.
+    pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> OffsetAndEpoch {
+        let count = self.batches.partition_point(|batch| batch.end().epoch <= epoch);
+        self.batches[..count].last().map_or(self.start, EncodedBatch::end)
+    }
+
+    /// `ReplicatedLog.validateOffsetAndEpoch`. An empty follower gets a snapshot if there is one.
+    pub fn validate(&self, follower: OffsetAndEpoch) -> ValidOffsetAndEpoch {
+        let is_before_start = follower.epoch < self.start.epoch
+            || (follower.offset <= self.start.offset && follower != self.start);
+        let shared = match self.config.mechanisms.has_defect(InjectedDefect::ComparesOnlyOffsets) {
+            true => OffsetAndEpoch { epoch: follower.epoch, ..self.end() },
+            false => self.end_offset_for_epoch(follower.epoch),
+        };
+        match self.latest_snapshot() {
+            Some(latest) if is_before_start || follower.offset == Offset::ZERO => {
+                ValidOffsetAndEpoch::Snapshot(latest.id)
+            }
+            _ if shared < follower => ValidOffsetAndEpoch::Diverging(shared),
+            _ => ValidOffsetAndEpoch::Valid,
+        }
+    }
+
+    pub fn append_as_leader(&mut self, built: Bytes, epoch: LeaderEpoch, io: &mut IoQueue) {
+        let batch = EncodedBatch::at(built, self.end().offset, epoch);
+        let (decoded, crc) = (Box::new(batch.decode()), batch.header.crc);
+        self.append(batch, RaftEvent::AppendedAsLeader { batch: decoded, crc }, io);
+    }
+
+    /// Ignores everything from the first invalid batch on, which is then fetched again.
+    pub fn append_as_follower(&mut self, mut records: Bytes, epoch: LeaderEpoch, io: &mut IoQueue) {
+        while let Some(batch) = self.next_batch(&mut records)
+            && batch.end().epoch <= epoch
+        {
+            let event = RaftEvent::AppendedAsFollower { end: batch.end(), crc: batch.header.crc };
+            self.append(batch, event, io);
+        }
+    }
+
+    fn append(&mut self, batch: EncodedBatch, event: RaftEvent, io: &mut IoQueue) {
+        let (size, timestamp) = (batch.bytes.len() as u64, batch.header.max_timestamp);
+        let config = &self.config.quorum;
+        let must_roll = self.segments.last().is_none_or(|active| {
+            let age_ms = timestamp.saturating_sub(active.first_timestamp);
+            active.size + size > config.segment_bytes
+                || age_ms > config.segment_time.as_millis() as i64
+        });
+        if must_roll {
+            self.flush(io);
+            let (base_offset, first_timestamp) = (batch.header.base_offset, timestamp);
+            let path = self.segment_path(base_offset);
+            self.segments.push(MetadataSegment { path, base_offset, size: 0, first_timestamp });
+        }
+        let active = self.segments.last_mut().expect("an empty log has rolled");
+        active.size += size;
+        io.file(&active.path, FileOperation::Append(batch.bytes.clone()));
+        let is_leader = matches!(event, RaftEvent::AppendedAsLeader { .. });
+        io.emit(event);
+        if let Some((offset, voters)) = read_voters(&batch) {
+            let is_own_change = is_leader && voters != *self.voters();
+            self.voter_history.push((offset, voters));
+            self.report_voters(is_own_change.then_some(offset), io);
+        }
+        self.batches.push(batch);
+    }
+
+    pub fn flush(&self, io: &mut IoQueue) {
+        if let Some(active) = self.segments.last() {
+            io.file(&active.path, FileOperation::Sync);
+        }
+        io.emit(RaftEvent::Flushed);
+    }
+
+    pub fn truncate_to(&mut self, offset: Offset, io: &mut IoQueue) {
+        self.remove_from(offset, io);
+        let end = self.end();
+        io.emit(RaftEvent::Truncated { end });
+        self.voter_history.retain(|(offset, _)| *offset < end.offset);
+        self.report_voters(None, io);
+    }
+
+    fn remove_from(&mut self, offset: Offset, io: &mut IoQueue) {
+        while let Some(batch) = self.batches.pop_if(|last| last.end().offset > offset) {
+            let active = self.segments.last_mut().expect("every batch is in a segment");
+            active.size -= batch.bytes.len() as u64;
+            if let Some(empty) = self.segments.pop_if(|active| active.size == 0) {
+                io.file(&empty.path, FileOperation::Remove);
+                io.file(&self.dir, FileOperation::SyncDir);
+            }
+        }
+        if let Some(active) = self.segments.last() {
+            io.file(&active.path, FileOperation::Truncate(active.size));
+        }
+    }
+
+    /// The last voters in the log, committed or not. Without any, those of the config.
+    pub fn voters(&self) -> &VoterSet {
+        self.voter_history.last().map_or(&self.static_voters, |(_, voters)| voters)
+    }
+
+    /// The offset of the last voters: -1 for the bootstrap snapshot, `None` in a static quorum.
+    pub fn voters_offset(&self) -> Option<Offset> {
+        self.voter_history.last().map(|(offset, _)| *offset)
+    }
+
+    /// The last voters in the log below this offset.
+    pub fn voters_before(&self, end: Offset) -> Option<&VoterSet> {
+        self.voter_history.iter().rfind(|(offset, _)| *offset < end).map(|(_, voters)| voters)
+    }
+
+    pub fn report_voters(&self, appended_at: Option<Offset>, io: &mut IoQueue) {
+        let voters = self.voters().nodes().iter().map(|voter| voter.key).collect();
+        io.emit(RaftEvent::VotersChanged { voters, appended_at });
+    }
+
+    pub fn snapshots(&self) -> &[RaftSnapshot] {
+        &self.snapshots
+    }
+
+    /// Never the bootstrap snapshot.
+    pub fn latest_snapshot(&self) -> Option<&RaftSnapshot> {
+        self.snapshots.last().filter(|latest| latest.id.offset > Offset::ZERO)
+    }
+
+    /// Does nothing if there is a later snapshot by now.
+    pub fn create_snapshot(&mut self, id: OffsetAndEpoch, records: Vec<Bytes>, io: &mut IoQueue) {
+        if self.snapshots.last().is_none_or(|latest| latest.id < id)
+            && let Some(last) = self.batches_from(Offset(id.offset.0 - 1)).first()
+        {
+            let (timestamp, listener) = (last.header.max_timestamp, &self.config.listener_name);
+            let voters = self.voters_before(id.offset).cloned();
+            self.add_snapshot(RaftSnapshot::new(id, timestamp, voters, listener, records), io);
+            io.emit(RaftEvent::SnapshotCreated(id));
+        }
+    }
+
+    /// Replaces the log by a snapshot of the leader.
+    pub fn install_snapshot(&mut self, snapshot: RaftSnapshot, io: &mut IoQueue) {
+        self.add_snapshot(snapshot, io);
+        self.truncate_to_latest_snapshot(io);
+        io.emit(RaftEvent::SnapshotFetched(self.start));
+        self.read_voter_history();
+        self.report_voters(None, io);
+    }
+
+    fn add_snapshot(&mut self, snapshot: RaftSnapshot, io: &mut IoQueue) {
+        io.replace(snapshot.path(&self.dir), snapshot.bytes.clone());
+        self.snapshots.push(snapshot);
+    }
+
+    fn truncate_to_latest_snapshot(&mut self, io: &mut IoQueue) {
+        self.remove_from(Offset::ZERO, io);
+        self.delete_before_snapshot(self.snapshots.len() - 1, io);
+    }
+
+    /// Moves the log start to the snapshot with this index.
+    fn delete_before_snapshot(&mut self, index: usize, io: &mut IoQueue) {
+        self.start = self.snapshots[index].id;
+        while let Some(next) = self.segments.get(1)
+            && next.base_offset <= self.start.offset
+        {
+            self.batches.retain(|batch| batch.header.base_offset >= next.base_offset);
+            io.file(&self.segments.remove(0).path, FileOperation::Remove);
+        }
+        for old in self.snapshots.drain(..index) {
+            io.file(&old.path(&self.dir).into(), FileOperation::Remove);
+        }
+    }
+
+    /// Deletes the oldest snapshots, and the log up to the next one, while retention demands it.
+    pub fn clean(&mut self, now_ms: i64, io: &mut IoQueue) {
+        while let [oldest, _, ..] = &self.snapshots[..] {
+            let config = &self.config.quorum;
+            let size = self.segments.iter().map(|segment| segment.size).sum::<u64>()
+                + self.snapshots.iter().map(|one| one.bytes.len() as u64).sum::<u64>();
+            let age_ms = now_ms.saturating_sub(oldest.timestamp);
+            if config.retention_bytes.is_none_or(|limit| size <= limit)
+                && config.retention_time.is_none_or(|limit| age_ms <= limit.as_millis() as i64)
+            {
+                break;
+            }
+            self.delete_before_snapshot(1, io);
+            io.emit(RaftEvent::LogStartMoved(self.start.offset));
+        }
+        if self.config.mechanisms.has_defect(InjectedDefect::DeletesLogWithoutSnapshot) {
+            self.start = self.batches.get(self.batches.len() / 2).map_or(self.start, |at| at.end());
+            io.emit(RaftEvent::LogStartMoved(self.start.offset));
+        }
+    }
+}

@@ -1,0 +1,405 @@
+//! The state of a replica in its epoch, with its timer and its vote (`QuorumState`).
+//!
+//! ```text
+//!              timeout               pre-votes              votes           shutdown,
+//! Unattached ──────────► Prospective ─────────► Candidate ───────► Leader ──────────► Resigned
+//! Follower   ◄──────────             ◄───────── epoch + 1                 no majority    │
+//!          lost, timeout               timeout                                   timeout ▼
+//!                                                                     Unattached, epoch + 1
+//! ```
+//!
+//! Without pre-vote (3.9) every timeout leads to Candidate, that of a candidate after a backoff.
+//! A higher epoch leads from any state to Follower, or to Unattached if its leader is unknown.
+//! Observers know only these two states.
+//!
+//! As in Kafka, the timer runs on the wall clock: it expires when the clock jumps forward, and
+//! stands still after a jump backward.
+
+use std::sync::Arc;
+
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+use machine::{Duration, Instant};
+
+use super::batch::OffsetAndEpoch;
+use super::config::RaftConfig;
+use super::event::{RaftContext, RaftEvent, RaftRole};
+use super::io_queue::IoQueue;
+use super::leader_state::LeaderState;
+use super::metadata_log::MetadataLog;
+use super::quorum_state_store::{ElectionState, QUORUM_STATE_FILE};
+use super::storage::partition_dir;
+use super::voter_set::{ReplicaKey, VoterSet};
+use crate::mechanism::{InjectedDefect, PreVote};
+
+/// The unit of the backoff of candidates.
+const ELECTION_BACKOFF_BASE_MS: u64 = 100;
+
+pub enum EpochState {
+    Unattached,
+    Prospective(EpochElection),
+    Candidate(EpochElection),
+    Leader(LeaderState),
+    Follower(FollowerState),
+    /// `acknowledged`: the addresses that have answered EndQuorumEpoch.
+    Resigned {
+        preferred_successors: Vec<ReplicaKey>,
+        acknowledged: Vec<Arc<str>>,
+    },
+}
+
+#[derive(Default)]
+pub struct FollowerState {
+    pub has_fetched: bool,
+    /// The snapshot that is being fetched, and its bytes so far.
+    pub fetching_snapshot: Option<(OffsetAndEpoch, Vec<u8>)>,
+}
+
+/// The answers to a request for votes or pre-votes.
+#[derive(Default)]
+pub struct EpochElection {
+    pub granted: Vec<BrokerId>,
+    pub rejected: Vec<BrokerId>,
+    /// The number of elections in a row, with this one.
+    retries: u32,
+    is_backing_off: bool,
+}
+
+impl EpochElection {
+    pub fn is_won(&self, voters: &VoterSet) -> bool {
+        voters.has_majority(|id| self.granted.contains(&id))
+    }
+
+    pub fn is_lost(&self, voters: &VoterSet) -> bool {
+        !voters.has_majority(|id| !self.rejected.contains(&id))
+    }
+
+    pub fn needs_answer_of(&self, id: BrokerId, voters: &VoterSet) -> bool {
+        let has_answered = self.granted.contains(&id) || self.rejected.contains(&id);
+        !has_answered && !self.is_backing_off && !self.is_lost(voters)
+    }
+}
+
+/// A change of the state.
+pub enum RaftTransition {
+    Unattached(LeaderEpoch),
+    /// An unattached or prospective replica grants its vote.
+    Voted(ReplicaKey),
+    Prospective,
+    Candidate,
+    Leader,
+    /// With the leader and its address.
+    Follower(LeaderEpoch, BrokerId, Arc<str>),
+    Resigned,
+}
+
+pub struct QuorumState {
+    config: Arc<RaftConfig>,
+    local: ReplicaKey,
+    election: ElectionState,
+    leader_address: Option<Arc<str>>,
+    /// The end of the election, fetch or check-quorum timeout on the wall clock.
+    deadline: Instant,
+    high_watermark: Option<Offset>,
+    pub state: EpochState,
+}
+
+fn wall_clock(cx: &RaftContext<'_>) -> Instant {
+    Instant::from_micros(cx.wall_time().as_micros())
+}
+
+impl QuorumState {
+    pub fn new(config: Arc<RaftConfig>) -> Self {
+        Self {
+            local: ReplicaKey { id: config.node_id, directory_id: Uuid::ZERO },
+            election: ElectionState::default(),
+            leader_address: None,
+            deadline: Instant::NEVER,
+            high_watermark: None,
+            state: EpochState::Unattached,
+            config,
+        }
+    }
+
+    /// Continues in the stored epoch. A leader does not lead again: it may have lost records that
+    /// followers have, and would write others with the same offsets and epoch.
+    pub fn initialize(
+        &mut self,
+        directory_id: Uuid,
+        stored: ElectionState,
+        log: &MetadataLog,
+        io: &mut IoQueue,
+        cx: &mut RaftContext<'_>,
+    ) {
+        (self.local.directory_id, self.election) = (directory_id, stored);
+        self.leader_address = stored.leader.and_then(|leader| log.voters().address(leader));
+        self.start_election_timer(cx);
+        if stored.epoch < log.end().epoch {
+            self.enter_epoch(log.end().epoch);
+        } else if stored.leader == Some(self.local.id) {
+            self.state = match self.has_defect(InjectedDefect::RestartsAsLeader) {
+                true => EpochState::Leader(LeaderState::new(self.local, Offset::ZERO)),
+                false => self.resigned(log),
+            };
+        } else if self.leader_address.is_some() {
+            self.state = EpochState::Follower(FollowerState::default());
+            self.start_timer(self.config.quorum.fetch_timeout, cx);
+        } else if stored.leader.is_none()
+            && stored.voted.is_some_and(|voted| voted.matches(self.local))
+            && self.is_voter(log)
+        {
+            self.state = EpochState::Candidate(self.new_election());
+        }
+        self.store(log, io);
+        self.report(log, io);
+    }
+
+    pub fn local(&self) -> ReplicaKey {
+        self.local
+    }
+
+    pub fn epoch(&self) -> LeaderEpoch {
+        self.election.epoch
+    }
+
+    pub fn leader_id(&self) -> Option<BrokerId> {
+        self.election.leader
+    }
+
+    pub fn leader_address(&self) -> Option<&Arc<str>> {
+        self.leader_address.as_ref()
+    }
+
+    pub fn high_watermark(&self) -> Option<Offset> {
+        self.high_watermark
+    }
+
+    /// Returns whether it has moved.
+    pub fn advance_high_watermark(&mut self, offset: Offset, io: &mut IoQueue) -> bool {
+        let is_higher = offset > self.high_watermark.unwrap_or(Offset::ZERO);
+        if is_higher {
+            self.high_watermark = Some(offset);
+            io.emit(RaftEvent::HighWatermarkMoved(offset));
+        }
+        is_higher
+    }
+
+    pub fn role(&self) -> RaftRole {
+        match self.state {
+            EpochState::Unattached => RaftRole::Unattached,
+            EpochState::Prospective(_) => RaftRole::Prospective,
+            EpochState::Candidate(_) => RaftRole::Candidate,
+            EpochState::Leader(_) => RaftRole::Leader,
+            EpochState::Follower(_) => RaftRole::Follower,
+            EpochState::Resigned { .. } => RaftRole::Resigned,
+        }
+    }
+
+    pub fn is_voter(&self, log: &MetadataLog) -> bool {
+        self.config.is_controller && log.voters().contains(self.local)
+    }
+
+    pub fn has_pre_vote(&self) -> bool {
+        self.config.mechanisms.pre_vote == PreVote::On
+    }
+
+    pub fn has_defect(&self, defect: InjectedDefect) -> bool {
+        self.config.mechanisms.has_defect(defect)
+    }
+
+    pub fn remaining_time(&self, cx: &RaftContext<'_>) -> Duration {
+        self.deadline.duration_since(wall_clock(cx).min(self.deadline))
+    }
+
+    pub fn start_timer(&mut self, timeout: Duration, cx: &RaftContext<'_>) {
+        self.deadline = wall_clock(cx) + timeout;
+    }
+
+    /// Restarts the timer after a fetch. Kafka's `Timer` never sees the time go back.
+    pub fn extend_timer(&mut self, timeout: Duration, cx: &RaftContext<'_>) {
+        self.deadline = self.deadline.max(wall_clock(cx) + timeout);
+    }
+
+    fn start_election_timer(&mut self, cx: &mut RaftContext<'_>) {
+        let least_ms = self.config.quorum.election_timeout.as_millis().max(1);
+        let timeout_ms = least_ms + cx.rng("election timeout").below(least_ms);
+        self.start_timer(Duration::from_millis(timeout_ms), cx);
+    }
+
+    /// The transition that the timer or the answers to an election demand now. A replica that is
+    /// shutting down begins no election.
+    pub fn due_transition(
+        &mut self,
+        log: &MetadataLog,
+        is_shutting_down: bool,
+        cx: &mut RaftContext<'_>,
+    ) -> Option<RaftTransition> {
+        let (voters, is_voter, has_pre_vote) =
+            (log.voters(), self.is_voter(log), self.has_pre_vote());
+        let has_expired = !is_shutting_down && self.remaining_time(cx) == Duration::ZERO;
+        let has_defect = |defect| self.config.mechanisms.has_defect(defect);
+        match &mut self.state {
+            EpochState::Leader(_) => None,
+            EpochState::Prospective(votes) if votes.is_won(voters) => {
+                Some(RaftTransition::Candidate)
+            }
+            EpochState::Prospective(_) if has_defect(InjectedDefect::StaysProspective) => None,
+            EpochState::Prospective(_)
+                if has_expired && has_defect(InjectedDefect::StandsWithoutPreVotes) =>
+            {
+                Some(RaftTransition::Candidate)
+            }
+            EpochState::Prospective(votes) => (has_expired || votes.is_lost(voters)).then(|| {
+                match self.election.leader.zip(self.leader_address.clone()) {
+                    Some((id, address)) => RaftTransition::Follower(self.epoch(), id, address),
+                    None => RaftTransition::Unattached(self.epoch()),
+                }
+            }),
+            EpochState::Candidate(votes) if votes.is_won(voters) => Some(RaftTransition::Leader),
+            EpochState::Candidate(_) if has_defect(InjectedDefect::NeverRepeatsElection) => None,
+            EpochState::Candidate(votes) if !has_pre_vote && !votes.is_backing_off => {
+                if !has_expired && !votes.is_lost(voters) {
+                    return None;
+                }
+                votes.is_backing_off = true;
+                let steps = cx.rng("election backoff").below(1 << votes.retries.min(21));
+                let backoff = Duration::from_millis(ELECTION_BACKOFF_BASE_MS * steps);
+                self.start_timer(backoff.min(self.config.quorum.election_backoff_max), cx);
+                self.due_transition(log, is_shutting_down, cx)
+            }
+            _ if is_voter && voters.is_only_voter(self.local) && !is_shutting_down => {
+                Some(RaftTransition::Candidate)
+            }
+            _ if !has_expired => None,
+            EpochState::Resigned { .. } if has_pre_vote || !is_voter => {
+                Some(RaftTransition::Unattached(self.next_epoch()))
+            }
+            _ if !is_voter => None,
+            _ if has_pre_vote => Some(RaftTransition::Prospective),
+            _ => Some(RaftTransition::Candidate),
+        }
+    }
+
+    pub fn can_grant_vote(&self, candidate: ReplicaKey, is_up_to_date: bool, is_pre: bool) -> bool {
+        let is_up_to_date =
+            is_up_to_date || self.has_defect(InjectedDefect::VotesWithoutComparingLogs);
+        match &self.state {
+            EpochState::Leader(_) => false,
+            EpochState::Follower(follower) if follower.has_fetched => {
+                is_pre && self.has_defect(InjectedDefect::GrantsPreVotesWhileFetching)
+            }
+            _ if is_pre => is_up_to_date,
+            EpochState::Unattached | EpochState::Prospective(_) => match self.election.voted {
+                Some(voted) => voted.matches(candidate),
+                None => self.election.leader.is_none() && is_up_to_date,
+            },
+            _ => false,
+        }
+    }
+
+    pub fn has_voted(&self) -> bool {
+        self.election.voted.is_some()
+    }
+
+    /// Changes the state, and writes `quorum-state` before anybody can learn of it.
+    pub fn transition(
+        &mut self,
+        to: RaftTransition,
+        log: &MetadataLog,
+        io: &mut IoQueue,
+        cx: &mut RaftContext<'_>,
+    ) {
+        let is_durable = !matches!(to, RaftTransition::Prospective | RaftTransition::Resigned);
+        // A candidate that cannot win must not keep the others from standing, so its higher epoch
+        // does not restart their timers.
+        let keeps_timer = matches!(to, RaftTransition::Unattached(_))
+            && match &self.state {
+                EpochState::Unattached | EpochState::Candidate(_) => true,
+                EpochState::Prospective(votes) => !votes.is_lost(log.voters()),
+                EpochState::Resigned { .. } => self.has_pre_vote(),
+                EpochState::Leader(_) | EpochState::Follower(_) => false,
+            };
+        if !keeps_timer {
+            self.start_election_timer(cx);
+        }
+        match to {
+            RaftTransition::Unattached(epoch) => {
+                self.enter_epoch(epoch);
+                self.state = EpochState::Unattached;
+            }
+            RaftTransition::Voted(candidate) => self.election.voted = Some(candidate),
+            RaftTransition::Prospective => {
+                self.state = EpochState::Prospective(self.new_election())
+            }
+            RaftTransition::Candidate => {
+                self.enter_epoch(self.next_epoch());
+                self.election.voted = Some(self.local);
+                self.state = EpochState::Candidate(self.new_election());
+            }
+            RaftTransition::Leader => {
+                (self.election.leader, self.election.voted) = (Some(self.local.id), None);
+                let advertised = self.config.advertised_address.as_deref().map(Arc::from);
+                self.leader_address = advertised.or(log.voters().address(self.local.id));
+                self.state = EpochState::Leader(LeaderState::new(self.local, log.end().offset));
+                self.start_timer(self.config.quorum.check_quorum_timeout(), cx);
+            }
+            RaftTransition::Follower(epoch, leader, address) => {
+                self.enter_epoch(epoch);
+                self.election.voted = self.election.voted.filter(|_| self.has_pre_vote());
+                (self.election.leader, self.leader_address) = (Some(leader), Some(address));
+                self.state = EpochState::Follower(FollowerState::default());
+                self.start_timer(self.config.quorum.fetch_timeout, cx);
+            }
+            RaftTransition::Resigned => self.state = self.resigned(log),
+        }
+        if is_durable {
+            self.store(log, io);
+        }
+        self.report(log, io);
+        // The previous leader may have shown a higher high watermark than this one knows.
+        if self.role() == RaftRole::Leader
+            && let Some(old) = self.high_watermark.take()
+            && self.has_defect(InjectedDefect::KeepsOldHighWatermark)
+        {
+            self.advance_high_watermark(old, io);
+        }
+    }
+
+    fn next_epoch(&self) -> LeaderEpoch {
+        LeaderEpoch(self.epoch().0.saturating_add(1))
+    }
+
+    fn enter_epoch(&mut self, epoch: LeaderEpoch) {
+        if epoch != self.epoch() {
+            self.election = ElectionState { epoch, leader: None, voted: None };
+            self.leader_address = None;
+        }
+    }
+
+    fn new_election(&self) -> EpochElection {
+        let retries = match &self.state {
+            EpochState::Candidate(previous) => previous.retries + 1,
+            _ => 1,
+        };
+        EpochElection { granted: vec![self.local.id], retries, ..EpochElection::default() }
+    }
+
+    fn resigned(&self, log: &MetadataLog) -> EpochState {
+        let preferred_successors = match &self.state {
+            EpochState::Leader(leader) => leader.preferred_successors(log.voters()),
+            _ => Vec::new(),
+        };
+        EpochState::Resigned { preferred_successors, acknowledged: Vec::new() }
+    }
+
+    fn store(&self, log: &MetadataLog, io: &mut IoQueue) {
+        let voted = self.election.voted.filter(|_| !self.has_defect(InjectedDefect::ForgetsVote));
+        let static_voters = log.voters_offset().is_none().then(|| log.voters());
+        let json = ElectionState { voted, ..self.election }.to_json(static_voters);
+        io.replace(format!("{}/{QUORUM_STATE_FILE}", partition_dir(&self.config)), json.into());
+    }
+
+    fn report(&self, log: &MetadataLog, io: &mut IoQueue) {
+        let (role, election, is_voter) = (self.role(), Box::new(self.election), self.is_voter(log));
+        io.emit(RaftEvent::Transitioned { role, election, is_voter });
+    }
+}

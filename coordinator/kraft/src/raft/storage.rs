@@ -1,0 +1,109 @@
+//! Reads the metadata log directory at a start, and formats it if it is empty (`kafka-storage
+//! format`, `MetaPropertiesEnsemble`).
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use kafka_wire::id::{Offset, Uuid};
+use kafka_wire::quorum::METADATA_TOPIC;
+use machine::{Disk, DiskError};
+
+use super::batch::OffsetAndEpoch;
+use super::config::{InitialControllers, RaftConfig};
+use super::event::RaftContext;
+use super::io_queue::{FileOperation, IoQueue};
+use super::quorum_state_store::QUORUM_STATE_FILE;
+use super::snapshot::RaftSnapshot;
+use super::voter_set::{VoterNode, VoterSet};
+
+/// The contents of the files, ordered by offset.
+#[derive(Default)]
+pub struct StoredMetadata {
+    meta_properties: Bytes,
+    pub quorum_state: Option<Bytes>,
+    pub snapshots: Vec<(OffsetAndEpoch, Bytes)>,
+    pub segments: Vec<(Offset, Bytes)>,
+}
+
+pub fn partition_dir(config: &RaftConfig) -> Arc<str> {
+    format!("{}/{METADATA_TOPIC}-0", config.metadata_log_dir.trim_end_matches('/')).into()
+}
+
+fn meta_properties_path(config: &RaftConfig) -> String {
+    format!("{}/meta.properties", config.metadata_log_dir.trim_end_matches('/'))
+}
+
+impl StoredMetadata {
+    /// `None` if the directory is not formatted.
+    pub fn read(config: &RaftConfig, disk: &mut dyn Disk) -> Result<Option<Self>, DiskError> {
+        let mut stored = match read_file(&meta_properties_path(config), disk) {
+            Err(DiskError::NotFound) => return Ok(None),
+            content => Self { meta_properties: content?, ..Self::default() },
+        };
+        let dir = partition_dir(config);
+        disk.create_dir(&dir)?;
+        for name in disk.list(&dir)? {
+            let mut content = || read_file(&format!("{dir}/{name}"), disk);
+            if name == QUORUM_STATE_FILE {
+                stored.quorum_state = Some(content()?);
+            } else if let Some(id) = RaftSnapshot::id_of(&name) {
+                stored.snapshots.push((id, content()?));
+            } else if let Some(Ok(base_offset)) = name.strip_suffix(".log").map(str::parse) {
+                stored.segments.push((Offset(base_offset), content()?));
+            }
+        }
+        Ok(Some(stored))
+    }
+
+    /// Fails if the directory was formatted for another node or cluster.
+    pub fn directory_id(&self, config: &RaftConfig) -> Result<Uuid, String> {
+        let (path, text) =
+            (meta_properties_path(config), String::from_utf8_lossy(&self.meta_properties));
+        let property = |key: &str| {
+            let value = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
+            value.ok_or_else(|| format!("{path} has no {key}"))
+        };
+        let node_id = config.node_id.to_string();
+        for (key, expected) in [("node.id", &node_id), ("cluster.id", &config.format.cluster_id)] {
+            let found = property(key)?;
+            if found != expected {
+                return Err(format!("{path} has the {key} {found}, not {expected}"));
+            }
+        }
+        Uuid::parse(property("directory.id")?).ok_or(format!("{path} has an invalid directory.id"))
+    }
+}
+
+fn read_file(path: &str, disk: &mut dyn Disk) -> Result<Bytes, DiskError> {
+    let length = disk.len(path)?;
+    disk.read(path, 0, length as usize)
+}
+
+/// `meta.properties` comes last, so that formatting begins again if it is interrupted.
+pub fn format(config: &RaftConfig, io: &mut IoQueue, cx: &mut RaftContext<'_>) {
+    let (node_id, dir) = (config.node_id, partition_dir(config));
+    let random_id = Uuid::random(cx.rng("directory id"));
+    let voters = match (&config.format.initial_controllers, &config.advertised_address) {
+        (InitialControllers::Standalone, Some(address)) => {
+            vec![VoterNode::new(node_id, random_id, address)]
+        }
+        (InitialControllers::List(all), _) if config.is_controller => {
+            all.iter().map(|(id, address, disk)| VoterNode::new(*id, *disk, address)).collect()
+        }
+        _ => Vec::new(),
+    };
+    let listed = voters.iter().find(|voter| voter.key.id == node_id);
+    let directory_id = listed.map_or(random_id, |voter| voter.key.directory_id);
+    io.file(&dir, FileOperation::CreateDir);
+    if !voters.is_empty() {
+        let (id, voters) = (OffsetAndEpoch::default(), Some(VoterSet::new(voters)));
+        let now = cx.wall_time().as_millis();
+        let bootstrap = RaftSnapshot::new(id, now, voters, &config.listener_name, Vec::new());
+        io.replace(bootstrap.path(&dir), bootstrap.bytes);
+    }
+    let cluster_id = &config.format.cluster_id;
+    let properties = format!(
+        "cluster.id={cluster_id}\ndirectory.id={directory_id}\nnode.id={node_id}\nversion=1\n"
+    );
+    io.replace(meta_properties_path(config), properties.into());
+}
