@@ -5,6 +5,7 @@
 
 use broker::config::{self as kafka, ConfigWarning as KafkaWarning, KafkaConfig};
 use kafka_wire::id::BrokerId;
+use kraft::raft::StorageFormat;
 use machine::{Duration, SortedMap};
 use reports::inspect::{Finding, IgnoredSetting, Severity};
 use reports::origin::Origin;
@@ -246,6 +247,8 @@ pub struct Broker {
     pub advertises_container_address: bool,
     /// How long the container waits for ZooKeeper before it starts the broker or exits.
     pub zookeeper_wait_ms: Option<u64>,
+    /// How a KRaft node formats an empty disk.
+    pub format: StorageFormat,
     /// The simulated version.
     pub preset: kafka_wire::api_versions::Preset,
     /// The reason why the container never starts the broker.
@@ -265,6 +268,7 @@ impl Broker {
             bootstrap_address: None,
             advertises_container_address: false,
             zookeeper_wait_ms: None,
+            format: StorageFormat::default(),
             preset,
             startup_failure: None,
             container: None,
@@ -302,6 +306,7 @@ impl Broker {
             config.id = BrokerId(id);
             config.originals.insert("broker.id".to_owned(), id.to_string());
         }
+        config.format = self.format.clone();
         config.fill_advertised_host(&self.host);
         let wait = Duration::from_millis(self.zookeeper_wait_ms.unwrap_or_default());
         config.zookeeper_connection_timeout = config.zookeeper_connection_timeout.max(wait);
@@ -317,7 +322,8 @@ impl Broker {
 
     /// `node.id` or its synonym `broker.id`, if it is a number.
     pub fn id(&self) -> Option<i32> {
-        let node_id = self.property("node.id").filter(|_| self.is_kraft());
+        let node_id =
+            self.property("node.id").filter(|_| kafka::has_broker_key("node.id", self.preset));
         node_id.or(self.property("broker.id"))?.value.trim().parse().ok()
     }
 

@@ -1,7 +1,7 @@
 //! All settings of a cluster: the value on each node, its origin, and how far the simulator
 //! supports it.
 
-use broker::config::{ConfigWarning as KafkaWarning, KafkaConfig};
+use broker::config::{broker_key_default, broker_keys_of, has_broker_key};
 use kafka_wire::api_versions::Preset as KafkaPreset;
 use reports::inspect::{Modelled, Setting, SettingValue, SettingsGroup};
 use reports::origin::Origin;
@@ -18,9 +18,13 @@ pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
         software: Software::ZooKeeper(server.preset, server.syntax),
         properties: server.myid.iter().chain(&server.properties).collect(),
     });
-    let brokers = cluster.brokers.iter().map(|broker| NodeSettings {
+    let brokers = cluster.kafka_nodes().map(|broker| NodeSettings {
         name: &broker.name,
-        software: Software::Kafka(broker.preset),
+        software: if broker.is_kraft() {
+            Software::KRaft(broker.preset)
+        } else {
+            Software::Kafka(broker.preset)
+        },
         properties: broker.properties.iter().collect(),
     });
     let mut groups: Vec<Vec<NodeSettings<'_>>> = Vec::new();
@@ -37,14 +41,16 @@ pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Software {
     ZooKeeper(Preset, ZooCfgSyntax),
+    /// A broker with ZooKeeper.
     Kafka(KafkaPreset),
+    KRaft(KafkaPreset),
 }
 
 impl Software {
     fn keys(self) -> &'static [ConfigKey] {
         match self {
             Self::ZooKeeper(..) => &ZOOKEEPER_KEYS,
-            Self::Kafka(_) => &KAFKA_KEYS,
+            Self::Kafka(_) | Self::KRaft(_) => &KAFKA_KEYS,
         }
     }
 
@@ -61,7 +67,7 @@ impl Software {
     fn name(self) -> String {
         match self {
             Self::ZooKeeper(preset, _) => format!("ZooKeeper {preset}"),
-            Self::Kafka(preset) => format!("Kafka {preset}"),
+            Self::Kafka(preset) | Self::KRaft(preset) => format!("Kafka {preset}"),
         }
     }
 
@@ -75,9 +81,44 @@ impl Software {
         })
     }
 
+    /// The version of Kafka, if the table has no column for it.
+    fn later_preset(self) -> Option<KafkaPreset> {
+        let (Self::Kafka(preset) | Self::KRaft(preset)) = self else { return None };
+        (preset >= KafkaPreset::V2_8).then_some(preset)
+    }
+
+    fn has_known_default(self, name: &str) -> bool {
+        self.later_preset().is_none_or(|preset| broker_keys_of(preset).any(|key| key == name))
+    }
+
+    /// Whether the key is for ZooKeeper on a KRaft node, or the other way round.
+    fn is_of_other_mode(self, name: &str) -> bool {
+        let prefixes = match self {
+            Self::ZooKeeper(..) => return false,
+            Self::Kafka(_) => {
+                "broker.heartbeat. broker.session. controller.listener. controller.quorum. \
+                 initial.broker. metadata. process.roles unclean.leader.election.interval."
+            }
+            Self::KRaft(_) => {
+                "broker.id. controlled.shutdown.max. controlled.shutdown.retry. \
+                 leader.imbalance.per. reserved.broker. zookeeper."
+            }
+        };
+        prefixes.split(' ').any(|prefix| name.starts_with(prefix))
+    }
+
     /// The documented key and its default; `None` if this version does not have it.
     fn key(self, name: &str) -> Option<(&'static ConfigKey, DefaultValue)> {
         let key = self.keys().iter().find(|key| key.name == name)?;
+        if let Some(preset) = self.later_preset() {
+            if !has_broker_key(name, preset) || self.is_of_other_mode(name) {
+                return None;
+            }
+            if self.has_known_default(name) {
+                let default = broker_key_default(name, preset);
+                return Some((key, default.map_or(DefaultValue::Null, DefaultValue::Value)));
+            }
+        }
         Some((key, key.default_value(self.version_group())))
             .filter(|(_, default)| *default != DefaultValue::NoSuchKey)
     }
@@ -104,22 +145,17 @@ impl Software {
                     _ => fully,
                 }
             }
-            Self::Kafka(preset) => {
-                let lines = pairs([("zookeeper.connect", "zk:2181"), ("broker.id", "1")]);
-                let mechanisms = broker::mechanism::Mechanisms::of(preset);
-                let config = KafkaConfig::from_properties(&lines, preset, mechanisms);
-                let warnings = config.map(|(_, warnings)| warnings).unwrap_or_default();
-                let modelled = warnings.iter().find_map(|warning| match warning {
-                    KafkaWarning::UnknownKey(name) if name == key => {
-                        let limitation = "not a setting of Kafka; a plug-in may read it";
-                        Some((Modelled::Ignored, limitation.to_owned()))
-                    }
-                    KafkaWarning::NotModelled(name) if name == key => {
-                        Some((Modelled::Not, "known to Kafka, not modelled".to_owned()))
-                    }
-                    _ => None,
-                });
-                modelled.unwrap_or(fully)
+            Self::Kafka(preset) | Self::KRaft(preset) => {
+                let (modelled, limitation) = if !has_broker_key(key, preset) {
+                    (Modelled::Ignored, "not a setting of Kafka; a plug-in may read it")
+                } else if broker_keys_of(preset).all(|known| known != key) {
+                    (Modelled::Not, "known to Kafka, not modelled")
+                } else if self.is_of_other_mode(key) {
+                    (Modelled::Not, "a setting of the other mode, ZooKeeper or KRaft")
+                } else {
+                    return fully;
+                };
+                (modelled, limitation.to_owned())
             }
         }
     }
@@ -154,7 +190,11 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
         settings.extend(overridden_lines(nodes, name));
     }
     let unset = software.keys().iter().map(|key| key.name).filter(|name| !names.contains(name));
-    let unset = unset.filter(|name| software.key(name).is_some());
+    let unset =
+        unset.filter(|name| software.key(name).is_some() && software.has_known_default(name));
+    // Each of these two is the default of the other.
+    let is_id = |name: &&str| matches!(*name, "broker.id" | "node.id");
+    let unset = unset.filter(|name| !is_id(name) || !names.iter().any(is_id));
     settings.extend(unset.map(|name| describe_setting(nodes, name)));
     let nodes = nodes.iter().map(|node| node.name.to_owned()).collect();
     SettingsGroup { version: software.name(), nodes, settings }

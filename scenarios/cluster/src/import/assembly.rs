@@ -1,6 +1,7 @@
 //! The last step of an import: checks all nodes together and builds the cluster.
 
 use machine::SortedSet;
+use reports::inspect::Severity::Warning;
 
 use super::brokers::{self, CheckedBrokers};
 use super::connect_string::{
@@ -30,7 +31,15 @@ pub(super) fn build_cluster(
     client_connect: Option<ImportedConnectString>,
     help: &str,
 ) -> Cluster {
-    select_nodes(reading, &mut nodes);
+    if reading.selection.is_some() {
+        nodes.retain(&|name| reading.is_selected(name));
+    }
+    leave_out_migration(reading, &mut nodes);
+    let has_zookeeper_brokers = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
+    if nodes.has_kraft() && !has_zookeeper_brokers {
+        let unused = nodes.zookeepers.iter().map(|one| one.zookeeper.name.clone()).collect();
+        nodes.leave_out(unused, "KRaft nodes keep their metadata without it");
+    }
     let names = NameResolver { hosts: &nodes.hosts, published: &nodes.published_ports, help };
     let endpoints = check_ensembles(reading, &mut nodes.zookeepers, &names);
     let CheckedBrokers { connect, topics, clusters } =
@@ -42,17 +51,24 @@ pub(super) fn build_cluster(
             format!("{}{}", all.text, split_chroot(&connect).1)
         }
         Some(connect) => connect,
+        None if nodes.zookeepers.is_empty() => String::new(),
         None => {
             let connect = client_connect.unwrap_or(all);
             check_connect_string(reading, &endpoints, &names, &connect)
         }
     };
+    if has_zookeeper_brokers && !nodes.zookeepers.is_empty() {
+        nodes.leave_out(nodes.kraft_names(), "part of another cluster, which `--only` chooses");
+    }
+    let all = nodes.brokers.into_iter().map(|one| one.broker);
+    let (brokers, controllers) = all.partition(|one| one.is_broker());
     Cluster {
         hosts: nodes.hosts,
         published_ports: nodes.published_ports,
         zookeepers: nodes.zookeepers.into_iter().map(|server| server.zookeeper).collect(),
         connect_string,
-        brokers: nodes.brokers.into_iter().map(|broker| broker.broker).collect(),
+        controllers,
+        brokers,
         topics,
         kafka_clusters: clusters,
         not_deployed: nodes.not_deployed,
@@ -60,19 +76,61 @@ pub(super) fn build_cluster(
     }
 }
 
-/// Keeps the nodes of one Kafka cluster, if only that one is requested.
-fn select_nodes(reading: &Importer<'_>, nodes: &mut ImportedNodes) {
-    if reading.selection.is_none() {
-        return;
+/// F04: a migration (KIP-866) is simulated as before its beginning if a broker still uses
+/// ZooKeeper, and otherwise as after its end.
+fn leave_out_migration(reading: &mut Importer<'_>, nodes: &mut ImportedNodes) {
+    const KEY: &str = "zookeeper.metadata.migration.enable";
+    let migrates =
+        |one: &&ImportedBroker| one.setting(KEY).is_some_and(|on| on.eq_ignore_ascii_case("true"));
+    let Some(first) = nodes.brokers.iter().find(migrates) else { return };
+    let is_before = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
+    let what = if is_before { "the brokers that still use ZooKeeper" } else { "its KRaft nodes" };
+    let message = format!("the migration to KRaft is not simulated, only {what}");
+    let help = "no answer holds for the time of the migration";
+    reading.report(Warning, "F04", first.location_of(&[KEY]), "", message, help);
+    if is_before {
+        nodes.leave_out(nodes.kraft_names(), "a KRaft node in a migration");
+        for one in &mut nodes.brokers {
+            one.broker.properties.retain(|line| line.key != "controller.listener.names");
+        }
     }
-    nodes.zookeepers.retain(|one| reading.is_selected(&one.zookeeper.name));
-    nodes.brokers.retain(|one| reading.is_selected(one.name()));
-    let servers = nodes.zookeepers.iter().map(|one| one.zookeeper.host.clone());
-    let brokers = nodes.brokers.iter().map(|one| one.broker.host.clone());
-    let used: SortedSet<String> = servers.chain(brokers).collect();
-    let machines = nodes.hosts.iter().filter(|host| used.contains(&host.name));
-    let machines: SortedSet<String> = machines.filter_map(|host| host.machine.clone()).collect();
-    let is_used = |name: &String| used.contains(name) || machines.contains(name);
-    nodes.hosts.retain(|host| host.name == DOCKER_HOST || is_used(&host.name));
-    nodes.published_ports.retain(|port| used.contains(&port.host));
+}
+
+impl ImportedNodes {
+    pub fn has_kraft(&self) -> bool {
+        self.brokers.iter().any(|one| one.broker.is_kraft())
+    }
+
+    /// Whether there is no ZooKeeper, although the brokers need one or there is nothing else.
+    pub fn lacks_zookeeper(&self) -> bool {
+        self.zookeepers.is_empty()
+            && (!self.has_kraft() || self.brokers.iter().any(ImportedBroker::uses_zookeeper))
+    }
+
+    fn kraft_names(&self) -> Vec<String> {
+        let nodes = self.brokers.iter().filter(|one| one.broker.is_kraft());
+        nodes.map(|one| one.name().to_owned()).collect()
+    }
+
+    fn leave_out(&mut self, names: Vec<String>, reason: &str) {
+        if !names.is_empty() {
+            self.retain(&|name| names.iter().all(|other| other != name));
+            self.not_deployed.extend(names.into_iter().map(|name| format!("{name}: {reason}")));
+        }
+    }
+
+    /// Keeps the nodes with these names, and their hosts.
+    fn retain(&mut self, is_kept: &dyn Fn(&str) -> bool) {
+        self.zookeepers.retain(|one| is_kept(&one.zookeeper.name));
+        self.brokers.retain(|one| is_kept(one.name()));
+        let servers = self.zookeepers.iter().map(|one| one.zookeeper.host.clone());
+        let brokers = self.brokers.iter().map(|one| one.broker.host.clone());
+        let used: SortedSet<String> = servers.chain(brokers).collect();
+        let machines = self.hosts.iter().filter(|host| used.contains(&host.name));
+        let machines: SortedSet<String> =
+            machines.filter_map(|host| host.machine.clone()).collect();
+        let is_used = |name: &String| used.contains(name) || machines.contains(name);
+        self.hosts.retain(|host| host.name == DOCKER_HOST || is_used(&host.name));
+        self.published_ports.retain(|port| used.contains(&port.host));
+    }
 }

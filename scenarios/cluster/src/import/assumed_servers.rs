@@ -1,5 +1,5 @@
-//! ZooKeeper servers whose files are not given: the ensemble in the brokers' connect strings, and
-//! the other members of an ensemble of which only one server is described.
+//! Servers whose files are not given: the ensemble in the brokers' connect strings, the other
+//! members of an ensemble of which only one server is described, and listed KRaft controllers.
 
 use reports::inspect::Severity::{Information, Warning};
 use reports::origin::Origin;
@@ -7,10 +7,12 @@ use zookeeper::config::ZooCfgSyntax;
 use zookeeper::mechanism::Preset;
 
 use super::connect_string::{server_addresses, split_chroot};
-use super::imported::{ImportedBroker, ImportedZooKeeper, Storage};
+use super::imported::{
+    ImportedBroker, ImportedZooKeeper, ListedController, QUORUM_KEYS, Storage, split_address,
+};
 use super::importer::Importer;
 use super::name_resolution::{is_loopback, is_wildcard};
-use crate::model::{MYID, Property, ZooKeeper};
+use crate::model::{Broker, MYID, Property, ZooKeeper};
 
 const SERVERS_MAX: usize = 9;
 
@@ -142,4 +144,75 @@ pub(super) fn assume_members(
             format!("no file for {}: assumed to be like {}", names.join(", "), template.name);
         reading.remark(Information, "F05", &location, "", message);
     }
+}
+
+/// F05: adds the controllers that a KRaft node lists and that have no file. They are like the first
+/// controller that has one, or else dedicated controllers with the settings of the first broker.
+pub(super) fn assume_controllers(
+    reading: &mut Importer<'_>,
+    nodes: &mut Vec<ImportedBroker>,
+    is_elsewhere: &dyn Fn(&str) -> bool,
+    place: PlaceServer<'_>,
+) {
+    let controllers = || nodes.iter().filter(|one| one.broker.is_controller());
+    let any = || nodes.iter().find(|one| one.broker.is_kraft());
+    let Some(given) = controllers().next().or_else(any) else { return };
+    let (listed, location) = (given.listed_controllers(), given.location_of(&QUORUM_KEYS));
+    if listed.len() <= controllers().count() || listed.len() > SERVERS_MAX {
+        return;
+    }
+    let mut free_ids = (1..).filter(|id| nodes.iter().all(|one| one.broker.id() != Some(*id)));
+    let mut added: Vec<ImportedBroker> = Vec::new();
+    for controller in listed.iter().filter(|one| is_elsewhere(one.host) && !is_wildcard(one.host)) {
+        if controllers().any(|one| one.broker.id() == controller.id) {
+            continue;
+        }
+        let id = controller.id.or_else(|| free_ids.next()).unwrap_or_default();
+        let (host, mut name) = match is_loopback(controller.host) {
+            true if given.is_container || given.broker.is_controller() => continue,
+            true => (given.broker.host.clone(), format!("controller-{id}")),
+            false => place(controller.host),
+        };
+        while nodes.iter().chain(&added).any(|one| one.name() == name) {
+            name = format!("{name}-controller-{id}");
+        }
+        let properties = controller_properties(&given.broker, id, controller);
+        let broker = Broker { host, properties, ..Broker::new(&name, given.broker.preset) };
+        added.push(ImportedBroker::on_machine(broker, location.clone(), given.version));
+    }
+    if !added.is_empty() {
+        reading.is_incomplete = true;
+        let names: Vec<&str> = added.iter().map(ImportedBroker::name).collect();
+        let like =
+            if given.broker.is_controller() { "like" } else { "controllers with the settings of" };
+        let message =
+            format!("no file for {}: assumed to be {like} {}", names.join(", "), given.name());
+        reading.remark(Information, "F05", location, "", message);
+    }
+    nodes.extend(added);
+}
+
+/// The settings of `given`, for a controller with another id and address.
+fn controller_properties(given: &Broker, id: i32, at: &ListedController<'_>) -> Vec<Property> {
+    let name = given.list("controller.listener.names").next().unwrap_or("CONTROLLER");
+    let mut listeners = vec![format!("{name}://{}:{}", at.host, at.port)];
+    for listener in given.list("listeners").filter(|_| given.is_controller()) {
+        let other = listener.split(':').next().filter(|other| !other.eq_ignore_ascii_case(name));
+        let (_, port) = split_address(listener);
+        listeners.extend(other.map(|other| format!("{other}://{}:{port}", at.host)));
+    }
+    let is_combined = given.is_controller() && given.is_broker();
+    let own = [
+        ("process.roles", if is_combined { "broker,controller" } else { "controller" }),
+        ("node.id", &id.to_string()),
+        ("listeners", &listeners.join(",")),
+        ("log.dirs", &format!("/var/lib/kafka-{id}")),
+    ];
+    let mut properties = given.properties.clone();
+    let dropped = ["advertised.listeners", "broker.id", "broker.rack", "metadata.log.dir"];
+    properties.retain(|line| {
+        !dropped.contains(&&*line.key) && own.iter().all(|(key, _)| *key != line.key)
+    });
+    properties.extend(own.map(|(key, value)| Property::new(key, value, assumed())));
+    properties
 }

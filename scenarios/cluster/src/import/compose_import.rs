@@ -2,12 +2,12 @@
 //! networks.
 
 use machine::{SortedMap, SortedSet};
-use reports::inspect::Severity::{Information, Warning};
+use reports::inspect::Severity::Information;
 use reports::origin::Location;
 
 use super::Source;
 use super::assembly::{ImportedNodes, build_cluster};
-use super::assumed_servers::{assume_ensemble, assume_members};
+use super::assumed_servers::{assume_controllers, assume_ensemble, assume_members};
 use super::brokers;
 use super::compose::{self, NetworkAttachment, Service};
 use super::connect_string::ImportedConnectString;
@@ -29,10 +29,9 @@ pub(super) fn import_compose(reading: &mut Importer<'_>, files: &[&Source]) -> C
     let services = compose::read_services(reading, &root);
     let mut nodes = ImportedNodes::default();
     services.iter().for_each(|service| add_service(reading, &mut nodes, service));
-    if nodes.zookeepers.is_empty() && reading.errors.is_empty() {
+    if nodes.lacks_zookeeper() && reading.errors.is_empty() {
         assume_zookeepers(reading, &mut nodes, &services, &root);
     }
-    report_kraft_nodes(reading, &nodes);
     if nodes.zookeepers.is_empty()
         && nodes.brokers.is_empty()
         && reading.errors.is_empty()
@@ -41,7 +40,17 @@ pub(super) fn import_compose(reading: &mut Importer<'_>, files: &[&Source]) -> C
         let message = format!("{name} is a broker, and cannot be simulated: {reason}");
         reading.refuse("F07", &span, message, "", UNKNOWN_BROKER_HELP);
     }
-    if nodes.zookeepers.is_empty() && reading.errors.is_empty() {
+    // A broker without roles and without a connect string.
+    if nodes.lacks_zookeeper()
+        && reading.errors.is_empty()
+        && let Some(one) = nodes.brokers.first().filter(|one| !one.uses_zookeeper())
+        && let Some(error) = reading.first_error_of(one.name()).cloned()
+        && let Some(service) = services.iter().find(|service| service.name == one.name())
+    {
+        let message = format!("{}: {}", service.name, error.message);
+        reading.refuse(error.rule, &service.image_span, message, "", error.help);
+    }
+    if nodes.lacks_zookeeper() && reading.errors.is_empty() {
         let span = services.first().map_or(0..0, |service| service.span.clone());
         let connects =
             nodes.brokers.iter().filter_map(|one| one.broker.property("zookeeper.connect"));
@@ -55,10 +64,11 @@ pub(super) fn import_compose(reading: &mut Importer<'_>, files: &[&Source]) -> C
             [] if let Some(connect) = connect => {
                 format!("the brokers expect it at `{connect}`: give its compose file too")
             }
-            [] => "add services with an image `zookeeper`".to_owned(),
+            [] => "add services with an image `zookeeper` or `apache/kafka`".to_owned(),
             reasons => format!("not simulated: {}", reasons.join("; ")),
         };
-        reading.refuse("F03", &span, "there is no ZooKeeper in this file", "", help);
+        let what = if nodes.brokers.is_empty() { "Kafka and no ZooKeeper" } else { "ZooKeeper" };
+        reading.refuse("F03", &span, format!("there is no {what} in this file"), "", help);
     }
     add_servers_elsewhere(reading, &mut nodes);
     add_docker_host(reading, &mut nodes);
@@ -67,31 +77,11 @@ pub(super) fn import_compose(reading: &mut Importer<'_>, files: &[&Source]) -> C
     build_cluster(reading, nodes, connect, NAME_HELP)
 }
 
-/// F04: a file without ZooKeeper whose brokers are KRaft nodes is refused.
-pub(super) fn report_kraft_nodes(reading: &mut Importer<'_>, nodes: &ImportedNodes) {
-    let kraft_nodes = std::mem::take(&mut reading.kraft_nodes);
-    let Some(first) = kraft_nodes.first() else { return };
-    if nodes.zookeepers.is_empty() && reading.errors.is_empty() {
-        let names: Vec<&str> = kraft_nodes.iter().map(|node| &*node.name).collect();
-        let (verb, noun) = if names.len() > 1 { ("are", "nodes") } else { ("is a", "node") };
-        let message = format!(
-            "{} {verb} KRaft {noun}: only clusters with ZooKeeper are simulated",
-            join_names(&names)
-        );
-        let help = "KRaft is Kafka's mode without ZooKeeper, the only one since 4.0";
-        return reading.refuse("F04", &first.span, message, "this shows it", help);
-    }
-    for node in &kraft_nodes {
-        let message = format!("a KRaft node ({}), which is not simulated", node.evidence);
-        reading.remark(Warning, "F04", &node.span, &node.name, message);
-    }
-}
-
 /// The addresses that brokers advertise: those of their own machine, if they are not the names of
 /// containers.
 fn advertised_hosts(brokers: &[ImportedBroker]) -> SortedSet<String> {
     let referenced = brokers.iter().flat_map(brokers::referenced_hosts);
-    let advertised = referenced.filter(|(_, key)| key.starts_with("advertised"));
+    let advertised = referenced.filter(|(_, key)| *key != "zookeeper.connect");
     advertised.map(|(host, _)| host.to_owned()).collect()
 }
 
@@ -166,7 +156,7 @@ fn assume_zookeepers(
     });
 }
 
-/// F05: a file for one of several machines, whose ZooKeeper server lists those on the others.
+/// F05: a file for one of several machines, whose server or controller lists those on the others.
 pub(super) fn add_servers_elsewhere(reading: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     let own = advertised_hosts(&nodes.brokers);
     let known = nodes.hosts.clone();
@@ -174,6 +164,10 @@ pub(super) fn add_servers_elsewhere(reading: &mut Importer<'_>, nodes: &mut Impo
         |name: &str| name.contains('.') && !own.contains(name) && !has_alias(&known, name);
     let hosts = &mut nodes.hosts;
     assume_members(reading, &mut nodes.zookeepers, &is_elsewhere, &mut |address| {
+        let host = host_elsewhere(hosts, address);
+        (host.clone(), host)
+    });
+    assume_controllers(reading, &mut nodes.brokers, &is_elsewhere, &mut |address| {
         let host = host_elsewhere(hosts, address);
         (host.clone(), host)
     });

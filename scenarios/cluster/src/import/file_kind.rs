@@ -9,7 +9,7 @@ pub(super) enum FileKind {
     Compose,
     /// `zoo.cfg`, `zookeeper.properties`
     ZooKeeper,
-    /// `server.properties`
+    /// `server.properties`, `controller.properties`
     Broker,
     /// The output of `kafka-topics --describe`.
     TopicDescriptions,
@@ -28,8 +28,11 @@ fn by_name(name: &str) -> Option<FileKind> {
     match extension {
         "yml" | "yaml" => Some(FileKind::Compose),
         "cfg" | "properties" if starts_with(["zoo", "zk"]) => Some(FileKind::ZooKeeper),
-        "properties" if starts_with(["server", "broker"]) => Some(FileKind::Broker),
+        "properties" if starts_with(["server", "broker"]) || stem.starts_with("controller") => {
+            Some(FileKind::Broker)
+        }
         _ if name == "myid"
+            || name == "meta.properties"
             || extension == "env"
             || name.starts_with(".env")
             || name.starts_with("dockerfile") =>

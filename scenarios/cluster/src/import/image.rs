@@ -145,14 +145,14 @@ impl Image {
         None
     }
 
-    /// The last image of this vendor that runs brokers with ZooKeeper.
+    /// The last image that runs brokers with ZooKeeper, of this vendor if it has one.
     pub fn last_with_zookeeper(&self) -> String {
         let repository = &self.repository;
         match self.vendor {
             Vendor::Confluent => format!("{repository}:7.9.0"),
             Vendor::Bitnami => "bitnamilegacy/kafka:3.9".to_owned(),
             Vendor::Debezium => format!("{repository}:3.0"),
-            _ => format!("{repository}:3.9.0"),
+            _ => "confluentinc/cp-kafka:7.9.0".to_owned(),
         }
     }
 
@@ -195,19 +195,21 @@ impl Image {
             _ => &self.tag,
         };
         match (self.vendor, leading_numbers(tag).as_slice()) {
-            (Vendor::Confluent, _) if self.repository.ends_with("cp-enterprise-kafka") => {
+            (Vendor::Confluent, []) if self.repository.ends_with("cp-enterprise-kafka") => {
                 Version::assumed(2, 8, 0)
             }
-            (Vendor::Confluent, [major, minor, ..]) => match major {
+            (Vendor::Confluent, [major, minor, rest @ ..]) => match major {
                 ..4 => Version::assumed(0, 11, 0),
                 4 => Version::release(1, *minor, 0),
                 5 => Version::release(2, *minor, 0),
                 6 => Version::release(2, minor.saturating_add(6), 0),
-                7.. => Version::release(major - 4, *minor, 0),
+                7.. => Version::release(major - 4, *minor, *rest.first().unwrap_or(&0)),
             },
             // Since June 2025 `latest` is 8.x.
-            (Vendor::Confluent, _) => Version::assumed(4, 0, 0),
+            (Vendor::Confluent, _) => Version::LATEST_KAFKA,
             (Vendor::Debezium, [major, minor, ..]) => debezium_versions([*major, *minor]).0,
+            // Docker Hub has no releases after 3.0.
+            (Vendor::Debezium, _) if self.is_mirrored => Version::LATEST_KAFKA,
             (Vendor::Debezium, _) => Version::assumed(3, 9, 0),
             (Vendor::Unknown, [major, minor, rest @ ..]) if tag != self.tag => {
                 Version::exact(*major, *minor, rest.first().copied().unwrap_or_default())
@@ -218,13 +220,28 @@ impl Image {
             (_, [3]) => Version::assumed(3, 9, 0),
             (Vendor::Wurstmeister | Vendor::Unknown, _) | (_, [2]) => Version::assumed(2, 8, 1),
             (Vendor::Lenses, _) => Version::assumed(3, 9, 0),
-            _ => Version::assumed(4, 0, 0),
+            // `bitnamilegacy` ends there.
+            (Vendor::Bitnami, _) => Version::assumed(4, 0, 0),
+            _ => Version::LATEST_KAFKA,
+        }
+    }
+
+    /// Whether Bitnami's image has the scripts of July 2023, which were rewritten for KRaft. The
+    /// releases that were maintained then got them with a revision (`3.4.1-debian-11-r50`).
+    pub fn has_new_bitnami_scripts(&self) -> bool {
+        let version = self.kafka_version();
+        let revision = self.tag.rsplit_once("-debian-11-r").and_then(|(_, one)| one.parse().ok());
+        let first = [([3, 2, 3], 161), ([3, 3, 2], 176), ([3, 4, 1], 50), ([3, 5, 1], 4)];
+        match first.iter().find(|(numbers, _)| *numbers == version.numbers) {
+            Some((_, first)) => revision.is_none_or(|revision: u32| revision >= *first),
+            None if version.precision == Precision::Exact => version.numbers > [3, 5, 1],
+            None => version.is_at_least(3, 2),
         }
     }
 }
 
 /// The versions of Kafka and ZooKeeper in each release of Debezium's images.
-const DEBEZIUM_RELEASES: [([u32; 2], [u32; 3], [u32; 3]); 10] = [
+const DEBEZIUM_RELEASES: [([u32; 2], [u32; 3], [u32; 3]); 12] = [
     ([0, 0], [2, 3, 0], [3, 4, 14]),
     ([1, 0], [2, 4, 0], [3, 5, 6]),
     ([1, 2], [2, 5, 0], [3, 5, 7]),
@@ -235,13 +252,16 @@ const DEBEZIUM_RELEASES: [([u32; 2], [u32; 3], [u32; 3]); 10] = [
     ([2, 4], [3, 5, 1], [3, 6, 4]),
     ([2, 7], [3, 7, 0], [3, 8, 3]),
     ([3, 0], [3, 9, 0], [3, 8, 4]),
+    ([3, 2], [4, 0, 0], [3, 8, 4]),
+    ([3, 3], [4, 1, 0], [3, 8, 4]),
 ];
 
 /// An unknown release uses the versions of the preceding one.
 fn debezium_versions(release: [u32; 2]) -> (Version, Version) {
     let known = DEBEZIUM_RELEASES.iter().rfind(|(known, ..)| *known <= release);
     let (known, kafka, zookeeper) = *known.expect("the table starts with 0.0");
-    let version = |numbers| match known == release {
+    // Since 3.2, images of one release have been built with several versions.
+    let version = |numbers| match known == release && release < [3, 2] {
         true => Version { numbers, precision: Precision::Exact },
         false => Version { numbers, precision: Precision::Assumed },
     };
@@ -262,9 +282,13 @@ enum Precision {
     /// All but the last number.
     Release,
     Assumed,
+    /// This release or a later one.
+    AtLeast,
 }
 
 impl Version {
+    pub const LATEST_KAFKA: Self = Self { numbers: [4, 1, 0], precision: Precision::AtLeast };
+
     pub const fn assumed(major: u32, minor: u32, patch: u32) -> Self {
         Self { numbers: [major, minor, patch], precision: Precision::Assumed }
     }
@@ -291,13 +315,21 @@ impl Version {
         };
         Some(match simulated {
             _ if is_same => text,
-            "fixed" => format!("{text}, simulated as 2.5 with its known defects repaired"),
             version => format!("{text}, simulated as {version}"),
         })
     }
 
     pub fn is_at_least(&self, major: u32, minor: u32) -> bool {
         self.numbers >= [major, minor, 0]
+    }
+
+    pub fn is_assumed(&self) -> bool {
+        self.precision == Precision::Assumed
+    }
+
+    /// Whether it is known to be this very release.
+    pub fn is_release(&self, numbers: [u32; 3]) -> bool {
+        self.numbers == numbers && !self.is_assumed()
     }
 
     /// The ZooKeeper that Kafka's distribution contains (`gradle/dependencies.gradle`).
@@ -333,14 +365,16 @@ impl Version {
         if self.is_at_least(3, 5) { ZooCfgSyntax::V3_5 } else { ZooCfgSyntax::V3_4 }
     }
 
-    /// The closest simulated Kafka version that is not newer, or else the oldest. Since 2.7 a
-    /// leader asks the controller to change the ISR instead of waiting for ZooKeeper, which `fixed`
-    /// also does.
+    /// The simulated Kafka version that behaves most like it. Timeouts changed in 2.5, ISR changes
+    /// in 2.7 (KIP-497), producers in 3.0 (KIP-679), and elections in 4.0 and 4.1.
     pub fn kafka_preset(&self) -> KafkaPreset {
         match self.numbers {
             [2, 5 | 6, _] => KafkaPreset::V2_5,
             [..2, ..] | [2, ..5, _] => KafkaPreset::V2_3,
-            _ => KafkaPreset::Fixed,
+            [2, ..] => KafkaPreset::V2_8,
+            [3, ..] => KafkaPreset::V3_9,
+            [4, 0, _] => KafkaPreset::V4_0,
+            _ => KafkaPreset::V4_1,
         }
     }
 }
@@ -350,6 +384,7 @@ impl fmt::Display for Version {
         let [major, minor, patch] = self.numbers;
         match self.precision {
             Precision::Release => write!(f, "{major}.{minor}"),
+            Precision::AtLeast => write!(f, "{major}.{minor} or later"),
             _ => write!(f, "{major}.{minor}.{patch}"),
         }
     }

@@ -7,7 +7,40 @@ use reports::origin::Location;
 
 use super::compose::{Mount, PortMapping};
 use super::image::Version;
+use super::storage_tool::FormatArguments;
 use crate::model::{Broker, Topic, ZooKeeper};
+
+/// The settings through which a KRaft node finds the controllers, in order of precedence.
+pub(super) const QUORUM_KEYS: [&str; 2] =
+    ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
+
+/// The host and the port in `host:port`. The port is 0 if it is not valid.
+pub(super) fn split_address(address: &str) -> (&str, u16) {
+    let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
+    (host.rsplit("//").next().unwrap_or_default(), port.parse().unwrap_or_default())
+}
+
+/// An entry of one of the [`QUORUM_KEYS`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct ListedController<'a> {
+    /// `None` for a bootstrap server.
+    pub id: Option<i32>,
+    pub host: &'a str,
+    pub port: u16,
+}
+
+impl<'a> ListedController<'a> {
+    /// `setting` returns the value of a key.
+    pub fn all(setting: &dyn Fn(&str) -> Option<&'a str>) -> Vec<Self> {
+        let list = QUORUM_KEYS.into_iter().filter_map(setting).find(|list| !list.is_empty());
+        let parse = |entry: &'a str| {
+            let (id, address) = entry.split_once('@').unwrap_or(("", entry));
+            let (host, port) = split_address(address.trim());
+            (port != 0).then(|| Self { id: id.trim().parse().ok(), host, port })
+        };
+        list.unwrap_or_default().split(',').filter_map(parse).collect()
+    }
+}
 
 /// What becomes of data when its container is replaced, as by `down` and `up`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -79,10 +112,12 @@ impl ImportedZooKeeper {
     }
 }
 
+/// A broker or a KRaft controller.
 pub(super) struct ImportedBroker {
     pub broker: Broker,
     pub location: Location,
     pub version: Version,
+    pub format: FormatArguments,
     pub ports: Vec<PortMapping>,
     pub mounts: Vec<Mount>,
     /// The folders that the image declares as volumes.
@@ -101,9 +136,47 @@ pub(super) struct AutoCreateTopic {
     pub span: Range<usize>,
     /// The port on which the broker must listen before the script creates the topic.
     pub required_port: String,
+    /// Whether the script calls `kafka-topics --zookeeper`.
+    pub needs_zookeeper: bool,
 }
 
 impl ImportedBroker {
+    /// A node that runs without a container.
+    pub fn on_machine(broker: Broker, location: Location, version: Version) -> Self {
+        Self {
+            broker,
+            location,
+            version,
+            format: FormatArguments::default(),
+            ports: Vec::new(),
+            mounts: Vec::new(),
+            image_volumes: &[],
+            storage: Storage::default(),
+            uses_host_network: true,
+            is_container: false,
+            auto_create_topics: Vec::new(),
+        }
+    }
+
+    pub fn uses_zookeeper(&self) -> bool {
+        !self.broker.is_kraft() && self.setting("zookeeper.connect").is_some()
+    }
+
+    /// Empty unless it is a KRaft node.
+    pub fn listed_controllers(&self) -> Vec<ListedController<'_>> {
+        ListedController::all(&|key| self.setting(key).filter(|_| self.broker.is_kraft()))
+    }
+
+    /// The host in a controller's own entry of `controller.quorum.voters`.
+    pub fn own_voter_host(&self) -> Option<&str> {
+        let id = self.broker.id().filter(|_| self.broker.is_controller())?;
+        Some(self.listed_controllers().iter().find(|one| one.id == Some(id))?.host)
+    }
+
+    pub fn format_location(&self) -> &Location {
+        self.format.location.as_ref().unwrap_or(&self.location)
+    }
+
     pub fn name(&self) -> &str {
         &self.broker.name
     }

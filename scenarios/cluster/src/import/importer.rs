@@ -53,14 +53,6 @@ pub(super) struct Surroundings<'a> {
     pub variable: Lookup<'a>,
 }
 
-/// A KRaft node, which is not simulated.
-pub(super) struct KRaftNode {
-    pub name: String,
-    /// What makes it one (`KAFKA_PROCESS_ROLES`).
-    pub evidence: String,
-    pub span: Range<usize>,
-}
-
 pub(super) struct Importer<'a> {
     files: Vec<SourceFile>,
     surroundings: Surroundings<'a>,
@@ -74,7 +66,6 @@ pub(super) struct Importer<'a> {
     pub name_prefix: String,
     /// Keep only these nodes.
     pub selection: Option<SortedSet<String>>,
-    pub kraft_nodes: Vec<KRaftNode>,
     /// The first broker that cannot be simulated: its name, the reason and a location.
     pub unknown_broker: Option<(String, String, Range<usize>)>,
     /// Variables without a value that the files use.
@@ -107,7 +98,6 @@ impl<'a> Importer<'a> {
             main_file: String::new(),
             name_prefix: String::new(),
             selection: None,
-            kraft_nodes: Vec::new(),
             unknown_broker: None,
             unset_variables: SortedSet::new(),
             is_incomplete: false,
@@ -270,6 +260,12 @@ impl<'a> Importer<'a> {
         if !self.ignored.contains(&ignored) {
             self.ignored.push(ignored);
         }
+    }
+
+    /// The first error about the settings of this Kafka node.
+    pub fn first_error_of(&self, node: &str) -> Option<&Finding> {
+        let mut own = self.findings.iter().filter(|(of, _)| of == node).map(|(_, one)| one);
+        own.find(|one| one.severity == Severity::Error && one.is_simulated)
     }
 
     /// All findings, the most severe first. Identical findings about several nodes are merged.

@@ -12,7 +12,7 @@ use super::brokers;
 use super::compose::{self, Service};
 use super::compose_import::{
     NAME_HELP, add_servers_elsewhere, has_alias, host_elsewhere, host_of_service, own_address,
-    published_ports, report_kraft_nodes,
+    published_ports,
 };
 use super::images::{ContainerServers, start_container};
 use super::imported::ImportedZooKeeper;
@@ -23,10 +23,13 @@ use super::yaml;
 use crate::model::{Cluster, DOCKER_HOST, Host, Network};
 
 /// The variables that distinguish the nodes of a cluster.
-const ID_VARIABLES: [&str; 7] = [
+const ID_VARIABLES: [&str; 10] = [
     "BROKER_ID",
     "KAFKA_BROKER_ID",
     "KAFKA_CFG_BROKER_ID",
+    "KAFKA_CFG_NODE_ID",
+    "KAFKA_NODE_ID",
+    "NODE_ID",
     "SERVER_ID",
     "ZOOKEEPER_SERVER_ID",
     "ZOO_MY_ID",
@@ -90,7 +93,7 @@ pub(super) fn import_machines(reading: &mut Importer<'_>, files: &[&Source]) -> 
     let location = Location::line(&files[0].name, 1);
     let message = format!("{} files with different ids: one for each machine", files.len());
     reading.remark(Information, "F06", &location, "", message);
-    if nodes.zookeepers.is_empty() && reading.errors.is_empty() {
+    if nodes.lacks_zookeeper() && reading.errors.is_empty() {
         let hosts = &mut nodes.hosts;
         nodes.zookeepers = assume_ensemble(reading, &nodes.brokers, &mut |address| {
             let host = host_elsewhere(hosts, address);
@@ -98,8 +101,7 @@ pub(super) fn import_machines(reading: &mut Importer<'_>, files: &[&Source]) -> 
         });
     }
     add_servers_elsewhere(reading, &mut nodes);
-    report_kraft_nodes(reading, &nodes);
-    if nodes.zookeepers.is_empty() && reading.errors.is_empty() {
+    if nodes.lacks_zookeeper() && reading.errors.is_empty() {
         let message = "there is no ZooKeeper in these files";
         reading.refuse("F03", &(0..0), message, "", "give the files of all machines");
     }
@@ -166,7 +168,7 @@ fn add_machine(
                 source.push_str(&format!(" of {machine}"));
             }
             let hosts = brokers::referenced_hosts(&broker).into_iter();
-            let advertised = hosts.filter(|(_, key)| key.starts_with("advertised"));
+            let advertised = hosts.filter(|(_, key)| *key != "zookeeper.connect");
             addresses.extend(advertised.map(|(host, _)| host.to_owned()));
             nodes.brokers.push(broker);
         }

@@ -1,5 +1,5 @@
 //! Imports a [`Cluster`] from users' files: compose files, `zoo.cfg`, `zookeeper.properties`,
-//! `server.properties`, and the output of `kafka-topics --describe`.
+//! `server.properties`, `controller.properties`, and the output of `kafka-topics --describe`.
 //!
 //! The result is the cluster that would actually run, including all mistakes, with findings about
 //! them. Only files that Compose or Java reject end the import. Assumptions are reported, and
@@ -22,6 +22,7 @@ mod machines;
 mod name_resolution;
 pub mod properties;
 mod server_files;
+mod storage_tool;
 mod topics;
 mod yaml;
 mod yaml_syntax;
@@ -67,7 +68,7 @@ pub struct ImportOptions {
 /// `zoo.cfg`), and the variables of the shell that they use.
 ///
 /// # Errors
-/// The files cannot be read or parsed, are rejected by Compose, or contain no ZooKeeper.
+/// The files cannot be read or parsed, are rejected by Compose, or contain no cluster.
 pub fn import_files(files: &[PathBuf]) -> Result<Cluster, Vec<Diagnostic>> {
     import_files_with(files, &ImportOptions::default())
 }
@@ -168,7 +169,7 @@ fn import_with(
     if let Some(nodes) = cluster.kafka_clusters.iter().find(|nodes| nodes.contains(only)) {
         return import_nodes(sources, surroundings, Some(nodes.iter().cloned().collect()));
     }
-    let brokers = cluster.brokers.iter().map(|broker| &*broker.name);
+    let brokers = cluster.kafka_nodes().map(|broker| &*broker.name);
     let names: Vec<&str> =
         brokers.chain(cluster.zookeepers.iter().map(|server| &*server.name)).collect();
     if names.contains(&&**only) {
@@ -200,7 +201,7 @@ fn import_nodes(
         } else {
             let help = "name it after what it is: supported are compose files (`services:`), \
                         `zoo.cfg` and `zookeeper.properties` (tickTime, dataDir, server.N), \
-                        `server.properties` (broker.id, zookeeper.connect, listeners), and the \
+                        `server.properties` (process.roles, zookeeper.connect), and the \
                         output of `kafka-topics --describe` (`Topic: …`)";
             let error =
                 file_error("F02", name, format!("cannot tell what kind of file `{name}` is"));

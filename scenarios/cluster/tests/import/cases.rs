@@ -48,12 +48,18 @@ fn describe(text: &mut String, cluster: &Cluster) -> std::fmt::Result {
         write!(text, "{} on {}: ZooKeeper {}, myid {myid}", node.name, node.host, node.preset)?;
         describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
     }
+    for node in &cluster.controllers {
+        write!(text, "{} on {}: a controller of Kafka {}", node.name, node.host, node.preset)?;
+        describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
+    }
     for node in &cluster.brokers {
         let (name, host, address) = (&node.name, &node.host, node.client_address());
         write!(text, "{name} on {host}: Kafka {}, clients use {address}", node.preset)?;
         describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
     }
-    writeln!(text, "connect string {}", cluster.connect_string)?;
+    if !cluster.is_kraft() {
+        writeln!(text, "connect string {}", cluster.connect_string)?;
+    }
     for topic in &cluster.topics {
         let (name, partitions, factor) = (&topic.name, topic.partitions, topic.replication_factor);
         let (assignment, config) = (&topic.assignment, &topic.config);
@@ -116,6 +122,36 @@ fn server_files() {
 #[test]
 fn everyday_files() {
     assert_snapshot!(results(include_str!("cases/everyday_files.txt")));
+}
+
+#[test]
+fn kraft() {
+    assert_snapshot!(results(include_str!("cases/kraft.txt")));
+}
+
+#[test]
+fn the_simulated_kafka_behind_a_tag() {
+    for (image, preset) in [
+        ("confluentinc/cp-enterprise-kafka:5.3.1", "2.3"),
+        ("confluentinc/cp-kafka:6.0.1", "2.5"),
+        ("confluentinc/cp-kafka:6.1.0", "2.8"),
+        ("confluentinc/cp-server:7.0.1", "3.9"),
+        ("confluentinc/cp-kafka:8.0.0", "4.0"),
+        ("confluentinc/cp-kafka", "4.1"),
+        ("apache/kafka:4.2.0", "4.1"),
+        ("bitnami/kafka:3", "3.9"),
+        ("bitnami/kafka", "4.0"),
+        ("quay.io/debezium/kafka:2.5.4.Final", "3.9"),
+        ("wurstmeister/kafka", "2.8"),
+    ] {
+        let text = format!("services:\n  a: {{ image: zookeeper }}\n  b: {{ image: '{image}' }}\n");
+        let cluster = import_sources(&[Source { name: "compose.yml".to_owned(), text }]);
+        assert_eq!(
+            cluster.expect("it can be imported").brokers[0].preset.name(),
+            preset,
+            "{image}"
+        );
+    }
 }
 
 #[test]

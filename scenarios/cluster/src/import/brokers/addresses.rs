@@ -14,17 +14,21 @@ pub(super) const ADVERTISED_KEYS: [&str; 5] =
 
 const LISTENER_KEYS: [&str; 4] = ["listeners", "host.name", "port", "advertised.listeners"];
 
+/// Whether a listener on the host of a destination accepts the connection.
+pub(super) fn accepts(bound: &Endpoint, place: Destination<'_>) -> bool {
+    let is_bound = is_wildcard(&bound.host) || is_loopback(&bound.host) == place.is_loopback;
+    bound.port == place.port && is_bound
+}
+
 /// The broker and listener that accept connections at a destination.
 fn listener_at<'s>(
     all: &'s BrokerSet<'_>,
     place: Destination<'_>,
 ) -> Option<(&'s StartingBroker<'s>, &'s Endpoint)> {
-    let accepts = |bound: &&Endpoint| {
-        let is_bound = is_wildcard(&bound.host) || is_loopback(&bound.host) == place.is_loopback;
-        bound.port == place.port && is_bound
-    };
     let mut there = all.brokers.iter().filter(|one| one.host() == place.host);
-    there.find_map(|one| Some((one, one.config.listeners.iter().find(accepts)?)))
+    there.find_map(|one| {
+        Some((one, one.config.listeners.iter().find(|bound| accepts(bound, place))?))
+    })
 }
 
 /// Whether clients on the Docker host can connect to a broker through this listener.
@@ -38,9 +42,12 @@ fn is_reachable(all: &BrokerSet<'_>, one: &StartingBroker<'_>, listener: &str) -
 
 /// N03, N04, N05, K06, K07, K08, K09
 pub(super) fn check_addresses(reading: &mut Importer<'_>, all: &BrokerSet<'_>) {
-    for one in &all.brokers {
-        for bound in &one.config.listeners {
+    for one in all.nodes() {
+        for bound in one.bound() {
             check_bound_address(reading, all, one, bound);
+        }
+        if !one.broker.broker.is_broker() {
+            continue;
         }
         let endpoint = one.advertised(&one.config.inter_broker_listener);
         let unreachable =
@@ -65,7 +72,10 @@ fn check_bound_address(
     let help = "bind all addresses (`0.0.0.0`), and advertise the address that others use";
     if is_loopback(&bound.host) {
         let has_remote_peer = all.peers(one).any(|other| other.host() != one.host());
-        if !one.broker.uses_host_network || has_remote_peer {
+        // K26 tells who needs a controller listener.
+        if (!one.broker.uses_host_network || has_remote_peer)
+            && one.config.listeners.contains(bound)
+        {
             let message = format!("{bound} is bound to the loopback: no other host can connect");
             reading.report(Warning, "K07", location, one.name(), message, help);
         }
@@ -73,9 +83,9 @@ fn check_bound_address(
         let message = format!("{bound} is not an address of its host: the broker exits at start");
         return reading.report(Error, "K09", location, one.name(), message, help);
     }
-    let earlier = all.brokers.iter().take_while(|other| other.name() != one.name());
+    let earlier = all.nodes().take_while(|other| other.name() != one.name());
     let owner = earlier.into_iter().find(|other| {
-        let has_port = other.config.listeners.iter().any(|listener| listener.port == bound.port);
+        let has_port = other.bound().any(|listener| listener.port == bound.port);
         other.host() == one.host() && has_port
     });
     if let Some(owner) = owner {
@@ -97,9 +107,14 @@ fn check_inter_broker_address(
     let location = one.broker.location_of(&ADVERTISED_KEYS);
     let (host, port) = (&endpoint.host, endpoint.port);
     if is_loopback(host) && all.peers(one).any(|other| other.host() != one.host()) {
+        let what = if one.is_kraft() {
+            "replication does"
+        } else {
+            "controller requests and replication do"
+        };
         let message = format!(
             "other brokers are told to connect to it at {host}, which is their own container: \
-             controller requests and replication do not work"
+             {what} not work"
         );
         let help = "advertise the service's name on the listener that brokers use: \
                     `INTERNAL://NAME:29092`, and set KAFKA_INTER_BROKER_LISTENER_NAME";
@@ -120,6 +135,14 @@ fn check_inter_broker_address(
         let (rule, reason, help) = explain_unreachable(all, one, endpoint);
         let who = join_names(&cut_off);
         let message = format!("{who} cannot connect to it at {host}:{port}: {reason}");
+        // No controller connects to a KRaft broker. Only transaction markers go to itself.
+        if one.is_kraft() && cut_off == [one.name()] {
+            let message = format!(
+                "it cannot connect to itself at {host}:{port}, which transactions need: {reason}"
+            );
+            reading.report(Warning, rule, location, one.name(), message, help);
+            return false;
+        }
         reading.report(Error, rule, location, one.name(), message, help);
     }
     cut_off.len() == all.cluster_of(one).count()

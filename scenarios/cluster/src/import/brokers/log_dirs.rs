@@ -6,6 +6,7 @@ use machine::SortedMap;
 use reports::inspect::Severity::{Error, Warning};
 
 use super::namespaces::Namespace;
+use crate::import::compose::Mount;
 use crate::import::connect_string::ZooKeeperEndpoint;
 use crate::import::imported::{ImportedBroker, ImportedZooKeeper, Storage};
 use crate::import::importer::{Importer, join_names};
@@ -23,9 +24,13 @@ pub(super) fn check_log_dirs(
     let mut owners: SortedMap<(String, String), String> = SortedMap::new();
     for (one, config) in brokers.iter_mut().zip(configs) {
         let Some(config) = config else { continue };
-        let folder = config.log_dir.trim_end_matches('/');
+        let mut folders = Vec::new();
+        folders.extend(one.broker.is_broker().then(|| config.log_dir.trim_end_matches('/')));
+        folders.extend(config.roles.map(|_| config.metadata_log_dir.trim_end_matches('/')));
+        folders.dedup();
+        let folder = folders[0];
         if one.is_container {
-            one.storage = Storage::of(&[folder], &one.mounts, one.image_volumes, |mount| {
+            one.storage = Storage::of(&folders, &one.mounts, one.image_volumes, |mount| {
                 reading.location(&mount.span)
             });
         }
@@ -102,7 +107,42 @@ pub(super) fn check_storage(
     }
     for (rule, one) in lost {
         let location = one.location_of(&["log.dirs"]);
-        report_lost_data(reading, rule, location, one.name(), &one.storage);
+        let is_for_data =
+            |mount: &&Mount| mount.source.is_some() && mount.target.ends_with("/data");
+        let unused = one.mounts.iter().find(is_for_data).filter(|_| one.storage.is_in_container);
+        if let Some(Mount { target, span, .. }) = unused {
+            let folders = one.storage.lost.join(" and ");
+            let message = format!(
+                "{folders} is not in the volume at {target}: its data is lost with the container"
+            );
+            let help = format!("keep the data in {target}: set `log.dirs`");
+            reading.report(Warning, rule, span, one.name(), message, help);
+        } else {
+            report_lost_data(reading, rule, location, one.name(), &one.storage);
+        }
+    }
+    check_controller_storage(reading, brokers, namespaces);
+}
+
+/// K21: brokers that keep their data, while no controller does.
+fn check_controller_storage(
+    reading: &mut Importer<'_>,
+    nodes: &[ImportedBroker],
+    namespaces: &[Namespace],
+) {
+    let all =
+        || nodes.iter().zip(namespaces).filter(|(one, _)| one.broker.startup_failure.is_none());
+    for (one, namespace) in all().filter(|(one, _)| one.storage.is_persistent()) {
+        let controllers =
+            || all().filter(|(other, of)| *of == namespace && other.broker.is_controller());
+        let Some((first, _)) = controllers().next() else { continue };
+        if controllers().all(|(other, _)| !other.storage.is_persistent()) {
+            let message = "it keeps its data and the controllers do not: after `docker compose \
+                           down` and `up` they know none of its topics";
+            let help =
+                format!("mount named volumes at {} of the controllers", first.storage.lost[0]);
+            reading.report_unsimulated("K21", &first.location, one.name(), message, help);
+        }
     }
 }
 

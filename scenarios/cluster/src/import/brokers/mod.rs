@@ -2,8 +2,10 @@
 //! are reachable for clients, and which resources they share.
 
 mod addresses;
+mod formatting;
 mod log_dirs;
 mod namespaces;
+mod quorums;
 mod settings;
 
 use broker::config::{ConfigError, Endpoint, KafkaConfig};
@@ -13,7 +15,7 @@ use reports::inspect::Severity::Error;
 use super::connect_string::{
     ImportedConnectString, ZooKeeperEndpoint, check_connect_string, server_addresses, split_chroot,
 };
-use super::imported::{ImportedBroker, ImportedZooKeeper};
+use super::imported::{ImportedBroker, ImportedZooKeeper, QUORUM_KEYS};
 use super::importer::Importer;
 use super::name_resolution::NameResolver;
 use crate::model::{Broker, DOCKER_HOST, PublishedPort, Topic};
@@ -31,7 +33,8 @@ pub(in crate::import) fn referenced_hosts(broker: &ImportedBroker) -> Vec<(&str,
     let host_name = (line("advertised.host.name"), "advertised.host.name");
     let servers = server_addresses(split_chroot(line("zookeeper.connect")).0);
     let servers = servers.map(|(host, _)| (host, "zookeeper.connect"));
-    advertised.chain([host_name]).chain(servers).collect()
+    let as_voter = broker.own_voter_host().map(|host| (host, QUORUM_KEYS[0]));
+    advertised.chain([host_name]).chain(as_voter).chain(servers).collect()
 }
 
 /// The ports on which a broker listens.
@@ -88,7 +91,9 @@ pub(in crate::import) fn check_brokers(
     let starting = starting.filter_map(|((broker, config), namespace)| {
         Some(StartingBroker { broker, config: config?, namespace })
     });
-    let all = BrokerSet { brokers: starting.collect(), names };
+    let (starting, controllers) = starting.partition(|one| one.broker.broker.is_broker());
+    let all = BrokerSet { brokers: starting, controllers, names };
+    let formats = quorums::check_quorums(reading, brokers, &all);
     settings::check_settings(reading, brokers, &all);
     addresses::check_addresses(reading, &all);
     let addresses = addresses::choose_bootstrap_addresses(reading, &all);
@@ -97,10 +102,14 @@ pub(in crate::import) fn check_brokers(
         let broker = brokers.iter_mut().find(|broker| broker.name() == name);
         broker.expect("it was checked").broker.bootstrap_address = address;
     }
+    for (name, format) in formats {
+        let node = brokers.iter_mut().find(|node| node.name() == name);
+        node.expect("it was checked").broker.format = format;
+    }
     CheckedBrokers { connect: used.into_iter().next(), topics, clusters }
 }
 
-/// A broker that starts.
+/// A broker or controller that starts.
 struct StartingBroker<'a> {
     broker: &'a ImportedBroker,
     config: KafkaConfig,
@@ -116,6 +125,15 @@ impl StartingBroker<'_> {
         &self.broker.broker.host
     }
 
+    fn is_kraft(&self) -> bool {
+        self.config.roles.is_some()
+    }
+
+    /// The listeners of both roles.
+    fn bound(&self) -> impl Iterator<Item = &Endpoint> {
+        self.config.listeners.iter().chain(&self.config.controller_listeners)
+    }
+
     fn advertised(&self, listener: &str) -> Option<&Endpoint> {
         self.config.advertised_listeners.iter().find(|endpoint| endpoint.name == listener)
     }
@@ -129,10 +147,16 @@ impl StartingBroker<'_> {
 /// The brokers that start, in file order, and the names that they can resolve.
 struct BrokerSet<'a> {
     brokers: Vec<StartingBroker<'a>>,
+    /// The dedicated controllers.
+    controllers: Vec<StartingBroker<'a>>,
     names: &'a NameResolver<'a>,
 }
 
 impl<'a> BrokerSet<'a> {
+    fn nodes(&self) -> impl Iterator<Item = &StartingBroker<'a>> {
+        self.controllers.iter().chain(&self.brokers)
+    }
+
     /// All brokers that may belong to the same cluster as this one, including itself.
     fn cluster_of(&self, one: &StartingBroker<'_>) -> impl Iterator<Item = &StartingBroker<'a>> {
         self.brokers.iter().filter(|other| other.namespace.may_share_cluster(one.namespace))
@@ -154,6 +178,10 @@ fn read_config(reading: &mut Importer<'_>, broker: &mut ImportedBroker) -> Optio
         return None;
     }
     match broker.broker.config(Mechanisms::of(broker.broker.preset)) {
+        Ok((config, _)) if config.roles.is_some() => {
+            broker.broker.startup_failure = formatting::check_formatting(reading, broker, &config);
+            broker.broker.startup_failure.is_none().then_some(config)
+        }
         Ok((config, _)) => Some(config),
         Err(error) => {
             report_config_error(reading, broker, &error);
@@ -163,11 +191,21 @@ fn read_config(reading: &mut Importer<'_>, broker: &mut ImportedBroker) -> Optio
     }
 }
 
-/// K02, K09, K10: configurations that the broker itself rejects.
+/// K02, K09, K10, K25: configurations that the broker itself rejects.
 fn report_config_error(reading: &mut Importer<'_>, broker: &ImportedBroker, error: &ConfigError) {
     let (rule, help) = match error.key.as_str() {
         "zookeeper.connect" => ("K02", "name the ZooKeeper servers: `zookeeper-1:2181`"),
         "broker.id" => ("K10", "give each broker its own id"),
+        "process.roles" => ("K02", "write `broker`, `controller` or `broker,controller`"),
+        "node.id" => ("K10", "give each node its own `node.id`, and no other `broker.id`"),
+        "controller.quorum.voters" => {
+            ("K25", "list each controller, and no other node, as NODE-ID@HOST:PORT")
+        }
+        "controller.listener.names" => (
+            "K09",
+            "every KRaft node names the controller listener and has it in \
+             `listener.security.protocol.map`; only controllers have it in `listeners`",
+        ),
         "inter.broker.listener.name" => ("K09", "advertise the listener that brokers use"),
         key if key.contains("listener") || key.contains("host") => (
             "K09",
@@ -177,14 +215,15 @@ fn report_config_error(reading: &mut Importer<'_>, broker: &ImportedBroker, erro
         _ => ("K09", "correct it: the broker refuses to start"),
     };
     let location = broker.location_of(&[&error.key]);
-    let message = format!("the broker exits at start: {error}");
+    let role = if broker.broker.is_broker() { "broker" } else { "controller" };
+    let message = format!("the {role} exits at start: {error}");
     reading.report(Error, rule, location, broker.name(), message, help);
 }
 
 /// The distinct connect strings of all brokers.
 fn connect_strings(brokers: &[ImportedBroker]) -> Vec<ImportedConnectString> {
     let mut all: Vec<ImportedConnectString> = Vec::new();
-    for one in brokers {
+    for one in brokers.iter().filter(|one| one.uses_zookeeper()) {
         let Some(line) = one.broker.property("zookeeper.connect") else { continue };
         if one.broker.startup_failure.is_some() && line.origin.location().is_none() {
             continue; // the default of an image that is never used

@@ -1,5 +1,6 @@
 //! The ZooKeeper namespaces of brokers. Brokers with the same ensemble and chroot form a cluster,
-//! which generates ids for brokers that have none.
+//! which generates ids for brokers that have none. KRaft nodes form one with the controllers that
+//! they list.
 
 use machine::{SortedMap, SortedSet};
 use reports::inspect::Severity::{Error, Information, Warning};
@@ -8,20 +9,23 @@ use reports::origin::Origin;
 use crate::import::connect_string::{
     ZooKeeperEndpoint, endpoint_at, server_addresses, split_chroot,
 };
-use crate::import::imported::ImportedBroker;
+use crate::import::imported::{ImportedBroker, QUORUM_KEYS};
 use crate::import::importer::{Importer, join_names};
 use crate::import::name_resolution::NameResolver;
+use crate::import::storage_tool::ClusterIdArgument;
 use crate::model::Property;
 
-const CONNECT: &[&str] = &["zookeeper.connect"];
+const CONNECT: &[&str] = &["zookeeper.connect", QUORUM_KEYS[0], QUORUM_KEYS[1]];
 
-/// The ensemble and chroot in which a broker registers.
+/// The ensemble and chroot, or the KRaft quorum, in which a broker registers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Namespace {
     chroot: String,
     /// The ensembles in the broker's connect string. If there are several, it connects to a random
     /// one.
     ensembles: SortedSet<usize>,
+    /// The same number for all nodes of a KRaft cluster.
+    quorum: Option<usize>,
 }
 
 impl Namespace {
@@ -32,7 +36,9 @@ impl Namespace {
 
     pub fn may_share_cluster(&self, other: &Self) -> bool {
         let overlap = !self.ensembles.is_disjoint(&other.ensembles);
-        self.chroot == other.chroot && (overlap || self.ensembles == other.ensembles)
+        self.quorum == other.quorum
+            && self.chroot == other.chroot
+            && (overlap || self.ensembles == other.ensembles)
     }
 }
 
@@ -45,7 +51,11 @@ pub(super) fn find_namespaces(
     names: &NameResolver<'_>,
 ) -> (Vec<Namespace>, Vec<Vec<String>>) {
     let mut namespaces = Vec::new();
-    for broker in brokers {
+    for (broker, quorum) in brokers.iter().zip(find_quorums(brokers, names)) {
+        if quorum.is_some() {
+            namespaces.push(Namespace { quorum, ..Namespace::default() });
+            continue;
+        }
         let (list, chroot) = split_chroot(broker.setting("zookeeper.connect").unwrap_or_default());
         let endpoint = |(name, port): (&str, &str)| {
             let place = names.destination_from(&broker.broker.host, name, port.parse().ok()?);
@@ -53,7 +63,7 @@ pub(super) fn find_namespaces(
         };
         let ensembles = server_addresses(list).filter_map(endpoint).map(|one| one.ensemble);
         let chroot = chroot.trim_end_matches('/').to_owned();
-        namespaces.push(Namespace { chroot, ensembles: ensembles.collect() });
+        namespaces.push(Namespace { chroot, ensembles: ensembles.collect(), quorum });
     }
     let clusters = check_one_cluster(reading, brokers, &namespaces, endpoints);
     for (broker, namespace) in brokers.iter().zip(&namespaces) {
@@ -61,6 +71,47 @@ pub(super) fn find_namespaces(
         check_single_server(reading, broker, namespace, endpoints);
     }
     (namespaces, clusters)
+}
+
+/// Numbers the KRaft clusters. Nodes that reach no controller count as part of the first one.
+fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Option<usize>> {
+    let controllers = || nodes.iter().enumerate().filter(|(_, one)| one.broker.is_controller());
+    let any = || nodes.iter().position(|one| one.broker.is_kraft());
+    let Some(first) = controllers().next().map(|(index, _)| index).or_else(any) else {
+        return vec![None; nodes.len()];
+    };
+    let mut numbers: Vec<usize> = (0..nodes.len()).collect();
+    for (index, one) in nodes.iter().enumerate().filter(|(_, one)| !one.uses_zookeeper()) {
+        let listed = one.listed_controllers();
+        let places = listed
+            .iter()
+            .filter_map(|at| names.destination_from(&one.broker.host, at.host, at.port));
+        let places: Vec<_> = places.collect();
+        let is_listed = |other: &ImportedBroker| {
+            let binds =
+                |port| other.broker.list("listeners").any(|at| at.ends_with(&format!(":{port}")));
+            let mut there = places.iter().filter(|place| place.host == other.broker.host);
+            there.any(|place| !other.uses_host_network || binds(place.port))
+                || (listed.len() > 1 && listed == other.listed_controllers())
+        };
+        let mut joined: Vec<usize> = controllers()
+            .filter(|(_, other)| is_listed(other))
+            .map(|(at, _)| numbers[at])
+            .collect();
+        if joined.is_empty() {
+            joined.push(numbers[first]);
+        }
+        let own = numbers[index];
+        numbers
+            .iter_mut()
+            .filter(|number| joined.contains(number))
+            .for_each(|number| *number = own);
+    }
+    nodes
+        .iter()
+        .zip(numbers)
+        .map(|(one, number)| (!one.uses_zookeeper()).then_some(number))
+        .collect()
 }
 
 /// K21: a broker that may connect to a different ensemble after a restart.
@@ -146,13 +197,17 @@ fn check_one_cluster(
     let groups = clusters.iter().map(|(namespace, members)| {
         let names = join_names(&names(members));
         match namespace.chroot.as_str() {
+            _ if namespace.quorum.is_some() => names,
             "" => format!("{names} without a chroot"),
             chroot => format!("{names} below {chroot}"),
         }
     });
     let groups = groups.collect::<Vec<_>>().join("; ");
     let message = format!("the brokers form {} separate clusters: {groups}", clusters.len());
-    let help = "give all brokers of a cluster the same `zookeeper.connect`, chroot included";
+    let help = match second[0].broker.is_kraft() {
+        true => "list all controllers in `controller.quorum.voters` of every node",
+        false => "give all brokers of a cluster the same `zookeeper.connect`, chroot included",
+    };
     reading.report(Error, "K16", location, "", message, help);
     Vec::new()
 }
@@ -166,16 +221,30 @@ fn are_separate_on_purpose(clusters: &[(&Namespace, Vec<&ImportedBroker>)]) -> b
         members.iter().any(|broker| broker.setting("broker.id") == Some(id))
     };
     clusters.iter().all(|(namespace, members)| {
+        if namespace.quorum.is_some() {
+            let mut others =
+                clusters.iter().filter(|(one, _)| one.quorum.is_some() && one != namespace);
+            return others.all(|(_, others)| are_separate_quorums(members, others));
+        }
         let own: SortedSet<&str> =
             members.iter().filter_map(|broker| broker.setting("zookeeper.connect")).collect();
         let is_separate = namespace.ensembles.len() == 1
             && namespace.ensembles.iter().all(|ensemble| ensembles.insert(*ensemble))
             && own.into_iter().all(|connect| connects.insert(connect));
         let id = members[0].setting("broker.id").unwrap_or_default();
-        let mut larger = clusters.iter().filter(|(_, others)| others.len() > 1);
+        let mut larger =
+            clusters.iter().filter(|(of, others)| of.quorum.is_none() && others.len() > 1);
         let is_stray = members.len() == 1 && larger.any(|(_, others)| !has_id(others, id));
         is_separate && !is_stray
     })
+}
+
+/// Whether two KRaft clusters have different cluster ids, or count their nodes separately.
+fn are_separate_quorums(one: &[&ImportedBroker], other: &[&ImportedBroker]) -> bool {
+    let ids = [one, other].map(|nodes| &nodes[0].format.cluster_id);
+    ids[0] != ids[1]
+        || *ids[0] == ClusterIdArgument::Random
+        || one.iter().any(|one| other.iter().any(|other| one.broker.id() == other.broker.id()))
 }
 
 /// K11. Ids are generated in file order. A real cluster assigns them in the order in which the
@@ -189,7 +258,13 @@ pub(super) fn assign_broker_ids(
     for (one, namespace) in brokers.iter_mut().zip(namespaces) {
         let is_generated = one.setting("broker.id").is_none_or(|id| id.parse::<i32>() == Ok(-1));
         let is_enabled = one.setting("broker.id.generation.enable").unwrap_or("true") == "true";
-        if !is_generated || !is_enabled || one.broker.startup_failure.is_some() {
+        let has_node_id = one.version.is_at_least(3, 0) && one.setting("node.id").is_some();
+        if has_node_id
+            || one.broker.is_kraft()
+            || !is_generated
+            || !is_enabled
+            || one.broker.startup_failure.is_some()
+        {
             continue;
         }
         let reserved = one.setting("reserved.broker.max.id").and_then(|id| id.parse().ok());

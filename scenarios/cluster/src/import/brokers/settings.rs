@@ -3,7 +3,7 @@
 
 use broker::config::{KafkaConfig, is_broker_key};
 use machine::SortedMap;
-use reports::inspect::Severity::{Error, Warning};
+use reports::inspect::Severity::{Error, Information, Warning};
 use reports::origin::Location;
 
 use super::addresses::ADVERTISED_KEYS;
@@ -21,19 +21,29 @@ pub(super) fn check_settings(
     all: &BrokerSet<'_>,
 ) {
     brokers.iter().for_each(|broker| check_keys(reading, broker));
-    for one in &all.brokers {
-        let same_id = all.earlier_peers(one).find(|other| other.config.id == one.config.id);
-        if let Some(other) = same_id {
-            let (id, other) = (one.config.id.0, other.name());
-            let message =
-                format!("it has the same id as {other}: {id}. The second to register exits");
-            let location = one.broker.location_of(&["broker.id"]);
-            let help = "give each broker its own `broker.id`";
-            reading.report(Error, "K10", location, one.name(), message, help);
+    for one in all.nodes() {
+        check_unique_id(reading, all, one);
+        if !one.broker.broker.is_broker() {
+            continue;
         }
         check_advertised_addresses(reading, all, one);
         check_replication_factors(reading, one, all.cluster_of(one).count());
     }
+}
+
+/// K10
+fn check_unique_id(reading: &mut Importer<'_>, all: &BrokerSet<'_>, one: &StartingBroker<'_>) {
+    let earlier = all.nodes().take_while(|other| other.name() != one.name());
+    let mut peers = earlier.filter(|other| other.namespace.may_share_cluster(one.namespace));
+    let Some(other) = peers.find(|other| other.config.id == one.config.id) else { return };
+    let effect = match other.broker.broker.is_broker() {
+        true => "The second to register exits",
+        false => "Controllers and brokers all need different ids",
+    };
+    let (noun, key) = if one.is_kraft() { ("node", "node.id") } else { ("broker", "broker.id") };
+    let message = format!("it has the same id as {}: {}. {effect}", other.name(), one.config.id);
+    let help = format!("give each {noun} its own `{key}`");
+    reading.report(Error, "K10", one.broker.location_of(&[key]), one.name(), message, help);
 }
 
 /// K18, Y04
@@ -45,6 +55,10 @@ fn check_keys(reading: &mut Importer<'_>, one: &ImportedBroker) {
         if seen.insert(key, ()).is_some() {
             let message = format!("duplicate key `{key}`: the last one counts");
             reading.report(Warning, "Y04", location, one.name(), message, "keep one of them");
+        }
+        if key == "zookeeper.connect" && one.broker.is_kraft() && !property.value.is_empty() {
+            let message = "with `process.roles`, its metadata is not in ZooKeeper";
+            reading.remark(Information, "F04", location, one.name(), message);
         }
         // Authorizers and other plug-ins have settings of their own in the same file.
         if is_broker_key(key) {
@@ -85,6 +99,9 @@ fn check_advertised_addresses(
         };
         let (host, port, version) = (&endpoint.host, endpoint.port, one.broker.version);
         let effect = match version.is_at_least(2, 0) {
+            true if one.is_kraft() => {
+                "both register, and clients of one reach the other".to_owned()
+            }
             true => "the second to register exits".to_owned(),
             false => format!(
                 "Kafka {version} registers both, and clients of one reach the other; the simulated \
@@ -221,7 +238,7 @@ fn creation_failure(
     if config.listeners.iter().all(|listener| listener.port.to_string() != *port) {
         let reason = format!("{name} waits for a listener on port {port} and has none");
         Some((reason, "bind that port, or set KAFKA_PORT to one that is bound"))
-    } else if broker.version.is_at_least(3, 0) {
+    } else if wanted.needs_zookeeper && broker.version.is_at_least(3, 0) {
         let reason = format!("kafka-topics.sh of Kafka {} has no --zookeeper", broker.version);
         Some((reason, "create it with kafka-topics.sh --bootstrap-server"))
     } else if replicas > brokers {

@@ -3,26 +3,29 @@
 //! of Kafka's distribution. Scripts are only split into words, not executed.
 use std::ops::Range;
 
+use kraft::raft::InitialControllers;
 use machine::SortedMap;
 use reports::inspect::Severity::Warning;
 
-use super::{ScriptStart, Service, Variable};
+use super::{FormatCommand, ScriptStart, Service, Variable};
 use crate::import::image::{Server, Version};
 use crate::import::importer::{Importer, Located};
 use crate::import::interpolate::{interpolate, text_of};
+use crate::import::storage_tool::{ClusterIdArgument, FormatArguments, VotersArgument};
 use crate::import::yaml::YamlNode;
 use crate::model::Topic;
 
 /// Parts of commands that start a server.
 const SERVER_COMMANDS: &str = "docker/run entrypoint.sh kafka-server-start kafka/run.sh \
                                start-kafka start-zk zkServer.sh zookeeper/run.sh \
-                               zookeeper-server-start";
+                               zookeeper-server-start docker/launch";
 
 /// Other programs in these images.
 const OTHER_PROGRAMS: &str = "connect-distributed connect-standalone cub kafka-acls kafka-configs \
                               kafka-console-consumer kafka-console-producer kafka-consumer-groups \
                               kafka-mirror-maker kafka-producer-perf-test \
                               kafka-reassign-partitions kafka-run-class kafka-topics \
+                              kafka-metadata-quorum kafka-storage chmod chown \
                               kafka-verifiable-producer kafka-verifiable-consumer sleep tail zkCli \
                               zookeeper-shell";
 
@@ -46,58 +49,173 @@ fn field_text(reading: &mut Importer<'_>, node: &YamlNode, field: &str) -> Strin
     parts.iter().filter_map(|part| text_of(reading, part)).collect::<Vec<_>>().join(" ")
 }
 
+/// The `entrypoint` and `command` of a service.
+struct ShellScript {
+    text: String,
+    /// The words of each command. Variables of the container are substituted.
+    commands: Vec<Vec<String>>,
+    span: Range<usize>,
+}
+
+impl ShellScript {
+    fn read(reading: &mut Importer<'_>, node: &YamlNode, environment: &[Variable]) -> Option<Self> {
+        let span = node.get("command").or(node.get("entrypoint"))?.span.clone();
+        let text =
+            ["entrypoint", "command"].map(|field| field_text(reading, node, field)).join(" ");
+        let variable = |name: &str| {
+            environment.iter().find(|one| one.name == name).map(|variable| variable.value.clone())
+        };
+        let substitute =
+            |word: String| interpolate(&word, &variable).map_or(word, |(text, _)| text);
+        // `sh -c "…"`: the words of a quoted script.
+        let commands = split_words(&text).into_iter().flat_map(|mut words| {
+            let is_option = |word: &String| word.starts_with('-') && word.ends_with('c');
+            let is_shell = |word: &String| matches!(program_name(word), "sh" | "bash");
+            match words.iter().position(is_option).filter(|at| words[..*at].iter().any(is_shell)) {
+                Some(at) if words.len() == at + 2 => split_words(&words[at + 1]),
+                Some(at) => vec![words.split_off(at + 1)],
+                None => vec![words],
+            }
+        });
+        let commands = commands.map(|words| words.into_iter().map(substitute).collect()).collect();
+        Some(Self { text, commands, span })
+    }
+
+    /// The settings that `echo`, `sed` and here-documents write to a file, and whether they replace
+    /// it. `None` if it is changed in another way.
+    fn lines_written_to(&self, file: &str) -> Option<(Vec<(String, String)>, bool)> {
+        let (mut lines, mut is_replaced) = (Vec::new(), false);
+        let mut commands = self.commands.iter();
+        while let Some(words) = commands.next() {
+            let is_file =
+                |word: &String| word.trim_start_matches('>').trim_start_matches("./") == file;
+            let Some(at) = words.iter().rposition(is_file) else { continue };
+            let redirection =
+                words[at.saturating_sub(1)..=at].iter().find(|one| one.starts_with('>'));
+            if redirection.is_some_and(|word| !word.starts_with(">>")) {
+                (lines, is_replaced) = (Vec::new(), true);
+            }
+            let line = words.join(" ");
+            match (&*words[0], redirection) {
+                ("echo", Some(_)) => {
+                    let written = words[1..at].iter().flat_map(|word| word.lines());
+                    lines.extend(written.filter_map(setting_in));
+                }
+                ("cat", Some(_)) => {
+                    let end = line.split_once("<<")?.1.trim_start_matches([' ', '-']);
+                    let end = end.split(' ').next()?;
+                    let document = commands.by_ref().take_while(|words| **words != [end]);
+                    lines.extend(document.filter_map(|words| setting_in(&words.join(" "))));
+                }
+                ("sed", None) => {
+                    for word in words[1..at].iter().filter(|word| !word.starts_with('-')) {
+                        let separator = word.strip_prefix('s')?.chars().next()?;
+                        let parts: Vec<&str> = word.split(separator).collect();
+                        let [_, _, replacement, _] = parts[..] else { return None };
+                        lines.push(setting_in(replacement)?);
+                    }
+                }
+                ("cp" | "mv" | "tee", _) | (_, Some(_)) => return None,
+                _ => {}
+            }
+        }
+        Some((lines, is_replaced))
+    }
+}
+
+/// `kafka-topics` for `bin/kafka-topics.sh`.
+fn program_name(word: &str) -> &str {
+    let name = word.rsplit('/').next().unwrap_or_default();
+    name.strip_suffix(".sh").unwrap_or(name)
+}
+
+fn setting_in(line: &str) -> Option<(String, String)> {
+    let (key, value) = line.split_once('=').filter(|(key, _)| !key.contains('#'))?;
+    Some((key.trim().to_owned(), value.trim().to_owned()))
+}
+
 /// The servers that the service starts with `kafka-server-start.sh` and
-/// `zookeeper-server-start.sh`. Variables in the commands are those of the container.
+/// `zookeeper-server-start.sh`, unless the scripts of its image configure them.
 pub(super) fn script_starts(
     reading: &mut Importer<'_>,
     node: &YamlNode,
     environment: &[Variable],
 ) -> Vec<ScriptStart> {
-    let [entrypoint, command] =
-        ["entrypoint", "command"].map(|field| field_text(reading, node, field));
-    let Some(span) = node.get("command").or(node.get("entrypoint")).map(|node| node.span.clone())
-    else {
+    let script = ShellScript::read(reading, node, environment);
+    let Some(script) = script.filter(|one| !one.text.contains("docker/configure")) else {
         return Vec::new();
     };
-    let variable = |name: &str| {
-        environment.iter().find(|one| one.name == name).map(|variable| variable.value.clone())
-    };
-    let substitute = |word: String| match interpolate(&word, &variable) {
-        Ok((text, _)) => text,
-        Err(_) => word,
-    };
-    let script = format!("{entrypoint} {command}");
-    let references = script.split('$').skip(1).map(|rest| rest.trim_start_matches('{').chars());
+    let references =
+        script.text.split('$').skip(1).map(|rest| rest.trim_start_matches('{').chars());
     let is_name = |letter: &char| letter.is_ascii_alphanumeric() || *letter == '_';
     let names: Vec<String> = references.map(|rest| rest.take_while(is_name).collect()).collect();
-    // `sh -c "…"`: the words of a quoted script.
-    let commands = split_words(&script).into_iter().flat_map(|words| {
-        match words.iter().position(|word| word == "-c" || word == "-lc") {
-            Some(at) if words.len() == at + 2 => split_words(&words[at + 1]),
-            _ => vec![words],
-        }
-    });
-    let start = |words: Vec<String>| {
-        let (at, server) = words.iter().enumerate().find_map(|(at, word)| {
-            let name = word.rsplit('/').next().unwrap_or_default();
-            match name.strip_suffix(".sh").unwrap_or(name) {
+    let start = |words: &Vec<String>| {
+        let (at, server) =
+            words.iter().enumerate().find_map(|(at, word)| match program_name(word) {
                 "kafka-server-start" => Some((at, Server::Kafka)),
                 "zookeeper-server-start" => Some((at, Server::ZooKeeper)),
                 _ => None,
-            }
-        })?;
-        let arguments: Vec<String> = words.into_iter().skip(at + 1).map(substitute).collect();
-        let config_file = arguments.iter().find(|word| !word.starts_with('-')).cloned();
+            })?;
+        let arguments = &words[at + 1..];
+        let file = arguments.iter().find(|word| !word.starts_with('-'));
+        let file = file.map_or("", |file| file.trim_start_matches("./"));
         let overrides = arguments.windows(2).filter(|words| words[0] == "--override");
-        let overrides = overrides.filter_map(|words| {
-            let (key, value) = words[1].split_once('=')?;
-            Some((key.trim().to_owned(), value.trim().to_owned()))
-        });
-        let (config_file, overrides) = (config_file.unwrap_or_default(), overrides.collect());
-        let (variables, span) = (names.clone(), span.clone());
-        Some(ScriptStart { server, config_file, overrides, variables, span })
+        let (written_lines, replaces_file) = script.lines_written_to(file).unzip();
+        Some(ScriptStart {
+            server,
+            config_file: file.to_owned(),
+            overrides: overrides.filter_map(|words| setting_in(&words[1])).collect(),
+            written_lines,
+            replaces_file: replaces_file == Some(true),
+            variables: names.clone(),
+            span: script.span.clone(),
+        })
     };
-    commands.filter_map(start).collect()
+    script.commands.iter().filter_map(start).collect()
+}
+
+pub(super) fn format_command(
+    reading: &mut Importer<'_>,
+    node: &YamlNode,
+    environment: &[Variable],
+) -> Option<FormatCommand> {
+    let ShellScript { text, commands, span } = ShellScript::read(reading, node, environment)?;
+    let mut formats = commands
+        .iter()
+        .filter(|words| runs(words, "kafka-storage") && words.iter().any(|word| word == "format"));
+    let words: Vec<&str> = formats.next()?.iter().flat_map(|word| word.splitn(2, '=')).collect();
+    let find = |names: [&str; 2]| words.iter().position(|word| names.contains(word));
+    let value = |names| Some(words.get(find(names)? + 1).copied().unwrap_or_default());
+    let cluster_id = match value(["-t", "--cluster-id"]).unwrap_or_default() {
+        id if !id.is_empty() && !id.contains(['$', '`']) => ClusterIdArgument::Given(id.to_owned()),
+        // Nodes can share a random id through a file.
+        _ if text.contains("random-uuid") && !text.contains("(cat ") => ClusterIdArgument::Random,
+        _ => ClusterIdArgument::Unknown,
+    };
+    let voters = match value(["-I", "--initial-controllers"]) {
+        _ if formats.next().is_some() => VotersArgument::Unknown, // a condition chooses
+        Some(list) => VotersArgument::parse_list(list),
+        None if find(["-s", "--standalone"]).is_some() => {
+            VotersArgument::Given(InitialControllers::Standalone)
+        }
+        None if find(["-N", "--no-initial-controllers"]).is_some() => {
+            VotersArgument::Given(InitialControllers::None)
+        }
+        None if text.contains("--standalone") || text.contains("-controllers") => {
+            VotersArgument::Unknown
+        }
+        None => VotersArgument::Missing,
+    };
+    let (before, after) = text.split_once(" format ").unwrap_or_default();
+    let next = after.trim_start_matches(|letter| !"&|;".contains(letter));
+    let is_guarded = find(["-g", "--ignore-formatted"]).is_some()
+        || ["if ", "rm ", "||"].iter().any(|guard| before.contains(guard));
+    let file = value(["-c", "--config"]).unwrap_or_default();
+    Some(FormatCommand {
+        arguments: FormatArguments { cluster_id, voters, location: Some(reading.location(&span)) },
+        config_file: file.trim_start_matches("./").to_owned(),
+        fails_if_formatted: !is_guarded && next.starts_with("&&"),
+    })
 }
 
 /// Splits a shell script into commands, and each command into words without their quotes.
@@ -166,10 +284,7 @@ fn split_commands(script: &str) -> Vec<Vec<String>> {
 }
 
 fn runs(command: &[String], tool: &str) -> bool {
-    command.iter().any(|word| {
-        let name = word.rsplit('/').next().unwrap_or_default();
-        name.strip_suffix(".sh").unwrap_or(name) == tool
-    })
+    command.iter().any(|word| program_name(word) == tool)
 }
 
 /// V02: an option that the tools of this version do not support.

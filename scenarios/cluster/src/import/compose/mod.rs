@@ -19,6 +19,7 @@ use reports::inspect::Severity::Warning;
 use super::image::{Image, Server, Vendor};
 use super::importer::{Importer, Located};
 use super::interpolate::{empty_variable, located_text, text_of};
+use super::storage_tool::FormatArguments;
 use super::yaml::{YamlKey, YamlNode};
 use crate::model::Container;
 
@@ -36,6 +37,7 @@ pub(super) struct Service {
     pub server: Server,
     /// The servers that its command starts directly, without the scripts of the image.
     pub script_starts: Vec<ScriptStart>,
+    pub format_command: Option<FormatCommand>,
     /// The location of `build:`, if its Dockerfile cannot be read.
     pub unknown_build: Option<Range<usize>>,
     /// The location of the image, or else of the name.
@@ -67,10 +69,23 @@ pub(super) struct ScriptStart {
     pub config_file: String,
     /// `--override KEY=VALUE`
     pub overrides: Vec<(String, String)>,
+    /// The lines that the command writes to the file first; `None` if they are not known.
+    pub written_lines: Option<Vec<(String, String)>>,
+    /// Whether they replace its content.
+    pub replaces_file: bool,
     /// The variables of the container that the command refers to.
     pub variables: Vec<String>,
     /// The location of the command.
     pub span: Range<usize>,
+}
+
+/// A `kafka-storage format` in the command of a container.
+#[derive(Clone, Debug)]
+pub(super) struct FormatCommand {
+    pub arguments: FormatArguments,
+    pub config_file: String,
+    /// Whether the container ends if the disk is formatted already.
+    pub fails_if_formatted: bool,
 }
 
 /// An environment variable in the container.
@@ -124,6 +139,14 @@ impl Service {
     /// Returns the first of these variables that is set.
     pub fn first_variable(&self, names: &[&str]) -> Option<&Variable> {
         names.iter().find_map(|name| self.variable(name))
+    }
+
+    /// Whether it may start differently from its image, through a command, a Dockerfile or a
+    /// mounted script.
+    pub fn has_own_scripts(&self) -> bool {
+        let is_set = |field: &&str| self.node.get(field).is_some_and(|value| !value.is_null());
+        ["build", "command", "entrypoint"].iter().any(is_set)
+            || self.mounts.iter().any(|mount| mount.target.contains("/docker/"))
     }
 
     /// Whether the container contains ZooKeeper or Kafka.
@@ -195,6 +218,7 @@ fn read_service(
     let environment = environment::read_environment(reading, &name, node, of_image);
     let script_starts = commands::script_starts(reading, node, &environment);
     let service = Service {
+        format_command: commands::format_command(reading, node, &environment),
         environment,
         networks: match uses_host_network {
             true => Vec::new(),

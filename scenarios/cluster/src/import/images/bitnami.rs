@@ -1,13 +1,17 @@
-//! `bitnami/zookeeper` and `bitnami/kafka` with ZooKeeper.
+//! `bitnami/zookeeper` and `bitnami/kafka`.
 //!
 //! `ZOO_*` variables become `zoo.cfg`; `KAFKA_CFG_*` variables modify the file that Kafka ships. A
 //! mounted file replaces both. The images exit unless unprotected access is explicitly allowed.
 //! They declare no volumes, so without a mount the data is stored in the container itself.
+//!
+//! The Kafka scripts of July 2023 allow plaintext, and choose KRaft by the roles instead of
+//! `KAFKA_ENABLE_KRAFT`. A node without a cluster id generates one.
 
 use reports::inspect::Severity::{Information, Warning};
 
 use super::start_script::{StartScript, dotted_key, is_yes};
 use crate::import::compose::{Mount, Variable};
+use crate::import::storage_tool::{ClusterIdArgument, VotersArgument};
 use crate::model::Property;
 
 const DATA_DIR: &str = "/bitnami/zookeeper/data";
@@ -83,22 +87,95 @@ fn check_data_mount(script: &mut StartScript<'_, '_>) {
 }
 
 pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
-    check_plaintext_allowed(script);
+    let is_new = script.service.image.has_new_bitnami_scripts();
+    if !is_new {
+        check_plaintext_allowed(script);
+    }
     let folders = ["/bitnami/kafka/config", "/opt/bitnami/kafka/conf"];
     let file = |folder| format!("{folder}/server.properties");
     if folders.iter().any(|folder| script.read_mounted_config(&file(folder))) {
         for variable in &script.service.environment {
-            if variable.name.starts_with("KAFKA_") {
+            if variable.name.starts_with("KAFKA_") && !variable.name.ends_with("CLUSTER_ID") {
                 script.ignore(variable, "a server.properties is mounted and used instead");
             }
         }
     } else {
         script.copy_shipped_properties();
         script.set_from_table("bitnami/kafka");
+        if is_new {
+            remove_mode_defaults(script);
+            script.set_from_table("bitnami/kafka:3.5");
+        } else if is_kraft_enabled(script) {
+            remove_mode_defaults(script);
+            script.set_from_table("bitnami/kafka:3.4");
+        }
         read_prefixed_variables(script);
-        set_inter_broker_protocol(script);
+        if is_new {
+            check_mode(script);
+        } else {
+            set_inter_broker_protocol(script);
+            if script.has("process.roles") && !script.has("node.id") && !script.has("broker.id") {
+                script.set_default("node.id", "1");
+            }
+        }
     }
-    script.report_unused_variables(&["bitnami/kafka"]);
+    if script.has("process.roles") {
+        format_storage(script);
+    }
+    script.report_unused_variables(&["bitnami/kafka", "bitnami/kafka:3.5"]);
+}
+
+/// `KAFKA_ENABLE_KRAFT` of the older scripts. In their last months it was the default.
+fn is_kraft_enabled(script: &mut StartScript<'_, '_>) -> bool {
+    let connects = ["KAFKA_CFG_ZOOKEEPER_CONNECT", "KAFKA_ZOOKEEPER_CONNECT"];
+    match script.variable("KAFKA_ENABLE_KRAFT") {
+        None => {
+            script.version.is_at_least(3, 4) && script.service.first_variable(&connects).is_none()
+        }
+        variable => is_yes(variable) && script.version.is_at_least(2, 8),
+    }
+}
+
+/// Removes the defaults that only fit ZooKeeper (`kafka_server_unify_conf`).
+fn remove_mode_defaults(script: &mut StartScript<'_, '_>) {
+    let prefixes = ["advertised.listeners", "broker.", "group.initial.", "listeners", "zookeeper."];
+    script.properties.retain(|line| {
+        line.origin.location().is_some() || !prefixes.iter().any(|one| line.key.starts_with(one))
+    });
+}
+
+/// K02, K04 (`kafka_validate`)
+fn check_mode(script: &mut StartScript<'_, '_>) {
+    let (rule, message, help) = match (script.has("process.roles"), script.has("zookeeper.connect"))
+    {
+        (false, false) => (
+            "K02",
+            "neither KRaft nor ZooKeeper is configured",
+            "set KAFKA_CFG_PROCESS_ROLES, KAFKA_CFG_NODE_ID, KAFKA_CFG_CONTROLLER_QUORUM_VOTERS, \
+             KAFKA_CFG_CONTROLLER_LISTENER_NAMES and the listeners",
+        ),
+        (true, true)
+            if !script.version.is_at_least(4, 0)
+                && !script.has("zookeeper.metadata.migration.enable") =>
+        {
+            ("K04", "both KRaft and ZooKeeper are configured", "remove KAFKA_CFG_ZOOKEEPER_CONNECT")
+        }
+        (true, _) if !script.has("node.id") && !script.service.has_own_scripts() => {
+            ("K02", "KAFKA_CFG_NODE_ID is required", "set it: a broker id is not enough")
+        }
+        _ => return,
+    };
+    script.fail(rule, &script.service.image_span, message, help);
+}
+
+fn format_storage(script: &mut StartScript<'_, '_>) {
+    if !script.version.is_at_least(4, 0) {
+        return script.format_storage(&["KAFKA_KRAFT_CLUSTER_ID"], ClusterIdArgument::Random);
+    }
+    let names = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
+    script.format_storage(&names, ClusterIdArgument::Random);
+    let voters = script.value_or("KAFKA_INITIAL_CONTROLLERS", "");
+    script.format.voters = VotersArgument::parse_list(&voters);
 }
 
 /// K04
@@ -136,6 +213,7 @@ fn read_prefixed_variables(script: &mut StartScript<'_, '_>) {
             }
         } else if let Some(name) = variable.name.strip_prefix("KAFKA_")
             && !script.knows("bitnami/kafka", &variable.name)
+            && !script.knows("bitnami/kafka:3.5", &variable.name)
         {
             let message =
                 format!("bitnami/kafka does not read `{}`: it has no effect", variable.name);

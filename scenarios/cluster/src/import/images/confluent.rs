@@ -3,12 +3,13 @@
 //!
 //! For ZooKeeper only a fixed list of variables is used; all others are silently ignored. For Kafka
 //! `_` becomes `.`, `__` becomes `_` and `___` becomes `-`. Without `KAFKA_LISTENERS` the broker
-//! binds the advertised ports.
+//! binds the advertised ports. `confluent-local` has defaults for a single KRaft node.
 
 use reports::inspect::Severity::{Information, Warning};
 
 use super::start_script::{StartScript, dotted_key};
 use crate::import::compose::Variable;
+use crate::import::storage_tool::ClusterIdArgument;
 use crate::model::Property;
 
 /// Prefixes of settings that were added in 6.0.
@@ -82,14 +83,57 @@ fn add_numbered_lines(script: &mut StartScript<'_, '_>, variable: &Variable, key
     }
 }
 
-pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
-    let service = script.service;
-    for name in ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_ADVERTISED_LISTENERS"] {
+/// K03: the scripts of Apache's and Confluent's images let no dedicated controller advertise.
+pub(super) fn check_dedicated_controller(script: &mut StartScript<'_, '_>) {
+    if script.value_or("KAFKA_PROCESS_ROLES", "") == "controller"
+        && !script.service.has_own_scripts()
+        && let Some(variable) = script.variable("KAFKA_ADVERTISED_LISTENERS")
+    {
+        let message = "KAFKA_ADVERTISED_LISTENERS is not supported on a KRaft controller.";
+        script.fail("K03", &variable.span, message, "remove it");
+    }
+}
+
+/// K02. The scripts know KRaft since 7.4, and nothing else since 8.0.
+fn check_required_variables(script: &mut StartScript<'_, '_>) {
+    let (service, version) = (script.service, script.version);
+    let roles = script.value_or("KAFKA_PROCESS_ROLES", "");
+    let advertised = ("KAFKA_ADVERTISED_LISTENERS", "");
+    let cluster_id = ("CLUSTER_ID", " on all nodes to one result of `kafka-storage random-uuid`");
+    let required: &[_] = match &*roles {
+        "" if version.is_at_least(4, 0) => &[("KAFKA_PROCESS_ROLES", ": `broker,controller`")],
+        "" => &[("KAFKA_ZOOKEEPER_CONNECT", ""), advertised],
+        _ if service.has_own_scripts() => &[],
+        _ if !version.is_at_least(3, 4) => {
+            &[("KAFKA_ZOOKEEPER_CONNECT", ", or use 7.4 or later, whose scripts know KRaft")]
+        }
+        "controller" => &[cluster_id],
+        _ => &[advertised, cluster_id],
+    };
+    for (name, how) in required {
         if script.variable(name).is_none() {
             let message = format!("{name} is required.");
-            script.fail("K02", &service.image_span, &message, format!("set {name}"));
+            script.fail("K02", &service.image_span, &message, format!("set {name}{how}"));
         }
     }
+    if !roles.is_empty()
+        && !version.is_at_least(3, 4)
+        && version.is_at_least(2, 8)
+        && !service.has_own_scripts()
+    {
+        let message = "nothing formats its disk, which has no meta.properties";
+        script.fail("K30", &service.image_span, message, "use 7.4 or later for KRaft");
+    }
+}
+
+pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
+    let service = script.service;
+    if service.image.repository == "confluentinc/confluent-local" {
+        script.set_from_table("confluentinc/confluent-local");
+    } else {
+        check_required_variables(script);
+    }
+    check_dedicated_controller(script);
     for key in ["advertised.port", "advertised.host", "host", "port"] {
         let name = format!("KAFKA_{}", key.to_uppercase().replace('.', "_"));
         if let Some(variable) = script.variable(&name) {
@@ -107,15 +151,21 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     script.set_prefixed("KAFKA_", is_excluded, variable_to_key);
     let seconds = script.value_or("KAFKA_CUB_ZK_TIMEOUT", "40").parse::<u32>();
     script.zookeeper_wait_ms = seconds.ok().map(|seconds| u64::from(seconds) * 1000);
-    if script.variable("KAFKA_LISTENERS").is_none()
+    if script.has("process.roles") {
+        script.format_storage(&["CLUSTER_ID"], ClusterIdArgument::Unknown);
+    }
+    if !script.has("listeners")
         && let Some(advertised) = script.variable("KAFKA_ADVERTISED_LISTENERS")
     {
         script.set_default("listeners", &bind_all_addresses(&advertised.value));
     }
-    if script.variable("KAFKA_LOG_DIRS").is_none() {
+    if !script.has("log.dirs") {
         script.set_default("log.dirs", "/var/lib/kafka/data");
     }
-    if service.image.repository != "confluentinc/cp-kafka" {
+    if !matches!(
+        &*service.image.repository,
+        "confluentinc/cp-kafka" | "confluentinc/confluent-local"
+    ) {
         let to_key = |name: &str| format!("confluent.{}", variable_to_key(name));
         script.set_prefixed("CONFLUENT_", |_| false, to_key);
         if script.version.is_at_least(2, 6) && script.line("confluent.balancer.enable").is_none() {

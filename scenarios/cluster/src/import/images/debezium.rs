@@ -1,14 +1,16 @@
-//! `debezium/zookeeper` and `debezium/kafka` with ZooKeeper.
+//! `debezium/zookeeper` and `debezium/kafka`.
 //!
 //! ZooKeeper only reads `SERVER_ID` and `SERVER_COUNT`, and expects the other servers at
 //! `zookeeper-1`, `zookeeper-2` and so on. The Kafka script modifies the file that Kafka ships. Its
 //! own variables override the broker id, the log directory and the connect string. By default the
 //! broker binds and advertises the container's address, which is represented here by the service
-//! name.
+//! name. `CLUSTER_ID` makes it a KRaft node, with the shipped file that `NODE_ROLE` chooses.
 
+use kraft::raft::InitialControllers;
 use reports::inspect::Severity::{Error, Warning};
 
 use super::start_script::{StartScript, dotted_key};
+use crate::import::storage_tool::{ClusterIdArgument, VotersArgument};
 use crate::model::Property;
 
 const SERVERS_MAX: u32 = 64;
@@ -62,7 +64,16 @@ fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
 }
 
 pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
-    script.copy_shipped_properties();
+    let is_kraft = script.version.is_at_least(4, 0)
+        || (script.version.is_at_least(2, 8) && script.variable("CLUSTER_ID").is_some());
+    let role = is_kraft.then(|| script.value_or("NODE_ROLE", "combined"));
+    match role.as_deref() {
+        None => script.copy_shipped_properties(),
+        Some("broker") => script.copy_shipped_kraft_file("broker.properties"),
+        Some("controller") => script.copy_shipped_kraft_file("controller.properties"),
+        Some(_) => script.copy_shipped_kraft_file("server.properties"),
+    }
+    script.remove_keys(&["advertised.listeners", "listeners"]);
     let overwritten = ["BROKER_ID", "LOG_DIRS", "NODE_ID", "ZOOKEEPER_CONNECT"];
     for variable in &script.service.environment {
         let name = variable.name.strip_prefix("KAFKA_").unwrap_or_default();
@@ -83,26 +94,32 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     let is_excluded = |name: &str| overwritten.contains(&name) || others.contains(&name);
     script.set_prefixed("KAFKA_", is_excluded, dotted_key);
     let id = script.first_variable(&["NODE_ID", "BROKER_ID"]);
-    script.set_from_or("broker.id", id, "1");
+    script.set_from_or(if is_kraft { "node.id" } else { "broker.id" }, id, "1");
     let id = id.map_or("1", |id| &id.value);
     script.set_default("log.dirs", &format!("/kafka/data/{id}"));
     let connect = script.variable("ZOOKEEPER_CONNECT");
-    // Older scripts require a ZooKeeper address. Newer ones have an empty default.
-    if connect.is_none() && !script.version.is_at_least(2, 8) {
+    if is_kraft {
+        connect.into_iter().for_each(|one| script.ignore(one, "it is a KRaft node"));
+        script.format_storage(&["CLUSTER_ID"], ClusterIdArgument::Unknown);
+        if script.version.is_at_least(4, 0) && !script.has("controller.quorum.voters") {
+            script.format.voters = VotersArgument::Given(InitialControllers::Standalone);
+        }
+    } else if connect.is_none() && !script.version.is_at_least(2, 8) {
+        // Older scripts require a ZooKeeper address. Newer ones have an empty default.
         let message = "The ZOOKEEPER_CONNECT variable must be set, or the container must be linked \
                        to one that runs Zookeeper.";
         script.fail("K02", &script.service.image_span, message, "set ZOOKEEPER_CONNECT");
     } else {
         script.set_from_or("zookeeper.connect", connect, "0.0.0.0:2181");
     }
-    set_listeners(script);
+    set_listeners(script, role.as_deref());
     if let Some(topics) = script.variable("CREATE_TOPICS") {
         script.read_create_topics(topics, ",", "9092");
     }
     script.report_unused_variables(&[]);
 }
 
-fn set_listeners(script: &mut StartScript<'_, '_>) {
+fn set_listeners(script: &mut StartScript<'_, '_>, role: Option<&str>) {
     let name = &script.service.name;
     let bound = script.first_variable(&["KAFKA_HOST_NAME", "HOST_NAME"]);
     let port = script.first_variable(&["KAFKA_PORT", "PORT"]);
@@ -111,7 +128,13 @@ fn set_listeners(script: &mut StartScript<'_, '_>) {
     let bound = bound.map_or(name, |bound| &bound.value);
     if script.line("listeners").is_none() {
         let port = port.map_or("9092", |port| &port.value);
-        script.set_default("listeners", &format!("PLAINTEXT://{bound}:{port}"));
+        let controller_port = script.value_or("CONTROLLER_PORT", "9093");
+        let listeners = match role {
+            None | Some("broker") => format!("PLAINTEXT://{bound}:{port}"),
+            Some("controller") => format!("PLAINTEXT://{bound}:{controller_port}"),
+            Some(_) => format!("PLAINTEXT://{bound}:{port},CONTROLLER://{bound}:{controller_port}"),
+        };
+        script.set_default("listeners", &listeners);
     }
     if script.line("advertised.listeners").is_none() {
         let port = outer.map_or("9092", |port| &port.value);

@@ -4,13 +4,15 @@
 //! Their configuration is the file in the command with its `--override` options. Variables of the
 //! container only become settings through the command, whatever the image usually makes of them.
 
-use reports::inspect::Severity::Error;
+use reports::inspect::Severity::{Error, Warning};
 
+use super::ContainerServers;
 use super::start_script::{StartScript, is_about_java};
-use super::{ContainerServers, kraft_node};
 use crate::import::compose::{ScriptStart, Service};
-use crate::import::image::Server;
+use crate::import::image::{Server, Version};
+use crate::import::imported::ImportedBroker;
 use crate::import::importer::Importer;
+use crate::import::storage_tool::VotersArgument;
 
 /// # Errors
 /// The reason why the service is not simulated.
@@ -21,16 +23,10 @@ pub(super) fn start(
     let mut servers = ContainerServers::default();
     let is_with_other = service.script_starts.len() > 1;
     for start in &service.script_starts {
-        let roles = start.overrides.iter().any(|(key, _)| key == "process.roles");
-        if roles || start.config_file.contains("kraft") {
-            let evidence = if roles { "process.roles" } else { start.config_file.as_str() };
-            return Err(kraft_node(reading, service, evidence, &start.span));
-        }
         let kafka = service.image.kafka_version();
         if start.server == Server::ZooKeeper {
             let version = kafka.bundled_zookeeper();
-            let simulated = ("ZooKeeper", version.zookeeper_preset().name());
-            let mut script = StartScript::new(reading, service, version, simulated);
+            let mut script = StartScript::new(reading, service, version);
             read_configuration(&mut script, start, "zookeeper.properties");
             let folders: Vec<String> = ["dataDir", "dataLogDir"]
                 .iter()
@@ -43,14 +39,85 @@ pub(super) fn start(
                 server.zookeeper.name.push_str("-zookeeper");
             }
             servers.zookeeper = Some(server);
+        } else if service.format_command.is_some()
+            || kafka.is_at_least(4, 0)
+            || start.config_file.contains("kraft/")
+        {
+            servers.broker = Some(start_kraft_node(reading, service, start)?);
         } else {
-            let simulated = ("Kafka", kafka.kafka_preset().name());
-            let mut script = StartScript::new(reading, service, kafka, simulated);
+            let mut script = StartScript::new(reading, service, kafka);
             read_configuration(&mut script, start, "server.properties");
             servers.broker = Some(script.into_broker(&[]));
         }
     }
     Ok(servers)
+}
+
+/// K30, K32. Returns the reason if the node is not simulated.
+fn start_kraft_node(
+    reading: &mut Importer<'_>,
+    service: &Service,
+    start: &ScriptStart,
+) -> Result<ImportedBroker, String> {
+    let (file, span) = (start.config_file.as_str(), &start.span);
+    let (folder, name) = file.rsplit_once('/').unwrap_or_default();
+    let is_in_kraft_folder = folder.ends_with("/kraft");
+    let version = match service.image.kafka_version() {
+        version if !version.is_assumed() => version,
+        _ if is_in_kraft_folder => Version::assumed(3, 9, 1),
+        _ => Version::LATEST_KAFKA,
+    };
+    let mut script = StartScript::new(reading, service, version);
+    if start.written_lines.is_none() {
+        return Err(format!("what its command writes to `{file}` is not known"));
+    }
+    if !start.replaces_file && !script.read_mounted_config(file) {
+        let names = ["server", "reconfig-server", "broker", "controller"];
+        let has_own_folder = !version.is_at_least(4, 0);
+        let is_shipped = names.contains(&name.trim_end_matches(".properties"))
+            && (is_in_kraft_folder || (!has_own_folder && folder.ends_with("config")));
+        if !is_shipped {
+            return Err(format!("the settings in `{file}` are not known"));
+        }
+        if is_in_kraft_folder && !has_own_folder {
+            let message = format!("Kafka {version} has no `{file}`");
+            script.fail("K30", span, &message, format!("since 4.0 it is config/{name}"));
+        }
+        script.copy_shipped_kraft_file(name);
+    }
+    write_lines(&mut script, start);
+    // `kafka-storage format` only sees the file.
+    let is_changed = |(key, value): &&(String, String)| {
+        matches!(&**key, "node.id" | "log.dirs" | "metadata.log.dir")
+            && script.line(key).is_some_and(|line| line.value != *value)
+    };
+    let changed = start.overrides.iter().find(is_changed);
+    let has_voters = script.has("controller.quorum.voters");
+    apply_overrides(&mut script, start);
+    if let Some(command) = &service.format_command {
+        script.format.clone_from(&command.arguments);
+        let help = "write the setting into the file: `kafka-storage format` has no --override";
+        let lacks_voters = !has_voters
+            && script.has("controller.quorum.voters")
+            && script.format.voters == VotersArgument::Missing
+            && name != "broker.properties";
+        let key =
+            changed.map(|(key, _)| &**key).or(lacks_voters.then_some("controller.quorum.voters"));
+        if let Some(key) = key.filter(|_| command.config_file == file) {
+            let message = format!("`{key}` is overridden for the server, and not for formatting");
+            script.fail("K30", span, &message, help);
+        }
+        if command.fails_if_formatted {
+            let message = "the container only starts once: `kafka-storage format` fails on a \
+                           formatted disk. In the simulation it starts again";
+            let help = "add --ignore-formatted, with a cluster id that does not change";
+            script.reading.report(Warning, "K32", span, &service.name, message, help);
+        }
+    } else if service.mounts.is_empty() && !service.image.text.is_empty() {
+        let help = "run `kafka-storage.sh format` before `kafka-server-start.sh`";
+        script.fail("K30", span, "nothing formats its disk, which has no meta.properties", help);
+    }
+    Ok(script.into_broker(&[]))
 }
 
 fn read_configuration(
@@ -60,7 +127,7 @@ fn read_configuration(
 ) {
     let service = script.service;
     let file = start.config_file.as_str();
-    if !script.read_mounted_config(file) {
+    if !start.replaces_file && !script.read_mounted_config(file) {
         if !file.ends_with(shipped) {
             let message = format!("`{file}` is in the image: its settings are not known");
             let help = "mount the file, to simulate it";
@@ -68,6 +135,18 @@ fn read_configuration(
         }
         script.copy_shipped_file(shipped);
     }
+    write_lines(script, start);
+    apply_overrides(script, start);
+}
+
+fn write_lines(script: &mut StartScript<'_, '_>, start: &ScriptStart) {
+    for (key, value) in start.written_lines.iter().flatten() {
+        script.set_at(key, value, &start.span);
+    }
+}
+
+fn apply_overrides(script: &mut StartScript<'_, '_>, start: &ScriptStart) {
+    let service = script.service;
     for (key, value) in &start.overrides {
         script.set_at(key, value, &start.span);
     }

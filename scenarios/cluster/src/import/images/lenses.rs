@@ -14,8 +14,7 @@ use crate::import::importer::Importer;
 
 pub(super) fn start(reading: &mut Importer<'_>, service: &Service) -> ContainerServers {
     let version = service.image.kafka_version();
-    let simulated = ("Kafka", version.kafka_preset().name());
-    let mut script = StartScript::new(reading, service, version, simulated);
+    let mut script = StartScript::new(reading, service, version);
     let zookeeper = run_zookeeper(&mut script);
     let zookeeper_port = script.value_or("ZK_PORT", "2181");
     let port = script.value_or("BROKER_PORT", "9092");

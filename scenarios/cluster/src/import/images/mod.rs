@@ -13,15 +13,16 @@ mod official;
 mod start_script;
 mod wurstmeister;
 
-use std::ops::Range;
-
 use reports::inspect::Severity::Error;
 
-use super::compose::{Service, Variable};
-use super::image::{Server, Vendor, Version};
+use super::compose::Service;
+use super::image::{Server, Vendor};
 use super::imported::{ImportedBroker, ImportedZooKeeper};
-use super::importer::{Importer, KRaftNode};
-use start_script::{StartScript, is_yes};
+use super::importer::Importer;
+use start_script::StartScript;
+
+const CONNECT_VARIABLES: [&str; 2] = ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT"];
+const ROLE_VARIABLES: [&str; 2] = ["KAFKA_PROCESS_ROLES", "KAFKA_CFG_PROCESS_ROLES"];
 
 /// The servers in the container of a service.
 #[derive(Default)]
@@ -41,10 +42,8 @@ pub(super) fn start_container(
         return Err(reason.clone());
     }
     if !service.script_starts.is_empty() {
-        return kafka_scripts::start(reading, service);
-    }
-    if let Some(variable) = process_roles(service).filter(|_| image.vendor == Vendor::Unknown) {
-        return Err(kraft_node(reading, service, &variable.name, &variable.span));
+        return kafka_scripts::start(reading, service)
+            .inspect_err(|reason| report_unknown_broker(reading, service, reason));
     }
     if image.text.is_empty() {
         let reason = match service.unknown_build {
@@ -77,7 +76,6 @@ pub(super) const UNKNOWN_BROKER_HELP: &str =
 
 /// F07: a service that is a broker according to its variables, but cannot be simulated.
 fn report_unknown_broker(reading: &mut Importer<'_>, service: &Service, reason: &str) {
-    let connects = ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT"];
     let settings = [
         "KAFKA_ADVERTISED_HOST_NAME",
         "KAFKA_ADVERTISED_LISTENERS",
@@ -86,8 +84,10 @@ fn report_unknown_broker(reading: &mut Importer<'_>, service: &Service, reason: 
         "KAFKA_CFG_LISTENERS",
         "KAFKA_LISTENERS",
     ];
-    let connect = service.first_variable(&connects);
-    let is_broker = connect.is_some() && service.first_variable(&settings).is_some();
+    let connect = service.first_variable(&CONNECT_VARIABLES);
+    let is_broker = (connect.is_some() && service.first_variable(&settings).is_some())
+        || service.first_variable(&ROLE_VARIABLES).is_some()
+        || !service.script_starts.is_empty();
     let is_called_kafka = service.image.repository.rsplit('/').next() == Some("kafka");
     if (is_broker || is_called_kafka) && service.other_program.is_none() {
         let span = connect.map_or(&service.image_span, |connect| &connect.span);
@@ -96,24 +96,6 @@ fn report_unknown_broker(reading: &mut Importer<'_>, service: &Service, reason: 
         let unknown = || (service.name.clone(), reason.to_owned(), span.clone());
         reading.unknown_broker.get_or_insert_with(unknown);
     }
-}
-
-/// F04: records a KRaft node. Returns the reason why it is not simulated.
-fn kraft_node(
-    reading: &mut Importer<'_>,
-    service: &Service,
-    evidence: &str,
-    span: &Range<usize>,
-) -> String {
-    let (name, evidence, span) = (service.name.clone(), evidence.to_owned(), span.clone());
-    let reason = format!("a KRaft node ({evidence}); only brokers with ZooKeeper are simulated");
-    reading.kraft_nodes.push(KRaftNode { name, evidence, span });
-    reason
-}
-
-/// The variable that makes a broker a KRaft node in all images.
-fn process_roles(service: &Service) -> Option<&Variable> {
-    service.first_variable(&["KAFKA_PROCESS_ROLES", "KAFKA_CFG_PROCESS_ROLES"])
 }
 
 fn start_zookeeper(
@@ -131,8 +113,7 @@ fn start_zookeeper(
             return Err(format!("the variables of {} are not known", service.image.text));
         }
     };
-    let simulated = ("ZooKeeper", version.zookeeper_preset().name());
-    let mut script = StartScript::new(reading, service, version, simulated);
+    let mut script = StartScript::new(reading, service, version);
     run(&mut script);
     Ok(script.into_zookeeper())
 }
@@ -157,15 +138,23 @@ fn start_broker(reading: &mut Importer<'_>, service: &Service) -> Result<Importe
             return Err(format!("the variables of {} are not known", service.image.text));
         }
     };
-    if let Some((evidence, span)) = kraft_evidence(service, version) {
-        if service.image.vendor == Vendor::Official {
-            official::check_missing_roles(reading, service);
-        }
-        return Err(kraft_node(reading, service, &evidence, &span));
+    let commands = ["KAFKA_NODE_ID_COMMAND", "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND"];
+    if let Some(variable) = service.first_variable(&commands) {
+        let reason = format!("{} is not executed", variable.name);
+        report_unknown_broker(reading, service, &reason);
+        return Err(reason);
     }
-    let simulated = ("Kafka", version.kafka_preset().name());
-    let mut script = StartScript::new(reading, service, version, simulated);
-    if version.is_at_least(4, 0) {
+    let has_roles = service.first_variable(&ROLE_VARIABLES).is_some();
+    if !has_roles && service.image.vendor != Vendor::Debezium && runs_unknown_script(service) {
+        return Err("it has no settings of a broker, and a command of its own".to_owned());
+    }
+    let mut script = StartScript::new(reading, service, version);
+    // Debezium's image ignores the connect string, and starts a KRaft node.
+    if version.is_at_least(4, 0)
+        && !has_roles
+        && service.image.vendor != Vendor::Debezium
+        && service.first_variable(&CONNECT_VARIABLES).is_some()
+    {
         let message = format!("Kafka {version} does not work with ZooKeeper");
         let help = format!("the last image that does: `{}`", service.image.last_with_zookeeper());
         script.fail("V04", &service.image_span, &message, help);
@@ -174,28 +163,11 @@ fn start_broker(reading: &mut Importer<'_>, service: &Service) -> Result<Importe
     Ok(script.into_broker(volumes))
 }
 
-/// What makes a broker a KRaft node, if it is one, with its location.
-fn kraft_evidence(service: &Service, version: Version) -> Option<(String, Range<usize>)> {
-    let connects = ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT", "ZOOKEEPER_CONNECT"];
-    let has_zookeeper = service.first_variable(&connects).is_some();
-    let by = |variable: &Variable| (variable.name.clone(), variable.span.clone());
-    let image = || (service.image.text.clone(), service.image_span.clone());
-    let roles = process_roles(service);
-    match service.image.vendor {
-        Vendor::Bitnami if is_yes(service.variable("KAFKA_ENABLE_KRAFT")) => {
-            service.variable("KAFKA_ENABLE_KRAFT").map(by)
-        }
-        Vendor::Debezium if version.is_at_least(2, 8) => {
-            service.first_variable(&["CLUSTER_ID", "NODE_ROLE"]).map(by)
-        }
-        // cp-kafka reads KAFKA_PROCESS_ROLES since 7.4. Before, only a modified start script does.
-        Vendor::Confluent if has_zookeeper && !version.is_at_least(3, 4) => None,
-        Vendor::Wurstmeister | Vendor::Lenses => None,
-        _ if roles.is_some() => roles.map(by),
-        Vendor::Official | Vendor::Bitnami if !has_zookeeper && version.is_at_least(3, 0) => {
-            Some(image())
-        }
-        _ if !has_zookeeper && version.is_at_least(4, 0) => Some(image()),
-        _ => None,
-    }
+/// Whether the image is only used for its tools, by a script that is mounted into it.
+fn runs_unknown_script(service: &Service) -> bool {
+    let is_setting = |name: &str| name.ends_with("LISTENERS") || name.ends_with("_CONNECT");
+    service.has_own_scripts()
+        && service.ports.is_empty()
+        && service.mounts.iter().all(|mount| !mount.target.contains("config"))
+        && service.environment.iter().all(|one| !is_setting(&one.name))
 }

@@ -1,19 +1,16 @@
-//! The official images: `zookeeper`, and `apache/kafka` with a ZooKeeper.
+//! The official images: `zookeeper`, `apache/kafka` and `apache/kafka-native`.
 //!
 //! `ZOO_*` variables become `zoo.cfg`, unless one is mounted. Since 3.5 there is no `clientPort`
 //! line: the port follows a semicolon in each `ZOO_SERVERS` entry. The default of `ZOO_MY_ID` is 1.
 //!
 //! `apache/kafka` ignores its defaults, which configure a KRaft node, as soon as any `KAFKA_`
-//! variable is set. Up to 3.9 it runs a broker with ZooKeeper if the variables contain a connect
-//! string.
+//! variable is set. Variables are appended to a mounted file. It always formats the storage for a
+//! static quorum (`KafkaDockerWrapper`), so it cannot run a broker with ZooKeeper.
 
-use reports::inspect::Severity::{Information, Warning};
-
-use super::confluent::{bind_all_addresses, variable_to_key};
+use super::confluent::{bind_all_addresses, check_dedicated_controller, variable_to_key};
 use super::start_script::StartScript;
-use crate::import::compose::Service;
-use crate::import::importer::Importer;
 use crate::import::properties;
+use crate::import::storage_tool::ClusterIdArgument;
 use crate::model::Property;
 
 pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
@@ -47,29 +44,34 @@ fn add_words_as_lines(script: &mut StartScript<'_, '_>, name: &str) {
     }
 }
 
+/// The cluster id of all containers without `CLUSTER_ID`.
+const DEFAULT_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
+
 pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
+    let is_mounted = script.read_mounted_config("/mnt/shared/config/server.properties");
+    check_dedicated_controller(script);
     script.set_prefixed("KAFKA_", |name| name == "VERSION", variable_to_key);
-    let message = "with KAFKA_ variables, the image's own configuration is not used";
-    let service = script.service;
-    script.reading.remark(Information, "K22", &service.image_span, &service.name, message);
+    if script.properties.is_empty() {
+        script.copy_shipped_kraft_file("server.properties");
+        script.remove_keys(&["controller.quorum."]);
+        script.set_default("controller.quorum.voters", "1@localhost:9093");
+    } else if !script.has("process.roles") {
+        let message = match is_mounted || script.has("zookeeper.connect") {
+            true => "the image only starts KRaft nodes, and process.roles is not set",
+            false => {
+                "with any KAFKA_ variable the image's own configuration is not used, so \
+                 process.roles is not set"
+            }
+        };
+        let help = "set KAFKA_PROCESS_ROLES, KAFKA_NODE_ID, KAFKA_CONTROLLER_QUORUM_VOTERS, \
+                    KAFKA_CONTROLLER_LISTENER_NAMES and the listeners";
+        script.fail("K22", &script.service.image_span, message, help);
+    }
     if script.variable("KAFKA_LISTENERS").is_none()
         && let Some(advertised) = script.variable("KAFKA_ADVERTISED_LISTENERS")
     {
         script.set_default("listeners", &bind_all_addresses(&advertised.value));
     }
+    script.format_storage(&["CLUSTER_ID"], ClusterIdArgument::Given(DEFAULT_CLUSTER_ID.to_owned()));
     script.report_unused_variables(&[]);
-}
-
-/// K22: some variables are set, but none of those required for a KRaft node.
-pub(super) fn check_missing_roles(reading: &mut Importer<'_>, service: &Service) {
-    let mut variables = service.environment.iter();
-    let first =
-        variables.find(|one| one.name.starts_with("KAFKA_") && !one.name.ends_with("_OPTS"));
-    if let Some(first) = first.filter(|_| service.variable("KAFKA_PROCESS_ROLES").is_none()) {
-        let message = "with any KAFKA_ variable set, the default configuration of the image is not \
-                       used: it has no process.roles and does not start";
-        let help = "set KAFKA_PROCESS_ROLES, KAFKA_NODE_ID, KAFKA_CONTROLLER_QUORUM_VOTERS and the \
-                    listeners too, or mount a file at /mnt/shared/config/server.properties";
-        reading.report(Warning, "K22", &first.span, &service.name, message, help);
-    }
 }

@@ -3,15 +3,17 @@
 use std::ops::Range;
 
 use broker::config::is_broker_key;
+use kafka_wire::api_versions::Preset;
 use machine::{SortedMap, SortedSet};
 use reports::inspect::Severity::{Error, Information, Warning};
 use reports::origin::{Location, Origin};
 
 use crate::import::compose::{Mount, Service, Variable};
-use crate::import::image::{Server, Version};
+use crate::import::image::{Server, Vendor, Version};
 use crate::import::imported::{AutoCreateTopic, ImportedBroker, ImportedZooKeeper, Storage};
 use crate::import::importer::Importer;
 use crate::import::properties;
+use crate::import::storage_tool::{ClusterIdArgument, FormatArguments, VotersArgument};
 use crate::model::{Broker, MYID, Property, Topic, ZooKeeper};
 use crate::nearest::misspelt_key;
 
@@ -27,6 +29,7 @@ pub(super) struct StartScript<'r, 'a> {
     pub advertises_container_address: bool,
     /// Where a ZooKeeper server keeps its data.
     pub storage: Storage,
+    pub format: FormatArguments,
     topics: Vec<AutoCreateTopic>,
     read_variables: SortedSet<&'r str>,
     exit: Option<String>,
@@ -65,17 +68,7 @@ pub(super) fn is_yes(variable: Option<&Variable>) -> bool {
 }
 
 impl<'r, 'a> StartScript<'r, 'a> {
-    /// Reports the version (V01) if the files do not specify it, or if a different one is
-    /// simulated.
-    pub fn new(
-        reading: &'r mut Importer<'a>,
-        service: &'r Service,
-        version: Version,
-        (software, preset): (&str, &str),
-    ) -> Self {
-        if let Some(message) = version.difference(software, preset) {
-            reading.remark(Information, "V01", &service.image_span, &service.name, message);
-        }
+    pub fn new(reading: &'r mut Importer<'a>, service: &'r Service, version: Version) -> Self {
         Self {
             reading,
             service,
@@ -85,6 +78,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
             zookeeper_wait_ms: None,
             advertises_container_address: false,
             storage: Storage::default(),
+            format: FormatArguments::default(),
             topics: Vec::new(),
             read_variables: SortedSet::new(),
             exit: None,
@@ -180,6 +174,53 @@ impl<'r, 'a> StartScript<'r, 'a> {
         if name == "server.properties" && !self.version.is_at_least(2, 5) {
             let origin = self.image_origin(Some("server.properties"));
             self.set("zookeeper.connection.timeout.ms", "6000", origin);
+        }
+    }
+
+    /// Starts with a file that Kafka ships for KRaft: `server.properties`, `broker.properties` or
+    /// `controller.properties`. Up to 3.9 they are in `config/kraft`.
+    pub fn copy_shipped_kraft_file(&mut self, name: &str) {
+        self.copy_shipped_properties();
+        self.remove_keys(&["broker.id", "group.initial.", "zookeeper."]);
+        self.copy_shipped_file("kraft/server.properties");
+        match name {
+            "broker.properties" => self.copy_shipped_file("kraft/broker.properties"),
+            "controller.properties" => {
+                self.remove_keys(&["advertised.", "inter.broker.", "listener."]);
+                self.copy_shipped_file("kraft/controller.properties");
+            }
+            _ => {}
+        }
+        let (major, minor) = if name == "server.properties" { (4, 0) } else { (3, 9) };
+        if self.version.is_at_least(major, minor) {
+            self.remove_keys(&["controller.quorum.voters"]);
+            self.set_default("controller.quorum.bootstrap.servers", "localhost:9093");
+        }
+    }
+
+    /// Removes the lines whose keys begin like one of these.
+    pub fn remove_keys(&mut self, prefixes: &[&str]) {
+        self.properties.retain(|line| !prefixes.iter().any(|one| line.key.starts_with(one)));
+    }
+
+    /// Whether a line with this key has a value.
+    pub fn has(&self, key: &str) -> bool {
+        self.line(key).is_some_and(|line| !line.value.trim().is_empty())
+    }
+
+    /// Formats the storage for a static quorum, with the cluster id in one of these variables or
+    /// else the default. The service's own scripts may do it differently.
+    pub fn format_storage(&mut self, names: &[&str], default: ClusterIdArgument) {
+        let variable = self.first_variable(names);
+        if let Some(command) = &self.service.format_command {
+            return self.format.clone_from(&command.arguments);
+        }
+        if !self.service.has_own_scripts() {
+            (self.format.cluster_id, self.format.voters) = (default, VotersArgument::Missing);
+        }
+        if let Some(variable) = variable {
+            self.format.cluster_id = ClusterIdArgument::Given(variable.value.trim().to_owned());
+            self.format.location = Some(self.reading.location(&variable.span));
         }
     }
 
@@ -297,7 +338,8 @@ impl<'r, 'a> StartScript<'r, 'a> {
             let (assignment, config) = (SortedMap::new(), policy.into_iter().collect());
             let topic = Topic { name, partitions, replication_factor, assignment, config };
             let (span, required_port) = (variable.span.clone(), port.to_owned());
-            self.topics.push(AutoCreateTopic { topic, span, required_port });
+            let needs_zookeeper = self.service.image.vendor == Vendor::Wurstmeister;
+            self.topics.push(AutoCreateTopic { topic, span, required_port, needs_zookeeper });
         }
     }
 
@@ -357,7 +399,16 @@ impl<'r, 'a> StartScript<'r, 'a> {
         });
     }
 
-    pub fn into_zookeeper(self) -> ImportedZooKeeper {
+    /// V01: the files do not specify the version, or a different one is simulated.
+    fn report_version(&mut self, software: &str, simulated: &str) {
+        if let Some(message) = self.version.difference(software, simulated) {
+            let Service { image_span, name, .. } = self.service;
+            self.reading.remark(Information, "V01", image_span, name, message);
+        }
+    }
+
+    pub fn into_zookeeper(mut self) -> ImportedZooKeeper {
+        self.report_version("ZooKeeper", self.version.zookeeper_preset().name());
         let zookeeper = ZooKeeper {
             name: self.service.name.clone(),
             host: self.service.name.clone(),
@@ -374,18 +425,26 @@ impl<'r, 'a> StartScript<'r, 'a> {
 
     pub fn into_broker(mut self, image_volumes: &'static [&'static str]) -> ImportedBroker {
         self.remove_outdated_keys();
+        let mut preset = self.version.kafka_preset();
+        if !self.version.is_at_least(2, 8) {
+            self.remove_keys(&["process.roles"]);
+        } else if self.has("process.roles") {
+            preset = preset.max(Preset::V3_9);
+        }
+        self.report_version("Kafka", preset.name());
         let service = self.service;
         let broker = Broker {
             properties: self.properties,
             zookeeper_wait_ms: self.zookeeper_wait_ms,
             advertises_container_address: self.advertises_container_address,
             startup_failure: service.startup_failure.clone().or(self.exit),
-            ..Broker::new(&service.name, self.version.kafka_preset())
+            ..Broker::new(&service.name, preset)
         };
         ImportedBroker {
             broker,
             location: self.reading.location(&service.image_span),
             version: self.version,
+            format: self.format,
             ports: service.ports.clone(),
             mounts: service.mounts.clone(),
             image_volumes,

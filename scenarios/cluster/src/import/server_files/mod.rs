@@ -8,7 +8,7 @@ mod server_properties;
 mod zoo_cfg;
 
 use super::assembly::{ImportedNodes, build_cluster};
-use super::assumed_servers::{assume_ensemble, assume_members};
+use super::assumed_servers::{assume_controllers, assume_ensemble, assume_members};
 use super::importer::{Importer, sanitize_name};
 use super::name_resolution::is_loopback;
 use super::{Source, brokers, file_error};
@@ -69,13 +69,23 @@ pub(super) fn import_server_files(
         let broker = file.import(reading, &unused_name(&nodes, &names), host);
         nodes.brokers.push(broker);
     }
-    if nodes.zookeepers.is_empty() {
+    add_controller_addresses(&mut hosts, &nodes, &places);
+    let of_controllers =
+        nodes.brokers.iter().zip(&places).filter(|(one, _)| one.broker.is_controller());
+    let known =
+        HostList { hosts: of_controllers.map(|(_, at)| hosts.hosts[*at].clone()).collect() };
+    let is_elsewhere = |address: &str| known.find_by_alias(address).is_none();
+    assume_controllers(reading, &mut nodes.brokers, &is_elsewhere, &mut |address| {
+        let place = hosts.find_or_add(address);
+        (hosts.name(place).to_owned(), hosts.name(place).to_owned())
+    });
+    if nodes.lacks_zookeeper() {
         nodes.zookeepers = assume_ensemble(reading, &nodes.brokers, &mut |address| {
             let place = hosts.find_or_add(address);
             (hosts.name(place).to_owned(), sanitize_name(first_label(address)))
         });
     }
-    if nodes.zookeepers.is_empty() {
+    if nodes.lacks_zookeeper() {
         let error = file_error("F03", first_name, "there is no ZooKeeper in these files");
         let help = "give the `zoo.cfg` or `zookeeper.properties` of each server too".to_owned();
         reading.errors.push(Diagnostic { help: Some(help), ..error });
@@ -85,6 +95,24 @@ pub(super) fn import_server_files(
     }
     nodes.hosts = hosts.hosts;
     build_cluster(reading, nodes, None, NAME_HELP)
+}
+
+/// Adds the addresses that controllers only have as voters or bootstrap servers. Bootstrap servers
+/// have no ids: they are matched by name, or else in order.
+fn add_controller_addresses(hosts: &mut HostList, nodes: &ImportedNodes, places: &[usize]) {
+    for (one, place) in
+        nodes.brokers.iter().zip(places).filter(|(one, _)| one.broker.is_controller())
+    {
+        let listed = one.listed_controllers();
+        let servers = || listed.iter().filter(|at| at.id.is_none()).map(|at| at.host);
+        let at = |place| servers().find(|host| hosts.find_by_alias(first_label(host)) == place);
+        let address = one.own_voter_host().or_else(|| at(Some(*place))).or_else(|| at(None));
+        if let Some(address) =
+            address.filter(|one| !is_loopback(one) && hosts.find_by_alias(one).is_none())
+        {
+            hosts.add_alias(*place, address);
+        }
+    }
 }
 
 /// Reads the files of the ZooKeeper servers and assigns them to machines.
@@ -169,6 +197,10 @@ fn find_shared_host(
     let named = addresses.iter().find_map(|address| hosts.find_by_alias(address)).filter(is_free);
     if named.is_some() {
         return named;
+    }
+    if file.uses_local_controllers() {
+        let others = placed().filter(|(other, _)| other.uses_local_controllers());
+        return others.map(|(_, place)| *place).find(is_free);
     }
     if file.uses_local_zookeeper() {
         let mut others =

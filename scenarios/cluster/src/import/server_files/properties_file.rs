@@ -58,7 +58,8 @@ impl<'s> PropertiesFile<'s> {
     /// The innermost folder whose name is specific, unlike `config`. Returns `fallback` if there is
     /// only a folder of that name (`zookeeper` for a ZooKeeper server).
     pub fn folder_name(&self, fallback: &str) -> Option<String> {
-        let generic = ["conf", "config", "etc", "files", "kafka", "properties", "zookeeper"];
+        let generic =
+            ["conf", "config", "etc", "files", "kafka", "kraft", "properties", "zookeeper"];
         let names =
             || self.folder().components().rev().map(|part| part.as_os_str().to_string_lossy());
         let is_telling = |name: &str| {

@@ -1,18 +1,20 @@
-//! One `server.properties`: one broker. Missing settings have the defaults of its version.
+//! One `server.properties`: one Kafka node. Missing settings have the defaults of its version.
 //!
 //! The file does not contain the version or the machine of the broker. The version is taken from
 //! `inter.broker.protocol.version` or assumed. The machine is derived from the addresses in the
 //! file or from its path.
 
-use kafka_wire::api_versions::Preset;
 use reports::inspect::Severity::{Information, Warning};
+use reports::origin::Location;
 
 use super::properties_file::PropertiesFile;
 use crate::import::connect_string::{server_addresses, split_chroot};
 use crate::import::image::Version;
-use crate::import::imported::{ImportedBroker, Storage};
-use crate::import::importer::{Importer, sanitize_name};
+use crate::import::imported::{ImportedBroker, ListedController};
+use crate::import::importer::{Importer, join_path, sanitize_name};
 use crate::import::name_resolution::{is_loopback, is_wildcard};
+use crate::import::properties;
+use crate::import::storage_tool::{ClusterIdArgument, FormatArguments};
 use crate::model::Broker;
 
 pub(super) struct ServerProperties<'s> {
@@ -50,6 +52,12 @@ impl ServerProperties<'_> {
         self.zookeeper_hosts().next().is_some() && self.zookeeper_hosts().all(is_loopback)
     }
 
+    /// Whether all its KRaft controllers are on the same machine.
+    pub fn uses_local_controllers(&self) -> bool {
+        let listed = ListedController::all(&|key| self.file.get(key));
+        !listed.is_empty() && listed.iter().all(|one| is_loopback(one.host))
+    }
+
     /// The ports that it binds.
     fn ports(&self) -> Vec<&str> {
         let list = self.file.get("listeners").unwrap_or_default();
@@ -75,7 +83,11 @@ impl ServerProperties<'_> {
         let is_own = all.iter().filter(|other| other.host_label() == label).count() < 2;
         let stem = self.file.stem().to_lowercase();
         let is_telling = !matches!(stem.as_str(), "" | "server" | "broker" | "kafka");
-        let id = self.file.get("broker.id").and_then(|id| id.parse::<u32>().ok());
+        let id = self
+            .file
+            .get("node.id")
+            .or(self.file.get("broker.id"))
+            .and_then(|id| id.parse::<u32>().ok());
         let names = [
             label.filter(|_| is_own).map(str::to_owned),
             self.file.folder_name("kafka"),
@@ -87,15 +99,9 @@ impl ServerProperties<'_> {
         names.chain([format!("kafka-file-{}", index + 1)]).collect()
     }
 
-    /// F04, K13, V01
+    /// K13, V01
     pub fn import(&self, reading: &mut Importer<'_>, name: &str, host: &str) -> ImportedBroker {
-        let preset = self.detect_version(reading, name);
-        if let Some(entry) = self.file.entry("process.roles") {
-            let message =
-                format!("{name} is a KRaft node: only brokers with ZooKeeper are modelled");
-            let help = "use the `server.properties` of a broker with `zookeeper.connect`";
-            reading.refuse("F04", &entry.span, message, "this makes it one", help);
-        }
+        let version = self.detect_version(reading, name);
         let mut folders = self.file.entries.iter().filter(|entry| {
             matches!(entry.key.as_str(), "log.dirs" | "log.dir") && entry.value.starts_with("/tmp")
         });
@@ -103,41 +109,52 @@ impl ServerProperties<'_> {
             let message = format!("{} is {}: a reboot may empty it", entry.key, entry.value);
             reading.remark(Warning, "K13", &entry.span, name, message);
         }
-        ImportedBroker {
-            broker: Broker {
-                host: host.to_owned(),
-                properties: self.file.properties(reading),
-                ..Broker::new(name, preset)
-            },
-            location: reading.location(&self.file.start),
-            version: match preset {
-                Preset::V2_3 => Version::assumed(2, 3, 0),
-                _ => Version::assumed(2, 5, 0),
-            },
-            ports: Vec::new(),
-            mounts: Vec::new(),
-            image_volumes: &[],
-            storage: Storage::default(),
-            uses_host_network: true,
-            is_container: false,
-            auto_create_topics: Vec::new(),
-        }
+        let broker = Broker {
+            host: host.to_owned(),
+            properties: self.file.properties(reading),
+            ..Broker::new(name, version.kafka_preset())
+        };
+        let format = self.read_meta_properties(reading).unwrap_or_default();
+        let location = reading.location(&self.file.start);
+        ImportedBroker { format, ..ImportedBroker::on_machine(broker, location, version) }
     }
 
-    fn detect_version(&self, reading: &mut Importer<'_>, name: &str) -> Preset {
+    /// The cluster id in a `meta.properties` beside the file.
+    fn read_meta_properties(&self, reading: &Importer<'_>) -> Option<FormatArguments> {
+        let path = join_path(&self.file.source.name, "meta.properties");
+        let entries = properties::parse(&reading.read(&path)?);
+        let entry = entries.iter().find(|entry| entry.key == "cluster.id")?;
+        Some(FormatArguments {
+            cluster_id: ClusterIdArgument::Given(entry.value.trim().to_owned()),
+            location: Some(Location::line(&path, entry.line)),
+            ..FormatArguments::default()
+        })
+    }
+
+    fn detect_version(&self, reading: &mut Importer<'_>, name: &str) -> Version {
         let protocol = self.file.entry("inter.broker.protocol.version");
         let numbers = protocol.map_or("", |entry| &entry.value).split(['.', '-']);
         let numbers: Vec<u32> = numbers.map_while(|number| number.parse().ok()).collect();
-        let preset = match numbers.as_slice() {
-            [0..=1, ..] | [2, 0..=3, ..] => Preset::V2_3,
-            _ => Preset::V2_5,
+        let is_kraft = self.file.get("process.roles").is_some_and(|roles| !roles.is_empty());
+        // Kafka 4 has neither these keys nor the folder `config/kraft`.
+        let is_before_4 = protocol.is_some()
+            || self.file.get("zookeeper.connect").is_some()
+            || self.file.folder().ends_with("config/kraft");
+        let version = match numbers.as_slice() {
+            _ if is_kraft && !is_before_4 => Version::LATEST_KAFKA,
+            _ if is_kraft => Version::assumed(3, 9, 1),
+            [0..=1, ..] | [2, 0..=3, ..] => Version::assumed(2, 3, 0),
+            [2, 7 | 8, ..] => Version::assumed(2, 8, 0),
+            [3, ..] => Version::assumed(3, 9, 1),
+            _ => Version::assumed(2, 5, 0),
         };
+        let preset = version.kafka_preset();
         let (span, protocol) = match protocol {
             Some(entry) => (&entry.span, format!(", only that of the protocol, {}", entry.value)),
             None => (&self.file.start, String::new()),
         };
         let message = format!("the file has no version{protocol}: simulated as Kafka {preset}");
         reading.remark(Information, "V01", span, name, message);
-        preset
+        version
     }
 }
