@@ -8,9 +8,12 @@ use kafka_wire::id::{
     BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, ProducerIdAndEpoch,
     TopicPartition, TransactionResult,
 };
+use kraft::controller::{BrokerIds as Ids, ControllerEvent};
 use machine::{Context, DiskError, Level};
 use serde::Serialize;
 use zookeeper::event::ClientCnxnEvent;
+
+pub use kraft::controller::StateChangeReason;
 
 /// The context of a broker and its components.
 pub type BrokerContext<'a> = Context<'a, BrokerEvent>;
@@ -60,6 +63,8 @@ pub enum BrokerEvent {
     HandlersAvailable,
 
     // -- the controller
+    /// An event of a KRaft controller.
+    Controller(ControllerEvent),
     ControllerElected {
         epoch: ControllerEpoch,
     },
@@ -74,8 +79,8 @@ pub enum BrokerEvent {
         dead: Arc<[BrokerId]>,
         bounced: Arc<[BrokerId]>,
     },
-    /// The controller has written the state of a partition to ZooKeeper. `leader` is `NONE` if
-    /// there is no leader.
+    /// The controller has written the state of a partition to ZooKeeper, or has committed it in the
+    /// metadata log. `leader` is `NONE` if there is no leader.
     LeaderAndIsrWritten {
         partition: TopicPartition,
         controller_epoch: ControllerEpoch,
@@ -390,24 +395,6 @@ pub enum TransactionState {
     Complete(TransactionResult),
 }
 
-/// Why the controller has changed the state of a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum StateChangeReason {
-    /// The first leader of a new partition.
-    Created,
-    /// The leader was offline: the first live in-sync replica was elected.
-    Offline,
-    /// All in-sync replicas were offline: any live replica was elected.
-    Unclean,
-    /// Leadership was returned to the preferred replica.
-    Preferred,
-    ControlledShutdown,
-    /// A replica was removed from the ISR because its broker is offline.
-    ReplicaOffline,
-    /// The partition gets other replicas.
-    Reassignment,
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum CheckpointKind {
     /// `replication-offset-checkpoint`
@@ -451,6 +438,7 @@ impl machine::Event for BrokerEvent {
             | Self::ProduceAcknowledged { .. }
             | Self::Checkpointed { .. }
             | Self::SegmentRolled { .. } => Level::Debug,
+            Self::Controller(event) => event.level(),
             Self::GroupsLoaded { groups, .. } if groups.is_empty() => Level::Debug,
             Self::Group(
                 _,
@@ -467,11 +455,14 @@ impl machine::Event for BrokerEvent {
             Self::Session(event) => return event.coverage_mark(),
             Self::Raft(event) => return event.coverage_mark(),
             Self::ControllerElected { .. } => "controller-elected",
+            Self::Controller(event) => return event.coverage_mark(),
             Self::ControllerResigned { .. } => "controller-resigned",
             Self::LeaderAndIsrWritten { reason, .. } => match reason {
-                StateChangeReason::Unclean => "unclean-election",
+                StateChangeReason::Unclean | StateChangeReason::LastKnownLeader => {
+                    "unclean-election"
+                }
                 StateChangeReason::Preferred => "preferred-election",
-                StateChangeReason::Offline => "leader-elected",
+                StateChangeReason::Offline | StateChangeReason::EligibleReplica => "leader-elected",
                 _ => return None,
             },
             Self::LogCleaned { .. } => "log-compacted",
@@ -483,30 +474,6 @@ impl machine::Event for BrokerEvent {
             Self::CorruptRecords { .. } => "corrupt-records",
             Self::LogDirFailed(_) => "log-dir-failed",
             _ => return None,
-        })
-    }
-}
-
-/// Broker ids in brackets: `[1,2]`.
-struct Ids<'a>(&'a [BrokerId]);
-
-impl fmt::Display for Ids<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ids: Vec<_> = self.0.iter().map(BrokerId::to_string).collect();
-        write!(f, "[{}]", ids.join(","))
-    }
-}
-
-impl fmt::Display for StateChangeReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Created => "new partition",
-            Self::Offline => "the old leader is offline",
-            Self::Unclean => "unclean election",
-            Self::Preferred => "preferred leader",
-            Self::ControlledShutdown => "controlled shutdown",
-            Self::ReplicaOffline => "a replica is offline",
-            Self::Reassignment => "reassignment",
         })
     }
 }
@@ -536,6 +503,7 @@ impl fmt::Display for BrokerEvent {
                 write!(f, "answers nothing: all {handlers} request handlers are busy")
             }
             Self::HandlersAvailable => f.write_str("has a free request handler again"),
+            Self::Controller(event) => event.fmt(f),
             Self::ControllerElected { epoch } => {
                 write!(f, "becomes the controller (epoch {epoch})")
             }

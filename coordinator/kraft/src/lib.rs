@@ -3,6 +3,7 @@
 //! The crate has no process of its own. Its components run inside a Kafka server, which may be a
 //! broker, a controller or both.
 
+pub mod controller;
 pub mod mechanism;
 pub mod metadata;
 pub mod raft;

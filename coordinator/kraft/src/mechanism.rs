@@ -32,6 +32,43 @@ pub enum CommitPropagation {
     Immediate,
 }
 
+/// Which replicas may lead a partition that has lost its last in-sync replica. The first controller
+/// of a cluster writes this into the log (`eligible.leader.replicas.version`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EligibleLeaderReplicas {
+    /// Up to 4.0, and in upgraded clusters: only that replica, even if it has lost records.
+    Off,
+    /// In new clusters since 4.1 (KIP-966): all that left an ISR which became smaller than
+    /// `min.insync.replicas`, except those that have had an unclean shutdown since.
+    #[default]
+    On,
+}
+
+/// When the controller fences silent brokers, and holds preferred and unclean elections.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ControllerTasks {
+    /// Up to 3.9: it fences a broker at the end of its session. It holds elections one interval
+    /// after the first partition has come to need one.
+    OnDemand,
+    /// Since 4.0 (`PeriodicTaskControlManager`): at fixed intervals from its activation. It looks
+    /// at sessions eight times per `broker.session.timeout.ms`.
+    #[default]
+    Periodic,
+}
+
+/// What ends the session of a broker that has shut down. Its next process cannot register before.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum BrokerSessionEnd {
+    /// Up to 3.9: being fenced, which is the last step of a controlled shutdown.
+    Fencing,
+    /// Since 4.0 (KAFKA-19047, KAFKA-19130): only the timeout, or a new active controller.
+    #[default]
+    Timeout,
+}
+
 /// A deliberate defect, and the check that detects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -70,7 +107,27 @@ pub enum InjectedDefect {
     NeverRepeatsElection,
     /// A voter that has lost its pre-vote does not return to its leader (RF-14).
     StaysProspective,
+
     // The controller
+    /// A leader outside the ISR is elected although unclean elections are disabled (CT-4).
+    AlwaysElectsUncleanly,
+    /// A broker that is fenced, shutting down or restarted may join an ISR, as before KIP-841 and
+    /// KIP-903 (CT-9).
+    AdmitsFencedReplicas,
+    /// Replicas remain eligible when the ISR is large enough to commit without them (CT-10).
+    KeepsElrWhenIsrRecovers,
+    /// A replica remains eligible after an unclean shutdown (CT-10).
+    KeepsElrAfterUncleanShutdown,
+    /// A restarted broker gets the epoch of its previous registration (CT-11).
+    ReusesBrokerEpoch,
+    /// A new controller fences the brokers that it has not heard from yet (CT-12).
+    GivesNoFreshSessions,
+    /// Requests are answered when their records are written, not when they are committed (CT-13).
+    AnswersBeforeCommit,
+    /// Every new controller writes the bootstrap records (CT-14).
+    RepeatsBootstrapRecords,
+    /// Silent brokers are not fenced (LV-1 and LV-4).
+    NeverFences,
 }
 
 /// The KRaft mechanisms of one controller or broker.
@@ -79,17 +136,29 @@ pub enum InjectedDefect {
 pub struct Mechanisms {
     pub pre_vote: PreVote,
     pub commit_propagation: CommitPropagation,
+    pub eligible_leader_replicas: EligibleLeaderReplicas,
+    pub controller_tasks: ControllerTasks,
+    pub broker_session_end: BrokerSessionEnd,
     pub injected_defects: SortedSet<InjectedDefect>,
 }
 
 impl Mechanisms {
     pub fn of(preset: Preset) -> Self {
         let v4_1 = Self::default();
-        let v4_0 = Self { commit_propagation: CommitPropagation::WithNextData, ..v4_1.clone() };
+        let v4_0 = Self {
+            commit_propagation: CommitPropagation::WithNextData,
+            eligible_leader_replicas: EligibleLeaderReplicas::Off,
+            ..v4_1.clone()
+        };
         match preset.name() {
             "4.1" => v4_1,
             "4.0" => v4_0,
-            _ => Self { pre_vote: PreVote::Off, ..v4_0 },
+            _ => Self {
+                pre_vote: PreVote::Off,
+                controller_tasks: ControllerTasks::OnDemand,
+                broker_session_end: BrokerSessionEnd::Fencing,
+                ..v4_0
+            },
         }
     }
 

@@ -126,7 +126,7 @@ flexible_structs! {
         name: Option<String> as tag 0,
     }
 
-    /// A `RegisterControllerRecord`, and also the request for it (KIP-919).
+    /// A `RegisterControllerRecord` (KIP-919).
     struct ControllerRegistration {
         controller_id: BrokerId,
         incarnation_id: Uuid,

@@ -1,0 +1,230 @@
+//! The brokers of a cluster (`ClusterControlManager`): registration, heartbeats, fencing and
+//! controlled shutdown. In each method, `next_offset` is the offset that its first record gets.
+
+use kafka_protocol::messages as m;
+use kafka_wire::id::{BrokerEpoch, BrokerId, Offset, Uuid};
+use kafka_wire::{ApiError, error};
+use machine::Instant;
+
+use super::broker_heartbeat_manager::{BrokerControlState, BrokerHeartbeatManager};
+use super::controller_event::{ControllerEvent, StateChangeReason};
+use super::feature_control_manager::METADATA_VERSION;
+use super::metadata_writer::MetadataWriter;
+use super::partition_change_builder::BrokerTransition::{Joins, Leaves, RestartsUncleanly};
+use super::replication_control_manager::update_leaders_and_isrs;
+use crate::mechanism::{BrokerSessionEnd, InjectedDefect};
+use crate::metadata::{
+    BrokerRegistration, BrokerRegistrationChangeRecord, ControllerRegistration, ListenerEndpoint,
+    MetadataRecord, ProducerIdsRecord, SupportedFeature,
+};
+
+const PRODUCER_ID_BLOCK_SIZE: i32 = 1000;
+
+/// The listeners and features of either registration request, which have types of their own.
+macro_rules! endpoints_and_features {
+    ($request:expr) => {{
+        let endpoints = $request.listeners.iter().map(|listener| ListenerEndpoint {
+            name: listener.name.to_string(),
+            host: listener.host.to_string(),
+            port: listener.port,
+            security_protocol: listener.security_protocol,
+        });
+        let features = $request.features.iter().map(|feature| SupportedFeature {
+            name: feature.name.to_string(),
+            min_supported_version: feature.min_supported_version,
+            max_supported_version: feature.max_supported_version,
+        });
+        (endpoints.collect(), features.collect())
+    }};
+}
+
+pub struct ClusterControlManager {
+    heartbeats: BrokerHeartbeatManager,
+}
+
+impl ClusterControlManager {
+    /// A new controller knows of no heartbeats, so every unfenced broker gets a whole session, even
+    /// one that has long been dead.
+    pub fn activate(metadata: &MetadataWriter, now: Instant) -> Self {
+        let expires_at = match metadata.has_defect(InjectedDefect::GivesNoFreshSessions) {
+            true => now,
+            false => now + metadata.config.session_timeout,
+        };
+        let mut heartbeats = BrokerHeartbeatManager::default();
+        for broker in metadata.image().brokers.values().filter(|broker| !broker.fenced) {
+            heartbeats.touch(broker.broker_id, Offset::UNKNOWN, expires_at);
+        }
+        Self { heartbeats }
+    }
+
+    /// A new incarnation begins fenced. One that repeats its request keeps its state.
+    pub fn register_broker(
+        &mut self,
+        metadata: &mut MetadataWriter,
+        request: &m::BrokerRegistrationRequest,
+        next_offset: Offset,
+        now: Instant,
+    ) -> Result<BrokerEpoch, ApiError> {
+        let level = metadata.image().features.get(METADATA_VERSION).copied().unwrap_or_default();
+        let supported = request.features.iter().find(|it| *it.name == *METADATA_VERSION);
+        if *request.cluster_id != *metadata.config.cluster_id {
+            return Err(error::INCONSISTENT_CLUSTER_ID.into());
+        } else if supported.is_some_and(|supported| supported.max_supported_version < level) {
+            return Err(error::UNSUPPORTED_VERSION.into());
+        } else if request.broker_id.0 < 0 {
+            return Err(error::INVALID_REQUEST.into());
+        }
+        let broker = BrokerId(request.broker_id.0);
+        let incarnation_id = Uuid::from(request.incarnation_id);
+        let mut record = match metadata.image().brokers.get(&broker) {
+            Some(same) if same.incarnation_id == incarnation_id => same.clone(),
+            Some(_) if self.heartbeats.has_valid_session(broker, now) => {
+                return Err(error::DUPLICATE_BROKER_REGISTRATION.into());
+            }
+            previous => {
+                let previous_epoch = previous.map(|previous| previous.broker_epoch);
+                // A broker knows its previous epoch only from the file of a clean shutdown.
+                let was_clean = previous_epoch == Some(BrokerEpoch(request.previous_broker_epoch))
+                    || metadata.has_defect(InjectedDefect::KeepsElrAfterUncleanShutdown);
+                let transition = if was_clean { Leaves(broker) } else { RestartsUncleanly(broker) };
+                update_leaders_and_isrs(metadata, transition, StateChangeReason::ReplicaOffline);
+                self.heartbeats.remove(broker);
+                let epoch = previous_epoch
+                    .filter(|_| metadata.has_defect(InjectedDefect::ReusesBrokerEpoch))
+                    .unwrap_or(BrokerEpoch(next_offset.0 + metadata.batch_len() as i64));
+                metadata.report(ControllerEvent::BrokerRegistered { broker, epoch });
+                let fenced = BrokerRegistration::default();
+                BrokerRegistration {
+                    broker_id: broker,
+                    incarnation_id,
+                    broker_epoch: epoch,
+                    ..fenced
+                }
+            }
+        };
+        (record.endpoints, record.features) = endpoints_and_features!(request);
+        record.rack = request.rack.as_deref().map(str::to_owned);
+        record.log_dirs = request.log_dirs.iter().copied().map(Uuid::from).collect();
+        let epoch = record.broker_epoch;
+        metadata.write(MetadataRecord::RegisterBroker(record));
+        Ok(epoch)
+    }
+
+    /// `ReplicationControlManager.processBrokerHeartbeat`
+    pub fn process_heartbeat(
+        &mut self,
+        metadata: &mut MetadataWriter,
+        request: &m::BrokerHeartbeatRequest,
+        next_offset: Offset,
+        now: Instant,
+    ) -> Result<m::BrokerHeartbeatResponse, ApiError> {
+        use BrokerControlState::{ControlledShutdown, Fenced, ShutdownNow, Unfenced};
+        let broker = BrokerId(request.broker_id.0);
+        metadata.check_broker_epoch(broker, BrokerEpoch(request.broker_epoch))?;
+        let is_caught_up = request.current_metadata_offset >= request.broker_epoch;
+        let (current, next) = self.heartbeats.transition(request, is_caught_up, metadata.image());
+        let expires_at = now + metadata.config.session_timeout;
+        self.heartbeats.touch(broker, Offset(request.current_metadata_offset), expires_at);
+        match next {
+            _ if next == current => {}
+            Fenced | ShutdownNow => {
+                fence(metadata, broker, false);
+                self.heartbeats.set_controlled_shutdown_offset(broker, None);
+            }
+            Unfenced => {
+                metadata.report(ControllerEvent::BrokerUnfenced(broker));
+                change_registration(metadata, broker, -1, false);
+                update_leaders_and_isrs(metadata, Joins, StateChangeReason::Offline);
+            }
+            ControlledShutdown => {
+                metadata.report(ControllerEvent::ControlledShutdownGranted(broker));
+                change_registration(metadata, broker, 0, true);
+                let reason = StateChangeReason::ControlledShutdown;
+                update_leaders_and_isrs(metadata, Leaves(broker), reason);
+                let last = Offset(next_offset.0 + metadata.batch_len() as i64 - 1);
+                self.heartbeats.set_controlled_shutdown_offset(broker, Some(last));
+            }
+        }
+        let is_fenced = matches!(next, Fenced | ShutdownNow);
+        if is_fenced && metadata.config.mechanisms.broker_session_end == BrokerSessionEnd::Fencing {
+            self.heartbeats.remove(broker);
+        }
+        Ok(m::BrokerHeartbeatResponse::default()
+            .with_is_caught_up(is_caught_up)
+            .with_is_fenced(is_fenced)
+            .with_should_shut_down(next == ShutdownNow))
+    }
+
+    pub fn next_expiry(&self) -> Option<Instant> {
+        self.heartbeats.next_expiry().map(|(at, _)| at)
+    }
+
+    /// Fences the broker that has been silent for the longest time, if its session has expired
+    /// (`maybeFenceOneStaleBroker`).
+    pub fn fence_stale_broker(
+        &mut self,
+        metadata: &mut MetadataWriter,
+        now: Instant,
+    ) -> Option<BrokerId> {
+        loop {
+            let (_, broker) = self.heartbeats.next_expiry().filter(|(at, _)| *at <= now)?;
+            self.heartbeats.remove(broker);
+            if !metadata.image().brokers[&broker].fenced
+                && !metadata.has_defect(InjectedDefect::NeverFences)
+            {
+                fence(metadata, broker, true);
+                return Some(broker);
+            }
+        }
+    }
+}
+
+fn fence(metadata: &mut MetadataWriter, broker: BrokerId, is_expired: bool) {
+    metadata.report(ControllerEvent::BrokerFenced { broker, is_expired });
+    update_leaders_and_isrs(metadata, Leaves(broker), StateChangeReason::ReplicaOffline);
+    change_registration(metadata, broker, 1, false);
+}
+
+fn change_registration(
+    metadata: &mut MetadataWriter,
+    broker_id: BrokerId,
+    fenced: i8,
+    in_controlled_shutdown: bool,
+) {
+    let broker_epoch = metadata.image().brokers[&broker_id].broker_epoch;
+    let change =
+        BrokerRegistrationChangeRecord { broker_id, broker_epoch, fenced, in_controlled_shutdown };
+    metadata.write(MetadataRecord::BrokerRegistrationChange(change));
+}
+
+/// KIP-919. The registration has no effect on the quorum.
+pub fn register_controller(
+    metadata: &mut MetadataWriter,
+    request: &m::ControllerRegistrationRequest,
+) {
+    let (endpoints, features) = endpoints_and_features!(request);
+    metadata.write(MetadataRecord::RegisterController(ControllerRegistration {
+        controller_id: BrokerId(request.controller_id),
+        incarnation_id: Uuid::from(request.incarnation_id),
+        zk_migration_ready: request.zk_migration_ready,
+        endpoints,
+        features,
+    }));
+}
+
+/// Gives a broker the next block of ids (`ProducerIdControlManager`, KIP-730).
+pub fn allocate_producer_ids(
+    metadata: &mut MetadataWriter,
+    request: &m::AllocateProducerIdsRequest,
+) -> Result<m::AllocateProducerIdsResponse, ApiError> {
+    let (broker_id, broker_epoch) =
+        (BrokerId(request.broker_id.0), BrokerEpoch(request.broker_epoch));
+    metadata.check_broker_epoch(broker_id, broker_epoch)?;
+    let first = metadata.image().next_producer_id;
+    let next_producer_id = first + i64::from(PRODUCER_ID_BLOCK_SIZE);
+    let block = ProducerIdsRecord { broker_id, broker_epoch, next_producer_id };
+    metadata.write(MetadataRecord::ProducerIds(block));
+    Ok(m::AllocateProducerIdsResponse::default()
+        .with_producer_id_start(m::ProducerId(first))
+        .with_producer_id_len(PRODUCER_ID_BLOCK_SIZE))
+}

@@ -1,0 +1,127 @@
+//! The metadata as the active controller sees it. A record takes effect here as soon as it is
+//! written, so that the next decision builds on it, long before it is committed.
+
+use std::mem::take;
+
+use bytes::Bytes;
+use kafka_wire::api_versions::Preset;
+use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition, Uuid};
+use kafka_wire::{ApiError, error};
+use machine::Duration;
+
+use super::controller_event::{ControllerEvent, StateChangeReason};
+use crate::mechanism::{InjectedDefect, Mechanisms};
+use crate::metadata::{MetadataDelta, MetadataImage, MetadataRecord, PartitionRegistration};
+
+pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+
+/// The values in the controller's own `server.properties`. Those of brokers do not count.
+#[derive(Clone, Debug)]
+pub struct QuorumControllerConfig {
+    pub preset: Preset,
+    pub mechanisms: Mechanisms,
+    pub cluster_id: String,
+    /// `broker.session.timeout.ms`
+    pub session_timeout: Duration,
+    /// `metadata.max.idle.interval.ms`; zero for no NoOp records
+    pub idle_interval_max: Duration,
+    /// `leader.imbalance.check.interval.seconds`; `None` without `auto.leader.rebalance.enable`
+    pub imbalance_check_interval: Option<Duration>,
+    /// `unclean.leader.election.interval.ms`
+    pub unclean_election_interval: Duration,
+    /// `unclean.leader.election.enable`
+    pub unclean_leader_election: bool,
+    /// `min.insync.replicas`
+    pub min_insync_replicas: u32,
+    /// `num.partitions`
+    pub num_partitions: i32,
+    /// `default.replication.factor`
+    pub replication_factor: i16,
+}
+
+/// What is to be reported once its records are committed.
+pub enum MetadataChange {
+    Event(ControllerEvent),
+    Partition {
+        name: TopicPartition,
+        was: Box<PartitionRegistration>,
+        now: Box<PartitionRegistration>,
+        /// `None` if the leader has asked for the change.
+        reason: Option<StateChangeReason>,
+    },
+}
+
+pub struct MetadataWriter {
+    pub(super) config: QuorumControllerConfig,
+    image: MetadataImage,
+    records: Vec<Bytes>,
+    changes: Vec<MetadataChange>,
+}
+
+impl MetadataWriter {
+    pub(super) fn new(config: QuorumControllerConfig, image: MetadataImage) -> Self {
+        Self { config, image, records: Vec::new(), changes: Vec::new() }
+    }
+
+    pub fn image(&self) -> &MetadataImage {
+        &self.image
+    }
+
+    pub fn write(&mut self, record: MetadataRecord) {
+        self.records.push(record.encode(self.image.is_elr_enabled()));
+        self.image.replay(&record, &mut MetadataDelta::default());
+    }
+
+    /// Writes a record that creates or changes this partition.
+    pub(super) fn write_partition(
+        &mut self,
+        name: &TopicPartition,
+        record: MetadataRecord,
+        reason: Option<StateChangeReason>,
+    ) {
+        let was = Box::new(self.image.partition(name).cloned().unwrap_or_default());
+        self.write(record);
+        let now = Box::new(self.image.partition(name).expect("it was just written").clone());
+        self.changes.push(MetadataChange::Partition { name: name.clone(), was, now, reason });
+    }
+
+    pub(super) fn report(&mut self, event: ControllerEvent) {
+        self.changes.push(MetadataChange::Event(event));
+    }
+
+    /// The number of records in the current batch.
+    pub(super) fn batch_len(&self) -> usize {
+        self.records.len()
+    }
+
+    pub(super) fn take_batch(&mut self) -> (Vec<Bytes>, Vec<MetadataChange>) {
+        (take(&mut self.records), take(&mut self.changes))
+    }
+
+    pub(super) fn has_defect(&self, defect: InjectedDefect) -> bool {
+        self.config.mechanisms.has_defect(defect)
+    }
+
+    pub fn check_broker_epoch(&self, broker: BrokerId, epoch: BrokerEpoch) -> Result<(), ApiError> {
+        match self.image.brokers.get(&broker) {
+            Some(registration) if registration.broker_epoch == epoch => Ok(()),
+            _ => Err(error::STALE_BROKER_EPOCH.into()),
+        }
+    }
+
+    pub(super) fn allows_unclean_election(&self, topic: &str) -> bool {
+        let dynamic = self.image.dynamic_config(topic, "unclean.leader.election.enable");
+        dynamic.map_or(self.config.unclean_leader_election, |it| it.eq_ignore_ascii_case("true"))
+    }
+
+    pub(super) fn min_insync_replicas(&self, topic: &str) -> usize {
+        let dynamic = self.image.dynamic_config(topic, MIN_INSYNC_REPLICAS);
+        dynamic.and_then(|it| it.parse().ok()).unwrap_or(self.config.min_insync_replicas) as usize
+    }
+
+    /// The log directory of each broker. Several for one broker (KIP-858) are not simulated.
+    pub(super) fn directories(&self, replicas: &[BrokerId]) -> Vec<Uuid> {
+        let directory = |id: &BrokerId| self.image.brokers.get(id)?.log_dirs.first().copied();
+        replicas.iter().map(|id| directory(id).unwrap_or_default()).collect()
+    }
+}

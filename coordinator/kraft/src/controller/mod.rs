@@ -1,0 +1,23 @@
+//! The active controller (KIP-631): it decides about brokers, topics and partitions, and expresses
+//! each decision as records for the metadata log.
+//!
+//! A standby controller has no state besides the image of the committed records. When it becomes
+//! the leader of the log, a [`QuorumController`] starts from a copy of that image. It is dropped,
+//! with everything that is not committed, when the leadership ends.
+
+mod broker_heartbeat_manager;
+mod cluster_control_manager;
+mod controller_event;
+mod feature_control_manager;
+mod metadata_writer;
+mod partition_change_builder;
+mod quorum_controller;
+pub mod replication_control_manager;
+mod striped_replica_placer;
+pub mod topic_control;
+
+pub use cluster_control_manager::{allocate_producer_ids, register_controller};
+pub use controller_event::{BrokerIds, ControllerEvent, StateChangeReason};
+pub use feature_control_manager::supported_features;
+pub use metadata_writer::{MetadataChange, MetadataWriter, QuorumControllerConfig};
+pub use quorum_controller::QuorumController;

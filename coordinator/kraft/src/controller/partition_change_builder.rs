@@ -1,0 +1,189 @@
+//! Turns the wanted ISR and replicas of a partition into a record (`PartitionChangeBuilder`). On
+//! the way it completes a reassignment, keeps the ELR, and chooses the leader.
+//!
+//! The leader is the first of these whose broker is acceptable:
+//!
+//! 1. in a preferred election, the first replica, if it is in the ISR;
+//! 2. the current leader, if it is in the ISR;
+//! 3. the first replica that is in the ISR, or in the ELR if the ISR is empty;
+//! 4. if both are empty, the last leader, which counts as unclean;
+//! 5. in an unclean election, the first replica. Logs are not compared.
+
+use kafka_wire::id::{BrokerId, TopicPartition};
+
+use super::controller_event::StateChangeReason;
+use super::metadata_writer::MetadataWriter;
+use crate::mechanism::InjectedDefect;
+use crate::metadata::{MetadataRecord, PartitionChangeRecord, PartitionRegistration, RECOVERING};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LeaderElectionType {
+    Preferred,
+    Online,
+    Unclean,
+}
+
+/// A change of a broker. If it leaves, its own record follows those of its partitions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum BrokerTransition {
+    Joins,
+    Leaves(BrokerId),
+    /// It has restarted after an unclean shutdown, so it may have lost committed records.
+    RestartsUncleanly(BrokerId),
+}
+
+pub struct PartitionChangeBuilder<'a> {
+    metadata: &'a mut MetadataWriter,
+    name: &'a TopicPartition,
+    current: PartitionRegistration,
+    /// Callers set its lists of replicas, its ISR and its recovery state.
+    pub target: PartitionRegistration,
+    pub election: LeaderElectionType,
+    pub transition: Option<BrokerTransition>,
+}
+
+/// The members of `all` that are not in `others`.
+pub fn without(all: &[BrokerId], others: &[BrokerId]) -> Vec<BrokerId> {
+    all.iter().copied().filter(|id| !others.contains(id)).collect()
+}
+
+impl<'a> PartitionChangeBuilder<'a> {
+    /// The election is unclean if the topic allows that. The partition must exist.
+    pub fn new(metadata: &'a mut MetadataWriter, name: &'a TopicPartition) -> Self {
+        let current = metadata.image().partition(name).expect("callers look it up").clone();
+        let is_unclean = metadata.allows_unclean_election(&name.topic)
+            || metadata.has_defect(InjectedDefect::AlwaysElectsUncleanly);
+        let election =
+            if is_unclean { LeaderElectionType::Unclean } else { LeaderElectionType::Online };
+        Self { metadata, name, target: current.clone(), current, election, transition: None }
+    }
+
+    /// Writes the record, and returns false if there is nothing to change.
+    pub fn write(mut self, mut reason: Option<StateChangeReason>) -> bool {
+        self.complete_reassignment();
+        let has_elr = self.metadata.image().is_elr_enabled();
+        if has_elr {
+            self.populate_elr();
+        }
+        let (leader, exception) = self.elect_leader();
+        let Self { current, target, .. } = &mut self;
+        target.leader = leader;
+        if leader != current.leader && leader.is_some() {
+            reason = exception.or(match reason {
+                None => Some(StateChangeReason::Reassignment),
+                Some(StateChangeReason::ReplicaOffline) => Some(StateChangeReason::Offline),
+                other => other,
+            });
+            if exception == Some(StateChangeReason::EligibleReplica) {
+                (target.isr, target.elr) = (vec![leader], without(&target.elr, &[leader]));
+            } else if exception.is_some() {
+                (target.isr, target.elr) = (vec![leader], Vec::new());
+                target.leader_recovery_state = RECOVERING;
+            }
+        }
+        if leader.is_some() {
+            target.last_known_elr.clear();
+        } else if target.isr.is_empty() && !has_elr {
+            // The last member stays: no other replica is known to have all committed records.
+            target.isr.clone_from(&current.isr);
+        } else if target.isr.is_empty() && current.leader.is_some() {
+            target.last_known_elr = vec![current.leader];
+        }
+        let has_changed = self.target != self.current;
+        if has_changed {
+            let record = MetadataRecord::PartitionChange(self.record());
+            self.metadata.write_partition(self.name, record, reason);
+        }
+        has_changed
+    }
+
+    /// A reassignment ends when its new replicas are in sync. If it leaves fewer replicas, all of
+    /// those must be (`PartitionReassignmentReplicas.maybeCompleteReassignment`).
+    fn complete_reassignment(&mut self) {
+        let PartitionRegistration { replicas, isr, adding_replicas, removing_replicas, .. } =
+            &mut self.target;
+        let (kept, in_sync) =
+            (without(replicas, removing_replicas), without(isr, removing_replicas));
+        let shrinks = adding_replicas.len() < removing_replicas.len();
+        let awaited = if shrinks { &kept } else { &*adding_replicas };
+        if !in_sync.is_empty() && without(awaited, &in_sync).is_empty() {
+            (*replicas, *isr) = (kept, in_sync);
+            (*adding_replicas, *removing_replicas) = (Vec::new(), Vec::new());
+        }
+    }
+
+    /// Nothing is committed while the ISR is smaller than `min.insync.replicas`, so the replicas
+    /// that leave it then keep all committed records (KIP-966).
+    fn populate_elr(&mut self) {
+        let Self { metadata, current, target, .. } = self;
+        let min_isr = metadata.min_insync_replicas(&self.name.topic).min(current.replicas.len());
+        if target.isr.len() < min_isr {
+            target.elr.extend(&current.isr);
+            target.elr.sort_unstable();
+        } else if !metadata.has_defect(InjectedDefect::KeepsElrWhenIsrRecovers) {
+            target.elr.clear();
+        }
+        target.elr = without(&target.elr, &target.isr);
+        if let Some(BrokerTransition::RestartsUncleanly(broker)) = self.transition {
+            target.elr = without(&target.elr, &[broker]);
+        }
+    }
+
+    /// The leader, and why it may lead if it is not in the ISR.
+    fn elect_leader(&self) -> (BrokerId, Option<StateChangeReason>) {
+        let PartitionRegistration { replicas, isr, elr, last_known_elr, leader, .. } = &self.target;
+        let is_preferred = self.election == LeaderElectionType::Preferred;
+        let preferred = replicas.first().filter(|_| is_preferred);
+        let in_order = preferred.into_iter().chain([leader]).chain(replicas);
+        let acceptable: Vec<_> = in_order.copied().filter(|id| self.is_acceptable(*id)).collect();
+        let (allowed, exception) = match (&isr[..], &elr[..]) {
+            ([], []) => (last_known_elr, Some(StateChangeReason::LastKnownLeader)),
+            ([], _) => (elr, Some(StateChangeReason::EligibleReplica)),
+            _ => (isr, None),
+        };
+        if let Some(leader) = acceptable.iter().find(|id| allowed.contains(id)) {
+            return (*leader, exception);
+        }
+        match replicas.iter().find(|id| acceptable.contains(id)) {
+            Some(leader) if self.election == LeaderElectionType::Unclean => {
+                (*leader, Some(StateChangeReason::Unclean))
+            }
+            _ => (BrokerId::NONE, None),
+        }
+    }
+
+    fn is_acceptable(&self, broker: BrokerId) -> bool {
+        use BrokerTransition::{Leaves, RestartsUncleanly};
+        match self.transition {
+            Some(Leaves(id) | RestartsUncleanly(id)) if id == broker => false,
+            _ => self.metadata.image().is_active(broker),
+        }
+    }
+
+    fn record(&self) -> PartitionChangeRecord {
+        let Self { metadata, current, target, .. } = self;
+        let changed = |was: &[BrokerId], now: &[BrokerId]| (was != now).then(|| now.to_vec());
+        let replicas = changed(&current.replicas, &target.replicas);
+        let mut record = PartitionChangeRecord {
+            partition_id: current.partition_id,
+            topic_id: current.topic_id,
+            isr: changed(&current.isr, &target.isr),
+            directories: replicas.as_ref().map(|replicas| metadata.directories(replicas)),
+            replicas,
+            removing_replicas: changed(&current.removing_replicas, &target.removing_replicas),
+            adding_replicas: changed(&current.adding_replicas, &target.adding_replicas),
+            elr: changed(&current.elr, &target.elr),
+            last_known_elr: changed(&current.last_known_elr, &target.last_known_elr),
+            ..PartitionChangeRecord::default()
+        };
+        // A smaller ISR needs no new leader epoch (KAFKA-15021), but a removed replica does.
+        let loses_replica = !without(&current.replicas, &target.replicas).is_empty();
+        if target.leader != current.leader || loses_replica {
+            record.leader = target.leader;
+        }
+        if target.leader_recovery_state != current.leader_recovery_state {
+            record.leader_recovery_state = target.leader_recovery_state;
+        }
+        record
+    }
+}

@@ -1,0 +1,117 @@
+//! The active controller of one epoch (`QuorumController`): its activation, and the tasks that no
+//! request asks for. After each call, its owner appends [`QuorumController::take_batch`] to the log.
+
+use bytes::Bytes;
+use machine::{Context, Duration, Instant};
+
+use super::cluster_control_manager::ClusterControlManager;
+use super::controller_event::ControllerEvent;
+use super::feature_control_manager::write_bootstrap_records;
+use super::metadata_writer::{MetadataChange, MetadataWriter, QuorumControllerConfig};
+use super::replication_control_manager::{elect_all_leaders, needs_election};
+use crate::mechanism::{ControllerTasks, InjectedDefect};
+use crate::metadata::{EmptyRecord, MetadataImage, MetadataRecord};
+
+/// A shorter interval would leave no time for anything else.
+const TASK_INTERVAL_MIN: Duration = Duration::from_millis(1);
+
+pub struct QuorumController {
+    pub metadata: MetadataWriter,
+    pub cluster_control: ClusterControlManager,
+    fencing_at: Option<Instant>,
+    no_op_at: Option<Instant>,
+    preferred_election_at: Option<Instant>,
+    unclean_election_at: Option<Instant>,
+    /// Whether partitions may need elections that are not scheduled.
+    has_partition_changes: bool,
+}
+
+impl QuorumController {
+    /// The image must contain all records of earlier epochs.
+    pub fn activate(config: QuorumControllerConfig, image: MetadataImage, now: Instant) -> Self {
+        let is_new_log = image.features.is_empty();
+        let mut metadata = MetadataWriter::new(config, image);
+        if is_new_log || metadata.has_defect(InjectedDefect::RepeatsBootstrapRecords) {
+            write_bootstrap_records(&mut metadata);
+        }
+        Self {
+            cluster_control: ClusterControlManager::activate(&metadata, now),
+            metadata,
+            fencing_at: None,
+            no_op_at: None,
+            preferred_election_at: None,
+            unclean_election_at: None,
+            has_partition_changes: true,
+        }
+    }
+
+    pub fn wake_at(&self) -> Option<Instant> {
+        Instant::earliest([
+            self.fencing_at,
+            self.no_op_at,
+            self.preferred_election_at,
+            self.unclean_election_at,
+        ])
+    }
+
+    /// Runs one task that is due, and returns false if there is none.
+    pub fn run_task(&mut self, cx: &mut Context<'_, ControllerEvent>) -> bool {
+        let now = cx.now();
+        let is_due = |at: &mut Option<Instant>| at.take_if(|at| *at <= now).is_some();
+        if is_due(&mut self.fencing_at) {
+            if let Some(broker) = self.cluster_control.fence_stale_broker(&mut self.metadata, now) {
+                cx.emit(ControllerEvent::SessionExpired(broker));
+                self.fencing_at = Some(now);
+            }
+        } else if is_due(&mut self.no_op_at) {
+            // Written even if the controller is busy (KIP-835).
+            self.metadata.write(MetadataRecord::NoOp(EmptyRecord {}));
+        } else if is_due(&mut self.preferred_election_at) {
+            elect_all_leaders(&mut self.metadata, false);
+            self.has_partition_changes = true;
+        } else if is_due(&mut self.unclean_election_at) {
+            elect_all_leaders(&mut self.metadata, true);
+            self.has_partition_changes = true;
+        } else {
+            return false;
+        }
+        true
+    }
+
+    /// The values of the records that were written since the last call, which must be committed
+    /// together or not at all, and what they change.
+    pub fn take_batch(&mut self, now: Instant) -> (Vec<Bytes>, Vec<MetadataChange>) {
+        let (records, changes) = self.metadata.take_batch();
+        self.has_partition_changes |= !changes.is_empty();
+        self.schedule_tasks(now);
+        (records, changes)
+    }
+
+    fn schedule_tasks(&mut self, now: Instant) {
+        let (config, image) = (&self.metadata.config, self.metadata.image());
+        let is_periodic = config.mechanisms.controller_tasks == ControllerTasks::Periodic;
+        let schedule = |at: &mut Option<Instant>, interval: Duration| {
+            at.get_or_insert(now + interval.max(TASK_INTERVAL_MIN));
+        };
+        if is_periodic {
+            schedule(&mut self.fencing_at, config.session_timeout.divided_by(8));
+        } else {
+            self.fencing_at = self.cluster_control.next_expiry();
+        }
+        if config.idle_interval_max > Duration::ZERO {
+            schedule(&mut self.no_op_at, config.idle_interval_max);
+        }
+        if !std::mem::take(&mut self.has_partition_changes) {
+            return;
+        }
+        let is_needed = |is_unclean| {
+            is_periodic || image.partitions().any(|(_, one)| needs_election(one, is_unclean))
+        };
+        if let Some(interval) = config.imbalance_check_interval.filter(|_| is_needed(false)) {
+            schedule(&mut self.preferred_election_at, interval);
+        }
+        if is_needed(true) {
+            schedule(&mut self.unclean_election_at, config.unclean_election_interval);
+        }
+    }
+}

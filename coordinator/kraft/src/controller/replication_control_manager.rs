@@ -1,0 +1,190 @@
+//! Changes of existing partitions (`ReplicationControlManager`): because of their brokers, at the
+//! request of their leaders, by elections, and by reassignments.
+
+use kafka_protocol::messages::alter_partition_request::PartitionData;
+use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition};
+use kafka_wire::{ApiError, error};
+
+use super::controller_event::StateChangeReason;
+use super::metadata_writer::MetadataWriter;
+use super::partition_change_builder::{
+    BrokerTransition, LeaderElectionType, PartitionChangeBuilder, without,
+};
+use super::topic_control::validate_replicas;
+use crate::mechanism::InjectedDefect;
+use crate::metadata::{PartitionRegistration, RECOVERED, RECOVERING};
+
+pub fn partitions_where(
+    metadata: &MetadataWriter,
+    is_wanted: &dyn Fn(&PartitionRegistration) -> bool,
+) -> Vec<TopicPartition> {
+    let wanted = metadata.image().partitions().filter(|(_, partition)| is_wanted(partition));
+    wanted.map(|(topic, one)| TopicPartition::new(topic.clone(), one.partition_id)).collect()
+}
+
+fn existing<'a>(
+    metadata: &'a MetadataWriter,
+    name: &TopicPartition,
+) -> Result<&'a PartitionRegistration, ApiError> {
+    metadata.image().partition(name).ok_or_else(|| {
+        ApiError::new(error::UNKNOWN_TOPIC_OR_PARTITION, format!("No such partition as {name}"))
+    })
+}
+
+/// `generateLeaderAndIsrUpdates`. A broker that joins may lead partitions that have no leader. It
+/// is up to the other leaders to add it to their ISRs.
+pub(super) fn update_leaders_and_isrs(
+    metadata: &mut MetadataWriter,
+    transition: BrokerTransition,
+    reason: StateChangeReason,
+) {
+    use BrokerTransition::{Joins, Leaves, RestartsUncleanly};
+    let affected = partitions_where(metadata, &|partition| match transition {
+        Joins => !partition.leader.is_some(),
+        Leaves(id) => partition.isr.contains(&id),
+        RestartsUncleanly(id) => partition.isr.contains(&id) || partition.elr.contains(&id),
+    });
+    for name in &affected {
+        let mut builder = PartitionChangeBuilder::new(metadata, name);
+        if let Leaves(id) | RestartsUncleanly(id) = transition {
+            builder.target.isr = without(&builder.target.isr, &[id]);
+        }
+        builder.transition = Some(transition);
+        builder.write(Some(reason));
+    }
+}
+
+/// A leader proposes an ISR (KIP-497). Returns the new state of the partition.
+pub fn alter_partition<'a>(
+    metadata: &'a mut MetadataWriter,
+    sender: BrokerId,
+    name: &TopicPartition,
+    request: &PartitionData,
+) -> Result<&'a PartitionRegistration, ApiError> {
+    let partition = existing(metadata, name)?;
+    let with_epochs = request.new_isr_with_epochs.iter();
+    let ids = request.new_isr.iter().chain(with_epochs.clone().map(|it| &it.broker_id));
+    let isr: Vec<_> = ids.map(|id| BrokerId(id.0)).collect();
+    let is_valid = isr.contains(&sender)
+        && partition.replicas.iter().filter(|id| isr.contains(id)).count() == isr.len()
+        && match request.leader_recovery_state {
+            RECOVERING => isr.len() == 1 && partition.leader_recovery_state == RECOVERING,
+            other => other == RECOVERED,
+        };
+    // A member must not be fenced (KIP-841), nor have restarted since its last fetch (KIP-903).
+    let are_eligible = isr.iter().all(|id| metadata.image().is_active(*id))
+        && with_epochs.filter(|it| it.broker_epoch != BrokerEpoch::UNKNOWN.0).all(|it| {
+            let (id, epoch) = (BrokerId(it.broker_id.0), BrokerEpoch(it.broker_epoch));
+            metadata.check_broker_epoch(id, epoch).is_ok()
+        });
+    let (leader_epoch, partition_epoch) = (partition.leader_epoch.0, partition.partition_epoch);
+    let refusals = [
+        // The leader knows of changes that this controller does not, so there is a later one.
+        (request.leader_epoch > leader_epoch, error::NOT_CONTROLLER),
+        (request.partition_epoch > partition_epoch, error::NOT_CONTROLLER),
+        (request.leader_epoch < leader_epoch, error::FENCED_LEADER_EPOCH),
+        (sender != partition.leader, error::INVALID_REQUEST),
+        (request.partition_epoch < partition_epoch, error::INVALID_UPDATE_VERSION),
+        (!is_valid, error::INVALID_REQUEST),
+        (
+            !are_eligible && !metadata.has_defect(InjectedDefect::AdmitsFencedReplicas),
+            error::INELIGIBLE_REPLICA,
+        ),
+    ];
+    if let Some((_, code)) = refusals.into_iter().find(|(applies, _)| *applies) {
+        return Err(code.into());
+    }
+    let mut builder = PartitionChangeBuilder::new(metadata, name);
+    builder.target.isr = isr;
+    builder.target.leader_recovery_state = request.leader_recovery_state;
+    builder.write(None);
+    // The new ISR may have completed a reassignment that removes the sender.
+    let partition = existing(metadata, name)?;
+    if partition.leader == sender { Ok(partition) } else { Err(error::NEW_LEADER_ELECTED.into()) }
+}
+
+/// Whether an unclean election, or else a preferred one, has something to do.
+pub fn needs_election(partition: &PartitionRegistration, is_unclean: bool) -> bool {
+    match is_unclean {
+        true => !partition.leader.is_some(),
+        false => partition.replicas.first() != Some(&partition.leader),
+    }
+}
+
+/// An election on request (KIP-460). An unclean one does not need the permission of the topic.
+pub fn elect_leader(
+    metadata: &mut MetadataWriter,
+    name: &TopicPartition,
+    is_unclean: bool,
+) -> Result<(), ApiError> {
+    if !needs_election(existing(metadata, name)?, is_unclean) {
+        return Err(error::ELECTION_NOT_NEEDED.into());
+    }
+    let mut builder = PartitionChangeBuilder::new(metadata, name);
+    let (reason, code) = if is_unclean {
+        builder.election = LeaderElectionType::Unclean;
+        (StateChangeReason::Offline, error::ELIGIBLE_LEADERS_NOT_AVAILABLE)
+    } else {
+        builder.election = LeaderElectionType::Preferred;
+        (StateChangeReason::Preferred, error::PREFERRED_LEADER_NOT_AVAILABLE)
+    };
+    if builder.write(Some(reason)) { Ok(()) } else { Err(code.into()) }
+}
+
+/// The periodic elections. Unlike with ZooKeeper, no imbalance is tolerated.
+pub(super) fn elect_all_leaders(metadata: &mut MetadataWriter, is_unclean: bool) {
+    for name in partitions_where(metadata, &|partition| needs_election(partition, is_unclean)) {
+        if !is_unclean || metadata.allows_unclean_election(&name.topic) {
+            // A partition without a candidate is tried again the next time.
+            let _ = elect_leader(metadata, &name, is_unclean);
+        }
+    }
+}
+
+/// Begins a reassignment, or replaces the one in progress (KIP-455). No replica is removed yet.
+pub fn reassign_partition(
+    metadata: &mut MetadataWriter,
+    name: &TopicPartition,
+    replicas: &[BrokerId],
+) -> Result<(), ApiError> {
+    existing(metadata, name)?;
+    validate_replicas(metadata, replicas)?;
+    let mut builder = PartitionChangeBuilder::new(metadata, name);
+    let target = &mut builder.target;
+    target.adding_replicas = without(replicas, &without(&target.replicas, &target.adding_replicas));
+    target.adding_replicas.sort_unstable();
+    target.removing_replicas = without(&target.replicas, replicas);
+    target.removing_replicas.sort_unstable();
+    target.replicas = [replicas, &target.removing_replicas].concat();
+    builder.election = LeaderElectionType::Online;
+    builder.write(Some(StateChangeReason::Reassignment));
+    Ok(())
+}
+
+/// Removes the replicas that a reassignment has added (`PartitionReassignmentRevert`).
+pub fn cancel_reassignment(
+    metadata: &mut MetadataWriter,
+    name: &TopicPartition,
+) -> Result<(), ApiError> {
+    if !existing(metadata, name)?.is_reassigning() {
+        return Err(error::NO_REASSIGNMENT_IN_PROGRESS.into());
+    }
+    let mut builder = PartitionChangeBuilder::new(metadata, name);
+    let target = &mut builder.target;
+    let added = std::mem::take(&mut target.adding_replicas);
+    target.removing_replicas.clear();
+    (target.replicas, target.isr) =
+        (without(&target.replicas, &added), without(&target.isr, &added));
+    if target.isr.is_empty() {
+        if builder.election != LeaderElectionType::Unclean {
+            let message = format!(
+                "Unable to revert partition assignment for {name} because it would require an \
+                 unclean leader election."
+            );
+            return Err(ApiError::new(error::INVALID_REPLICA_ASSIGNMENT, message));
+        }
+        target.isr.extend(target.replicas.first());
+    }
+    builder.write(Some(StateChangeReason::Reassignment));
+    Ok(())
+}
