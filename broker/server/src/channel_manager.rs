@@ -29,7 +29,7 @@ pub type ControlResponse = (BrokerId, Request, Response);
 /// The connections of one controller or transaction coordinator to all brokers.
 #[derive(Debug)]
 pub struct ChannelManager {
-    /// `None` for a transaction coordinator.
+    /// `None` for all but the controller of a cluster on ZooKeeper.
     epoch: Option<ControllerEpoch>,
     client_id: String,
     versions: ApiVersionRanges,
@@ -114,6 +114,11 @@ impl ChannelManager {
             repeats_requests: false,
             ..Self::for_controller(config, ControllerEpoch::default())
         }
+    }
+
+    pub fn for_controller_registration(config: &KafkaConfig) -> Self {
+        let versions = ApiVersionRanges::for_controller(config.preset);
+        Self { epoch: None, versions, ..Self::for_controller(config, ControllerEpoch::default()) }
     }
 
     /// The number of incomplete requests for a broker, if it has a channel.

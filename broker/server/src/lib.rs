@@ -9,6 +9,7 @@ mod admin;
 mod channel_manager;
 pub mod config;
 mod controller;
+mod controller_server;
 mod coordinator;
 pub mod event;
 pub mod kafka_server;

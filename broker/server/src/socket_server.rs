@@ -22,6 +22,7 @@ use kafka_wire::api_versions::{ApiVersionRanges, Preset};
 use kafka_wire::{
     Api, DecodedRequest, Request, RequestError, Response, decode_request, encode_response, error,
 };
+use kraft::raft::{self, is_raft_request};
 use m::api_versions_response::ApiVersion;
 use machine::{Conn, FrameDecoder, Input, ListenError, Peer, SortedMap};
 
@@ -42,6 +43,17 @@ const LISTENER_NAMES: [&str; 8] = [
     "listener-5",
     "listener-6",
     "listener-7",
+];
+
+const CONTROLLER_LISTENER_NAMES: [&str; 8] = [
+    "controller-0",
+    "controller-1",
+    "controller-2",
+    "controller-3",
+    "controller-4",
+    "controller-5",
+    "controller-6",
+    "controller-7",
 ];
 
 /// A request that was assigned a request handler.
@@ -116,6 +128,9 @@ pub struct SocketServer {
     free_handlers: u32,
     /// Whether it was already reported that all handlers are busy.
     handlers_exhausted: bool,
+    listener_names: &'static [&'static str],
+    /// Only on a controller: requests for its Raft client, which decodes them and needs no handler.
+    raft_requests: Option<VecDeque<(RequestId, Bytes)>>,
 }
 
 impl SocketServer {
@@ -136,7 +151,29 @@ impl SocketServer {
             request_handlers: config.num_io_threads.max(1),
             free_handlers: config.num_io_threads.max(1),
             handlers_exhausted: false,
+            listener_names: &LISTENER_NAMES,
+            raft_requests: None,
         }
+    }
+
+    /// For the controller listeners of a KRaft process.
+    pub fn for_controller(config: &KafkaConfig) -> Self {
+        let config =
+            KafkaConfig { listeners: config.controller_listeners.clone(), ..config.clone() };
+        Self {
+            listener_names: &CONTROLLER_LISTENER_NAMES,
+            raft_requests: Some(VecDeque::new()),
+            api_versions: ApiVersionRanges::for_controller(config.preset),
+            ..Self::new(&config)
+        }
+    }
+
+    pub fn has_listener(&self, name: &str) -> bool {
+        self.listener_names.contains(&name)
+    }
+
+    pub fn next_raft_request(&mut self) -> Option<(RequestId, Bytes)> {
+        self.raft_requests.as_mut()?.pop_front()
     }
 
     /// Opens all listeners. Requests are queued until [`Self::start_processing_requests`].
@@ -144,8 +181,8 @@ impl SocketServer {
     /// # Errors
     /// An endpoint could not be bound, and why.
     pub fn bind(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), (Endpoint, ListenError)> {
-        assert!(self.listeners.len() <= LISTENER_NAMES.len(), "a broker has few listeners");
-        for (name, (endpoint, _)) in LISTENER_NAMES.iter().zip(&self.listeners) {
+        assert!(self.listeners.len() <= self.listener_names.len(), "a broker has few listeners");
+        for (name, (endpoint, _)) in self.listener_names.iter().zip(&self.listeners) {
             let host = if endpoint.host.is_empty() { "0.0.0.0" } else { &endpoint.host };
             cx.listen(name, &format!("{host}:{}", endpoint.port))
                 .map_err(|error| (endpoint.clone(), error))?;
@@ -164,7 +201,7 @@ impl SocketServer {
     /// Closes all listeners and connections. Queued requests are dropped, and the responses of
     /// active ones are discarded.
     pub fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
-        for (name, _) in LISTENER_NAMES.iter().zip(&self.listeners) {
+        for (name, _) in self.listener_names.iter().zip(&self.listeners) {
             cx.close_listener(name);
         }
         for conn in std::mem::take(&mut self.connections).into_keys() {
@@ -187,7 +224,7 @@ impl SocketServer {
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         match input {
             Input::Opened { conn, peer: Peer::Accepted { listener, from } } => {
-                match LISTENER_NAMES.iter().position(|name| name == listener) {
+                match self.listener_names.iter().position(|name| name == listener) {
                     Some(listener) => {
                         let frames = FrameDecoder::new(self.max_request_bytes);
                         let state = ConnectionState::Reading;
@@ -259,11 +296,12 @@ impl SocketServer {
         let is_listed =
             |api: Api| is_supported || (api == Api::ApiVersions && self.preset != Preset::V2_3);
         let ranges = self.api_versions.ranges.iter().filter(|(api, _)| is_listed(**api));
-        let keys = ranges.map(|(api, (min, max))| {
-            ApiVersion::default()
-                .with_api_key(api.key())
-                .with_min_version(*min)
-                .with_max_version(*max)
+        let mut ranges: Vec<_> = ranges.map(|(api, (min, max))| (api.key(), *min, *max)).collect();
+        if is_supported && self.raft_requests.is_some() {
+            ranges.extend(raft::api_versions(self.preset));
+        }
+        let keys = ranges.into_iter().map(|(key, min, max)| {
+            ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max)
         });
         let code = if is_supported { error::NONE } else { error::UNSUPPORTED_VERSION };
         m::ApiVersionsResponse::default().with_error_code(code).with_api_keys(keys.collect()).into()
@@ -280,6 +318,13 @@ impl SocketServer {
         let ActiveRequest { conn, version, correlation_id, .. } = request;
         if self.connections.contains_key(&conn) {
             self.write_response(conn, encode_response(response, version, correlation_id), cx);
+        }
+    }
+
+    /// Completes a request with a response that is already encoded.
+    pub fn send_frame(&mut self, id: RequestId, frame: Bytes, cx: &mut BrokerContext<'_>) {
+        if let Some(ActiveRequest { conn, .. }) = self.complete_request(id) {
+            self.write_response(conn, frame, cx);
         }
     }
 
@@ -369,6 +414,16 @@ impl SocketServer {
             Ok(Some(frame)) => frame,
             Err(_) => return self.close(conn, cx),
         };
+        if let Some(raft_requests) = self.raft_requests.as_mut().filter(|_| is_raft_request(&frame))
+        {
+            *state = ConnectionState::Muted;
+            self.last_request_id += 1;
+            let id = RequestId(self.last_request_id);
+            let request =
+                ActiveRequest { conn, version: 0, correlation_id: 0, holds_handler: false };
+            self.active_requests.insert(id, request);
+            return raft_requests.push_back((id, frame));
+        }
         let request = match decode_request(frame, &self.api_versions) {
             Ok(DecodedRequest { version, correlation_id, client_id, body }) => QueuedRequest {
                 conn,

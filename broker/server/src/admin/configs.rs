@@ -44,7 +44,7 @@ const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
 /// Far more changes of one resource than it has configs. A real broker has no limit.
-const CHANGES_MAX: usize = 1000;
+pub const CHANGES_MAX: usize = 1000;
 
 pub fn describe_configs(
     body: &m::DescribeConfigsRequest,
@@ -297,7 +297,7 @@ pub fn incremental_alter_configs(
 
 /// `AdminManager.prepareIncrementalConfigs`. A list that the topic does not override starts as its
 /// default; Kafka failed in that case until KAFKA-9644.
-fn apply_changes(
+pub fn apply_changes(
     mut config: TopicConfigOverrides,
     changes: &[AlterableConfig],
     broker: &KafkaConfig,

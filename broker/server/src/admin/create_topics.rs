@@ -58,7 +58,7 @@ pub fn create_topics(
     }
 }
 
-fn requested_config(
+pub fn requested_config(
     topic: &CreatableTopic,
     config: &KafkaConfig,
 ) -> Result<TopicConfigOverrides, ApiError> {
@@ -284,13 +284,20 @@ fn topic_result(
         let replicas = partitions.values().next().map_or(0, Vec::len);
         response.num_partitions = i32::try_from(partitions.len()).unwrap_or(i32::MAX);
         response.replication_factor = i16::try_from(replicas).unwrap_or(i16::MAX);
-        let configs = topic_config_entries(overrides, config).into_iter().map(|entry| {
-            CreatableTopicConfigs::default()
-                .with_name(StrBytes::from_static_str(entry.name))
-                .with_value(entry.value.map(Into::into))
-                .with_config_source(entry.source)
-        });
-        response.configs = Some(configs.collect());
+        response.configs = Some(created_topic_configs(overrides, config));
     }
     response
+}
+
+pub fn created_topic_configs(
+    overrides: &TopicConfigOverrides,
+    config: &KafkaConfig,
+) -> Vec<CreatableTopicConfigs> {
+    let configs = topic_config_entries(overrides, config).into_iter().map(|entry| {
+        CreatableTopicConfigs::default()
+            .with_name(StrBytes::from_static_str(entry.name))
+            .with_value(entry.value.map(Into::into))
+            .with_config_source(entry.source)
+    });
+    configs.collect()
 }

@@ -30,7 +30,9 @@ use admin_request::{
     AdminRequest, Operation, OperationResult, RequestContext, ResourceResult, Responder,
 };
 
-pub use admin_request::AdminDependencies;
+pub use admin_request::{AdminDependencies, error_and_message};
+pub use configs::{CHANGES_MAX, apply_changes};
+pub use create_topics::{created_topic_configs, requested_config};
 
 /// The outputs of the admin manager, which the broker handles.
 #[derive(Clone, Debug, PartialEq)]

@@ -130,25 +130,37 @@ pub fn list_reassignments(
     request: &m::ListPartitionReassignmentsRequest,
 ) {
     let context = &controller.context;
-    let ongoing = context.partitions_being_reassigned.iter().filter(|(name, _)| {
+    let ongoing = context.partitions_being_reassigned.iter().map(|(name, ongoing)| {
+        (name.clone(), [replicas(context, name), &ongoing.adding, &ongoing.removing])
+    });
+    let response = reassignments_response(request, ongoing.collect());
+    respond(controller, id, response.into());
+}
+
+/// Lists the requested ones of these partitions: all their replicas, the new ones and the old ones.
+pub fn reassignments_response(
+    request: &m::ListPartitionReassignmentsRequest,
+    ongoing: Vec<(TopicPartition, [&[BrokerId]; 3])>,
+) -> m::ListPartitionReassignmentsResponse {
+    let ongoing = ongoing.into_iter().filter(|(name, _)| {
         request.topics.as_ref().is_none_or(|topics| {
             let mut topics = topics.iter().filter(|topic| *topic.name.0 == *name.topic);
             topics.any(|topic| topic.partition_indexes.contains(&name.partition))
         })
     });
-    let partitions = ongoing.map(|(name, ongoing)| {
+    let partitions = ongoing.map(|(name, [replicas, adding, removing])| {
         let partition = OngoingPartitionReassignment::default()
             .with_partition_index(name.partition)
-            .with_replicas(wire_ids(replicas(context, name)))
-            .with_adding_replicas(wire_ids(&ongoing.adding))
-            .with_removing_replicas(wire_ids(&ongoing.removing));
-        (name.clone(), partition)
+            .with_replicas(wire_ids(replicas))
+            .with_adding_replicas(wire_ids(adding))
+            .with_removing_replicas(wire_ids(removing));
+        (name, partition)
     });
     let topics = group_by_topic(partitions).map(|(name, partitions)| {
         OngoingTopicReassignment::default().with_name(name).with_partitions(partitions)
     });
     let response = m::ListPartitionReassignmentsResponse::default().with_topics(topics.collect());
-    respond(controller, id, response.with_error_message(None).into());
+    response.with_error_message(None)
 }
 
 fn respond(controller: &mut ControllerState, id: RequestId, response: Response) {

@@ -22,7 +22,10 @@ pub enum ControllerEvent {
     },
     /// A heartbeat of the current registration has arrived, with the last record that the broker
     /// has applied.
-    SessionRenewed { broker: BrokerId, metadata_offset: Offset },
+    SessionRenewed {
+        broker: BrokerId,
+        metadata_offset: Offset,
+    },
     /// The controller writes the records that fence a silent broker.
     SessionExpired(BrokerId),
     /// If its session has not expired, the broker has asked for it.

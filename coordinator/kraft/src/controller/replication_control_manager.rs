@@ -27,7 +27,7 @@ fn existing<'a>(
     name: &TopicPartition,
 ) -> Result<&'a PartitionRegistration, ApiError> {
     metadata.image().partition(name).ok_or_else(|| {
-        ApiError::new(error::UNKNOWN_TOPIC_OR_PARTITION, format!("No such partition as {name}"))
+        ApiError::new(error::UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.")
     })
 }
 

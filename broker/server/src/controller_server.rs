@@ -1,0 +1,399 @@
+//! The controller of a KRaft process (`ControllerServer`). It serves the controller listeners, hands
+//! the requests of the quorum to the Raft client, and runs a [`QuorumController`] while this node
+//! leads the metadata log.
+//!
+//! A response waits until all records are committed that were written before it, its own or not,
+//! because it may tell of them. If the leadership ends first, it becomes NOT_CONTROLLER, although
+//! the next leader may still commit the records.
+
+mod controller_apis;
+mod controller_registration_manager;
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use kafka_protocol::messages as m;
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset};
+use kafka_wire::{Request, RequestError, Response, decode_request, encode_response, error};
+use kraft::controller::{
+    ControllerEvent, MetadataChange, QuorumController, QuorumControllerConfig,
+};
+use kraft::mechanism::InjectedDefect;
+use kraft::metadata::MetadataImage;
+use kraft::raft::{KafkaRaftClient, RaftOutput, is_raft_request};
+use machine::{Input, Instant, ListenError, Peer};
+
+use crate::config::{Endpoint, KafkaConfig};
+use crate::event::{BrokerContext, BrokerEvent, Reassignment};
+use crate::replica::RequestId;
+use crate::socket_server::{IncomingRequest, SocketServer};
+use controller_apis::ControllerApis;
+use controller_registration_manager::ControllerRegistrationManager;
+
+pub struct ControllerServer {
+    config: KafkaConfig,
+    socket_server: SocketServer,
+    /// `None` before the start and after the shutdown.
+    registration: Option<ControllerRegistrationManager>,
+    leadership: Option<ControllerLeadership>,
+    /// Requests for the Raft client that have come in an Envelope.
+    forwarded_to_raft: Vec<RequestId>,
+}
+
+struct ControllerLeadership {
+    epoch: LeaderEpoch,
+    controller: QuorumController,
+    /// In the order of their offsets (`DeferredEventQueue`).
+    uncommitted: VecDeque<UncommittedBatch>,
+}
+
+struct UncommittedBatch {
+    last_offset: Offset,
+    changes: Vec<MetadataChange>,
+    responses: Vec<(ControllerRequest, Response)>,
+}
+
+struct ControllerRequest {
+    id: RequestId,
+    body: Box<Request>,
+    /// The version and the correlation id of a client's request that a broker forwards (KIP-590).
+    forwarded: Option<(i16, i32)>,
+    /// The offset of the last record that it has written.
+    last_offset: Option<Offset>,
+}
+
+impl ControllerServer {
+    pub fn new(config: &KafkaConfig) -> Self {
+        Self {
+            config: config.clone(),
+            socket_server: SocketServer::for_controller(config),
+            registration: None,
+            leadership: None,
+            forwarded_to_raft: Vec::new(),
+        }
+    }
+
+    /// # Errors
+    /// An endpoint could not be bound, and why.
+    pub fn start(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), (Endpoint, ListenError)> {
+        self.socket_server.bind(cx)?;
+        self.socket_server.start_processing_requests(cx);
+        self.registration = Some(ControllerRegistrationManager::new(&self.config, cx));
+        Ok(())
+    }
+
+    pub fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
+        self.renounce(cx);
+        if let Some(registration) = self.registration.take() {
+            registration.close(cx);
+            self.socket_server.shutdown(cx);
+        }
+    }
+
+    /// Whether the input is about one of its connections.
+    pub fn owns(&self, input: &Input) -> bool {
+        match input {
+            Input::Opened { peer: Peer::Accepted { listener, .. }, .. } => {
+                self.socket_server.has_listener(listener)
+            }
+            Input::Opened { conn, .. }
+            | Input::Received { conn, .. }
+            | Input::Drained { conn }
+            | Input::Closed { conn, .. } => {
+                self.socket_server.owns(*conn)
+                    || self.registration.as_ref().is_some_and(|it| it.owns(*conn))
+            }
+            _ => false,
+        }
+    }
+
+    pub fn wake_at(&self) -> Option<Instant> {
+        Instant::earliest([
+            self.leadership.as_ref().and_then(|leadership| leadership.controller.wake_at()),
+            self.registration.as_ref().and_then(ControllerRegistrationManager::wake_at),
+        ])
+    }
+
+    /// Handles the inputs that it [owns](Self::owns), and [`Input::Woke`].
+    pub fn handle(
+        &mut self,
+        input: &Input,
+        raft: &mut KafkaRaftClient,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let Some(registration) = &mut self.registration else { return };
+        registration.handle(input, cx);
+        self.socket_server.handle(input, cx);
+        self.process_requests(raft, cx);
+        while let (Input::Woke, Some(leadership)) = (input, &mut self.leadership)
+            && cx.with_component("controller", BrokerEvent::Controller, |cx| {
+                leadership.controller.run_task(cx)
+            })
+        {
+            self.append_batch(raft, cx);
+        }
+    }
+
+    /// The image already contains what the output has committed.
+    pub fn on_raft_output(
+        &mut self,
+        output: &RaftOutput,
+        image: &MetadataImage,
+        raft: &mut KafkaRaftClient,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let Some(registration) = &mut self.registration else { return };
+        registration.poll(image, raft, cx);
+        match output {
+            RaftOutput::Response { request, frame } => {
+                self.send_raft_response(RequestId(*request), frame.clone(), cx);
+            }
+            RaftOutput::Commit(batch) => self.complete_up_to(batch.epoch, batch.last_offset, cx),
+            RaftOutput::LeaderChange(change) => {
+                self.renounce(cx);
+                if change.leader == Some(self.config.id) {
+                    self.claim(change.epoch, image, raft, cx);
+                }
+            }
+            _ => {}
+        }
+        self.process_requests(raft, cx);
+    }
+
+    fn claim(
+        &mut self,
+        epoch: LeaderEpoch,
+        image: &MetadataImage,
+        raft: &mut KafkaRaftClient,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let own = &self.config;
+        cx.emit(BrokerEvent::Controller(ControllerEvent::Activated { epoch }));
+        let config = QuorumControllerConfig {
+            preset: own.preset,
+            mechanisms: own.kraft_mechanisms.clone(),
+            cluster_id: raft.cluster_id().to_owned(),
+            session_timeout: own.broker_session_timeout,
+            idle_interval_max: own.metadata_idle_interval_max,
+            imbalance_check_interval: own
+                .auto_leader_rebalance
+                .then_some(own.imbalance_check_interval),
+            unclean_election_interval: own.unclean_election_interval,
+            unclean_leader_election: own.topic_defaults.unclean_leader_election,
+            min_insync_replicas: own.topic_defaults.min_insync_replicas,
+            num_partitions: own.num_partitions,
+            replication_factor: own.replication_factor,
+        };
+        let controller = QuorumController::activate(config, image.clone(), cx.now());
+        let uncommitted = VecDeque::new();
+        self.leadership = Some(ControllerLeadership { epoch, controller, uncommitted });
+        self.append_batch(raft, cx);
+    }
+
+    fn renounce(&mut self, cx: &mut BrokerContext<'_>) {
+        let Some(ControllerLeadership { epoch, uncommitted, .. }) = self.leadership.take() else {
+            return;
+        };
+        cx.emit(BrokerEvent::Controller(ControllerEvent::Renounced { epoch }));
+        for (request, _) in uncommitted.into_iter().flat_map(|batch| batch.responses) {
+            self.refuse(&request, cx);
+        }
+    }
+
+    /// Appends what the controller has written, and returns its last offset. The Raft client may
+    /// have resigned without telling anybody yet: then the controller renounces.
+    fn append_batch(
+        &mut self,
+        raft: &mut KafkaRaftClient,
+        cx: &mut BrokerContext<'_>,
+    ) -> Option<Offset> {
+        let ControllerLeadership { epoch, controller, uncommitted } = self.leadership.as_mut()?;
+        let (records, changes) = controller.take_batch(cx.now());
+        if records.is_empty() {
+            return None;
+        }
+        let appended =
+            cx.with_component("raft", BrokerEvent::Raft, |cx| raft.append(*epoch, records, cx));
+        match appended {
+            Some(last_offset) => {
+                uncommitted.push_back(UncommittedBatch { last_offset, changes, responses: vec![] });
+            }
+            None => self.renounce(cx),
+        }
+        appended
+    }
+
+    fn complete_up_to(&mut self, epoch: LeaderEpoch, offset: Offset, cx: &mut BrokerContext<'_>) {
+        while let Some(leadership) = self.leadership.as_mut().filter(|it| it.epoch == epoch)
+            && let Some(batch) = leadership.uncommitted.pop_front_if(|it| it.last_offset <= offset)
+        {
+            for change in batch.changes {
+                report(change, ControllerEpoch(epoch.0), cx);
+            }
+            for (request, response) in &batch.responses {
+                self.respond(request, response, cx);
+            }
+        }
+    }
+
+    fn process_requests(&mut self, raft: &mut KafkaRaftClient, cx: &mut BrokerContext<'_>) {
+        while let Some(IncomingRequest { id, body, .. }) = self.socket_server.next_request(cx) {
+            self.socket_server.release_handler(id);
+            if let Request::Envelope(envelope) = *body {
+                self.handle_envelope(id, envelope.request_data, raft, cx);
+            } else {
+                let request = ControllerRequest { id, body, forwarded: None, last_offset: None };
+                self.handle_request(request, raft, cx);
+            }
+        }
+        while let Some((id, frame)) = self.socket_server.next_raft_request() {
+            cx.with_component("raft", BrokerEvent::Raft, |cx| raft.handle_request(id.0, frame, cx));
+        }
+    }
+
+    fn handle_envelope(
+        &mut self,
+        id: RequestId,
+        frame: Bytes,
+        raft: &mut KafkaRaftClient,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        if self.leadership.is_none() {
+            return self.send_envelope(id, Err(error::NOT_CONTROLLER), cx);
+        } else if is_raft_request(&frame) {
+            self.forwarded_to_raft.push(id);
+            cx.with_component("raft", BrokerEvent::Raft, |cx| raft.handle_request(id.0, frame, cx));
+            return;
+        }
+        match decode_request(frame, &ApiVersionRanges::for_controller(self.config.preset)) {
+            Ok(inner) if inner.body.api().is_forwarded() => {
+                let (body, forwarded) =
+                    (inner.body.into(), Some((inner.version, inner.correlation_id)));
+                let request = ControllerRequest { id, body, forwarded, last_offset: None };
+                self.handle_request(request, raft, cx);
+            }
+            Err(RequestError::Unsupported { .. }) => {
+                self.send_envelope(id, Err(error::UNSUPPORTED_VERSION), cx);
+            }
+            _ => self.send_envelope(id, Err(error::INVALID_REQUEST), cx),
+        }
+    }
+
+    fn handle_request(
+        &mut self,
+        mut request: ControllerRequest,
+        raft: &mut KafkaRaftClient,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let Some(leadership) = &mut self.leadership else { return self.refuse(&request, cx) };
+        let (config, controller) = (&self.config, Some(&mut leadership.controller));
+        let apis = ControllerApis { config, controller, next_offset: raft.next_append_offset() };
+        let Some(response) = apis.handle(&request.body, cx) else {
+            return self.socket_server.close_connection(request.id, cx);
+        };
+        let waits = !config.kraft_mechanisms.has_defect(InjectedDefect::AnswersBeforeCommit);
+        request.last_offset = self.append_batch(raft, cx);
+        match self.leadership.as_mut().map(|leadership| leadership.uncommitted.back_mut()) {
+            None => self.refuse(&request, cx),
+            Some(Some(batch)) if waits => batch.responses.push((request, response)),
+            Some(_) => self.respond(&request, &response, cx),
+        }
+    }
+
+    fn respond(
+        &mut self,
+        request: &ControllerRequest,
+        response: &Response,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        if let Some(offset) = request.last_offset {
+            let api = response.api().name();
+            cx.emit(BrokerEvent::Controller(ControllerEvent::WriteAnswered { api, offset }));
+        }
+        match request.forwarded {
+            Some((version, correlation_id)) => {
+                let frame = encode_response(response, version, correlation_id);
+                self.send_envelope(request.id, Ok(frame), cx);
+            }
+            None => self.socket_server.send_response(request.id, response, cx),
+        }
+    }
+
+    /// Answers with NOT_CONTROLLER.
+    fn refuse(&mut self, request: &ControllerRequest, cx: &mut BrokerContext<'_>) {
+        if request.forwarded.is_some() {
+            return self.send_envelope(request.id, Err(error::NOT_CONTROLLER), cx);
+        }
+        let (config, next_offset) = (&self.config, Offset::UNKNOWN);
+        let standby = ControllerApis { config, controller: None, next_offset };
+        match standby.handle(&request.body, cx) {
+            Some(response) => self.socket_server.send_response(request.id, &response, cx),
+            None => self.socket_server.close_connection(request.id, cx),
+        }
+    }
+
+    fn send_raft_response(
+        &mut self,
+        id: RequestId,
+        frame: Option<Bytes>,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        if self.forwarded_to_raft.contains(&id) {
+            self.forwarded_to_raft.retain(|other| *other != id);
+            self.send_envelope(id, frame.ok_or(error::INVALID_REQUEST), cx);
+        } else if let Some(frame) = frame {
+            self.socket_server.send_frame(id, frame, cx);
+        } else {
+            self.socket_server.close_connection(id, cx);
+        }
+    }
+
+    /// `content` is a frame with its length prefix, or an error code.
+    fn send_envelope(
+        &mut self,
+        id: RequestId,
+        content: Result<Bytes, i16>,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let response = match content {
+            Ok(frame) => m::EnvelopeResponse::default().with_response_data(Some(frame.slice(4..))),
+            Err(code) => m::EnvelopeResponse::default().with_error_code(code),
+        };
+        self.socket_server.send_response(id, &response.into(), cx);
+    }
+}
+
+/// Changes of partitions are told with the same events as on ZooKeeper.
+fn report(change: MetadataChange, controller_epoch: ControllerEpoch, cx: &mut BrokerContext<'_>) {
+    let (name, was, now, reason) = match change {
+        MetadataChange::Event(event) => return cx.emit(BrokerEvent::Controller(event)),
+        MetadataChange::Partition { name, was, now, reason } => (name, was, now, reason),
+    };
+    let (adding, removing) = (now.adding_replicas.clone(), now.removing_replicas.clone());
+    if now.is_reassigning() && (adding != was.adding_replicas || removing != was.removing_replicas)
+    {
+        let is_kept = |id: &BrokerId| !removing.contains(id);
+        let target = now.replicas.iter().copied().filter(is_kept).collect();
+        let change = Reassignment { adding, removing }.into();
+        cx.emit(BrokerEvent::ReassignmentStarted { partition: name.clone(), target, change });
+    }
+    if let Some(reason) = reason.filter(|_| (was.leader, &was.isr) != (now.leader, &now.isr)) {
+        cx.emit(BrokerEvent::LeaderAndIsrWritten {
+            partition: name.clone(),
+            controller_epoch,
+            leader: now.leader,
+            epoch: now.leader_epoch,
+            isr: now.isr[..].into(),
+            reason,
+        });
+    }
+    if was.elr != now.elr {
+        let (partition, elr) = (name.clone(), now.elr[..].into());
+        cx.emit(BrokerEvent::Controller(ControllerEvent::ElrChanged { partition, elr }));
+    }
+    let has_moved = !was.replicas.is_empty() && was.replicas != now.replicas;
+    if (was.is_reassigning() || has_moved) && !now.is_reassigning() {
+        cx.emit(BrokerEvent::ReassignmentCompleted { partition: name });
+    }
+}

@@ -1,0 +1,394 @@
+//! Translates the requests for the active controller into its operations, and their results into
+//! responses (`ControllerApis`). On a standby, every operation fails with NOT_CONTROLLER.
+
+use std::collections::BTreeSet;
+
+use kafka_protocol::messages as m;
+use kafka_wire::id::{BrokerEpoch, BrokerId, Offset, TopicPartition, Uuid};
+use kafka_wire::{ApiError, Request, Response, error};
+use kraft::controller::{
+    ControllerEvent, MetadataWriter, QuorumController, allocate_producer_ids, register_controller,
+    replication_control_manager as replication_control, topic_control,
+};
+use kraft::metadata::TOPIC_RESOURCE;
+use m::alter_partition_reassignments_response::{
+    ReassignablePartitionResponse, ReassignableTopicResponse,
+};
+use m::create_partitions_response::CreatePartitionsTopicResult;
+use m::create_topics_request::CreatableTopic;
+use m::create_topics_response::CreatableTopicResult;
+use m::delete_topics_response::DeletableTopicResult;
+use m::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
+use m::incremental_alter_configs_request::AlterableConfig;
+use machine::SortedMap;
+
+use crate::admin::{
+    CHANGES_MAX, apply_changes, created_topic_configs, error_and_message, requested_config,
+};
+use crate::config::KafkaConfig;
+use crate::controller::{group_by_topic, reassignments_response, wire_ids};
+use crate::event::{BrokerContext, BrokerEvent};
+
+/// `ElectionType`
+const UNCLEAN_ELECTION: i8 = 1;
+
+/// Handles one request.
+pub struct ControllerApis<'a> {
+    pub config: &'a KafkaConfig,
+    /// `None` on a standby.
+    pub controller: Option<&'a mut QuorumController>,
+    /// The offset that the next record gets.
+    pub next_offset: Offset,
+}
+
+impl ControllerApis<'_> {
+    /// `None` for an API that is not simulated.
+    pub fn handle(mut self, request: &Request, cx: &mut BrokerContext<'_>) -> Option<Response> {
+        // Evaluates to the response of an operation, or to one that has only its error code.
+        macro_rules! or_error {
+            ($response:ident, $result:expr) => {
+                match $result {
+                    Ok(response) => Response::from(response),
+                    Err(ApiError { code, .. }) => {
+                        m::$response::default().with_error_code(code).into()
+                    }
+                }
+            };
+        }
+        Some(match request {
+            Request::BrokerRegistration(body) => {
+                or_error!(BrokerRegistrationResponse, self.register_broker(body, cx))
+            }
+            Request::BrokerHeartbeat(body) => {
+                or_error!(BrokerHeartbeatResponse, self.broker_heartbeat(body, cx))
+            }
+            Request::ControllerRegistration(body) => {
+                let result = self.metadata().map(|metadata| register_controller(metadata, body));
+                let (code, _) = error_and_message(&result);
+                m::ControllerRegistrationResponse::default().with_error_code(code).into()
+            }
+            Request::AllocateProducerIds(body) => {
+                let result = self.metadata().and_then(|it| allocate_producer_ids(it, body));
+                or_error!(AllocateProducerIdsResponse, result)
+            }
+            Request::AlterPartition(body) => {
+                or_error!(AlterPartitionResponse, self.alter_partition(body))
+            }
+            Request::ElectLeaders(body) => {
+                or_error!(ElectLeadersResponse, self.elect_leaders(body))
+            }
+            Request::AlterPartitionReassignments(body) => {
+                or_error!(AlterPartitionReassignmentsResponse, self.alter_reassignments(body))
+            }
+            Request::ListPartitionReassignments(body) => {
+                or_error!(ListPartitionReassignmentsResponse, self.list_reassignments(body))
+            }
+            Request::CreateTopics(body) => self.create_topics(body, cx),
+            Request::CreatePartitions(body) => self.create_partitions(body, cx),
+            Request::DeleteTopics(body) => self.delete_topics(body),
+            Request::AlterConfigs(body) => self.alter_configs(body),
+            Request::IncrementalAlterConfigs(body) => self.incremental_alter_configs(body),
+            _ => return None,
+        })
+    }
+
+    fn active(&mut self) -> Result<&mut QuorumController, ApiError> {
+        self.controller.as_deref_mut().ok_or(error::NOT_CONTROLLER.into())
+    }
+
+    fn metadata(&mut self) -> Result<&mut MetadataWriter, ApiError> {
+        Ok(&mut self.active()?.metadata)
+    }
+
+    // -- requests of brokers
+
+    fn register_broker(
+        &mut self,
+        body: &m::BrokerRegistrationRequest,
+        cx: &BrokerContext<'_>,
+    ) -> Result<m::BrokerRegistrationResponse, ApiError> {
+        let next_offset = self.next_offset;
+        let QuorumController { cluster_control, metadata, .. } = self.active()?;
+        let epoch = cluster_control.register_broker(metadata, body, next_offset, cx.now())?;
+        Ok(m::BrokerRegistrationResponse::default().with_broker_epoch(epoch.0))
+    }
+
+    fn broker_heartbeat(
+        &mut self,
+        body: &m::BrokerHeartbeatRequest,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<m::BrokerHeartbeatResponse, ApiError> {
+        let next_offset = self.next_offset;
+        let QuorumController { cluster_control, metadata, .. } = self.active()?;
+        let response = cluster_control.process_heartbeat(metadata, body, next_offset, cx.now())?;
+        let broker = BrokerId(body.broker_id.0);
+        let metadata_offset = Offset(body.current_metadata_offset);
+        let renewed = ControllerEvent::SessionRenewed { broker, metadata_offset };
+        cx.emit(BrokerEvent::Controller(renewed));
+        Ok(response)
+    }
+
+    fn alter_partition(
+        &mut self,
+        body: &m::AlterPartitionRequest,
+    ) -> Result<m::AlterPartitionResponse, ApiError> {
+        use m::alter_partition_response::{PartitionData, TopicData};
+        let (metadata, sender) = (self.metadata()?, BrokerId(body.broker_id.0));
+        metadata.check_broker_epoch(sender, BrokerEpoch(body.broker_epoch))?;
+        let mut response = m::AlterPartitionResponse::default();
+        for topic in &body.topics {
+            let name = match topic.topic_name.as_str() {
+                "" => metadata.image().topic_name(topic.topic_id.into()).cloned(),
+                before_version_2 => Some(before_version_2.into()),
+            };
+            let partitions = topic.partitions.iter().map(|request| {
+                let result = PartitionData::default().with_partition_index(request.partition_index);
+                let Some(topic) = name.clone() else {
+                    return result.with_error_code(error::UNKNOWN_TOPIC_ID);
+                };
+                let name = TopicPartition::new(topic, request.partition_index);
+                match replication_control::alter_partition(metadata, sender, &name, request) {
+                    Ok(partition) => result
+                        .with_leader_id(body.broker_id)
+                        .with_leader_epoch(partition.leader_epoch.0)
+                        .with_isr(wire_ids(&partition.isr))
+                        .with_leader_recovery_state(partition.leader_recovery_state)
+                        .with_partition_epoch(partition.partition_epoch),
+                    Err(error) => result.with_error_code(error.code),
+                }
+            });
+            let result = TopicData::default().with_topic_id(topic.topic_id);
+            let result = result.with_topic_name(topic.topic_name.clone());
+            response.topics.push(result.with_partitions(partitions.collect()));
+        }
+        Ok(response)
+    }
+
+    // -- requests of clients about partitions
+
+    fn elect_leaders(
+        &mut self,
+        body: &m::ElectLeadersRequest,
+    ) -> Result<m::ElectLeadersResponse, ApiError> {
+        let (metadata, is_unclean) = (self.metadata()?, body.election_type == UNCLEAN_ELECTION);
+        let mut partitions = Vec::new();
+        for topic in body.topic_partitions.iter().flatten() {
+            let first = TopicPartition::new(topic.topic.as_str(), 0);
+            let numbers = topic.partitions.iter();
+            partitions
+                .extend(numbers.map(|&partition| TopicPartition { partition, ..first.clone() }));
+        }
+        if body.topic_partitions.is_none() {
+            partitions = replication_control::partitions_where(metadata, &|partition| {
+                replication_control::needs_election(partition, is_unclean)
+            });
+        }
+        let results = partitions.into_iter().map(|name| {
+            let mut result = PartitionResult::default().with_partition_id(name.partition);
+            (result.error_code, result.error_message) =
+                error_and_message(&replication_control::elect_leader(metadata, &name, is_unclean));
+            (name, result)
+        });
+        let topics = group_by_topic(results).map(|(topic, results)| {
+            ReplicaElectionResult::default().with_topic(topic).with_partition_result(results)
+        });
+        Ok(m::ElectLeadersResponse::default().with_replica_election_results(topics.collect()))
+    }
+
+    fn alter_reassignments(
+        &mut self,
+        body: &m::AlterPartitionReassignmentsRequest,
+    ) -> Result<m::AlterPartitionReassignmentsResponse, ApiError> {
+        let metadata = self.metadata()?;
+        let mut response = m::AlterPartitionReassignmentsResponse::default();
+        for topic in &body.topics {
+            let mut results = ReassignableTopicResponse::default().with_name(topic.name.clone());
+            let mut name = TopicPartition::new(topic.name.as_str(), 0);
+            for partition in &topic.partitions {
+                name.partition = partition.partition_index;
+                let outcome = match &partition.replicas {
+                    Some(ids) => {
+                        let replicas: Vec<_> = ids.iter().map(|id| BrokerId(id.0)).collect();
+                        replication_control::reassign_partition(metadata, &name, &replicas)
+                    }
+                    None => replication_control::cancel_reassignment(metadata, &name),
+                };
+                let mut result = ReassignablePartitionResponse::default();
+                (result.error_code, result.error_message) = error_and_message(&outcome);
+                results.partitions.push(result.with_partition_index(name.partition));
+            }
+            response.responses.push(results);
+        }
+        Ok(response.with_error_message(None))
+    }
+
+    fn list_reassignments(
+        &mut self,
+        body: &m::ListPartitionReassignmentsRequest,
+    ) -> Result<m::ListPartitionReassignmentsResponse, ApiError> {
+        let ongoing = self.metadata()?.image().partitions().filter(|(_, it)| it.is_reassigning());
+        let ongoing = ongoing.map(|(topic, partition)| {
+            let lists =
+                [&partition.replicas, &partition.adding_replicas, &partition.removing_replicas];
+            (TopicPartition::new(topic.clone(), partition.partition_id), lists.map(Vec::as_slice))
+        });
+        Ok(reassignments_response(body, ongoing.collect()))
+    }
+
+    // -- requests of clients about topics
+
+    fn create_topics(
+        &mut self,
+        body: &m::CreateTopicsRequest,
+        cx: &mut BrokerContext<'_>,
+    ) -> Response {
+        let mut response = m::CreateTopicsResponse::default();
+        for (index, is_unique) in distinct_names(body.topics.iter().map(|it| &it.name).collect()) {
+            let topic = &body.topics[index];
+            let outcome = is_unique.and_then(|()| self.create_topic(topic, body.validate_only, cx));
+            let (code, message) = error_and_message(&outcome);
+            let result = outcome.unwrap_or_default().with_name(topic.name.clone());
+            response.topics.push(result.with_error_code(code).with_error_message(message));
+        }
+        response.into()
+    }
+
+    fn create_topic(
+        &mut self,
+        topic: &CreatableTopic,
+        validate_only: bool,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<CreatableTopicResult, ApiError> {
+        let (config, metadata) = (self.config, self.metadata()?);
+        let assignment = topic_control::assign_topic(metadata, topic, cx.rng("assignment"))?;
+        let overrides = requested_config(topic, config)?;
+        validate_config(&overrides, config)?;
+        let id = Uuid::random(cx.rng("topic id"));
+        let result = CreatableTopicResult::default()
+            .with_topic_id(id.into())
+            .with_num_partitions(assignment.len() as i32)
+            .with_replication_factor(assignment[0].len() as i16)
+            .with_configs(Some(created_topic_configs(&overrides, config)));
+        if !validate_only {
+            topic_control::create_topic(metadata, &topic.name, id, &overrides, assignment);
+        }
+        Ok(result)
+    }
+
+    fn create_partitions(
+        &mut self,
+        body: &m::CreatePartitionsRequest,
+        cx: &mut BrokerContext<'_>,
+    ) -> Response {
+        let mut response = m::CreatePartitionsResponse::default();
+        for (index, is_unique) in distinct_names(body.topics.iter().map(|it| &it.name).collect()) {
+            let topic = &body.topics[index];
+            let outcome = is_unique.and(self.metadata()).and_then(|metadata| {
+                let new = topic_control::assign_partitions(metadata, topic, cx.rng("assignment"))?;
+                if !body.validate_only {
+                    topic_control::create_partitions(metadata, &topic.name, new);
+                }
+                Ok(())
+            });
+            let mut result = CreatePartitionsTopicResult::default().with_name(topic.name.clone());
+            (result.error_code, result.error_message) = error_and_message(&outcome);
+            response.results.push(result);
+        }
+        response.into()
+    }
+
+    fn delete_topics(&mut self, body: &m::DeleteTopicsRequest) -> Response {
+        let mut response = m::DeleteTopicsResponse::default();
+        for (index, is_unique) in distinct_names(body.topic_names.iter().collect()) {
+            let name = &body.topic_names[index];
+            let outcome = match self.config.delete_topics {
+                true => {
+                    is_unique.and_then(|()| topic_control::delete_topic(self.metadata()?, name))
+                }
+                false => Err(error::TOPIC_DELETION_DISABLED.into()),
+            };
+            let mut result = DeletableTopicResult::default().with_name(Some(name.clone()));
+            (result.error_code, result.error_message) = error_and_message(&outcome);
+            response.responses.push(result);
+        }
+        response.into()
+    }
+
+    fn alter_configs(&mut self, body: &m::AlterConfigsRequest) -> Response {
+        let results = body.resources.iter().map(|resource| {
+            let (kind, name) = (resource.resource_type, &resource.resource_name);
+            let changes = resource.configs.iter().map(|it| {
+                AlterableConfig::default().with_name(it.name.clone()).with_value(it.value.clone())
+            });
+            let changes: Vec<_> = changes.collect();
+            let outcome = self.alter_config((kind, name), false, &changes, body.validate_only);
+            let mut result = m::alter_configs_response::AlterConfigsResourceResponse::default();
+            (result.error_code, result.error_message) = error_and_message(&outcome);
+            result.with_resource_type(kind).with_resource_name(name.clone())
+        });
+        m::AlterConfigsResponse::default().with_responses(results.collect()).into()
+    }
+
+    fn incremental_alter_configs(&mut self, body: &m::IncrementalAlterConfigsRequest) -> Response {
+        use m::incremental_alter_configs_response::AlterConfigsResourceResponse;
+        let results = body.resources.iter().map(|resource| {
+            let (kind, name) = (resource.resource_type, &resource.resource_name);
+            let outcome =
+                self.alter_config((kind, name), true, &resource.configs, body.validate_only);
+            let mut result = AlterConfigsResourceResponse::default().with_resource_type(kind);
+            (result.error_code, result.error_message) = error_and_message(&outcome);
+            result.with_resource_name(name.clone())
+        });
+        m::IncrementalAlterConfigsResponse::default().with_responses(results.collect()).into()
+    }
+
+    fn alter_config(
+        &mut self,
+        (resource_type, topic): (i8, &str),
+        keeps_others: bool,
+        changes: &[AlterableConfig],
+        validate_only: bool,
+    ) -> Result<(), ApiError> {
+        let (config, metadata) = (self.config, self.metadata()?);
+        let invalid = |message| ApiError::new(error::INVALID_REQUEST, message);
+        if resource_type != TOPIC_RESOURCE {
+            return Err(invalid("Only the dynamic configs of topics are modelled.".to_owned()));
+        } else if changes.len() > CHANGES_MAX {
+            return Err(invalid(format!("More than {CHANGES_MAX} configs.")));
+        }
+        let old = &topic_control::existing_topic(metadata, topic)?.config;
+        let kept = if keeps_others { old.clone() } else { SortedMap::new() };
+        let new = apply_changes(kept, changes, config).map_err(invalid)?;
+        validate_config(&new, config)?;
+        if !validate_only {
+            topic_control::replace_config(metadata, topic, &new);
+        }
+        Ok(())
+    }
+}
+
+/// `ControllerConfigurationValidator`
+fn validate_config(own: &SortedMap<String, String>, config: &KafkaConfig) -> Result<(), ApiError> {
+    let result = match own.values().all(|value| i16::try_from(value.len()).is_ok()) {
+        true => config.topic_defaults.with_overrides(own).map(drop),
+        false => Err("A config value is longer than 32767 bytes.".to_owned()),
+    };
+    result.map_err(|message| ApiError::new(error::INVALID_CONFIG, message))
+}
+
+/// The first index of each name, with an error if the name is repeated.
+fn distinct_names(names: Vec<&m::TopicName>) -> Vec<(usize, Result<(), ApiError>)> {
+    let (mut seen, mut repeated, mut first) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    for (index, name) in names.iter().enumerate() {
+        if seen.insert(name.as_str()) {
+            first.push(index);
+        } else {
+            repeated.insert(name.as_str());
+        }
+    }
+    let result = |index: usize| match repeated.contains(names[index].as_str()) {
+        true => (index, Err(ApiError::new(error::INVALID_REQUEST, "Duplicate topic name."))),
+        false => (index, Ok(())),
+    };
+    first.into_iter().map(result).collect()
+}
