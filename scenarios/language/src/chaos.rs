@@ -58,6 +58,10 @@ pub enum ChaosFault {
     /// Creates a topic, and deletes it later.
     CreateTopic,
     AddPartitions,
+    /// Moves a partition to other brokers, and may cancel that.
+    ReassignPartitions,
+    /// Kills or pauses a member of a group or a transactional producer.
+    ClientFailure,
     Wipe,
     LyingFsync,
     BitRot,
@@ -66,7 +70,7 @@ pub enum ChaosFault {
 
 impl ChaosFault {
     /// All kinds with their keywords.
-    pub const ALL: [(&str, Self); 24] = [
+    pub const ALL: [(&str, Self); 26] = [
         ("kill", Self::Kill),
         ("stop", Self::Stop),
         ("power-loss", Self::PowerLoss),
@@ -87,6 +91,8 @@ impl ChaosFault {
         ("alter-config", Self::AlterConfig),
         ("create-topic", Self::CreateTopic),
         ("add-partitions", Self::AddPartitions),
+        ("reassign-partitions", Self::ReassignPartitions),
+        ("client-failure", Self::ClientFailure),
         ("wipe", Self::Wipe),
         ("lying-fsync", Self::LyingFsync),
         ("bit-rot", Self::BitRot),

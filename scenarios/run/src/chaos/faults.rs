@@ -1,6 +1,7 @@
 //! Draws the single faults. Each has random streams of its own: taking one away changes no other.
 
 use cluster::Cluster;
+use kafka_wire::api_versions::Preset;
 use machine::{Duration, Rng, RngKey, SortedSet};
 use scenario::ScenarioNames;
 use scenario::chaos::ChaosFault;
@@ -9,7 +10,8 @@ use super::{FIRST_FAULT_AT, Swarm};
 use crate::build::{
     Step, add_partitions, alter_config, bit_rot, clock_drift, clock_jump, corrupt_packet,
     create_topic, cut, delete_topic, elect_leaders, fail_disk, full_disk, isolate, kill, latency,
-    loss, lying_fsync, pause, power_loss, slow_fsync, stall_disk, stop, torn_tail, wipe,
+    loss, lying_fsync, pause, power_loss, reassign_partitions, slow_fsync, stall_disk, stop,
+    torn_tail, wipe,
 };
 
 /// A step of the random timeline, and the keyword of its fault.
@@ -270,6 +272,15 @@ impl<'a> FaultGenerator<'a> {
                 }
                 None => return Vec::new(),
             },
+            ChaosFault::ReassignPartitions => {
+                return self.reassignment_steps(&mut rng, lost, (at, lasts));
+            }
+            ChaosFault::ClientFailure => match rng.choose(&self.swarm.coordinated_clients) {
+                Some(client) if rng.random_ratio(1, 3) => lasting(pause(client)),
+                Some(client) if rng.random_ratio(1, 2) => lasting(kill(client)),
+                Some(client) => timed(kill(client)),
+                None => return Vec::new(),
+            },
             ChaosFault::CreateTopic => return Vec::new(),
             ChaosFault::Wipe => timed(wipe(node)),
             ChaosFault::LyingFsync => lasting(lying_fsync(node)),
@@ -278,6 +289,28 @@ impl<'a> FaultGenerator<'a> {
             }
             ChaosFault::CorruptPacket => timed(corrupt_packet(node, other)),
         }]
+    }
+
+    /// Gives the first partition of a topic other replicas, at least as many as it has.
+    fn reassignment_steps(
+        &self,
+        rng: &mut Rng,
+        lost: &[String],
+        (at, lasts): (Duration, Duration),
+    ) -> Vec<Step> {
+        let Some(topic) = rng.choose(&self.cluster.topics) else { return Vec::new() };
+        let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
+        let brokers = brokers.filter(|broker| broker.preset != Preset::V2_3);
+        let mut ids: Vec<i32> = brokers.filter_map(cluster::Broker::id).collect();
+        let fewest = self.replication_factor(&topic.name) as usize;
+        if ids.len() < fewest {
+            return Vec::new();
+        }
+        rng.shuffle(&mut ids);
+        ids.truncate(fewest + usize::from(rng.random_ratio(1, 4)));
+        let start = reassign_partitions(&topic.name).replicas([ids]).at(at.to_string());
+        let cancel = reassign_partitions(&topic.name).cancel(true).at((at + lasts).to_string());
+        if rng.random_ratio(1, 4) { vec![start, cancel] } else { vec![start] }
     }
 
     fn replication_factor(&self, topic: &str) -> u64 {

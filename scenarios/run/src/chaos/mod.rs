@@ -80,7 +80,7 @@ fn draw_text(base: &ScenarioFile, cluster: &Cluster, seed: u64) -> String {
     let section = base.chaos.clone().unwrap_or_default();
     let names = ScenarioNames::new(base, cluster);
     let healed_at = FIRST_FAULT_AT + section.lasts;
-    let swarm = Swarm::new(&section, &names, seed);
+    let swarm = Swarm::new(base, &section, &names, seed);
     let lost = swarm.draw_lost_nodes(&names);
     let generator = FaultGenerator::new(&swarm, &names, cluster, healed_at);
     let faults = generator.draw(&lost);
@@ -149,6 +149,8 @@ struct Swarm {
     faults: Vec<ChaosFault>,
     /// The nodes that can be hit.
     nodes: Vec<String>,
+    /// The clients whose failure a coordinator has to handle.
+    coordinated_clients: Vec<String>,
     /// The maximum number of broken nodes.
     at_once: u64,
     /// The number of faults.
@@ -164,7 +166,7 @@ struct Swarm {
 }
 
 impl Swarm {
-    fn new(section: &ChaosSection, names: &ScenarioNames, seed: u64) -> Self {
+    fn new(base: &ScenarioFile, section: &ChaosSection, names: &ScenarioNames, seed: u64) -> Self {
         let rng = |purpose| stream(seed, purpose);
         let faults = subset(&mut rng("kinds"), &section.faults);
         let selected = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes));
@@ -187,7 +189,13 @@ impl Swarm {
             && names.brokers.len() > 1
             && section.nodes.is_none()
             && section.at_once.is_none();
+        let coordinated = base.clients.iter().filter(|client| {
+            let is_transactional =
+                client.work.producer().is_some_and(|it| it.transactions.is_some());
+            section.nodes.is_none() && (is_transactional || client.work.group().is_some())
+        });
         Self {
+            coordinated_clients: coordinated.map(|client| client.id.value.clone()).collect(),
             hits_controller: may_hit_controller && rng("controller").random_ratio(1, 3),
             seed,
             faults,

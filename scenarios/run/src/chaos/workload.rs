@@ -44,6 +44,23 @@ pub fn default_scenario(files: &[String], imported: Option<&Cluster>, seed: u64)
             topics.push(name.to_owned());
         }
     }
+    // Other people's clusters may have too few brokers for the internal topics.
+    if let (None, Some(topic)) = (imported, topics.first()) {
+        let rng = &mut stream(seed, "coordinated-clients");
+        if rng.random_ratio(1, 6) {
+            section = section.kafka_config("offsets.topic.num.partitions", 1u32);
+            scenario = scenario.client(consumer_group(rng, topic));
+        }
+        if rng.random_ratio(1, 6) {
+            section =
+                section.kafka_config("transaction.state.log.num.partitions", 1u32).kafka_config(
+                    "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+                    2_000u32,
+                );
+            scenario =
+                transactional_clients(rng, topic).into_iter().fold(scenario, Builder::client);
+        }
+    }
     scenario = scenario.cluster(section);
     for client in kafka_clients(&mut stream(seed, "kafka-clients"), &topics) {
         scenario = scenario.client(client);
@@ -130,6 +147,28 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
         }
     }
     clients
+}
+
+fn consumer_group(rng: &mut Rng, topic: &str) -> Client {
+    let members = consume(topic)
+        .group("workers")
+        .members(rng.between(2, 3) as u32)
+        .static_membership(rng.random_ratio(1, 4))
+        .session_timeout(format!("{}s", rng.between(6, 10)))
+        .commit_interval(format!("{}s", rng.between(1, 5)));
+    client("worker").does(members)
+}
+
+/// A transactional producer, and a consumer of what it commits.
+fn transactional_clients(rng: &mut Rng, topic: &str) -> [Client; 2] {
+    let producer = produce(topic)
+        .rate("3/s")
+        .transactional(true)
+        .commit_after(format!("{}ms", rng.between(100, 2_000)))
+        .transaction_timeout(format!("{}s", rng.between(4, 20)))
+        .abort_every(rng.between(2, 10) as u32);
+    let consumer = consume(topic).isolation_level("read_committed");
+    [client("transactional-producer").does(producer), client("committed-consumer").does(consumer)]
 }
 
 /// Up to five of ZooKeeper's usual clients.
