@@ -100,7 +100,7 @@ impl AdminTool {
         for event in self.client.handle(input, cx) {
             match event {
                 NetworkEvent::ResponseReceived { response, .. } => {
-                    self.handle_response(response, cx);
+                    self.handle_response(*response, cx);
                 }
                 // The connection of a request in flight is closed at the deadline; the request is
                 // not retried.

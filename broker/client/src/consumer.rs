@@ -150,7 +150,12 @@ impl Consumer {
         for event in events {
             match event {
                 NetworkEvent::ResponseReceived { node, tag, response } => {
-                    self.handle_response(node, tag, response, cx);
+                    if let Response::Fetch(fetched) = &*response {
+                        self.handle_fetch_response(node, fetched, cx);
+                        self.client.spare_response = Some(response);
+                    } else {
+                        self.handle_response(tag, *response, cx);
+                    }
                 }
                 NetworkEvent::RequestFailed { node, tag, reason } => {
                     self.handle_request_failure(node, tag, reason, cx);
@@ -463,19 +468,10 @@ impl Consumer {
 
 /// Responses.
 impl Consumer {
-    fn handle_response(
-        &mut self,
-        node: BrokerId,
-        request: ConsumerRequest,
-        response: Response,
-        cx: &mut Cx<'_>,
-    ) {
+    fn handle_response(&mut self, request: ConsumerRequest, response: Response, cx: &mut Cx<'_>) {
         match (request, response) {
             (ConsumerRequest::Group(request), response) => {
                 self.handle_group_response(request, response, cx);
-            }
-            (ConsumerRequest::Fetch, Response::Fetch(response)) => {
-                self.handle_fetch_response(node, &response, cx);
             }
             (ConsumerRequest::ListOffsets(mut partitions), Response::ListOffsets(response)) => {
                 for answer in response.topics.iter().flat_map(|topic| &topic.partitions) {

@@ -41,7 +41,7 @@ const FRAME_MAX: usize = 256 << 20;
 #[derive(Debug)]
 pub enum NetworkEvent<T> {
     /// A response arrived.
-    ResponseReceived { node: BrokerId, tag: T, response: Response },
+    ResponseReceived { node: BrokerId, tag: T, response: Box<Response> },
     /// There will be no response. The request may have been executed.
     RequestFailed { node: BrokerId, tag: T, reason: RequestFailure },
     /// Requests can be sent that could not be sent before.
@@ -49,6 +49,9 @@ pub enum NetworkEvent<T> {
     /// There is newer metadata.
     MetadataUpdated,
 }
+
+/// Most inputs cause at most one event, which needs no allocation.
+pub type NetworkEvents<T> = kafka_wire::Partitions<NetworkEvent<T>>;
 
 #[derive(Clone, Debug)]
 pub struct NetworkClientConfig {
@@ -122,7 +125,9 @@ pub struct NetworkClient<T> {
     next_timeout_check: Instant,
     /// When to retry after no broker was ready.
     retry_at: Instant,
-    events: Vec<NetworkEvent<T>>,
+    events: NetworkEvents<T>,
+    /// A response that has been handled. The next one is decoded over it.
+    pub spare_response: Option<Box<Response>>,
 }
 
 impl<T> NetworkClient<T> {
@@ -137,7 +142,8 @@ impl<T> NetworkClient<T> {
             metadata_request_in_flight: false,
             next_timeout_check: Instant::NEVER,
             retry_at: Instant::NEVER,
-            events: Vec::new(),
+            events: NetworkEvents::new(),
+            spare_response: None,
         }
     }
 
@@ -194,7 +200,9 @@ impl<T> NetworkClient<T> {
         let common = version.or_else(|| connection.api_versions.get(&api).copied());
         let version = common.unwrap_or_else(|| self.versions.latest(api));
         let client_id = &self.config.client_id;
-        cx.send(conn, kafka_wire::encode_request(body, version, correlation_id, client_id));
+        cx.send_with(conn, |to| {
+            kafka_wire::write_request(to, body, version, correlation_id, client_id)
+        });
         if let Some(kind) = kind {
             let mut deadline = cx.now() + self.config.request_timeout;
             if let Request::JoinGroup(join) = body {
@@ -215,7 +223,7 @@ impl<T> NetworkClient<T> {
     }
 
     /// Handles any input of the machine and returns the resulting events.
-    pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> Vec<NetworkEvent<T>> {
+    pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> NetworkEvents<T> {
         if self.retry_at <= cx.now() {
             self.retry_at = Instant::NEVER;
             self.events.push(NetworkEvent::Ready);
@@ -348,8 +356,7 @@ impl<T> NetworkClient<T> {
     /// Responses must arrive in the order of the requests; otherwise the connection is closed.
     fn read_responses(&mut self, node: BrokerId, cx: &mut Cx<'_>) {
         let in_flight_max = self.config.in_flight_max;
-        loop {
-            let connection = self.connection(node);
+        while let Some(connection) = self.connections.get_mut(&node) {
             let frame = match connection.frames.next_frame() {
                 Ok(Some(frame)) => frame,
                 Ok(None) => return,
@@ -362,13 +369,15 @@ impl<T> NetworkClient<T> {
             if !is_expected {
                 return self.disconnect(node, cx);
             }
-            let Ok(response) = kafka_wire::decode_response(frame, request.api, request.version)
-            else {
+            let mut response = self.spare_response.take().unwrap_or_default();
+            if kafka_wire::read_response(&frame, request.api, request.version, &mut response)
+                .is_err()
+            {
                 return self.disconnect(node, cx);
-            };
+            }
             let was_full = connection.in_flight.len() >= in_flight_max;
             let request = connection.in_flight.pop_front().expect("there is a front");
-            match (request.kind, &response) {
+            match (request.kind, &*response) {
                 (InFlightKind::Client(tag), _) => {
                     self.events.push(NetworkEvent::ResponseReceived { node, tag, response });
                 }

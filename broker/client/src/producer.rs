@@ -119,7 +119,8 @@ impl Producer {
                     transactions.handle_failure(cx.now())
                 }
                 (NetworkEvent::ResponseReceived { tag, response, .. }, _) => {
-                    self.handle_produce_response(tag, response, cx);
+                    self.handle_produce_response(tag, &response, cx);
+                    self.client.spare_response = Some(response);
                 }
                 (NetworkEvent::RequestFailed { tag, reason, .. }, _) => {
                     if let Some(manager) = &mut self.transaction_manager {
@@ -384,8 +385,10 @@ impl Producer {
     }
 
     fn send(&mut self, leader: BrokerId, partitions: &[i32], cx: &mut Cx<'_>) {
-        let batches = partitions.iter().filter_map(|partition| self.accumulator.drain(*partition));
-        let mut batches: Vec<ProducerBatch> = batches.collect();
+        let mut batches = Vec::with_capacity(partitions.len());
+        for partition in partitions {
+            batches.extend(self.accumulator.drain(*partition));
+        }
         for batch in &mut batches {
             self.close_batch(batch, cx);
         }
@@ -417,7 +420,7 @@ impl Producer {
     fn handle_produce_response(
         &mut self,
         mut batches: Vec<ProducerBatch>,
-        response: Response,
+        response: &Response,
         cx: &mut Cx<'_>,
     ) {
         let response = match response {

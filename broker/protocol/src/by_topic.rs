@@ -18,8 +18,9 @@ pub(crate) struct MessageReader<'a, const FLEXIBLE: bool> {
 }
 
 impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
-    pub(crate) fn new(message: &'a Bytes) -> Self {
-        Self { message, rest: message }
+    /// Reads `rest`, which is the end of `message`.
+    pub(crate) fn new(message: &'a Bytes, rest: &'a [u8]) -> Self {
+        Self { message, rest }
     }
 
     #[inline]
@@ -130,6 +131,7 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
     }
 
     /// An array that may be null.
+    #[inline(always)]
     pub(crate) fn nullable_array<T>(
         &mut self,
         read: impl Fn(&mut Self) -> Option<T>,
@@ -137,7 +139,12 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         match self.length()? {
             -1 => Some(None),
             count => {
-                (0..length_or_null(count)?).map(|_| read(self)).collect::<Option<_>>().map(Some)
+                // A copy, so that this reader can stay in registers.
+                let mut reader = Self { ..*self };
+                let all: Option<_> =
+                    (0..length_or_null(count)?).map(|_| read(&mut reader)).collect();
+                self.rest = reader.rest;
+                all.map(Some)
             }
         }
     }
@@ -149,33 +156,62 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         (count <= self.rest.len() / min_size).then_some(count)
     }
 
-    /// Reads an array of topics, each with an array of partitions, into one list. Every partition
-    /// has at least `min_size` bytes.
+    /// Reads an array of topics, each with an array of partitions, into one list, over what it has
+    /// held before. Every partition has at least `min_size` bytes. `read` sets all fields but the
+    /// topic.
     #[inline(always)]
-    pub(crate) fn by_topic<P>(
+    pub(crate) fn by_topic<P: Default>(
         &mut self,
+        partitions: &mut Partitions<P>,
         min_size: usize,
-        read: impl Fn(&mut Self, TopicName) -> Option<P>,
-    ) -> Option<Partitions<P>> {
-        let topics = self.count(3)?;
-        let mut partitions = Vec::new();
-        for _ in 0..topics {
-            let topic = self.topic()?;
-            let count = self.count(min_size)?;
-            if (topics, count) == (1, 1) {
-                let only = read(self, topic)?;
-                self.skip_tags()?;
-                return Some([only].into());
-            }
-            partitions.reserve(count);
-            for _ in 0..count {
-                partitions.push(read(self, topic.clone())?);
+        topic_of: impl Fn(&mut P) -> &mut TopicName,
+        read: impl Fn(&mut Self, &mut P) -> Option<()>,
+    ) -> Option<()> {
+        let mut len = 0;
+        for _ in 0..self.count(3)? {
+            let length = usize::try_from(self.text_length()?).ok()?;
+            let name = self.rest.split_off(..length)?;
+            for _ in 0..self.count(min_size)? {
+                let partition = match partitions.get_mut(len) {
+                    Some(partition) => partition,
+                    None => push_default(partitions),
+                };
+                let topic = topic_of(partition);
+                if topic.as_bytes() != name {
+                    *topic = TopicName(StrBytes::from_utf8(self.message.slice_ref(name)).ok()?);
+                }
+                read(self, partition)?;
+                len += 1;
             }
             self.skip_tags()?;
         }
-        Some(partitions.into())
+        partitions.truncate(len);
+        Some(())
     }
 }
+
+#[cold]
+fn push_default<P: Default>(partitions: &mut Partitions<P>) -> &mut P {
+    partitions.push(P::default());
+    partitions.last_mut().expect("it was just added")
+}
+
+/// Appends numbers, with one check of the capacity for all of them. Those with a condition exist
+/// only in some versions.
+macro_rules! put_numbers {
+    ($frame:expr; $($number:expr $(=> if $exists:expr)?),* $(,)?) => {{
+        let start = $frame.len();
+        $frame.extend_from_slice(&[0; 32]);
+        let mut rest = &mut $frame[start..][..32];
+        $(if true $(&& $exists)? {
+            let (here, after) = rest.split_first_chunk_mut().expect("32 bytes are enough");
+            (*here, rest) = ($number.to_be_bytes(), after);
+        })*
+        let unused = rest.len();
+        $frame.truncate(start + (32 - unused));
+    }};
+}
+pub(crate) use put_numbers;
 
 fn length_or_null(length: i32) -> Option<usize> {
     usize::try_from(length).ok().or((length == -1).then_some(0))

@@ -6,7 +6,9 @@
 use bytes::{BufMut, Bytes};
 use kafka_protocol::messages::TopicName;
 
-use crate::by_topic::{MessageReader, Partitions, put_by_topic, put_count, put_no_tags, put_topic};
+use crate::by_topic::{
+    MessageReader, Partitions, put_by_topic, put_count, put_no_tags, put_numbers, put_topic,
+};
 use crate::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
 use crate::produce::put_records;
 
@@ -116,46 +118,50 @@ impl Default for FetchPartition {
 
 impl FetchRequest {
     #[inline]
-    pub(crate) fn read(message: &Bytes, version: i16) -> Option<Self> {
+    pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
         match version {
-            ..12 => Self::read_as::<false>(message, version),
-            12.. => Self::read_as::<true>(message, 12),
+            ..12 => self.read_as::<false>(MessageReader::new(frame, body), version),
+            12.. => self.read_as::<true>(MessageReader::new(frame, body), 12),
         }
     }
 
-    fn read_as<const FLEXIBLE: bool>(message: &Bytes, version: i16) -> Option<Self> {
-        let mut reader = MessageReader::<FLEXIBLE>::new(message);
-        let (replica_id, max_wait_ms, min_bytes) = (reader.i32()?, reader.i32()?, reader.i32()?);
-        let max_bytes = if version >= 3 { reader.i32()? } else { i32::MAX };
-        let isolation_level = if version >= 4 { reader.i8()? } else { 0 };
-        let (session_id, session_epoch) =
+    #[inline(always)]
+    fn read_as<const FLEXIBLE: bool>(
+        &mut self,
+        mut reader: MessageReader<'_, FLEXIBLE>,
+        version: i16,
+    ) -> Option<()> {
+        self.replica_id = BrokerId(reader.i32()?);
+        (self.max_wait_ms, self.min_bytes) = (reader.i32()?, reader.i32()?);
+        self.max_bytes = if version >= 3 { reader.i32()? } else { i32::MAX };
+        self.isolation_level = if version >= 4 { reader.i8()? } else { 0 };
+        (self.session_id, self.session_epoch) =
             if version >= 7 { (reader.i32()?, reader.i32()?) } else { (0, -1) };
-        let partitions = reader.by_topic(16, |reader, topic| {
-            let partition = reader.i32()?;
-            let current_leader_epoch = if version >= 9 { reader.i32()? } else { -1 };
-            let fetch_offset = reader.i64()?;
-            let last_fetched_epoch = LeaderEpoch(if FLEXIBLE { reader.i32()? } else { -1 });
-            let log_start_offset = if version >= 5 { reader.i64()? } else { -1 };
-            Some(FetchPartition {
-                topic,
-                partition,
-                current_leader_epoch: LeaderEpoch(current_leader_epoch),
-                fetch_offset: Offset(fetch_offset),
-                log_start_offset: Offset(log_start_offset),
-                max_bytes: reader.i32()?,
-                last_fetched_epoch,
-                topic_id: match reader.tagged_field(TOPIC_ID_TAG)? {
+        reader.by_topic(
+            &mut self.partitions,
+            16,
+            |one| &mut one.topic,
+            |reader, one| {
+                one.partition = reader.i32()?;
+                one.current_leader_epoch =
+                    LeaderEpoch(if version >= 9 { reader.i32()? } else { -1 });
+                one.fetch_offset = Offset(reader.i64()?);
+                one.last_fetched_epoch = LeaderEpoch(if FLEXIBLE { reader.i32()? } else { -1 });
+                one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
+                one.max_bytes = reader.i32()?;
+                one.topic_id = match reader.tagged_field(TOPIC_ID_TAG)? {
                     Some(mut field) => Uuid(u128::from_be_bytes(field.array()?)),
                     None => Uuid::ZERO,
-                },
-            })
-        })?;
-        let mut forgotten_topics = Vec::new();
+                };
+                Some(())
+            },
+        )?;
+        self.forgotten_topics.clear();
         if version >= 7 {
             for _ in 0..reader.count(3)? {
                 let topic = reader.topic()?;
-                let partitions: Option<_> = (0..reader.count(4)?).map(|_| reader.i32()).collect();
-                forgotten_topics.push((topic, partitions?));
+                let partitions = reader.nullable_array(MessageReader::i32)??;
+                self.forgotten_topics.push((topic, partitions.into()));
                 reader.skip_tags()?;
             }
         }
@@ -163,21 +169,11 @@ impl FetchRequest {
             // The rack of the consumer.
             reader.skip_text()?;
         }
-        Some(Self {
-            replica_id: BrokerId(replica_id),
-            replica_epoch: match reader.tagged_field(REPLICA_EPOCH_TAG)? {
-                Some(mut field) => BrokerEpoch(field.i64()?),
-                None => BrokerEpoch::UNKNOWN,
-            },
-            max_wait_ms,
-            min_bytes,
-            max_bytes,
-            isolation_level,
-            session_id,
-            session_epoch,
-            partitions,
-            forgotten_topics,
-        })
+        self.replica_epoch = match reader.tagged_field(REPLICA_EPOCH_TAG)? {
+            Some(mut field) => BrokerEpoch(field.i64()?),
+            None => BrokerEpoch::UNKNOWN,
+        };
+        Some(())
     }
 
     #[inline]
@@ -189,36 +185,29 @@ impl FetchRequest {
     }
 
     fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
-        frame.put_i32(self.replica_id.0);
-        frame.put_i32(self.max_wait_ms);
-        frame.put_i32(self.min_bytes);
-        if version >= 3 {
-            frame.put_i32(self.max_bytes);
-        }
-        if version >= 4 {
-            frame.put_i8(self.isolation_level);
-        }
-        if version >= 7 {
-            frame.put_i32(self.session_id);
-            frame.put_i32(self.session_epoch);
+        put_numbers! { frame;
+            self.replica_id.0,
+            self.max_wait_ms,
+            self.min_bytes,
+            self.max_bytes => if version >= 3,
+            self.isolation_level => if version >= 4,
+            self.session_id => if version >= 7,
+            self.session_epoch => if version >= 7,
         }
         put_by_topic::<_, FLEXIBLE>(
             frame,
             &self.partitions,
             |one| &one.topic,
+            #[inline(always)]
             |frame, one| {
-                frame.put_i32(one.partition);
-                if version >= 9 {
-                    frame.put_i32(one.current_leader_epoch.0);
+                put_numbers! { frame;
+                    one.partition,
+                    one.current_leader_epoch.0 => if version >= 9,
+                    one.fetch_offset.0,
+                    one.last_fetched_epoch.0 => if FLEXIBLE,
+                    one.log_start_offset.0 => if version >= 5,
+                    one.max_bytes,
                 }
-                frame.put_i64(one.fetch_offset.0);
-                if FLEXIBLE {
-                    frame.put_i32(one.last_fetched_epoch.0);
-                }
-                if version >= 5 {
-                    frame.put_i64(one.log_start_offset.0);
-                }
-                frame.put_i32(one.max_bytes);
                 if FLEXIBLE && one.topic_id != Uuid::ZERO {
                     frame.put_slice(&[1, TOPIC_ID_TAG, 16]);
                     frame.put_u128(one.topic_id.0);
@@ -249,55 +238,54 @@ impl FetchRequest {
 
 impl FetchResponse {
     #[inline]
-    pub(crate) fn read(message: &Bytes, version: i16) -> Option<Self> {
+    pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
         match version {
-            ..12 => Self::read_as::<false>(message, version),
-            12.. => Self::read_as::<true>(message, 12),
+            ..12 => self.read_as::<false>(MessageReader::new(frame, body), version),
+            12.. => self.read_as::<true>(MessageReader::new(frame, body), 12),
         }
     }
 
-    fn read_as<const FLEXIBLE: bool>(message: &Bytes, version: i16) -> Option<Self> {
-        let mut reader = MessageReader::<FLEXIBLE>::new(message);
+    #[inline(always)]
+    fn read_as<const FLEXIBLE: bool>(
+        &mut self,
+        mut reader: MessageReader<'_, FLEXIBLE>,
+        version: i16,
+    ) -> Option<()> {
         if version >= 1 {
             // The time for which the client was throttled.
             reader.i32()?;
         }
-        let (error_code, session_id) =
+        (self.error_code, self.session_id) =
             if version >= 7 { (reader.i16()?, reader.i32()?) } else { (0, 0) };
-        let partitions = reader.by_topic(18, |reader, topic| {
-            let (partition, error_code) = (reader.i32()?, reader.i16()?);
-            let high_watermark = Offset(reader.i64()?);
-            let last_stable_offset = Offset(if version >= 4 { reader.i64()? } else { -1 });
-            let log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
-            let aborted_transactions = match version {
-                ..4 => None,
-                4.. => reader.nullable_array(|reader| {
-                    let aborted = (reader.i64()?, Offset(reader.i64()?));
-                    reader.skip_tags().map(|()| aborted)
-                })?,
-            };
-            if version >= 11 {
-                // The replica from which the consumer should read.
-                reader.i32()?;
-            }
-            let records = reader.bytes()?;
-            Some(PartitionData {
-                topic,
-                partition,
-                error_code,
-                high_watermark,
-                log_start_offset,
-                last_stable_offset,
-                aborted_transactions,
-                records,
-                diverging_epoch: match reader.tagged_field(DIVERGING_EPOCH_TAG)? {
+        reader.by_topic(
+            &mut self.partitions,
+            18,
+            |one| &mut one.topic,
+            |reader, one| {
+                (one.partition, one.error_code) = (reader.i32()?, reader.i16()?);
+                one.high_watermark = Offset(reader.i64()?);
+                one.last_stable_offset = Offset(if version >= 4 { reader.i64()? } else { -1 });
+                one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
+                one.aborted_transactions = match version {
+                    ..4 => None,
+                    4.. => reader.nullable_array(|reader| {
+                        let aborted = (reader.i64()?, Offset(reader.i64()?));
+                        reader.skip_tags().map(|()| aborted)
+                    })?,
+                };
+                if version >= 11 {
+                    // The replica from which the consumer should read.
+                    reader.i32()?;
+                }
+                one.records = reader.bytes()?;
+                one.diverging_epoch = match reader.tagged_field(DIVERGING_EPOCH_TAG)? {
                     Some(mut it) => Some(Box::new((LeaderEpoch(it.i32()?), Offset(it.i64()?)))),
                     None => None,
-                },
-            })
-        })?;
-        reader.skip_tags()?;
-        Some(Self { error_code, session_id, partitions })
+                };
+                Some(())
+            },
+        )?;
+        reader.skip_tags()
     }
 
     #[inline]
@@ -320,15 +308,14 @@ impl FetchResponse {
             frame,
             &self.partitions,
             |one| &one.topic,
+            #[inline(always)]
             |frame, one| {
-                frame.put_i32(one.partition);
-                frame.put_i16(one.error_code);
-                frame.put_i64(one.high_watermark.0);
-                if version >= 4 {
-                    frame.put_i64(one.last_stable_offset.0);
-                }
-                if version >= 5 {
-                    frame.put_i64(one.log_start_offset.0);
+                put_numbers! { frame;
+                    one.partition,
+                    one.error_code,
+                    one.high_watermark.0,
+                    one.last_stable_offset.0 => if version >= 4,
+                    one.log_start_offset.0 => if version >= 5,
                 }
                 match &one.aborted_transactions {
                     _ if version < 4 => {}

@@ -4,6 +4,7 @@ use bytes::{Buf, BufMut, Bytes};
 use kafka_protocol::protocol::StrBytes;
 
 use super::api_versions::{self, ApiVersionRanges};
+use super::by_topic::put_numbers;
 use super::guard;
 use super::{Api, Body, DecodedRequest, Malformed, Request, RequestError, Response, downgrade};
 
@@ -35,6 +36,29 @@ pub fn decode_request(
     Ok(DecodedRequest { version, correlation_id, client_id, body })
 }
 
+/// Decodes a Produce or Fetch request over an earlier one of the same API, whose memory and names of
+/// topics are used again. Returns its version and its correlation id. With `None`, only
+/// [`decode_request`] can tell what the frame is.
+pub fn read_request(
+    frame: &Bytes,
+    supported: &ApiVersionRanges,
+    earlier: &mut Request,
+) -> Option<(i16, i32)> {
+    let mut head = &frame.first_chunk::<8>()?[..];
+    let (key, version, correlation_id) = (head.get_i16(), head.get_i16(), head.get_i32());
+    let api = earlier.api();
+    if key != api.key() || !supported.supports(api, version) {
+        return None;
+    }
+    let body = frame.get(header_len(frame, api, version).ok()?..)?;
+    match earlier {
+        Request::Produce(earlier) => earlier.read(frame, body, version)?,
+        Request::Fetch(earlier) => earlier.read(frame, body, version)?,
+        _ => return None,
+    }
+    Some((version, correlation_id))
+}
+
 /// The client id in the header, unless it is missing or invalid.
 fn read_client_id(frame: &Bytes) -> Option<StrBytes> {
     let length = i16::from_be_bytes(*frame.get(8..)?.first_chunk()?);
@@ -43,6 +67,7 @@ fn read_client_id(frame: &Bytes) -> Option<StrBytes> {
 }
 
 /// The length of a request's header.
+#[inline(always)]
 fn header_len(frame: &Bytes, api: Api, version: i16) -> Result<usize, Malformed> {
     let mut length = 8;
     if has_client_id(api, version) {
@@ -74,11 +99,22 @@ fn truncated_header() -> Malformed {
 /// # Panics
 /// If a field is set that the version does not have and cannot ignore.
 pub fn encode_request(body: &Request, version: i16, correlation_id: i32, client_id: &str) -> Bytes {
+    let mut frame = Vec::new();
+    write_request(&mut frame, body, version, correlation_id, client_id);
+    frame.into()
+}
+
+/// [`encode_request`] into an empty buffer.
+pub fn write_request(
+    frame: &mut Vec<u8>,
+    body: &Request,
+    version: i16,
+    correlation_id: i32,
+    client_id: &str,
+) {
     let api = body.api();
-    let mut frame = new_frame(body);
-    frame.put_i16(api.key());
-    frame.put_i16(version);
-    frame.put_i32(correlation_id);
+    frame.reserve(MESSAGE_OVERHEAD + body.records_len());
+    put_numbers! { frame; 0_i32, api.key(), version, correlation_id }
     if has_client_id(api, version) {
         let length = i16::try_from(client_id.len()).expect("client ids are short");
         frame.put_i16(length);
@@ -87,29 +123,37 @@ pub fn encode_request(body: &Request, version: i16, correlation_id: i32, client_
     if api.is_flexible(version) {
         frame.put_u8(0);
     }
-    if let Err(Malformed(why)) = body.encode(&mut frame, version) {
+    if let Err(Malformed(why)) = body.encode(frame, version) {
         panic!("{} request in version {version}: {why}", api.name());
     }
-    finish_frame(frame)
+    set_length_prefix(frame);
 }
 
 /// Encodes a response with the matching header version, without fields that the version does not
 /// have.
 pub fn encode_response(body: &Response, version: i16, correlation_id: i32) -> Bytes {
-    let mut frame = new_frame(body);
+    let mut frame = Vec::new();
+    write_response(&mut frame, body, version, correlation_id);
+    frame.into()
+}
+
+/// [`encode_response`] into an empty buffer.
+pub fn write_response(frame: &mut Vec<u8>, body: &Response, version: i16, correlation_id: i32) {
+    frame.reserve(MESSAGE_OVERHEAD + body.records_len());
+    frame.put_i32(0);
     frame.put_i32(correlation_id);
     if has_response_header_tags(body.api(), version) {
         frame.put_u8(0);
     }
     let header = frame.len();
-    if body.encode(&mut frame, version).is_err() {
+    if body.encode(frame, version).is_err() {
         let fitted = downgrade::downgrade(body.clone(), version);
         frame.truncate(header);
-        if let Err(Malformed(why)) = fitted.encode(&mut frame, version) {
+        if let Err(Malformed(why)) = fitted.encode(frame, version) {
             panic!("{} response in version {version}: {why}", body.api().name());
         }
     }
-    finish_frame(frame)
+    set_length_prefix(frame);
 }
 
 /// Responses to ApiVersions never have tagged fields in their header, because the client does not
@@ -121,23 +165,42 @@ fn has_response_header_tags(api: Api, version: i16) -> bool {
 /// Enough for most messages, not counting the records.
 const MESSAGE_OVERHEAD: usize = 240;
 
-/// A buffer large enough for most messages, with space for the length prefix. Allocators are
-/// fastest with powers of two.
-fn new_frame(body: &impl Body) -> Vec<u8> {
-    let mut frame = Vec::with_capacity((MESSAGE_OVERHEAD + body.records_len()).next_power_of_two());
-    frame.put_i32(0);
-    frame
+pub(crate) fn finish_frame(mut frame: Vec<u8>) -> Bytes {
+    set_length_prefix(&mut frame);
+    frame.into()
 }
 
-pub fn finish_frame(mut frame: Vec<u8>) -> Bytes {
+fn set_length_prefix(frame: &mut [u8]) {
     let length = i32::try_from(frame.len() - 4).expect("a message is far smaller than 2 GiB");
     frame[..4].copy_from_slice(&length.to_be_bytes());
-    Bytes::from(frame)
 }
 
 /// The correlation id of a response.
 pub fn correlation_id(frame: &Bytes) -> Option<i32> {
     frame.first_chunk::<4>().map(|bytes| i32::from_be_bytes(*bytes))
+}
+
+/// [`decode_response`] over an earlier response. Produce and Fetch use its memory and its names of
+/// topics again.
+///
+/// # Errors
+/// As for [`decode_request`].
+pub fn read_response(
+    frame: &Bytes,
+    api: Api,
+    version: i16,
+    earlier: &mut Response,
+) -> Result<(), Malformed> {
+    let mut body = frame.get(4..).ok_or_else(truncated_header)?;
+    if has_response_header_tags(api, version) {
+        body = &body[guard::check_tags(body)?..];
+    }
+    let read = match (api, earlier) {
+        (Api::Produce, Response::Produce(earlier)) => earlier.read(frame, body, version),
+        (Api::Fetch, Response::Fetch(earlier)) => earlier.read(frame, body, version),
+        (_, other) => return decode_response(frame.clone(), api, version).map(|it| *other = it),
+    };
+    read.ok_or_else(guard::too_short)
 }
 
 /// Decodes the response to a request of this API and version.

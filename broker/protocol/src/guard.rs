@@ -63,7 +63,11 @@ pub fn check_body(
 ///
 /// # Errors
 /// As [`check_body`].
+#[inline]
 pub fn check_tags(bytes: &[u8]) -> Result<usize, Malformed> {
+    if let [0, ..] = bytes {
+        return Ok(1);
+    }
     let mut walk = SchemaWalker { bytes, version: 0, flexible: true, elements_seen: 0 };
     walk.skip_tags(&[])?;
     Ok(bytes.len() - walk.bytes.len())
@@ -197,7 +201,7 @@ impl SchemaWalker<'_> {
     }
 }
 
-fn too_short() -> Malformed {
+pub(crate) fn too_short() -> Malformed {
     Malformed::new("a message shorter than its lengths")
 }
 

@@ -34,7 +34,10 @@ use produce::{ProduceRequest, ProduceResponse};
 
 pub use api_error::ApiError;
 pub use by_topic::Partitions;
-pub use frame::{correlation_id, decode_request, decode_response, encode_request, encode_response};
+pub use frame::{
+    correlation_id, decode_request, decode_response, encode_request, encode_response, read_request,
+    read_response, write_request, write_response,
+};
 
 /// Why bytes are not a valid message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -276,6 +279,13 @@ pub enum RequestError {
     ApiVersions { correlation_id: i32 },
 }
 
+/// An empty response, for [`read_response`].
+impl Default for Response {
+    fn default() -> Self {
+        Self::Fetch(FetchResponse::default())
+    }
+}
+
 /// The body of any message.
 trait Body: Sized {
     fn decode(api: Api, bytes: &mut Bytes, version: i16) -> Result<Self, Malformed>;
@@ -329,8 +339,9 @@ macro_rules! own_messages {
                 _api: Api,
                 version: i16,
             ) -> Result<Self, Malformed> {
-                let too_short = || Malformed::new("a message shorter than its lengths");
-                Self::read(bytes, version).ok_or_else(too_short)
+                let mut message = Self::default();
+                message.read(bytes, bytes, version).ok_or_else(guard::too_short)?;
+                Ok(message)
             }
 
             fn encode(&self, frame: &mut Vec<u8>, version: i16) -> Result<(), Malformed> {

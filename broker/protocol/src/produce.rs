@@ -28,7 +28,7 @@ pub struct ProduceResponse {
     pub partitions: Partitions<PartitionProduceResponse>,
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct PartitionProduceResponse {
     pub topic: TopicName,
     pub partition: i32,
@@ -39,20 +39,23 @@ pub struct PartitionProduceResponse {
 }
 
 impl ProduceRequest {
-    pub(crate) fn read(message: &Bytes, version: i16) -> Option<Self> {
-        let mut reader = MessageReader::<false>::new(message);
+    #[inline]
+    pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
+        let mut reader = MessageReader::<false>::new(frame, body);
         if version >= 3 {
             // The transactional id.
             reader.skip_text()?;
         }
-        Some(Self {
-            acks: reader.i16()?,
-            timeout_ms: reader.i32()?,
-            partitions: reader.by_topic(8, |reader, topic| {
-                let (partition, records) = (reader.i32()?, reader.bytes()?);
-                Some(PartitionProduceData { topic, partition, records })
-            })?,
-        })
+        (self.acks, self.timeout_ms) = (reader.i16()?, reader.i32()?);
+        reader.by_topic(
+            &mut self.partitions,
+            8,
+            |one| &mut one.topic,
+            |reader, one| {
+                (one.partition, one.records) = (reader.i32()?, reader.bytes()?);
+                Some(())
+            },
+        )
     }
 
     pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
@@ -81,36 +84,37 @@ pub(crate) fn put_records<const FLEXIBLE: bool>(frame: &mut Vec<u8>, records: &B
 }
 
 impl ProduceResponse {
-    pub(crate) fn read(message: &Bytes, version: i16) -> Option<Self> {
-        let mut reader = MessageReader::<false>::new(message);
-        let partitions = reader.by_topic(14, |reader, topic| {
-            let partition = PartitionProduceResponse {
-                topic,
-                partition: reader.i32()?,
-                error_code: reader.i16()?,
-                base_offset: Offset(reader.i64()?),
-                log_start_offset: match version {
-                    ..2 => Offset::UNKNOWN,
+    #[inline]
+    pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
+        let mut reader = MessageReader::<false>::new(frame, body);
+        reader.by_topic(
+            &mut self.partitions,
+            14,
+            |one| &mut one.topic,
+            |reader, one| {
+                (one.partition, one.error_code) = (reader.i32()?, reader.i16()?);
+                one.base_offset = Offset(reader.i64()?);
+                if version >= 2 {
                     // The time of the append.
-                    2..5 => reader.i64().map(|_| Offset::UNKNOWN)?,
-                    5.. => reader.i64().and_then(|_| reader.i64()).map(Offset)?,
-                },
-            };
-            if version >= 8 {
-                // Errors of single records, and a message.
-                for _ in 0..reader.count(6)? {
-                    reader.i32()?;
+                    reader.i64()?;
+                }
+                one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
+                if version >= 8 {
+                    // Errors of single records, and a message.
+                    for _ in 0..reader.count(6)? {
+                        reader.i32()?;
+                        reader.skip_text()?;
+                    }
                     reader.skip_text()?;
                 }
-                reader.skip_text()?;
-            }
-            Some(partition)
-        })?;
+                Some(())
+            },
+        )?;
         if version >= 1 {
             // The time for which the client was throttled.
             reader.i32()?;
         }
-        Some(Self { partitions })
+        Some(())
     }
 
     pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {

@@ -119,6 +119,8 @@ pub struct SocketServer {
     processing_requests: bool,
     connections: SortedMap<Conn, Connection>,
     request_queue: VecDeque<QueuedRequest>,
+    /// By API key.
+    spare_bodies: [Option<Box<Request>>; 2],
     max_queued_requests: usize,
     /// The connections in the state `QueueFull`, in the order in which they entered it.
     blocked_connections: VecDeque<Conn>,
@@ -144,6 +146,7 @@ impl SocketServer {
             processing_requests: false,
             connections: SortedMap::new(),
             request_queue: VecDeque::new(),
+            spare_bodies: [None, None],
             max_queued_requests: config.queued_requests_max.max(1),
             blocked_connections: VecDeque::new(),
             active_requests: SortedMap::new(),
@@ -316,9 +319,17 @@ impl SocketServer {
     ) {
         let Some(request) = self.complete_request(id) else { return };
         let ActiveRequest { conn, version, correlation_id, .. } = request;
-        if self.connections.contains_key(&conn) {
-            self.write_response(conn, encode_response(response, version, correlation_id), cx);
-        }
+        cx.send_with(conn, |frame| {
+            kafka_wire::write_response(frame, response, version, correlation_id)
+        });
+        self.unmute(conn, cx);
+    }
+
+    /// Takes back the body of a Produce or Fetch request, to decode the next one over it.
+    #[inline]
+    pub fn recycle(&mut self, body: Box<Request>) {
+        let key = usize::from(matches!(*body, Request::Fetch(_)));
+        self.spare_bodies[key] = Some(body);
     }
 
     /// Completes a request with a response that is already encoded.
@@ -366,17 +377,22 @@ impl SocketServer {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn complete_request(&mut self, id: RequestId) -> Option<ActiveRequest> {
         let request = self.active_requests.remove(&id)?;
         self.free_handlers += u32::from(request.holds_handler);
         Some(request)
     }
 
-    #[inline(always)]
     fn write_response(&mut self, conn: Conn, frame: Bytes, cx: &mut BrokerContext<'_>) {
-        let Some(connection) = self.connections.get_mut(&conn) else { return };
         cx.send(conn, frame);
+        self.unmute(conn, cx);
+    }
+
+    /// Reads from a connection again once its response is sent.
+    #[inline(always)]
+    fn unmute(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {
+        let Some(connection) = self.connections.get_mut(&conn) else { return };
         if cx.is_full(conn) {
             connection.state = ConnectionState::Sending;
         } else {
@@ -423,6 +439,16 @@ impl SocketServer {
                 ActiveRequest { conn, version: 0, correlation_id: 0, holds_handler: false };
             self.active_requests.insert(id, request);
             return raft_requests.push_back((id, frame));
+        }
+        if let Some(spare) = frame.get(1).and_then(|key| self.spare_bodies.get_mut(*key as usize))
+            && let Some(earlier) = spare
+            && let Some((version, correlation_id)) =
+                kafka_wire::read_request(&frame, &self.api_versions, earlier)
+        {
+            *state = ConnectionState::Muted;
+            let (client_id, body) = (None, spare.take());
+            let request = QueuedRequest { conn, version, correlation_id, client_id, body };
+            return self.request_queue.push_back(request);
         }
         let request = match decode_request(frame, &self.api_versions) {
             Ok(DecodedRequest { version, correlation_id, client_id, body }) => QueuedRequest {

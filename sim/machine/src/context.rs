@@ -17,6 +17,11 @@ pub trait Environment {
     fn close_listener(&mut self, listener: &'static str);
     fn connect(&mut self, address: &str) -> Conn;
     fn send(&mut self, conn: Conn, bytes: Bytes);
+    fn send_with(&mut self, conn: Conn, write: &dyn Fn(&mut Vec<u8>)) {
+        let mut bytes = Vec::new();
+        write(&mut bytes);
+        self.send(conn, bytes.into());
+    }
     fn queued_bytes(&self, conn: Conn) -> usize;
     fn close(&mut self, conn: Conn);
     fn abort(&mut self, conn: Conn);
@@ -89,6 +94,11 @@ impl<'a, E> Context<'a, E> {
     /// Queues bytes on a connection, in order. Bytes for a closed handle are dropped.
     pub fn send(&mut self, conn: Conn, bytes: impl Into<Bytes>) {
         self.environment.send(conn, bytes.into());
+    }
+
+    /// Sends what `write` puts into an empty buffer. This saves an allocation per message.
+    pub fn send_with(&mut self, conn: Conn, write: impl Fn(&mut Vec<u8>)) {
+        self.environment.send_with(conn, &write);
     }
 
     /// Bytes sent and not yet received by the peer.

@@ -8,6 +8,8 @@ use crate::fault::{ClockFault, DiskFault, Fault};
 
 /// Longer byte strings are hashed separately first, which avoids copying them.
 const INLINE_BYTES_MAX: usize = 512;
+/// The beginning of a long payload, in which its headers are.
+const HEAD_BYTES: usize = 96;
 /// A longer buffer is folded into the hash. Many steps at once cost less than each by itself.
 const BUFFER_BYTES_MAX: usize = 16 * 1024;
 
@@ -16,9 +18,9 @@ const BUFFER_BYTES_MAX: usize = 16 * 1024;
 pub(crate) struct Fingerprint {
     hash: u64,
     buffer: Vec<u8>,
-    /// The last long bytes written to a disk, and their hash. The replicas of a partition write the
-    /// same bytes one after the other, and comparing them takes a fifth of the time.
-    last_written: (Vec<u8>, u64),
+    /// The last long payload without its head, and the hash of that. A batch is sent and written
+    /// several times in a row behind different headers, and comparing takes a fifth of the time.
+    last_tail: (Vec<u8>, u64),
 }
 
 impl Fingerprint {
@@ -44,42 +46,39 @@ impl Fingerprint {
         self.buffer.push(tag);
     }
 
-    /// Adds bytes and their length.
+    /// Adds bytes that are sent or written, and a number that says where.
     #[inline(always)]
-    pub(crate) fn bytes(&mut self, bytes: &[u8]) {
+    pub(crate) fn payload(&mut self, place: u64, mut bytes: &[u8]) {
+        self.pair(place, bytes.len() as u64);
         if bytes.len() > INLINE_BYTES_MAX {
-            return self.hashed_bytes(bytes.len(), XxHash3_64::oneshot(bytes));
+            bytes = self.add_tail(bytes);
         }
-        self.number(bytes.len() as u64);
         self.buffer.extend_from_slice(bytes);
-        self.fold_if_long();
     }
 
-    #[inline]
-    fn hashed_bytes(&mut self, len: usize, hash: u64) {
-        self.pair(len as u64, hash);
-        self.fold_if_long();
-    }
-
-    /// Adds bytes written to a disk, as [`Self::bytes`] does.
-    pub(crate) fn written(&mut self, bytes: &[u8]) {
-        if bytes.len() <= INLINE_BYTES_MAX {
-            return self.bytes(bytes);
-        }
-        let (last, hash) = &mut self.last_written;
-        if **last != *bytes {
-            last.clear();
-            last.extend_from_slice(bytes);
-            *hash = XxHash3_64::oneshot(bytes);
-        }
+    /// Adds the hash of most of these bytes, and returns those before them.
+    fn add_tail<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
+        // Newer versions of messages end in a few more zeros. The length accounts for them.
+        let end = bytes.last_chunk().map_or(1, |end| u64::from_be_bytes(*end));
+        let bytes = &bytes[..bytes.len() - end.trailing_zeros() as usize / 8];
+        let (last, hash) = &mut self.last_tail;
+        let head = bytes.strip_suffix(&last[..]).filter(|head| head.len() <= 2 * HEAD_BYTES);
+        let head = head.unwrap_or_else(|| {
+            let (head, tail) = bytes.split_at(HEAD_BYTES);
+            tail.clone_into(last);
+            *hash = XxHash3_64::oneshot(tail);
+            head
+        });
         let hash = *hash;
-        self.hashed_bytes(bytes.len(), hash);
+        self.pair(hash, head.len() as u64);
+        head
     }
 
     /// Adds a text and its length.
     #[inline]
     pub(crate) fn text(&mut self, text: &str) {
-        self.bytes(text.as_bytes());
+        self.number(text.len() as u64);
+        self.buffer.extend_from_slice(text.as_bytes());
     }
 
     #[inline]
@@ -101,10 +100,7 @@ impl Fingerprint {
         match input {
             // The bytes were included when they were sent, and a connection keeps their order: the
             // length identifies this part.
-            Input::Received { conn, bytes } => {
-                self.tag(0);
-                self.pair(conn.0, bytes.len() as u64);
-            }
+            Input::Received { conn, bytes } => self.pair(conn.0 << 8, bytes.len() as u64),
             Input::Woke => self.tag(1),
             Input::Booted => self.tag(2),
             Input::Opened { conn, peer } => {

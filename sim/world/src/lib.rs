@@ -18,6 +18,7 @@
 
 #![warn(missing_docs)]
 
+mod arena;
 mod clock;
 mod disk;
 mod event_queue;

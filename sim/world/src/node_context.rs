@@ -33,6 +33,11 @@ impl NodeContext<'_> {
     #[inline]
     fn record(&mut self, tag: u8, output: impl FnOnce() -> Output) {
         self.state.fingerprint.tag(tag);
+        self.show(output);
+    }
+
+    #[inline]
+    fn show(&mut self, output: impl FnOnce() -> Output) {
         if self.state.records_io {
             self.state.outputs.push(output());
         } else if !self.state.outputs.is_empty() {
@@ -97,15 +102,23 @@ impl Environment for NodeContext<'_> {
         conn
     }
 
-    #[inline]
+    #[inline(always)]
     fn send(&mut self, conn: Conn, bytes: Bytes) {
         let Some(id) = self.state.tcp.socket_of(self.id, conn) else { return };
         if bytes.is_empty() {
             return;
         }
-        self.record_conn(31, conn, || Output::Sent { conn, bytes: bytes.clone() });
-        self.state.fingerprint.bytes(&bytes);
+        self.show(|| Output::Sent { conn, bytes: bytes.clone() });
+        self.state.fingerprint.payload(conn.0 << 8 | 31, &bytes);
         self.state.tcp.send(id, bytes, &mut self.state.queue);
+    }
+
+    fn send_with(&mut self, conn: Conn, write: &dyn Fn(&mut Vec<u8>)) {
+        let WorldState { send_buffer, messages, .. } = &mut *self.state;
+        send_buffer.clear();
+        write(send_buffer);
+        let bytes = messages.copy(send_buffer);
+        self.send(conn, bytes);
     }
 
     fn queued_bytes(&self, conn: Conn) -> usize {
@@ -188,8 +201,7 @@ impl NodeContext<'_> {
         output: impl FnOnce(Arc<str>) -> Output,
     ) {
         self.record_text(tag, path, output);
-        self.state.fingerprint.number(offset);
-        self.state.fingerprint.written(bytes);
+        self.state.fingerprint.payload(offset, bytes);
     }
 
     fn request_sync(&mut self, path: &str, is_dir: bool) -> Ticket {

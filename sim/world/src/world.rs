@@ -124,9 +124,10 @@ impl<M: Machine> World<M> {
     }
 
     /// Returns the vector of [`Self::take_events`], so that its memory is reused.
-    pub fn recycle_events(&mut self, mut events: Vec<M::Event>) {
-        events.clear();
-        self.step.events = events;
+    #[inline]
+    pub fn recycle_events(&mut self, events: Vec<M::Event>) {
+        // The vector that is replaced is empty, and owns no memory.
+        std::mem::forget(std::mem::replace(&mut self.step.events, events));
     }
 
     /// Advances the world's time to `at`.

@@ -3,6 +3,7 @@
 
 use machine::{Input, Instant};
 
+use crate::arena::Arena;
 use crate::disk::RecentChunks;
 use crate::event_queue::{NodeInput, Queue, QueuedEvent};
 use crate::fault::Fault;
@@ -22,6 +23,9 @@ pub(crate) struct WorldState {
     pub(crate) nodes: Vec<Node>,
     pub(crate) recent_chunks: RecentChunks,
     pub(crate) fingerprint: Fingerprint,
+    /// Where machines write a message, and where it is kept while it travels.
+    pub(crate) send_buffer: Vec<u8>,
+    pub(crate) messages: Arena,
     /// The outputs of the current step so far.
     pub(crate) outputs: Vec<Output>,
     /// Whether steps show inputs and outputs; if not, only an exit that was the last output.
@@ -42,6 +46,8 @@ impl WorldState {
             nodes: Vec::new(),
             recent_chunks: RecentChunks::default(),
             fingerprint,
+            send_buffer: Vec::new(),
+            messages: Arena::default(),
             outputs: Vec::new(),
             records_io: true,
         }

@@ -38,11 +38,12 @@ impl KafkaServer {
         let IncomingRequest { id, version, .. } = request;
         let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
         let lent = &mut dependencies!(self, replica);
-        match *request.body {
+        match &*request.body {
             Request::Produce(body) => replicas.produce(id, body, version, lent, cx, events),
             Request::Fetch(body) => replicas.fetch(id, body, version, lent, cx, events),
-            _ => self.handle_other_request(request, cx),
+            _ => return self.handle_other_request(request, cx),
         }
+        self.socket_server.recycle(request.body);
     }
 
     /// Handles any request but Produce and Fetch.

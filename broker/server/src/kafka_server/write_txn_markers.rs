@@ -70,7 +70,7 @@ impl KafkaServer {
         cx: &mut BrokerContext<'_>,
     ) {
         let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
-        replicas.produce(id, request, 0, &mut dependencies!(self, replica), cx, events);
+        replicas.produce(id, &request, 0, &mut dependencies!(self, replica), cx, events);
     }
 
     /// `appended` has the partitions in the order of the request.

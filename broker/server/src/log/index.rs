@@ -189,6 +189,10 @@ impl<E: IndexEntry> Index<E> {
         Ok(())
     }
 
+    pub fn unwritten_entries(&self) -> usize {
+        self.entries.len() - self.entries_in_sync
+    }
+
     /// The size that `ls` shows for Kafka's file. For an active segment, this is the preallocated
     /// size, rounded down to complete entries.
     pub fn displayed_size(&self, active: bool, max_bytes: u32) -> u64 {

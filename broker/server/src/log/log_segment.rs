@@ -175,10 +175,10 @@ impl LogSegment {
         self.time_index.write_to_file(cx)
     }
 
-    pub fn are_indexes_written(&self) -> bool {
-        self.offset_index.is_written()
-            && self.time_index.is_written()
-            && self.txn_index.is_written()
+    /// Kafka maps the offset and time indexes into memory, and rebuilds those of the active segment
+    /// after a crash. So their files can wait for several entries, or until the segment is closed.
+    pub fn are_index_files_due(&self) -> bool {
+        !self.txn_index.is_written() || self.offset_index.unwritten_entries() >= 32
     }
 
     /// The position of the batch with this offset, or of an earlier batch.

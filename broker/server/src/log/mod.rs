@@ -494,7 +494,7 @@ impl Log {
         }
         active.record_append(info, self.config.index_interval_bytes);
         self.log_end_offset = Offset(info.last_offset.0 + 1);
-        if !active.are_indexes_written() {
+        if active.are_index_files_due() {
             let written = active.write_indexes(cx);
             self.check_disk_result(written).ok();
         }
@@ -629,7 +629,8 @@ impl Log {
         }
         let end = end.min(self.log_end_offset);
         if from < end {
-            for segment in self.segments.range(self.segment_index_of(from)..) {
+            for index in self.segment_index_of(from)..self.segments.len() {
+                let segment = &self.segments[index];
                 let records = segment.read(from, end, max_bytes, cx);
                 if matches!(records, Err(LogError::Corrupt)) {
                     self.report_corruption(from, cx);

@@ -10,7 +10,14 @@ use kafka_wire::record_batch::{RECORD_BATCH_OVERHEAD, RecordBatchHeader, visit_r
 fn read_deltas(records: &mut &[u8]) -> Option<(i64, i64)> {
     let length = usize::try_from(read_varint(records)?).ok()?;
     // The first byte contains the attributes.
-    let mut record = records.split_off(..length)?.get(1..)?;
+    let record = records.split_off(..length)?;
+    if let [_, time, offset, ..] = *record
+        && (time | offset) & 0x81 == 0
+    {
+        // Both are small, and not negative.
+        return Some((i64::from(time >> 1), i64::from(offset >> 1)));
+    }
+    let mut record = record.get(1..)?;
     Some((read_varint(&mut record)?, read_varint(&mut record)?))
 }
 

@@ -63,6 +63,8 @@ pub(super) struct LogReadResult {
     /// The partition's entry in the session.
     pub entry: u32,
     pub index: Option<PartitionIndex>,
+    /// Whether the session already learns of changes of the partition.
+    pub is_watched: bool,
     pub error: i16,
     pub high_watermark: Offset,
     last_stable_offset: Offset,
@@ -80,6 +82,7 @@ impl LogReadResult {
         Self {
             entry,
             index,
+            is_watched: false,
             error,
             high_watermark: Offset::UNKNOWN,
             last_stable_offset: Offset::UNKNOWN,
@@ -159,15 +162,17 @@ impl DelayedFetch {
             // The first batch of a response may exceed the size limits.
             let limit =
                 (self.max_bytes.saturating_sub(results.total_bytes), results.total_bytes == 0);
-            let result = match self.read_partition((entry, index), partition, limit, replicas, cx) {
-                Ok(result) => result,
-                Err(RequestError::Blocked(blocked_on)) => return Err(blocked_on),
-                Err(RequestError::Code(code)) => LogReadResult::failed(entry, index, code),
-                Err(RequestError::LogDirFailed(error)) => {
-                    results.disk_error = Some(error);
-                    LogReadResult::failed(entry, index, error::KAFKA_STORAGE_ERROR)
-                }
-            };
+            let mut result =
+                match self.read_partition((entry, index), partition, limit, replicas, cx) {
+                    Ok(result) => result,
+                    Err(RequestError::Blocked(blocked_on)) => return Err(blocked_on),
+                    Err(RequestError::Code(code)) => LogReadResult::failed(entry, index, code),
+                    Err(RequestError::LogDirFailed(error)) => {
+                        results.disk_error = Some(error);
+                        LogReadResult::failed(entry, index, error::KAFKA_STORAGE_ERROR)
+                    }
+                };
+            result.is_watched = index == partition.index;
             results.respond_immediately |=
                 result.error != error::NONE || result.has_new_high_watermark;
             results.total_bytes += result.records.len();
@@ -214,6 +219,7 @@ impl DelayedFetch {
         Ok(LogReadResult {
             entry,
             index,
+            is_watched: false,
             error: error::NONE,
             high_watermark,
             last_stable_offset: log.last_stable_offset(),
@@ -232,6 +238,22 @@ impl DelayedFetch {
         })
     }
 
+    /// Called when the fetch of a follower has committed records after it has read.
+    pub fn update_high_watermarks(
+        &self,
+        results: &mut LogReadResults,
+        replicas: LocalReplicas<'_>,
+    ) {
+        for result in &mut results.partitions {
+            let partition = result.index.and_then(|index| replicas.partitions.get(index));
+            let Some(log) = partition.map(|it| replicas.log_manager.log(it.log)) else { continue };
+            results.respond_immediately |= result.high_watermark < log.high_watermark()
+                && self.high_watermark_propagation == HighWatermarkPropagation::Immediate;
+            result.high_watermark = log.high_watermark();
+            result.last_stable_offset = log.last_stable_offset();
+        }
+    }
+
     /// Called before the request is delayed: removes unchanged partitions from the queue of its
     /// session.
     pub fn dequeue_unchanged(&self, results: &LogReadResults, session: &mut FetchSession) {
@@ -247,13 +269,14 @@ impl DelayedFetch {
 
     /// Builds the response. Records what it contains in the session and in the state of the
     /// follower.
-    pub fn response(
+    pub fn fill_response(
         &self,
+        response: &mut FetchResponse,
         results: &mut LogReadResults,
         session: &mut FetchSession,
         partitions: &mut HostedPartitions,
         cx: &mut BrokerContext<'_>,
-    ) -> FetchResponse {
+    ) {
         // Partitions that returned records go to the end of the queue.
         session.clear_queue();
         for is_empty in [true, false] {
@@ -263,7 +286,7 @@ impl DelayedFetch {
                 }
             }
         }
-        let mut response = FetchResponse { session_id: session.id, ..FetchResponse::default() };
+        response.session_id = session.id;
         for result in &mut results.partitions {
             let cached = session.partition_mut(result.entry);
             let has_changes = result.has_changes(cached);
@@ -294,7 +317,5 @@ impl DelayedFetch {
                 });
             }
         }
-
-        response
     }
 }

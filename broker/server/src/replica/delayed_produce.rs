@@ -31,7 +31,7 @@ pub(super) struct DelayedProduce {
     pub id: RequestId,
     pub acks: i16,
     pub timeout: Duration,
-    partitions: Partitions<ProducePartitionStatus>,
+    partitions: Vec<ProducePartitionStatus>,
     /// The number of partitions whose records were appended or have failed.
     processed: usize,
 }
@@ -72,12 +72,12 @@ impl ProducePartitionStatus {
 }
 
 impl DelayedProduce {
-    pub fn new(id: RequestId, request: ProduceRequest) -> Self {
+    pub fn new(id: RequestId, request: &ProduceRequest) -> Self {
         let has_valid_acks = (-1..=1).contains(&request.acks);
-        let status = |PartitionProduceData { topic, partition, records }| ProducePartitionStatus {
-            topic,
-            partition,
-            records,
+        let status = |data: &PartitionProduceData| ProducePartitionStatus {
+            topic: data.topic.clone(),
+            partition: data.partition,
+            records: data.records.clone(),
             index: None,
             error: if has_valid_acks { error::NONE } else { error::INVALID_REQUIRED_ACKS },
             base_offset: Offset::UNKNOWN,
@@ -85,7 +85,7 @@ impl DelayedProduce {
             log_start_offset: Offset::UNKNOWN,
             acks_pending: false,
         };
-        let partitions: Partitions<_> = request.partitions.into_iter().map(status).collect();
+        let partitions: Vec<_> = request.partitions.iter().map(status).collect();
         Self {
             id,
             acks: request.acks,

@@ -50,6 +50,8 @@ pub(super) struct ReplicaFetcher {
     client_id: String,
     versions: FetcherApiVersions,
     correlation_id: i32,
+    /// The next response is decoded over it.
+    last_response: Option<Box<Response>>,
     connection: Option<LeaderConnection>,
     partition_states: SortedMap<PartitionIndex, PartitionFetchState>,
     /// The partitions in these phases, and the delayed ones. All others are in the phase
@@ -153,6 +155,7 @@ impl ReplicaFetcher {
             config,
             versions,
             correlation_id: 0,
+            last_response: None,
             connection: None,
             partition_states: SortedMap::new(),
             truncating: SortedSet::new(),
@@ -359,14 +362,14 @@ impl ReplicaFetcher {
             });
             return;
         }
-        let (body, request) = if !latest_epochs.is_empty() {
+        let (ref body, request) = if !latest_epochs.is_empty() {
             self.build_offset_for_leader_epoch_request(&latest_epochs, fx)
         } else if !self.out_of_range.is_empty() {
             self.build_list_offsets_request(fx)
         } else {
             self.build_fetch_request(fx)
         };
-        self.send_request(&body, request, fx.cx);
+        self.send_request(body, request, fx.cx);
     }
 
     fn send_request(
@@ -381,7 +384,10 @@ impl ReplicaFetcher {
         let id = self.correlation_id;
         connection.deadline = Some(cx.now() + self.config.replica_socket_timeout);
         connection.in_flight = Some((id, request));
-        cx.send(connection.conn, kafka_wire::encode_request(body, version, id, &self.client_id));
+        let client_id = &self.client_id;
+        cx.send_with(connection.conn, |to| {
+            kafka_wire::write_request(to, body, version, id, client_id)
+        });
     }
 
     fn api_and_version(&self, request: &FetcherRequest) -> (Api, i16) {
@@ -401,6 +407,9 @@ impl ReplicaFetcher {
         fx: &mut FetcherContext<'_, '_>,
     ) -> SortedMap<PartitionIndex, LeaderEpoch> {
         let mut latest_epochs = SortedMap::new();
+        if self.truncating.is_empty() {
+            return latest_epochs;
+        }
         for index in self.truncating.clone() {
             let Some(partition) = fx.partitions.get(index) else {
                 self.remove_partition(index);
@@ -575,9 +584,11 @@ impl ReplicaFetcher {
             });
             if let Some((frame, request)) = answered
                 && let (api, version) = self.api_and_version(&request)
-                && let Ok(response) = &kafka_wire::decode_response(frame, api, version)
+                && let mut response = self.last_response.take().unwrap_or_default()
+                && kafka_wire::read_response(&frame, api, version, &mut response).is_ok()
             {
-                self.handle_response(response, request, fx);
+                self.handle_response(&response, request, fx);
+                self.last_response = Some(response);
             } else {
                 fx.cx.abort(conn);
                 return self.handle_disconnect(fx);

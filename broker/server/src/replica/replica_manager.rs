@@ -8,6 +8,7 @@
 //! `replicaStateChangeLock`.
 
 use std::collections::VecDeque;
+use std::iter::once_with;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -109,6 +110,12 @@ impl<'a, 'c> RequestContext<'a, 'c> {
     fn respond(&mut self, id: RequestId, response: impl Into<Response>) {
         self.events.push(ReplicaEvent::Response(id, response.into()));
     }
+
+    /// Events are large: this one is written in its place instead of being copied there.
+    #[inline(always)]
+    fn delay(&mut self, id: RequestId) {
+        self.events.extend(once_with(|| ReplicaEvent::Delayed(id)));
+    }
 }
 
 /// Methods called by the broker.
@@ -203,7 +210,7 @@ impl ReplicaManager {
     pub fn produce(
         &mut self,
         id: RequestId,
-        request: ProduceRequest,
+        request: &ProduceRequest,
         _version: i16,
         dependencies: &mut ReplicaDependencies<'_>,
         cx: &mut BrokerContext<'_>,
@@ -217,7 +224,7 @@ impl ReplicaManager {
     pub fn fetch(
         &mut self,
         id: RequestId,
-        request: FetchRequest,
+        request: &FetchRequest,
         version: i16,
         dependencies: &mut ReplicaDependencies<'_>,
         cx: &mut BrokerContext<'_>,
@@ -226,7 +233,7 @@ impl ReplicaManager {
         let ctx = &mut RequestContext::new(dependencies, cx, events);
         let mut aborted = Vec::new();
         let session = self.fetch_sessions.find_or_create(
-            &request,
+            request,
             version,
             &self.partitions,
             &mut aborted,
@@ -237,7 +244,7 @@ impl ReplicaManager {
             Ok(key) => {
                 let epoch = self.fetch_sessions.get(key).map_or(0, |session| session.epoch);
                 let (config, now) = (&self.config, ctx.cx.wall_time());
-                let fetch = DelayedFetch::new(id, &request, version, (key, epoch), config, now);
+                let fetch = DelayedFetch::new(id, request, version, (key, epoch), config, now);
                 self.fetch_messages(fetch, ctx);
             }
             Err(code) => ctx.respond(id, failed_fetch(code)),
@@ -298,7 +305,7 @@ impl ReplicaManager {
             self.partition_changed(index, PartitionChange::LogStart);
             Ok(to)
         });
-        ctx.events.push(ReplicaEvent::Delayed(id));
+        ctx.delay(id);
         self.delayed_delete_records.push(delayed);
         self.delayed_delete_records.sort_by_key(|delayed| delayed.deadline);
         self.complete_delayed_requests(ctx);
@@ -641,7 +648,7 @@ impl ReplicaManager {
         if keys.is_empty() {
             self.send_produce_response(&produce, ctx);
         } else if !mechanisms.has_defect(InjectedDefect::ForgetsDelayedProduce) {
-            ctx.events.push(ReplicaEvent::Delayed(produce.id));
+            ctx.delay(produce.id);
             let deadline = ctx.cx.now() + produce.timeout;
             self.delayed_produces.insert(produce.id, deadline, keys, produce);
         }
@@ -798,7 +805,7 @@ impl ReplicaManager {
         }
         fetch.dequeue_unchanged(results, session);
         session.delayed_fetch = Some(fetch.id);
-        ctx.events.push(ReplicaEvent::Delayed(fetch.id));
+        ctx.delay(fetch.id);
         let deadline = ctx.cx.now() + fetch.max_wait;
         self.delayed_fetches.insert(fetch.id, deadline, Partitions::new(), fetch);
     }
@@ -820,10 +827,9 @@ impl ReplicaManager {
             return Err(BlockedOn::IsrUpdate);
         }
         fetch.follower_state_updated = true;
-        // If the fetch has advanced the high watermark, read again before delaying it.
+        // If the fetch has advanced the high watermark, it must know that before it is delayed.
         if has_committed && !fetch.is_complete(results) {
-            *results = LogReadResults::default();
-            self.read_from_local_log(fetch, results, ctx)?;
+            fetch.update_high_watermarks(results, self.local_replicas(ctx));
         }
         Ok(())
     }
@@ -923,17 +929,18 @@ impl ReplicaManager {
         }
         // Watch partitions that did not exist when the session was created.
         for result in &results.partitions {
-            if let Some(index) = result.index
-                && let Some(session) = self.fetch_sessions.get(fetch.session)
-                && session.partition(result.entry).index != Some(index)
-            {
+            if let Some(index) = result.index.filter(|_| !result.is_watched) {
                 self.fetch_sessions.watch(fetch.session, result.entry, index);
             }
         }
         let Some(session) = self.fetch_sessions.get_mut(fetch.session) else { return };
-        let response = fetch.response(results, session, &mut self.partitions, ctx.cx);
+        ctx.events.extend(once_with(|| {
+            ReplicaEvent::Response(fetch.id, FetchResponse::default().into())
+        }));
+        if let Some(ReplicaEvent::Response(_, Response::Fetch(response))) = ctx.events.last_mut() {
+            fetch.fill_response(response, results, session, &mut self.partitions, ctx.cx);
+        }
         let is_over = !session.is_incremental() || session.is_empty();
-        ctx.respond(fetch.id, response);
         if is_over && let Some(aborted) = self.fetch_sessions.close(fetch.session) {
             self.abort_fetch(aborted, ctx);
         }

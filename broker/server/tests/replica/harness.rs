@@ -125,8 +125,8 @@ impl BrokerHarness {
         self.pending.insert(id.0, false);
         let config = self.config.topic_defaults.clone();
         self.call(|manager, lent, cx, events| match request {
-            Request::Produce(body) => manager.produce(id, body, version, lent, cx, events),
-            Request::Fetch(body) => manager.fetch(id, body, version, lent, cx, events),
+            Request::Produce(body) => manager.produce(id, &body, version, lent, cx, events),
+            Request::Fetch(body) => manager.fetch(id, &body, version, lent, cx, events),
             Request::ListOffsets(body) => manager.list_offsets(id, body, version, lent, cx, events),
             Request::OffsetForLeaderEpoch(body) => {
                 manager.offsets_for_leader_epoch(id, body, version, lent, cx, events);

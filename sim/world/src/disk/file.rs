@@ -26,9 +26,9 @@ enum Change {
     /// The previous length.
     Appended { from: usize },
     /// The previous bytes and the previous length.
-    Wrote { offset: usize, before: Bytes, len: usize },
+    Wrote { offset: usize, before: Box<Bytes>, len: usize },
     /// The bytes that were cut off.
-    Truncated { to: usize, tail: Bytes },
+    Truncated { to: usize, tail: Box<Bytes> },
 }
 
 impl Change {
@@ -77,13 +77,13 @@ impl File {
 
     pub(super) fn write(&mut self, number: u64, offset: usize, bytes: &[u8]) {
         let (len, end) = (self.bytes.len(), offset + bytes.len());
-        let before = self.bytes.read(offset..end.min(len));
+        let before = self.bytes.read(offset..end.min(len)).into();
         self.bytes.write(offset, bytes);
         self.push_undo(number, Change::Wrote { offset, before, len });
     }
 
     pub(super) fn truncate(&mut self, number: u64, to: usize) {
-        let tail = self.bytes.read(to..self.bytes.len());
+        let tail = self.bytes.read(to..self.bytes.len()).into();
         self.bytes.truncate(to);
         self.push_undo(number, Change::Truncated { to, tail });
     }
