@@ -6,6 +6,7 @@
 //! connections, and fails at its deadline.
 
 mod command;
+pub mod metadata_quorum_command;
 mod output;
 
 use kafka_wire::Response;

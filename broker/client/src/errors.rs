@@ -51,6 +51,12 @@ pub fn exception_class_and_message(code: i16) -> (&'static str, &'static str) {
             "There is no leader for this topic-partition as we are in the middle of a leadership election.",
         ),
         REQUEST_TIMED_OUT => ("TimeoutException", "The request timed out."),
+        DUPLICATE_VOTER => {
+            ("DuplicateVoterException", "The voter is already part of the set of voters.")
+        }
+        VOTER_NOT_FOUND => {
+            ("VoterNotFoundException", "The voter is not part of the set of voters.")
+        }
         BROKER_NOT_AVAILABLE => ("BrokerNotAvailableException", "The broker is not available."),
         NETWORK_EXCEPTION => {
             ("NetworkException", "The server disconnected before a response was received.")

@@ -20,10 +20,11 @@ mod transactions;
 use std::sync::Arc;
 
 use kafka_wire::api_versions::Preset;
-use kafka_wire::id::{Offset, TopicPartition};
+use kafka_wire::id::{BrokerId, Offset, TopicPartition, Uuid};
 use machine::{Context, Duration, Input, Instant, Machine, SortedMap};
 use serde::Serialize;
 
+use crate::admin::metadata_quorum_command::MetadataQuorumCommand;
 use crate::event::KafkaClientEvent;
 
 /// The context of a client.
@@ -169,7 +170,8 @@ pub struct AdminConfig {
     pub timeout: Duration,
 }
 
-/// A command of an admin tool with `--bootstrap-server`.
+/// A command of an admin tool with `--bootstrap-server`, or for the quorum with
+/// `--bootstrap-controller`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// `kafka-topics --create`
@@ -195,6 +197,12 @@ pub enum Command {
     /// `kafka-leader-election`, `kafka-preferred-replica-election`; without partitions for all.
     /// `unclean` is `--election-type unclean` instead of preferred (2.4 and later).
     ElectLeaders { partitions: Option<Vec<TopicPartition>>, unclean: bool },
+    /// `kafka-metadata-quorum describe --status`
+    DescribeQuorum,
+    /// `kafka-metadata-quorum add-controller`; `address` is `host:port` of its controller listener.
+    AddVoter { id: BrokerId, directory_id: Uuid, address: String },
+    /// `kafka-metadata-quorum remove-controller`
+    RemoveVoter { id: BrokerId },
 }
 
 /// A Kafka client.
@@ -214,6 +222,7 @@ enum ClientRole {
     Producer(Box<producer::Producer>),
     Consumer(Box<consumer::Consumer>),
     Admin(Box<admin::AdminTool>),
+    QuorumAdmin(Box<MetadataQuorumCommand>),
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -256,9 +265,14 @@ impl Client {
             ClientKind::Consumer(config) => {
                 ClientRole::Consumer(Box::new(consumer::Consumer::new(client, config, cx)))
             }
-            ClientKind::Admin(config) => {
-                ClientRole::Admin(Box::new(admin::AdminTool::new(client, config, cx)))
-            }
+            ClientKind::Admin(config) => match config.command {
+                Command::DescribeQuorum
+                | Command::AddVoter { .. }
+                | Command::RemoveVoter { .. } => ClientRole::QuorumAdmin(Box::new(
+                    MetadataQuorumCommand::new(client, config, cx),
+                )),
+                _ => ClientRole::Admin(Box::new(admin::AdminTool::new(client, config, cx))),
+            },
         }
     }
 }
@@ -291,6 +305,7 @@ impl Machine for Client {
             ClientRole::Producer(producer) => producer.handle(&input, cx),
             ClientRole::Consumer(consumer) => consumer.handle(&input, cx),
             ClientRole::Admin(admin) => admin.handle(&input, cx),
+            ClientRole::QuorumAdmin(admin) => admin.handle(&input, cx),
         };
         if matches!(&self.role, ClientRole::Consumer(consumer) if consumer.is_closed()) {
             self.stop(cx);
@@ -307,6 +322,7 @@ impl Machine for Client {
             ClientRole::Producer(producer) => producer.view(),
             ClientRole::Consumer(consumer) => consumer.view(),
             ClientRole::Admin(admin) => admin.view(),
+            ClientRole::QuorumAdmin(_) => KafkaClientView { in_progress: 1, ..Default::default() },
         }
     }
 }

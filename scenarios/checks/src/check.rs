@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kraft::raft::RaftEvent;
 use machine::Instant;
 use scenario::expect::LossCause;
 use sim::world::NodeId;
@@ -9,6 +10,7 @@ use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerE
 use zookeeper::id::{SessionId, Zxid};
 
 use crate::global_state::kafka::StateChange;
+use crate::global_state::raft::RaftReplica;
 use crate::global_state::{
     CommittedState, GlobalState, ObservedZkClient, ObservedZkServer, WorldQuery,
 };
@@ -24,6 +26,8 @@ pub trait Check {
     /// A ZooKeeper client received a reply. Called after [`Self::on_client_event`].
     fn on_reply(&mut self, _reply: &ClientReply<'_>, _cx: &mut CheckContext<'_>) {}
 
+    fn on_raft_event(&mut self, _event: RaftReplicaEvent<'_>, _cx: &mut CheckContext<'_>) {}
+
     fn on_change(&mut self, _change: &StateChange, _cx: &mut CheckContext<'_>) {}
 
     /// Called twice per simulated second, for everything that must happen within a time limit.
@@ -37,6 +41,27 @@ pub trait Check {
     fn permissible_losses(&mut self) -> Vec<PermissibleLoss> {
         Vec::new()
     }
+}
+
+/// A check that only needs the events of the KRaft quorum.
+pub trait RaftCheck {
+    /// What the replica has done wrong, as a predicate.
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String>;
+}
+
+impl Check for Box<dyn RaftCheck> {
+    fn on_raft_event(&mut self, event: RaftReplicaEvent<'_>, cx: &mut CheckContext<'_>) {
+        let violation = self.violation(event, cx);
+        cx.fail(violation.map(|what| format!("node {} {what}", event.replica.id)));
+    }
+}
+
+/// An event of a replica of the metadata log, with that replica before and after it.
+#[derive(Clone, Copy)]
+pub struct RaftReplicaEvent<'a> {
+    pub before: &'a RaftReplica,
+    pub replica: &'a RaftReplica,
+    pub kind: &'a RaftEvent,
 }
 
 /// What a check can read, and where it reports violations.

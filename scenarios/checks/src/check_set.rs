@@ -3,10 +3,14 @@
 
 use std::mem::{Discriminant, discriminant};
 
+use broker::event::BrokerEvent;
 use machine::{Duration, Instant};
 use sim::world::NodeId;
 
-use crate::check::{Check, CheckContext, ClientEvent, ClientReply, PermissibleLoss, ServerEvent};
+use crate::check::{
+    Check, CheckContext, ClientEvent, ClientReply, PermissibleLoss, RaftCheck, RaftReplicaEvent,
+    ServerEvent,
+};
 use crate::global_state::kafka::StateChange::{self, *};
 use crate::global_state::{GlobalState, WorldQuery};
 use crate::kafka::clients::*;
@@ -20,6 +24,9 @@ use crate::kafka::replica_logs::*;
 use crate::kafka::transactions::*;
 use crate::liveness::*;
 use crate::node_event::NodeEvent;
+use crate::raft::elections::*;
+use crate::raft::quorum_liveness::*;
+use crate::raft::replicated_log::*;
 use crate::stability::{StabilityTracker, UnsettledPartitions};
 use crate::zk::client_replies::*;
 use crate::zk::committed_writes::*;
@@ -128,6 +135,33 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .servers(HistoryRecovery::default()),
         rule("ZB-12", "An epoch is promised once, and counts only when it is on disk.")
             .servers(EpochPromises::default()),
+        rule("RF-1", "An epoch of the quorum has one leader, elected by a majority.")
+            .raft(SingleQuorumLeader::default()),
+        rule("RF-2", "Epochs never decrease, and a controller votes once in each.")
+            .raft(DurableElectionState),
+        rule("RF-3", "A new leader of the quorum has all committed metadata.")
+            .raft(QuorumLeaderCompleteness),
+        rule("RF-4", "Committed metadata is on the disks of a majority of the voters.")
+            .raft(MajorityReachedHighWatermark),
+        rule("RF-5", "The high watermark of the metadata only rises, in the leader's own epoch.")
+            .raft(MonotonicHighWatermark),
+        rule("RF-6", "Metadata logs with the same record are the same up to that record.")
+            .raft(MetadataLogMatching),
+        rule("RF-7", "No node removes metadata that it knows to be committed.")
+            .raft(CommittedMetadataStays),
+        rule("RF-8", "A metadata log starts at a snapshot of committed records.")
+            .raft(SnapshotAtLogStart::default()),
+        rule("RF-9", "The voters change one at a time.").raft(SingleVoterChanges::default()),
+        rule("RF-10", "With pre-vote, no election begins without a majority.")
+            .raft(PreVoteMajority::default()),
+        rule("RF-11", "With pre-vote, a leader stays while a majority fetches from it.")
+            .raft(StableLeadership),
+        rule("RF-12", "A leader of the quorum without a majority resigns in time.")
+            .timed(IsolatedQuorumLeader::default()),
+        rule("RF-13", "A connected majority of the voters elects a leader and commits in time.")
+            .timed(QuorumProgress::default()),
+        rule("RF-14", "A voter that reaches the leader catches up in time.")
+            .timed(VoterCatchUp::default()),
         rule("KR-1", "A new leader has all records that were acknowledged with acks=all.")
             .kafka(|it| matches!(it, RecordsLost { .. }), LeaderCompleteness::default()),
         rule("KR-2", "Records acknowledged with acks=1 are lost only above the high watermark.")
@@ -303,6 +337,8 @@ enum Subscription {
     Clients,
     /// Events of ZooKeeper servers and clients, and replies to clients.
     ZooKeeper,
+    /// Events of replicas of the metadata log.
+    Raft,
     /// Changes for which the function returns `true`. It must only depend on their [`ChangeKind`].
     Kafka(fn(&StateChange) -> bool),
     Nothing,
@@ -331,6 +367,10 @@ impl Rule {
         self.check(Subscription::Kafka(sees), check)
     }
 
+    fn raft(self, check: impl RaftCheck + 'static) -> RegisteredCheck {
+        self.check(Subscription::Raft, Box::new(check) as Box<dyn RaftCheck>)
+    }
+
     fn timed(self, check: impl Check + 'static) -> RegisteredCheck {
         self.check(Subscription::Nothing, check)
     }
@@ -356,6 +396,7 @@ pub struct CheckSet {
     checks: Vec<RegisteredCheck>,
     on_server_event: CheckIndexSet,
     on_client_event: CheckIndexSet,
+    on_raft_event: CheckIndexSet,
     /// The checks for each kind of change. Computed when that kind first occurs.
     on_change: Vec<(ChangeKind, CheckIndexSet)>,
     stability: StabilityTracker,
@@ -405,6 +446,7 @@ impl CheckSet {
             on_client_event: indices(&checks, |sees| {
                 matches!(sees, Subscription::Clients | Subscription::ZooKeeper)
             }),
+            on_raft_event: indices(&checks, |sees| matches!(sees, Subscription::Raft)),
             checks,
             on_change: Vec::new(),
             stability: StabilityTracker::default(),
@@ -447,6 +489,9 @@ impl CheckSet {
         world: &dyn WorldQuery,
     ) -> Vec<CheckFailure> {
         match (event, &state.kafka.changes[..]) {
+            (NodeEvent::Broker(BrokerEvent::Raft(_)), _) => {
+                self.on_any_event(node, event, state, world)
+            }
             (NodeEvent::Broker(_) | NodeEvent::KafkaClient(_), []) => Vec::new(),
             // The usual event.
             (NodeEvent::Broker(_) | NodeEvent::KafkaClient(_), [change]) => {
@@ -468,6 +513,7 @@ impl CheckSet {
         let on_event = match event {
             NodeEvent::ZooKeeper(_) => self.on_server_event,
             NodeEvent::ZooKeeperClient(_) => self.on_client_event,
+            NodeEvent::Broker(BrokerEvent::Raft(_)) => self.on_raft_event,
             _ if state.kafka.changes.is_empty() => return Vec::new(),
             _ => CheckIndexSet::default(),
         };
@@ -484,6 +530,12 @@ impl CheckSet {
             let event = ServerEvent { node, server, kind };
             return self.call(on_event, state, world, |check, cx| check.on_server_event(event, cx));
         }
+        let raft = match (event, &state.raft.before, state.raft.replica(node)) {
+            (NodeEvent::Broker(BrokerEvent::Raft(kind)), Some(before), Some(replica)) => {
+                Some(RaftReplicaEvent { before, replica, kind })
+            }
+            _ => None,
+        };
         let reply = client.and_then(|event| ClientReply::from_event(event, state));
         self.call(CheckIndexSet(wanted), state, world, |check, cx| {
             if let Some((server, kind)) = server {
@@ -491,6 +543,9 @@ impl CheckSet {
             }
             if let Some(event) = client {
                 check.on_client_event(event, cx);
+            }
+            if let Some(event) = raft {
+                check.on_raft_event(event, cx);
             }
             if let Some(reply) = &reply {
                 check.on_reply(reply, cx);

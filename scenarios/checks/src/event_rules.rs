@@ -2,6 +2,7 @@
 
 use broker::event::{BrokerEvent, GroupEvent, StateChangeReason};
 use kafka_client::event::KafkaClientEvent;
+use kraft::raft::{RaftEvent, RaftRole};
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 
 use crate::node_event::NodeEvent;
@@ -15,6 +16,7 @@ impl NodeEvent {
             Self::ZooKeeperClient(event) | Self::Broker(BrokerEvent::Session(event)) => {
                 session_rule(event)
             }
+            Self::Broker(BrokerEvent::Raft(event)) => raft_rule(event),
             Self::Broker(event) => broker_rule(event),
             Self::KafkaClient(event) => client_rule(event),
             Self::Guest(_) => None,
@@ -57,6 +59,28 @@ fn session_rule(event: &ClientCnxnEvent) -> Option<&'static str> {
         ClientCnxnEvent::SessionExpired { .. } => {
             "An expired session cannot be resumed: its ephemeral znodes are gone."
         }
+        _ => return None,
+    })
+}
+
+fn raft_rule(event: &RaftEvent) -> Option<&'static str> {
+    Some(match event {
+        RaftEvent::Transitioned { role: RaftRole::Prospective | RaftRole::Candidate, .. } => {
+            "A voter seeks election when it has had no leader for \
+             controller.quorum.fetch.timeout.ms, or when its leader resigns."
+        }
+        RaftEvent::Transitioned { role: RaftRole::Leader, .. } => {
+            "A candidate needs the votes of a majority, and gets none from a voter with a newer log."
+        }
+        RaftEvent::CheckQuorumFailed => {
+            "A leader resigns when no majority has fetched for 1.5 times \
+             controller.quorum.fetch.timeout.ms."
+        }
+        RaftEvent::TimerStalled(Some(_)) => "The timers of the quorum run on the wall clock.",
+        RaftEvent::Truncated { .. } => {
+            "Metadata that no majority had is undone by the next leader."
+        }
+        RaftEvent::VotersChanged { .. } => "New voters count as soon as they are in the log.",
         _ => return None,
     })
 }

@@ -11,6 +11,7 @@ pub mod global_state;
 mod kafka;
 mod liveness;
 mod node_event;
+mod raft;
 mod stability;
 #[cfg(test)]
 mod tests;

@@ -148,7 +148,7 @@ impl LossCause {
 
 /// The coverage marks that `sometimes` can name. They are derived from the events of nodes and
 /// clients.
-pub const COVERAGE_MARKS: [&str; 33] = [
+pub const COVERAGE_MARKS: [&str; 36] = [
     "elected",
     "leader-established",
     "truncated",
@@ -165,6 +165,9 @@ pub const COVERAGE_MARKS: [&str; 33] = [
     "session-resumed",
     "watch-fired",
     "connection-loss",
+    "check-quorum-failed",
+    "metadata-truncated",
+    "metadata-snapshot-fetched",
     "controller-elected",
     "controller-resigned",
     "unclean-election",

@@ -86,6 +86,7 @@ impl CommandExecution {
                 "electPreferredLeaders"
             }
             (_, Command::ElectLeaders { .. }) => "electLeaders",
+            _ => unreachable!("the quorum has its own tool"),
         }
     }
 
@@ -207,6 +208,9 @@ impl CommandExecution {
                     .with_resource_name(text(topic))
                     .with_configs(configs.collect());
                 m::AlterConfigsRequest::default().with_resources(vec![resource]).into()
+            }
+            Command::DescribeQuorum | Command::AddVoter { .. } | Command::RemoveVoter { .. } => {
+                unreachable!("the quorum has its own tool")
             }
             Command::ElectLeaders { partitions, unclean } => {
                 let by_topic = partitions.as_ref().map(|partitions| {
@@ -395,6 +399,9 @@ fn topic_name(topic: &str) -> m::TopicName {
 pub fn summary(command: &Command) -> String {
     match command {
         Command::CreateTopic { topic, .. } => format!("create topic {topic}"),
+        Command::DescribeQuorum => "describe the quorum".into(),
+        Command::AddVoter { id, .. } => format!("add controller {id} to the voters"),
+        Command::RemoveVoter { id } => format!("remove controller {id} from the voters"),
         Command::DeleteTopic { topic } => format!("delete topic {topic}"),
         Command::DescribeTopic { topic: Some(topic) } => format!("describe topic {topic}"),
         Command::ReassignPartitions { topic, .. } => format!("reassign partitions of {topic}"),

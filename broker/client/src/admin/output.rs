@@ -85,7 +85,7 @@ impl CommandError {
     }
 
     /// `Throwable.toString`
-    fn exception(&self) -> String {
+    pub fn exception(&self) -> String {
         format!("{}: {}", self.class, self.message)
     }
 }
@@ -214,6 +214,7 @@ pub fn failure_output(
         Command::ReassignPartitions { .. } => {
             format!("Error reassigning partition(s):\n{}\n", error.message)
         }
+        Command::DescribeQuorum | Command::AddVoter { .. } | Command::RemoveVoter { .. } => thrown,
         Command::ElectLeaders { partitions, .. } => {
             elections_failure_output(partitions.as_deref(), error, preset)
         }

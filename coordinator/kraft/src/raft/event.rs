@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
-use machine::{Context, Event, Level};
+use machine::{Context, Duration, Event, Level};
 use serde::Serialize;
 
 use super::batch::{Batch, OffsetAndEpoch};
@@ -74,8 +74,9 @@ pub enum RaftEvent {
     },
     /// The leader is about to resign because no majority fetches.
     CheckQuorumFailed,
-    /// The leader is about to resign because it shuts down, was removed or was told to.
-    ResignRequested,
+    /// The wall clock was set back, so the timer expires only after this time; `None` when it runs
+    /// again.
+    TimerStalled(Option<Duration>),
     AppendedAsLeader {
         batch: Box<Batch>,
         crc: u32,
@@ -124,6 +125,7 @@ impl Event for RaftEvent {
             | Self::ForcedStandalone
             | Self::InconsistentClusterId(_) => Level::Notice,
             Self::Transitioned { is_voter: true, .. }
+            | Self::TimerStalled(_)
             | Self::Truncated { .. }
             | Self::SnapshotFetched(_) => Level::Info,
             _ => Level::Debug,
@@ -160,7 +162,10 @@ impl fmt::Display for RaftEvent {
                 write!(f, "grants controller {candidate} a pre-vote in epoch {epoch}")
             }
             Self::CheckQuorumFailed => write!(f, "gets no fetches from a majority of the voters"),
-            Self::ResignRequested => write!(f, "hands the quorum over to another leader"),
+            Self::TimerStalled(Some(time)) => {
+                write!(f, "would miss the quorum only after {time}: its clock was set back")
+            }
+            Self::TimerStalled(None) => write!(f, "has its usual quorum timeouts again"),
             Self::AppendedAsLeader { batch, .. } => {
                 write!(f, "appends metadata up to {}", batch.end())
             }

@@ -262,7 +262,7 @@ impl KafkaRaftClient {
 
     fn next_timer(&self, cx: &RaftContext<'_>) -> Instant {
         let timers = [
-            cx.now() + self.quorum.remaining_time(cx),
+            cx.now() + self.quorum.remaining_time(cx).min(self.config.quorum.fetch_timeout),
             self.voter_change.as_ref().map_or(Instant::NEVER, |change| change.deadline),
             match self.shutdown_at <= cx.now() {
                 true => self.shutdown_at + SHUTDOWN_TIMEOUT,
@@ -346,6 +346,9 @@ impl KafkaRaftClient {
         {
             return self.io.output(RaftOutput::ShutdownComplete);
         }
+        if self.config.is_controller {
+            self.quorum.report_stalled_timer(&mut self.io, cx);
+        }
         if let Some(transition) = self.quorum.due_transition(&self.log, is_shutting_down, cx) {
             return self.transition(transition, cx);
         }
@@ -375,10 +378,9 @@ impl KafkaRaftClient {
         let has_lost_majority = self.quorum.remaining_time(cx) == Duration::ZERO;
         let EpochState::Leader(leader) = &mut self.quorum.state else { return };
         if has_lost_majority || leader.is_resign_requested || self.shutdown_at <= now {
-            self.io.emit(match has_lost_majority {
-                true => RaftEvent::CheckQuorumFailed,
-                false => RaftEvent::ResignRequested,
-            });
+            if has_lost_majority {
+                self.io.emit(RaftEvent::CheckQuorumFailed);
+            }
             self.transition(RaftTransition::Resigned, cx);
         } else if leader.drain_at() <= now {
             self.append_as_leader(&[], cx);

@@ -99,6 +99,7 @@ pub struct QuorumState {
     leader_address: Option<Arc<str>>,
     /// The end of the election, fetch or check-quorum timeout on the wall clock.
     deadline: Instant,
+    is_timer_stalled: bool,
     high_watermark: Option<Offset>,
     pub state: EpochState,
 }
@@ -114,6 +115,7 @@ impl QuorumState {
             election: ElectionState::default(),
             leader_address: None,
             deadline: Instant::NEVER,
+            is_timer_stalled: false,
             high_watermark: None,
             state: EpochState::Unattached,
             config,
@@ -208,6 +210,16 @@ impl QuorumState {
 
     pub fn remaining_time(&self, cx: &RaftContext<'_>) -> Duration {
         self.deadline.duration_since(wall_clock(cx).min(self.deadline))
+    }
+
+    /// Reports when more time remains than any timeout has, and when that is over.
+    pub fn report_stalled_timer(&mut self, io: &mut IoQueue, cx: &RaftContext<'_>) {
+        let (config, remaining) = (&self.config.quorum, self.remaining_time(cx));
+        let longest = config.check_quorum_timeout().max(config.election_timeout.saturating_mul(2));
+        let is_stalled = remaining > longest + config.election_backoff_max;
+        if std::mem::replace(&mut self.is_timer_stalled, is_stalled) != is_stalled {
+            io.emit(RaftEvent::TimerStalled(is_stalled.then_some(remaining)));
+        }
     }
 
     pub fn start_timer(&mut self, timeout: Duration, cx: &RaftContext<'_>) {

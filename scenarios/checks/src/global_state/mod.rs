@@ -6,11 +6,13 @@
 
 pub mod committed_state;
 pub mod kafka;
+pub mod raft;
 mod zk_client;
 pub mod zk_server;
 
 use std::borrow::Cow;
 
+use broker::event::BrokerEvent;
 use machine::{Duration, Instant, SortedMap};
 use sim::world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
@@ -20,6 +22,7 @@ use zookeeper::quorum::Voters;
 use crate::node_event::NodeEvent;
 pub use committed_state::CommittedState;
 pub use kafka::{DiskDamage, KafkaState};
+pub use raft::RaftState;
 pub use zk_client::ObservedZkClient;
 pub use zk_server::{ObservedServerState, ObservedZkServer};
 
@@ -68,6 +71,7 @@ pub struct GlobalState {
     /// ZooKeeper's clients.
     pub clients: SortedMap<NodeId, ObservedZkClient>,
     pub ensembles: Vec<CommittedState>,
+    pub raft: RaftState,
     pub kafka: KafkaState,
 }
 
@@ -82,6 +86,9 @@ impl GlobalState {
                 if let Some(client) = self.clients.get_mut(&node) {
                     client.apply_event(now, event);
                 }
+            }
+            NodeEvent::Broker(BrokerEvent::Raft(event)) => {
+                self.raft.apply(now, node, event);
             }
             NodeEvent::Broker(event) => self.kafka.on_broker_event(node, event),
             NodeEvent::KafkaClient(event) => self.kafka.on_client_event(node, event),
@@ -133,6 +140,7 @@ impl GlobalState {
         if let Some(client) = self.clients.get_mut(&node) {
             client.process_exited();
         }
+        self.raft.process_exited(node);
         self.kafka.process_exited(node);
     }
 
@@ -149,6 +157,9 @@ impl GlobalState {
         }
         if let Some(server) = self.servers.get_mut(&node) {
             server.has_lost_power |= how == DiskDamage::PowerLoss;
+        }
+        if how >= DiskDamage::Corrupted {
+            self.raft.disk_damaged(node);
         }
         self.kafka.disk_damaged(node, how);
     }

@@ -556,6 +556,11 @@ impl<'w> Runner<'w> {
             }
             Fault::Resume { node } => self.outages.resumed(*node, now),
             Fault::Clock { node, .. } => state.changed_clocks.push(*node),
+            Fault::Latency { .. }
+            | Fault::ServiceTime { .. }
+            | Fault::Disk { fault: DiskFault::SyncLatency { .. }, .. } => {
+                state.raft.has_slow_hardware = true
+            }
             Fault::Wipe { node } => state.disk_damaged(*node, DiskDamage::Wiped),
             Fault::PowerLoss { .. } => {
                 killed.iter().for_each(|node| state.disk_damaged(*node, DiskDamage::PowerLoss));

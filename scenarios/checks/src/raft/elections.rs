@@ -1,0 +1,137 @@
+//! Checks of epochs, votes and voter sets.
+
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
+use kraft::mechanism::PreVote;
+use kraft::raft::{RaftEvent, RaftRole};
+use machine::{SortedMap, SortedSet};
+
+use crate::check::{CheckContext, RaftCheck, RaftReplicaEvent};
+
+/// Each with its epoch, its candidate and its voter.
+type GrantedVotes = SortedSet<(LeaderEpoch, BrokerId, BrokerId)>;
+
+/// RF-1: an epoch is led once, by a candidate for which a majority has voted (SingleLeader,
+/// ElectionSafety, ValidVotesRecv). Otherwise an offset and an epoch would not identify a record.
+///
+/// To break it: let a leader go on after a restart.
+#[derive(Default)]
+pub struct SingleQuorumLeader {
+    leaders: SortedMap<LeaderEpoch, BrokerId>,
+    votes: GrantedVotes,
+}
+
+impl RaftCheck for SingleQuorumLeader {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+        let RaftEvent::Transitioned { .. } = event.kind else { return None };
+        let (replica, id, epoch) = (event.replica, event.replica.id, event.replica.epoch);
+        self.votes.extend(replica.voted.map(|candidate| (epoch, candidate, id)));
+        if !replica.leads() {
+            return None;
+        }
+        if let Some(first) = self.leaders.insert(epoch, id) {
+            return Some(format!("leads epoch {epoch}, which node {first} has led before"));
+        }
+        let raft = &cx.state.raft;
+        (!raft.is_majority(&replica.voters, &|_, it| self.votes.contains(&(epoch, id, it.id))))
+            .then(|| format!("leads epoch {epoch} without the votes of a majority"))
+    }
+}
+
+/// RF-2: the epoch of a replica never decreases and it votes once in each, also across restarts
+/// (MonotonicEpoch). Observers do not stand for election (ValidRolesAndStates).
+///
+/// To break it: do not write votes to `quorum-state`.
+pub struct DurableElectionState;
+
+impl RaftCheck for DurableElectionState {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, _: &CheckContext<'_>) -> Option<String> {
+        let RaftEvent::Transitioned { role, .. } = event.kind else { return None };
+        let RaftReplicaEvent { before, replica, .. } = event;
+        // Once the leader of an epoch is known, a vote in it may be dropped.
+        let has_found_leader = replica.voted.is_none() && replica.leader != before.leader;
+        let stands = matches!(role, RaftRole::Prospective | RaftRole::Candidate);
+        if stands && !replica.is_one_of(&replica.voters) {
+            Some("stands for election although it is not a voter".to_owned())
+        } else if replica.is_damaged && before.state.is_none() {
+            None
+        } else if replica.epoch < before.epoch {
+            Some(format!("went back from epoch {} to {}", before.epoch, replica.epoch))
+        } else {
+            let voted = before.voted.filter(|_| replica.epoch == before.epoch)?;
+            (replica.voted != Some(voted) && !has_found_leader)
+                .then(|| format!("has forgotten its vote for {voted} in epoch {}", replica.epoch))
+        }
+    }
+}
+
+/// RF-9: a leader adds or removes one voter at a time, and only when it has committed the last change
+/// and a record of its own epoch. So the majorities of consecutive sets overlap (KIP-853).
+///
+/// To break it: accept a second change while the first one waits.
+#[derive(Default)]
+pub struct SingleVoterChanges {
+    last_changes: SortedMap<LeaderEpoch, Offset>,
+}
+
+impl RaftCheck for SingleVoterChanges {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, _: &CheckContext<'_>) -> Option<String> {
+        let RaftEvent::VotersChanged { voters, appended_at } = event.kind else { return None };
+        let (leader, old) = (event.replica, &event.before.voters);
+        let offset = appended_at.filter(|_| leader.leads())?;
+        let shared = voters.iter().filter(|voter| old.contains(voter)).count();
+        if leader.high_watermark <= self.last_changes.insert(leader.epoch, offset) {
+            return Some(format!("changes uncommitted voters at offset {offset}"));
+        }
+        (voters.len() + old.len() - 2 * shared > 1)
+            .then(|| format!("changes several voters at offset {offset}"))
+    }
+}
+
+/// Whether a replica that uses pre-vote has just begun an election.
+fn stands_after_pre_vote(event: RaftReplicaEvent<'_>) -> bool {
+    matches!(event.kind, RaftEvent::Transitioned { role: RaftRole::Candidate, .. })
+        && event.before.state.is_some()
+        && event.replica.config.mechanisms.pre_vote == PreVote::On
+}
+
+/// RF-10: with pre-vote, only a voter with the pre-votes of a majority begins an election. So the
+/// epoch stands still while no majority is connected (KIP-996).
+///
+/// To break it: become a candidate when the pre-vote times out.
+#[derive(Default)]
+pub struct PreVoteMajority {
+    pre_votes: GrantedVotes,
+}
+
+impl RaftCheck for PreVoteMajority {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+        let RaftReplicaEvent { before, replica, kind } = event;
+        if let RaftEvent::PreVoteGranted { candidate, epoch } = kind {
+            self.pre_votes.insert((*epoch, *candidate, replica.id));
+        }
+        let is_premature = stands_after_pre_vote(event)
+            && !cx.state.raft.is_majority(&replica.voters, &|_, it| {
+                it.id == replica.id || self.pre_votes.contains(&(before.epoch, replica.id, it.id))
+            });
+        is_premature
+            .then(|| format!("begins epoch {} without the pre-votes of a majority", replica.epoch))
+    }
+}
+
+/// RF-11: with pre-vote, nobody begins an election if the leader and its fetching followers have been
+/// a majority ever since it asked for pre-votes (StableLeadership, here in every run).
+///
+/// To break it: let followers grant pre-votes.
+pub struct StableLeadership;
+
+impl RaftCheck for StableLeadership {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+        let before = event.before;
+        let is_disruptive = stands_after_pre_vote(event)
+            && cx.state.raft.is_majority(&before.voters, &|_, it| {
+                it.appends_since.is_some_and(|since| since < before.state_since)
+            });
+        is_disruptive
+            .then(|| format!("ends epoch {}, whose leader still has a majority", before.epoch))
+    }
+}

@@ -1,0 +1,157 @@
+//! Checks of the metadata log: what is committed, and that it stays.
+
+use kafka_wire::id::{BrokerId, Offset};
+use kraft::raft::{RaftEvent, RaftRole};
+use machine::{SortedMap, SortedSet};
+
+use crate::check::{CheckContext, RaftCheck, RaftReplicaEvent};
+
+/// RF-3: a new leader has all committed records (LeaderCompleteness, Durability).
+///
+/// To break it: vote without comparing logs. Kafka itself breaks it if a voter of a static quorum
+/// returns with an empty disk, and votes before it has caught up.
+pub struct QuorumLeaderCompleteness;
+
+impl RaftCheck for QuorumLeaderCompleteness {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+        let (raft, leader) = (&cx.state.raft, event.replica);
+        let (committed, end, epoch) = (raft.committed(), leader.end(), leader.epoch);
+        let mut message = match event.kind {
+            RaftEvent::Transitioned { role: RaftRole::Leader, .. }
+                if epoch > committed.epoch && !raft.contains(end, committed) =>
+            {
+                format!("leads epoch {epoch} with a log up to {end}, but {committed} is committed")
+            }
+            RaftEvent::HighWatermarkMoved(_) if raft.has_lost_metadata() => {
+                format!("replaces committed metadata in epoch {epoch}")
+            }
+            _ => return None,
+        };
+        if let Some((_, damaged)) = raft.controllers().find(|(_, it)| it.is_damaged) {
+            message += &format!("; node {} had lost data from its disk", damaged.id);
+        }
+        Some(message)
+    }
+}
+
+/// RF-4: a majority of the leader's current voters has flushed what it commits
+/// (MajorityReachedHighWatermark). Kafka makes one exception: an only voter commits first.
+///
+/// To break it: fetch before the flush.
+pub struct MajorityReachedHighWatermark;
+
+impl RaftCheck for MajorityReachedHighWatermark {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+        let (raft, leader) = (&cx.state.raft, event.replica);
+        let (RaftEvent::HighWatermarkMoved(offset), true) = (event.kind, leader.leads()) else {
+            return None;
+        };
+        let committed = raft.prefix(leader.end(), *offset);
+        let is_durable = raft.is_majority(&leader.voters, &|_, voter| {
+            voter.is_damaged
+                || raft.contains(voter.flushed, committed)
+                || (voter.id == leader.id && leader.voters.len() == 1)
+        });
+        (!is_durable).then(|| format!("commits {committed}, which no majority has flushed"))
+    }
+}
+
+/// RF-5: a high watermark only rises, inside the log (MonotonicHighWatermark). A leader's is in its
+/// own epoch, and so above that of all earlier leaders.
+///
+/// To break it: commit records of earlier epochs by counting their replicas.
+pub struct MonotonicHighWatermark;
+
+impl RaftCheck for MonotonicHighWatermark {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+        let RaftEvent::HighWatermarkMoved(offset) = *event.kind else { return None };
+        let (replica, old) = (event.replica, event.before.high_watermark.unwrap_or_default());
+        let (end, epoch) = (replica.end(), replica.epoch);
+        if !(old..=end.offset).contains(&offset) {
+            return Some(format!("moves its high watermark from {old} to {offset}, with {end}"));
+        }
+        (replica.leads() && cx.state.raft.prefix(end, offset).epoch != epoch)
+            .then(|| format!("commits offset {offset} without a record of its epoch {epoch}"))
+    }
+}
+
+/// RF-6: a follower appends a batch as its leader wrote it, and after the same records (LogMatching).
+/// What it takes for committed is committed (ConsistentCommittedData).
+///
+/// To break it: ignore the last epoch in fetches.
+pub struct MetadataLogMatching;
+
+impl RaftCheck for MetadataLogMatching {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+        let (raft, before) = (&cx.state.raft, event.before.end());
+        match *event.kind {
+            RaftEvent::AppendedAsFollower { end, crc } => (raft.written_batch(end)
+                != Some((before, crc)))
+            .then(|| format!("has another log than its leader: {end} follows {before}")),
+            RaftEvent::HighWatermarkMoved(offset) => {
+                let applied = raft.prefix(before, offset);
+                (!raft.is_committed(applied)).then(|| format!("applies the uncommitted {applied}"))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// RF-7: a replica never truncates below its high watermark (KAFKA-12460), and finds what it had
+/// flushed of that after a restart.
+///
+/// To break it: empty the log when it has diverged.
+pub struct CommittedMetadataStays;
+
+impl RaftCheck for CommittedMetadataStays {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, _: &CheckContext<'_>) -> Option<String> {
+        let (before, end) = (event.before, event.replica.log_end);
+        let kept = match event.kind {
+            RaftEvent::Truncated { .. } | RaftEvent::SnapshotFetched(_) => before.high_watermark?,
+            RaftEvent::Recovered(_) if !before.is_damaged => {
+                before.high_watermark?.min(before.flushed.offset)
+            }
+            _ => return None,
+        };
+        (end < kept).then(|| format!("has lost the committed offsets from {end} to {kept}"))
+    }
+}
+
+/// RF-8: snapshots are committed, and a log starts at one (SnapshotAtLogStart). A leader whose
+/// controller is active loads none (LeaderNeverLoadSnapshot).
+///
+/// To break it: let retention delete records that no snapshot contains.
+#[derive(Default)]
+pub struct SnapshotAtLogStart {
+    snapshots: SortedSet<(BrokerId, Offset)>,
+    /// Whether the last commit of a replica was a leader's, and not its first one.
+    is_active: SortedMap<BrokerId, bool>,
+}
+
+impl RaftCheck for SnapshotAtLogStart {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+        let (before, node) = (event.before, event.replica.id);
+        match event.kind {
+            RaftEvent::Recovered(recovered) => {
+                self.snapshots.extend(recovered.snapshots.iter().map(|id| (node, id.offset)));
+                None
+            }
+            RaftEvent::HighWatermarkMoved(_) => {
+                self.is_active.insert(node, before.leads() && before.high_watermark.is_some());
+                None
+            }
+            RaftEvent::SnapshotCreated(id) | RaftEvent::SnapshotFetched(id) => {
+                self.snapshots.insert((node, id.offset));
+                (!cx.state.raft.is_committed(*id))
+                    .then(|| format!("has a snapshot at the uncommitted {id}"))
+            }
+            RaftEvent::SnapshotLoaded(id) if self.is_active.get(&node) == Some(&true) => {
+                Some(format!("loads the snapshot at {id} while it leads"))
+            }
+            RaftEvent::LogStartMoved(start) if !self.snapshots.contains(&(node, *start)) => {
+                Some(format!("has no snapshot at its log start {start}"))
+            }
+            _ => None,
+        }
+    }
+}
