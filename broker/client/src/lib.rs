@@ -185,6 +185,8 @@ pub enum Command {
     },
     /// `kafka-topics --delete`
     DeleteTopic { topic: String },
+    /// `kafka-topics --list`
+    ListTopics,
     /// `kafka-topics --describe`, without a topic for all
     DescribeTopic { topic: Option<String> },
     /// `kafka-topics --alter --partitions`

@@ -44,6 +44,8 @@ pub struct Producer {
     next_partition: i32,
     /// When a queued batch may be sent.
     next_drain_at: Instant,
+    /// The end of the back-off after a broker had no producer id.
+    next_init_at: Instant,
     acked: u64,
     injected_defects: InjectedDefects,
 }
@@ -90,6 +92,7 @@ impl Producer {
             next_batch: 0,
             next_partition: 0,
             next_drain_at: Instant::NEVER,
+            next_init_at: Instant::NEVER,
             acked: 0,
             injected_defects: client.injected_defects,
             config,
@@ -162,7 +165,8 @@ impl Producer {
         self.client.maybe_update_metadata(cx);
         let is_idle = self.is_blocked || self.is_done();
         let next_batch_at = if is_idle { Instant::NEVER } else { self.next_batch_at };
-        let next = next_batch_at.min(self.next_drain_at).min(transactions_at);
+        let next =
+            next_batch_at.min(self.next_drain_at).min(transactions_at).min(self.next_init_at);
         next.min(self.accumulator.expires_at()).min(self.client.wake_at())
     }
 
@@ -248,6 +252,10 @@ impl Producer {
         if manager.has_producer_id() || manager.is_initializing || self.transactions.is_some() {
             return;
         }
+        if self.next_init_at != Instant::NEVER && self.next_init_at > cx.now() {
+            return;
+        }
+        self.next_init_at = Instant::NEVER;
         if let Some(node) = self.client.least_loaded_node(cx)
             && self.client.is_ready(node, cx)
         {
@@ -430,6 +438,8 @@ impl Producer {
                     manager.is_initializing = false;
                     if response.error_code == error::NONE {
                         manager.set_producer_id(response.producer_id.0, response.producer_epoch);
+                    } else if response.error_code == error::COORDINATOR_LOAD_IN_PROGRESS {
+                        self.next_init_at = cx.now() + self.config.retry_backoff;
                     }
                 }
                 return;

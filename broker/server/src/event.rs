@@ -36,9 +36,18 @@ pub enum BrokerEvent {
         replicas: Arc<[RecoveredLog]>,
     },
     StartupFailed(String),
-    /// The znode below `/brokers/ids` was created. The epoch is its czxid.
+    /// The znode below `/brokers/ids` was created, or a KRaft controller has registered the broker.
     Registered {
         epoch: BrokerEpoch,
+    },
+    /// `attempt` counts the failures in a row. Without an answer, `error` is REQUEST_TIMED_OUT.
+    RegistrationFailed {
+        error: i16,
+        attempt: u32,
+    },
+    HeartbeatFailed {
+        error: i16,
+        attempt: u32,
     },
     /// The broker answers requests from now on.
     Serving,
@@ -181,7 +190,7 @@ pub enum BrokerEvent {
         partition: TopicPartition,
         offset: Offset,
     },
-    /// `zk_version` is the expected version of the state znode.
+    /// `zk_version` is the expected partition epoch: with ZooKeeper, the state znode's version.
     IsrUpdateRequested {
         partition: TopicPartition,
         isr: Arc<[BrokerId]>,
@@ -439,6 +448,8 @@ impl machine::Event for BrokerEvent {
             | Self::Checkpointed { .. }
             | Self::SegmentRolled { .. } => Level::Debug,
             Self::Controller(event) => event.level(),
+            Self::RegistrationFailed { attempt: 2.., .. }
+            | Self::HeartbeatFailed { attempt: 2.., .. } => Level::Debug,
             Self::GroupsLoaded { groups, .. } if groups.is_empty() => Level::Debug,
             Self::Group(
                 _,
@@ -490,7 +501,15 @@ impl fmt::Display for BrokerEvent {
             }
             Self::StartupFailed(reason) => write!(f, "fails to start: {reason}"),
             Self::Registered { epoch } => {
-                write!(f, "registers in ZooKeeper (broker epoch {epoch})")
+                write!(f, "registers (broker epoch {epoch})")
+            }
+            Self::RegistrationFailed { error, .. } => write!(
+                f,
+                "cannot register with the controller: {}",
+                kafka_wire::error::name(*error)
+            ),
+            Self::HeartbeatFailed { error, .. } => {
+                write!(f, "cannot renew its session: {}", kafka_wire::error::name(*error))
             }
             Self::Serving => f.write_str("serves requests"),
             Self::ShuttingDown { controlled: true } => f.write_str("starts a controlled shutdown"),
@@ -579,14 +598,14 @@ impl fmt::Display for BrokerEvent {
                 write!(f, "sets the log start offset of {partition} to {offset}")
             }
             Self::IsrUpdateRequested { partition, isr, .. } => {
-                write!(f, "asks ZooKeeper to set the ISR of {partition} to {}", Ids(isr))
+                write!(f, "asks to set the ISR of {partition} to {}", Ids(isr))
             }
             Self::IsrUpdated { partition, isr, .. } => {
                 write!(f, "sets the ISR of {partition} to {}", Ids(isr))
             }
             Self::IsrUpdateRejected { partition, zk_version } => write!(
                 f,
-                "cannot change the ISR of {partition}: ZooKeeper has another version than \
+                "cannot change the ISR of {partition}: its state has another version than \
                  {zk_version}"
             ),
             Self::IsrUpdatePending { partition } => {

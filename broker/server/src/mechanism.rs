@@ -82,6 +82,7 @@ pub enum HighWatermarkUnderMinIsr {
     #[default]
     Advances,
     /// Since 3.7 (KAFKA-15583, for KIP-966): nothing is committed until the ISR has grown again.
+    /// The minimum is at most the number of replicas, also for producers.
     Stays,
 }
 
@@ -147,6 +148,30 @@ pub enum ProducerRetention {
     /// continue.
     #[default]
     UntilExpiration,
+}
+
+/// Where a broker gets its blocks of producer ids.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ProducerIdAllocation {
+    /// Up to 2.8: one at startup, and the next when it is used up. Requests wait for it.
+    #[default]
+    FromZookeeper,
+    /// Since 3.0 (KIP-730), and always with KRaft: the first one when a producer asks, the others
+    /// in advance. Since 3.6 (KAFKA-14694), producers are told to try again in the meantime.
+    FromController,
+}
+
+/// When a KRaft broker repeats a registration or a heartbeat that has failed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum HeartbeatRetry {
+    /// Up to 4.0: after 0.1, 0.2, 0.4 s and so on, up to `broker.session.timeout.ms`. A request
+    /// fails after half of that. So a living broker can miss the session of a new controller.
+    ExponentialBackoff,
+    /// Since 4.1 (KAFKA-19294): both the pause and the timeout are `broker.heartbeat.interval.ms`.
+    #[default]
+    AtInterval,
 }
 
 /// A deliberate defect, and the check that detects it.
@@ -414,6 +439,8 @@ pub struct Mechanisms {
     pub high_watermark_under_min_isr: HighWatermarkUnderMinIsr,
     pub partition_increase: PartitionIncrease,
     pub producer_retention: ProducerRetention,
+    pub producer_id_allocation: ProducerIdAllocation,
+    pub heartbeat_retry: HeartbeatRetry,
     pub injected_defects: SortedSet<InjectedDefect>,
 }
 
@@ -437,6 +464,11 @@ impl Mechanisms {
             Preset::V3_9 | Preset::V4_0 | Preset::V4_1 => Self {
                 isr_expand: IsrExpand::IfEligible,
                 high_watermark_under_min_isr: HighWatermarkUnderMinIsr::Stays,
+                producer_id_allocation: ProducerIdAllocation::FromController,
+                heartbeat_retry: match preset {
+                    Preset::V4_1 => HeartbeatRetry::AtInterval,
+                    _ => HeartbeatRetry::ExponentialBackoff,
+                },
                 ..v2_8
             },
             Preset::V2_8 => v2_8,

@@ -1,10 +1,9 @@
-//! The cluster metadata that a broker receives from the controller with UpdateMetadata requests
-//! (`MetadataCache`).
+//! The cluster metadata that a broker has learned from its control plane (`MetadataCache`).
 use std::sync::Arc;
 
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::update_metadata_request::UpdateMetadataPartitionState;
-use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition};
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition, Uuid};
 use machine::SortedMap;
 
 use crate::config::Endpoint;
@@ -25,10 +24,15 @@ pub struct PartitionMetadata {
 
 #[derive(Clone, Debug, Default)]
 pub struct MetadataCache {
+    pub cluster_id: String,
     pub controller: Option<BrokerId>,
     /// Live brokers with their endpoints and racks.
     pub brokers: SortedMap<BrokerId, (Vec<Endpoint>, Option<String>)>,
     pub topics: SortedMap<Arc<str>, SortedMap<i32, PartitionMetadata>>,
+    /// Since 2.8 (KIP-516).
+    pub topic_ids: SortedMap<Arc<str>, Uuid>,
+    /// The registrations of live brokers, where they are known; `None` in a controlled shutdown.
+    pub broker_epochs: SortedMap<BrokerId, Option<BrokerEpoch>>,
 }
 
 impl MetadataCache {
@@ -41,6 +45,22 @@ impl MetadataCache {
 
     pub fn is_alive(&self, broker: BrokerId) -> bool {
         self.brokers.contains_key(&broker)
+    }
+
+    /// Whether a follower that has fetched in this registration may join an ISR
+    /// (`Partition.isReplicaIsrEligible`).
+    pub fn is_isr_eligible(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
+        match self.broker_epochs.get(&broker) {
+            Some(known) => {
+                known.is_some_and(|known| epoch == known || epoch == BrokerEpoch::UNKNOWN)
+            }
+            None => self.is_alive(broker),
+        }
+    }
+
+    /// `ZERO` if the topic has none.
+    pub fn topic_id(&self, topic: &str) -> Uuid {
+        self.topic_ids.get(topic).copied().unwrap_or_default()
     }
 
     pub fn partition_metadata(&self, topic: &str, partition: i32) -> Option<&PartitionMetadata> {
@@ -57,10 +77,14 @@ impl MetadataCache {
             self.update_partition(&partition.topic_name.0, partition, &mut gone);
         }
         for topic in &request.topic_states {
+            if !topic.topic_id.is_nil() {
+                self.topic_ids.insert(topic.topic_name.as_str().into(), topic.topic_id.into());
+            }
             for partition in &topic.partition_states {
                 self.update_partition(&topic.topic_name.0, partition, &mut gone);
             }
         }
+        self.topic_ids.retain(|topic, _| self.topics.contains_key(topic));
         gone
     }
 

@@ -136,13 +136,13 @@ pub struct SocketServer {
 }
 
 impl SocketServer {
-    pub fn new(config: &KafkaConfig) -> Self {
+    pub fn new(config: &KafkaConfig, api_versions: ApiVersionRanges) -> Self {
         let named = |endpoint: &Endpoint| (endpoint.clone(), Arc::from(endpoint.name.as_str()));
         Self {
             listeners: config.listeners.iter().map(named).collect(),
             max_request_bytes: config.request_bytes_max,
             preset: config.preset,
-            api_versions: ApiVersionRanges::for_zookeeper_broker(config.preset),
+            api_versions,
             processing_requests: false,
             connections: SortedMap::new(),
             request_queue: VecDeque::new(),
@@ -166,8 +166,8 @@ impl SocketServer {
         Self {
             listener_names: &CONTROLLER_LISTENER_NAMES,
             raft_requests: Some(VecDeque::new()),
-            api_versions: ApiVersionRanges::for_controller(config.preset),
-            ..Self::new(&config)
+
+            ..Self::new(&config, ApiVersionRanges::for_controller(config.preset))
         }
     }
 

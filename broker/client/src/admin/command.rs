@@ -74,7 +74,7 @@ impl CommandExecution {
     /// The name of the call in `KafkaAdminClient`.
     pub fn call_name(&self, call: Call) -> &'static str {
         match (call, &self.command) {
-            (Call::ListTopics, _) => "listTopics",
+            (Call::ListTopics, _) | (_, Command::ListTopics) => "listTopics",
             (Call::DescribeConfigs, _) => "describeConfigs",
             (Call::DescribeTopics, _) | (_, Command::DescribeTopic { .. }) => "describeTopics",
             (_, Command::CreateTopic { .. }) => "createTopics",
@@ -233,7 +233,7 @@ impl CommandExecution {
                 }
                 request.into()
             }
-            Command::DescribeTopic { .. } => unreachable!("describing ends with DescribeTopics"),
+            Command::ListTopics | Command::DescribeTopic { .. } => unreachable!("they only read"),
         }
     }
 
@@ -294,6 +294,9 @@ impl CommandExecution {
             Command::CreateTopic { topic, .. } if names.contains(topic) => NextAction::Failed(
                 CommandError::illegal_argument(format!("Topic {topic} already exists")),
             ),
+            Command::ListTopics => {
+                NextAction::Done(names.into_iter().map(|name| name + "\n").collect())
+            }
             Command::CreateTopic { .. } => NextAction::Call(Call::Execute),
             Command::DeleteTopic { topic }
             | Command::AddPartitions { topic, .. }
@@ -405,6 +408,7 @@ pub fn summary(command: &Command) -> String {
         Command::DeleteTopic { topic } => format!("delete topic {topic}"),
         Command::DescribeTopic { topic: Some(topic) } => format!("describe topic {topic}"),
         Command::ReassignPartitions { topic, .. } => format!("reassign partitions of {topic}"),
+        Command::ListTopics => "list topics".into(),
         Command::DescribeTopic { topic: None } => "describe all topics".into(),
         Command::AddPartitions { topic, partitions } => {
             format!("increase topic {topic} to {partitions} partitions")

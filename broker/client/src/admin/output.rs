@@ -199,6 +199,7 @@ pub fn failure_output(
     let text = match command {
         Command::CreateTopic { .. }
         | Command::DeleteTopic { .. }
+        | Command::ListTopics
         | Command::DescribeTopic { .. }
         | Command::AddPartitions { .. } => format!(
             "Error while executing topic command : {message}\n\

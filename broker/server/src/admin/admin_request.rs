@@ -23,7 +23,23 @@ pub struct AdminDependencies<'a> {
     pub metadata_cache: &'a MetadataCache,
     /// If false, topics are neither created nor deleted (NOT_CONTROLLER).
     pub is_controller: bool,
-    pub cluster_id: &'a str,
+}
+
+/// What Metadata, FindCoordinator and DescribeConfigs need from the control plane.
+pub trait TopicStore {
+    /// How many brokers can get the replicas of a new topic.
+    fn usable_brokers(&self, metadata: &MetadataCache) -> usize;
+    fn create_topic(&mut self, topic: AutoCreatedTopic) -> Operation;
+    /// Results in [`OperationResult::Config`].
+    fn read_config(&self, topic: &str) -> Operation;
+}
+
+/// A topic that is created because a client wants to use it.
+pub struct AutoCreatedTopic {
+    pub name: String,
+    pub partitions: i32,
+    pub factor: i32,
+    pub overrides: TopicConfigOverrides,
 }
 
 /// What is available to a request when it begins.
@@ -32,6 +48,7 @@ pub struct RequestContext<'a, 'c> {
     pub config: &'a Arc<KafkaConfig>,
     pub metadata_cache: &'a MetadataCache,
     pub is_controller: bool,
+    pub store: &'a mut dyn TopicStore,
     /// The number of live brokers when it was last reported that they are too few for the offsets
     /// topic.
     pub reported_too_few_brokers: &'a mut [Option<u32>; 2],
@@ -45,8 +62,8 @@ pub enum OperationResult {
     /// A topic was created or got more partitions: its whole assignment, and the topic's own config
     /// if it is new.
     Partitions(ReplicaAssignment, TopicConfigOverrides),
-    /// The topic's own config.
-    Config(TopicConfigOverrides),
+    /// The topic's own config, and the dynamic defaults of the cluster.
+    Config(TopicConfigOverrides, TopicConfigOverrides),
 }
 
 pub type TopicConfigOverrides = SortedMap<String, String>;
@@ -161,7 +178,7 @@ pub struct AdminRequest {
 
 /// Builds the response from the results, which are in the order of the operations.
 pub type Responder =
-    Box<dyn FnOnce(Vec<ResourceResult>, &KafkaConfig, &AdminDependencies<'_>) -> Response + Send>;
+    Box<dyn FnOnce(Vec<ResourceResult>, &KafkaConfig, &MetadataCache) -> Response + Send>;
 
 /// The error code and message for a response.
 pub fn error_and_message<T>(result: &Result<T, ApiError>) -> (i16, Option<StrBytes>) {

@@ -34,6 +34,7 @@ const BROKER: i8 = 4;
 
 /// `ConfigSource`
 const TOPIC_CONFIG: i8 = 1;
+const DYNAMIC_DEFAULT_BROKER_CONFIG: i8 = 3;
 const STATIC_BROKER_CONFIG: i8 = 4;
 const DEFAULT_CONFIG: i8 = 5;
 
@@ -63,7 +64,11 @@ pub fn describe_configs(
             let results = results.into_iter().zip(wanted).map(|((name, result), (kind, keys))| {
                 let (code, message) = error_and_message(&result);
                 let entries = match result {
-                    Ok(OperationResult::Config(own)) => topic_config_entries(&own, config),
+                    Ok(OperationResult::Config(own, defaults)) => {
+                        let mut entries = topic_config_entries(&own, config);
+                        entries.iter_mut().for_each(|entry| entry.inherit(&defaults));
+                        entries
+                    }
                     // An empty name means the cluster-wide defaults of brokers, which are always
                     // empty here.
                     Ok(_) if !name.is_empty() => broker_config_entries(config),
@@ -95,7 +100,7 @@ fn describe(resource: &DescribeConfigsResource, context: &RequestContext<'_, '_>
             if !context.metadata_cache.topics.contains_key(name) {
                 return ZkCall::Done(Err(error::UNKNOWN_TOPIC_OR_PARTITION.into()));
             }
-            return read_topic_config(name, |own| done(OperationResult::Config(own)));
+            return context.store.read_config(name);
         }
         BROKER if name.is_empty() || name.parse() == Ok(id.0) => {
             return done(OperationResult::Done);
@@ -111,7 +116,7 @@ fn describe(resource: &DescribeConfigsResource, context: &RequestContext<'_, '_>
     failed(error::INVALID_REQUEST, message)
 }
 
-fn read_topic_config(
+pub fn read_topic_config(
     topic: &str,
     then: impl FnOnce(TopicConfigOverrides) -> Operation + Send + 'static,
 ) -> Operation {
@@ -135,6 +140,15 @@ pub struct ConfigEntry {
 }
 
 impl ConfigEntry {
+    /// A dynamic default of the cluster comes after the topic's own value, and before all others.
+    fn inherit(&mut self, defaults: &TopicConfigOverrides) {
+        if let Some(value) = defaults.get(self.name) {
+            let place = usize::from(self.source == TOPIC_CONFIG);
+            self.synonyms.insert(place, (self.name, value.clone(), DYNAMIC_DEFAULT_BROKER_CONFIG));
+            (self.value, self.source) = (Some(self.synonyms[0].1.clone()), self.synonyms[0].2);
+        }
+    }
+
     fn describe(self, version: i16, with_synonyms: bool) -> DescribeConfigsResourceResult {
         let mut result = DescribeConfigsResourceResult::default()
             .with_name(StrBytes::from_static_str(self.name))

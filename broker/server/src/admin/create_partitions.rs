@@ -119,8 +119,7 @@ impl NewPartitions {
                 }
                 match self.assign(&brokers, &existing) {
                     Ok(new) => {
-                        let ongoing = found.map(|(json, _)| znode::reassignments_from_json(json));
-                        self.write(existing, new, &ongoing.unwrap_or_default(), version)
+                        self.write(existing, new, found.map_or(&[], |(json, _)| json), version)
                     }
                     Err(error) => ZkCall::Done(Err(error)),
                 }
@@ -218,7 +217,7 @@ impl NewPartitions {
         self,
         existing: ReplicaAssignment,
         new: ReplicaAssignment,
-        ongoing: &znode::Reassignments,
+        old_json: &[u8],
         version: i32,
     ) -> Operation {
         let mut all = existing;
@@ -226,7 +225,9 @@ impl NewPartitions {
         if self.reassigns {
             all.values_mut().for_each(|replicas| replicas.rotate_left(1));
         }
-        let json = znode::reassigning_topic_json(&all, ongoing, self.preset);
+        let (id, ongoing) =
+            (znode::topic_id_from_json(old_json), znode::reassignments_from_json(old_json));
+        let json = znode::reassigning_topic_json(id, &all, &ongoing, self.preset);
         if self.validate_only {
             return done(OperationResult::Partitions(all, SortedMap::new()));
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::Preset;
-use kafka_wire::id::BrokerId;
+use kafka_wire::id::{BrokerId, Uuid};
 use kafka_wire::{ApiError, error};
 use m::create_topics_request::CreatableTopic;
 use m::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
@@ -13,9 +13,9 @@ use machine::SortedMap;
 use zookeeper::error_code::{NO_NODE, NODE_EXISTS};
 
 use super::admin_request::{
-    AdminRequest, Operation, OperationResult, RequestContext, ResourceResult, TopicConfigOverrides,
-    controller_operations, done, error_and_message, failed, registered_brokers,
-    set_or_create_config, write_znode, zk_failed,
+    AdminRequest, AutoCreatedTopic, Operation, OperationResult, RequestContext, ResourceResult,
+    TopicConfigOverrides, controller_operations, done, error_and_message, failed,
+    registered_brokers, set_or_create_config, write_znode, zk_failed,
 };
 use super::configs::topic_config_entries;
 use super::replica_assignment::{
@@ -45,14 +45,18 @@ pub fn create_topics(
             let assignment = requested_assignment(topic, context)?;
             let name = topic.name.to_string();
             let preset = context.config.preset;
-            Ok(NewTopic { name, config, assignment, validate_only, preset }.create())
+            let id = new_topic_id(preset, context.cx);
+            Ok(NewTopic { name, id, config, assignment, validate_only, preset }.create())
         },
     );
     AdminRequest {
         operations,
         timeout_ms: (!validate_only).then_some(body.timeout_ms),
-        respond: Box::new(move |results, config, _| {
-            let topics = results.into_iter().map(|result| topic_result(result, version, config));
+        respond: Box::new(move |results, config, cache| {
+            let topics = results.into_iter().map(|result| {
+                let id = if result.1.is_ok() { cache.topic_id(&result.0) } else { Uuid::ZERO };
+                topic_result(result, version, config).with_topic_id(id.into())
+            });
             m::CreateTopicsResponse::default().with_topics(topics.collect()).into()
         }),
     }
@@ -130,16 +134,24 @@ fn assign_new_topic(
 }
 
 /// Creates a topic with the broker's defaults.
-pub fn auto_create_topic(name: String, config: Arc<KafkaConfig>) -> Operation {
-    let size = (config.num_partitions, config.replication_factor.into());
-    create_topic(name, size, SortedMap::new(), config)
+pub fn auto_create_topic(name: String, context: &mut RequestContext<'_, '_>) -> Operation {
+    let (partitions, factor) =
+        (context.config.num_partitions, context.config.replication_factor.into());
+    let overrides = SortedMap::new();
+    context.store.create_topic(AutoCreatedTopic { name, partitions, factor, overrides })
+}
+
+/// Topics have ids since 2.8 (KIP-516).
+fn new_topic_id(preset: Preset, cx: &mut BrokerContext<'_>) -> Uuid {
+    if preset >= Preset::V2_8 { Uuid::random(cx.rng("topic id")) } else { Uuid::ZERO }
 }
 
 /// Creates the topic in which groups or transactions are stored, if there are enough brokers
 /// (`KafkaApis.createInternalTopic`). Before 0.11 it got fewer replicas instead (KIP-115).
 pub fn create_internal_topic(name: &str, context: &mut RequestContext<'_, '_>) -> Operation {
     let KafkaConfig { group, transaction, .. } = &**context.config;
-    let alive = u32::try_from(context.metadata_cache.brokers.len()).unwrap_or(u32::MAX);
+    let alive =
+        u32::try_from(context.store.usable_brokers(context.metadata_cache)).unwrap_or(u32::MAX);
     let mut overrides = SortedMap::new();
     let mut set =
         |key: &str, value: &dyn ToString| overrides.insert(key.to_owned(), value.to_string());
@@ -170,15 +182,12 @@ pub fn create_internal_topic(name: &str, context: &mut RequestContext<'_, '_>) -
         }
         return ZkCall::Done(Err(error::COORDINATOR_NOT_AVAILABLE.into()));
     }
-    create_topic(name.to_owned(), (partitions, required), overrides, context.config.clone())
+    let (name, factor) = (name.to_owned(), required);
+    context.store.create_topic(AutoCreatedTopic { name, partitions, factor, overrides })
 }
 
-fn create_topic(
-    name: String,
-    (partitions, factor): (i32, i32),
-    overrides: TopicConfigOverrides,
-    config: Arc<KafkaConfig>,
-) -> Operation {
+pub fn create_topic(topic: AutoCreatedTopic, config: Arc<KafkaConfig>) -> Operation {
+    let AutoCreatedTopic { name, partitions, factor, overrides } = topic;
     ZkCall::request(get_children(znode::BROKER_IDS, false), move |reply, context| {
         if let Err(error) = reply {
             return zk_failed(error);
@@ -188,7 +197,8 @@ fn create_topic(
         match assign_new_topic(&brokers, partitions, factor, racks, &config, context.cx) {
             Ok(assignment) => {
                 let (config, preset) = (overrides, config.preset);
-                NewTopic { name, config, assignment, validate_only: false, preset }.create()
+                let id = new_topic_id(preset, context.cx);
+                NewTopic { name, id, config, assignment, validate_only: false, preset }.create()
             }
             Err(error) => ZkCall::Done(Err(error)),
         }
@@ -197,6 +207,7 @@ fn create_topic(
 
 struct NewTopic {
     name: String,
+    id: Uuid,
     config: TopicConfigOverrides,
     assignment: ReplicaAssignment,
     validate_only: bool,
@@ -244,11 +255,11 @@ impl NewTopic {
     }
 
     fn write(self) -> Operation {
-        let Self { name, config, assignment, validate_only, preset } = self;
+        let Self { name, id, config, assignment, validate_only, preset } = self;
         if let Some(error) = validate_replica_assignment(&assignment) {
             return ZkCall::Done(Err(error));
         }
-        let json = znode::topic_json(&assignment, preset);
+        let json = znode::reassigning_topic_json(id, &assignment, &SortedMap::new(), preset);
         let created = OperationResult::Partitions(assignment, config.clone());
         if validate_only {
             return done(created);

@@ -26,9 +26,9 @@ pub fn find_coordinator(
     AdminRequest {
         operations,
         timeout_ms: None,
-        respond: Box::new(move |results, _, dependencies| {
+        respond: Box::new(move |results, _, cache| {
             let failed = results.iter().find_map(|(_, result)| result.as_ref().err());
-            let cache = dependencies.metadata_cache;
+
             let leader = cache.topics.get(topic).and_then(|partitions| {
                 let count = i32::try_from(partitions.len()).ok()?;
                 let leader = partitions.get(&partition_for(&key, count))?.leader;

@@ -26,11 +26,12 @@ use crate::event::BrokerContext;
 use crate::metadata_cache::MetadataCache;
 use crate::replica::RequestId;
 use crate::zk::{CallContext, Continuation, RequestOwner, ZkCall, ZkError};
-use admin_request::{
-    AdminRequest, Operation, OperationResult, RequestContext, ResourceResult, Responder,
-};
+use admin_request::{AdminRequest, ResourceResult, Responder};
 
-pub use admin_request::{AdminDependencies, error_and_message};
+pub use admin_request::{
+    AdminDependencies, AutoCreatedTopic, Operation, OperationResult, RequestContext, TopicStore,
+    error_and_message,
+};
 pub use configs::{CHANGES_MAX, apply_changes};
 pub use create_topics::{created_topic_configs, requested_config};
 
@@ -101,6 +102,7 @@ impl AdminManager {
         let config = &self.config;
         let reported_too_few_brokers = &mut self.reported_too_few_brokers;
         let context = &mut RequestContext {
+            store: &mut ZkTopicStore(config),
             version,
             config,
             metadata_cache,
@@ -108,25 +110,8 @@ impl AdminManager {
             reported_too_few_brokers,
             cx,
         };
-        let request = match request {
-            Request::Metadata(body) => topic_metadata::metadata(&body, listener, context),
-            Request::FindCoordinator(body) => {
-                find_coordinator::find_coordinator(&body, listener, context)
-            }
-            Request::CreateTopics(body) => create_topics::create_topics(&body, context),
-            Request::CreatePartitions(body) => create_partitions::create_partitions(&body, context),
-            Request::DeleteTopics(body) => delete_topics::delete_topics(&body, context),
-            Request::DescribeConfigs(body) => configs::describe_configs(&body, context),
-            Request::AlterConfigs(body) => configs::alter_configs(&body, context),
-            Request::IncrementalAlterConfigs(body) => {
-                configs::incremental_alter_configs(body, context)
-            }
-            Request::DescribeAcls(_) => acls::describe_acls(),
-            Request::CreateAcls(body) => acls::create_acls(&body),
-            Request::DeleteAcls(body) => acls::delete_acls(&body),
-            other => unreachable!("{} is answered elsewhere", other.api().name()),
-        };
-        let AdminRequest { operations, timeout_ms, respond } = request;
+        let AdminRequest { operations, timeout_ms, respond } =
+            begin_request(request, listener, context);
         let (current, operations, results) = (String::new(), operations.into_iter(), Vec::new());
         let pending = PendingRequest { id, timeout_ms, respond, current, operations, results };
         self.advance(pending, None, dependencies, cx);
@@ -202,8 +187,66 @@ impl AdminManager {
                 }
             }
         }
-        let response = respond(results, &self.config, dependencies);
+        let response = respond(results, &self.config, dependencies.metadata_cache);
         self.outputs.push(AdminOutput::Response(id, response));
+    }
+}
+
+fn begin_request(
+    request: Request,
+    listener: &str,
+    context: &mut RequestContext<'_, '_>,
+) -> AdminRequest {
+    match request {
+        Request::Metadata(body) => topic_metadata::metadata(&body, listener, context),
+        Request::DescribeCluster(body) => {
+            topic_metadata::describe_cluster(&body, listener, context)
+        }
+        Request::FindCoordinator(body) => {
+            find_coordinator::find_coordinator(&body, listener, context)
+        }
+        Request::CreateTopics(body) => create_topics::create_topics(&body, context),
+        Request::CreatePartitions(body) => create_partitions::create_partitions(&body, context),
+        Request::DeleteTopics(body) => delete_topics::delete_topics(&body, context),
+        Request::DescribeConfigs(body) => configs::describe_configs(&body, context),
+        Request::AlterConfigs(body) => configs::alter_configs(&body, context),
+        Request::IncrementalAlterConfigs(body) => configs::incremental_alter_configs(body, context),
+        Request::DescribeAcls(_) => acls::describe_acls(),
+        Request::CreateAcls(body) => acls::create_acls(&body),
+        Request::DeleteAcls(body) => acls::delete_acls(&body),
+        other => unreachable!("{} is answered elsewhere", other.api().name()),
+    }
+}
+
+/// Answers a request that only reads, with a store that never has to wait.
+pub fn respond_at_once(
+    request: Request,
+    listener: &str,
+    context: &mut RequestContext<'_, '_>,
+) -> Response {
+    let AdminRequest { operations, respond, .. } = begin_request(request, listener, context);
+    let results = operations.into_iter().map(|(name, operation)| match operation {
+        ZkCall::Done(result) => (name, result),
+        ZkCall::Request(..) => unreachable!("the store answers at once"),
+    });
+    respond(results.collect(), context.config, context.metadata_cache)
+}
+
+struct ZkTopicStore<'a>(&'a Arc<KafkaConfig>);
+
+impl TopicStore for ZkTopicStore<'_> {
+    fn usable_brokers(&self, metadata: &MetadataCache) -> usize {
+        metadata.brokers.len()
+    }
+
+    fn create_topic(&mut self, topic: AutoCreatedTopic) -> Operation {
+        create_topics::create_topic(topic, self.0.clone())
+    }
+
+    fn read_config(&self, topic: &str) -> Operation {
+        configs::read_topic_config(topic, |own| {
+            ZkCall::Done(Ok(OperationResult::Config(own, SortedMap::new())))
+        })
     }
 }
 

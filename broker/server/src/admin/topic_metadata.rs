@@ -28,11 +28,21 @@ pub fn metadata(
     let version = context.version;
     // Version 0 cannot request an empty list of topics: it means all.
     let wanted = body.topics.as_deref().filter(|topics| version > 0 || !topics.is_empty());
-    let mut operations = Vec::new();
+    let (mut operations, mut unknown_ids) = (Vec::new(), Vec::new());
     let existing = wanted.map(|topics| {
         let mut seen = SortedSet::new();
-        let names = topics.iter().filter_map(|topic| topic.name.as_ref());
-        let mut names: Vec<_> = names.map(|name| name.to_string()).collect();
+        let mut names = Vec::new();
+        for topic in topics {
+            let mut ids = context.metadata_cache.topic_ids.iter();
+            if version < 12 || topic.topic_id.is_nil() {
+                names.extend(topic.name.as_ref().map(|name| name.to_string()));
+            } else if let Some((name, _)) = ids.find(|(_, id)| **id == topic.topic_id.into()) {
+                names.push(name.to_string());
+            } else {
+                let unknown = MetadataResponseTopic::default().with_topic_id(topic.topic_id);
+                unknown_ids.push(unknown.with_name(None).with_error_code(error::UNKNOWN_TOPIC_ID));
+            }
+        }
         names.retain(|name| seen.insert(name.clone()));
         let is_known = |name: &String| context.metadata_cache.topics.contains_key(name.as_str());
         let (existing, missing): (Vec<_>, Vec<_>) = names.into_iter().partition(is_known);
@@ -46,21 +56,51 @@ pub fn metadata(
     AdminRequest {
         operations,
         timeout_ms: None,
-        respond: Box::new(move |results, config, dependencies| {
-            let cache = dependencies.metadata_cache;
+        respond: Box::new(move |results, config, cache| {
             let view = ListenerMetadata { cache, listener, version, preset: config.preset };
             let mut topics: Vec<_> = match &existing {
                 None => cache.topics.keys().map(|name| view.topic(name)).collect(),
                 Some(existing) => existing.iter().map(|name| view.topic(name)).collect(),
             };
-            topics.extend(results.into_iter().map(missing_topic));
+            topics.extend(results.into_iter().map(missing_topic).chain(unknown_ids));
             m::MetadataResponse::default()
                 .with_brokers(view.brokers())
-                .with_cluster_id(Some(dependencies.cluster_id.to_owned().into()))
+                .with_cluster_id(Some(cache.cluster_id.clone().into()))
                 .with_controller_id(m::BrokerId(cache.controller.unwrap_or(BrokerId::NONE).0))
                 .with_topics(topics)
                 .into()
         }),
+    }
+}
+
+/// DescribeCluster (KIP-700): the same without topics.
+pub fn describe_cluster(
+    body: &m::DescribeClusterRequest,
+    listener: &str,
+    context: &RequestContext<'_, '_>,
+) -> AdminRequest {
+    let (cache, listener) = (context.metadata_cache, listener.to_owned());
+    let view = ListenerMetadata { cache, listener, version: 0, preset: context.config.preset };
+    let brokers = view.brokers().into_iter().map(|broker| {
+        m::describe_cluster_response::DescribeClusterBroker::default()
+            .with_broker_id(broker.node_id)
+            .with_host(broker.host)
+            .with_port(broker.port)
+            .with_rack(broker.rack)
+    });
+    let response = m::DescribeClusterResponse::default();
+    let response = match body.endpoint_type {
+        1 => response
+            .with_cluster_id(cache.cluster_id.clone().into())
+            .with_controller_id(cache.controller.unwrap_or(BrokerId::NONE).0.into())
+            .with_brokers(brokers.collect()),
+        2 => response.with_error_code(error::MISMATCHED_ENDPOINT_TYPE),
+        _ => response.with_error_code(error::UNSUPPORTED_ENDPOINT_TYPE),
+    };
+    AdminRequest {
+        operations: Vec::new(),
+        timeout_ms: None,
+        respond: Box::new(|_, _, _| response.into()),
     }
 }
 
@@ -70,7 +110,7 @@ fn create_if_allowed(name: &str, allowed: bool, context: &mut RequestContext<'_,
     }
     let allowed = allowed && context.config.auto_create_topics;
     if allowed {
-        return auto_create_topic(name.to_owned(), context.config.clone());
+        return auto_create_topic(name.to_owned(), context);
     }
     ZkCall::Done(Err(error::UNKNOWN_TOPIC_OR_PARTITION.into()))
 }
@@ -117,9 +157,11 @@ impl ListenerMetadata<'_> {
     fn topic(&self, name: &str) -> MetadataResponseTopic {
         match self.cache.topics.get(name) {
             None => named(name).with_error_code(error::UNKNOWN_TOPIC_OR_PARTITION),
-            Some(partitions) => named(name).with_partitions(
-                partitions.iter().map(|(id, state)| self.partition(*id, state)).collect(),
-            ),
+            Some(partitions) => {
+                named(name).with_topic_id(self.cache.topic_id(name).into()).with_partitions(
+                    partitions.iter().map(|(id, state)| self.partition(*id, state)).collect(),
+                )
+            }
         }
     }
 

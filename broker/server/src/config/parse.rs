@@ -13,7 +13,7 @@ use super::{
     ConfigError, ConfigWarning, GroupConfig, KafkaConfig, ProcessRoles, TransactionConfig,
     has_broker_key,
 };
-use crate::mechanism::{IsrWrite, Mechanisms};
+use crate::mechanism::{IsrWrite, Mechanisms, ProducerIdAllocation, Truncation};
 
 impl KafkaConfig {
     /// The config with these properties, and warnings about keys without effect. If a key is
@@ -391,13 +391,27 @@ impl BrokerProperties {
         if !id.is_some() {
             return Err(config_error("broker.id", "ids are not generated: set one"));
         }
+        let asks_for_ids =
+            mechanisms.producer_id_allocation == ProducerIdAllocation::FromController;
+        for (name, is_used, since) in [
+            ("truncation", mechanisms.truncation == Truncation::OnFetch, Preset::V2_8),
+            ("isr-write", mechanisms.isr_write == IsrWrite::AlterPartition, Preset::V2_8),
+            ("producer-id-allocation", asks_for_ids, Preset::V3_9),
+        ] {
+            let what = format!("this mechanism needs the requests of Kafka {since} or later");
+            require(!is_used || self.preset >= since, name, &what)?;
+        }
         let session = self.duration("zookeeper.session.timeout.ms");
         let seconds = self.number("leader.imbalance.check.interval.seconds");
         Ok(KafkaConfig {
             id,
             preset: self.preset,
             mechanisms: match self.roles() {
-                Some(_) => Mechanisms { isr_write: IsrWrite::AlterPartition, ..mechanisms },
+                Some(_) => Mechanisms {
+                    isr_write: IsrWrite::AlterPartition,
+                    producer_id_allocation: ProducerIdAllocation::FromController,
+                    ..mechanisms
+                },
                 None => mechanisms,
             },
             kraft_mechanisms: kraft::mechanism::Mechanisms::of(self.preset),

@@ -182,10 +182,18 @@ pub fn process_leader_and_isr_response(
     if response.error_code != error::NONE {
         return;
     }
+    // Since version 5, partitions are grouped by the ids of their topics.
+    let by_name = response.partition_errors.iter().map(|it| (it.topic_name.as_str().into(), it));
+    let mut errors: Vec<(std::sync::Arc<str>, _)> = by_name.collect();
+    for topic in &response.topics {
+        if let Some(name) = controller.context.topic_name(topic.topic_id.into()) {
+            errors.extend(topic.partition_errors.iter().map(|it| (name.clone(), it)));
+        }
+    }
     let failed = controller.context.replicas_on_offline_dirs.entry(broker).or_default();
     let mut newly_failed = Vec::new();
-    for partition in &response.partition_errors {
-        let name = TopicPartition::new(partition.topic_name.as_str(), partition.partition_index);
+    for (topic, partition) in errors {
+        let name = TopicPartition::new(topic, partition.partition_index);
         if partition.error_code == error::NONE {
             failed.remove(&name);
         } else if partition.error_code == error::KAFKA_STORAGE_ERROR && failed.insert(name.clone())

@@ -125,6 +125,7 @@ impl ControllerBrokerRequestBatch {
             let live = live.filter_map(|(id, live)| live_leader(*id, live, config));
             let topics = group_by_topic(roles).map(|(topic, roles)| {
                 LeaderAndIsrTopicState::default()
+                    .with_topic_id(context.topic_id(&topic).into())
                     .with_topic_name(topic)
                     .with_partition_states(roles)
             });
@@ -144,6 +145,7 @@ impl ControllerBrokerRequestBatch {
         if !brokers.is_empty() {
             let topics = group_by_topic(partitions).map(|(topic, partitions)| {
                 UpdateMetadataTopicState::default()
+                    .with_topic_id(context.topic_id(&topic).into())
                     .with_topic_name(topic)
                     .with_partition_states(partitions)
             });

@@ -2,7 +2,7 @@
 //! and the states of partitions and replicas. It does not access ZooKeeper and makes no decisions.
 use std::sync::Arc;
 
-use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, TopicPartition};
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, TopicPartition, Uuid};
 use machine::{SortedMap, SortedSet};
 
 use crate::event::Reassignment;
@@ -98,6 +98,7 @@ pub struct ControllerContext {
     pub shutting_down_brokers: SortedSet<BrokerId>,
     pub replicas_on_offline_dirs: SortedMap<BrokerId, SortedSet<TopicPartition>>,
     pub topics: SortedSet<Arc<str>>,
+    pub topic_ids: SortedMap<Arc<str>, Uuid>,
     pub partitions: SortedMap<TopicPartition, PartitionContext>,
     pub partitions_being_reassigned: SortedMap<TopicPartition, Reassignment>,
     pub topics_to_be_deleted: SortedSet<Arc<str>>,
@@ -125,6 +126,15 @@ impl ControllerContext {
 
     fn is_on_offline_dir(&self, broker: BrokerId, partition: &TopicPartition) -> bool {
         self.replicas_on_offline_dirs.get(&broker).is_some_and(|failed| failed.contains(partition))
+    }
+
+    /// `ZERO` if the topic has none.
+    pub fn topic_id(&self, topic: &str) -> Uuid {
+        self.topic_ids.get(topic).copied().unwrap_or_default()
+    }
+
+    pub fn topic_name(&self, id: Uuid) -> Option<&Arc<str>> {
+        self.topic_ids.iter().find(|(_, known)| **known == id).map(|(name, _)| name)
     }
 
     pub fn is_queued_for_deletion(&self, topic: &str) -> bool {
@@ -253,6 +263,7 @@ impl ControllerContext {
 
     pub fn remove_topic(&mut self, topic: &Arc<str>) {
         self.topics.remove(topic);
+        self.topic_ids.remove(topic);
         self.topics_to_be_deleted.remove(topic);
         self.topics_ineligible_for_deletion.remove(topic);
         let names: Vec<_> =

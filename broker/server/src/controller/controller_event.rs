@@ -37,6 +37,8 @@ pub enum ControllerEvent {
     /// The response to a request to delete replicas.
     StopReplicaResponseReceived(BrokerId, m::StopReplicaResponse),
     ControlledShutdown(RequestId, m::ControlledShutdownRequest),
+    /// With the version of the request.
+    AlterPartitionReceived(RequestId, m::AlterPartitionRequest, i16),
     ReplicaLeaderElection(ElectLeadersOperation),
     ApiPartitionReassignment(RequestId, m::AlterPartitionReassignmentsRequest),
     ListPartitionReassignments(RequestId, m::ListPartitionReassignmentsRequest),
@@ -83,6 +85,7 @@ impl ControllerEvent {
         matches!(
             self,
             Self::ControlledShutdown(..)
+                | Self::AlterPartitionReceived(..)
                 | Self::ReplicaLeaderElection(_)
                 | Self::ApiPartitionReassignment(..)
                 | Self::ListPartitionReassignments(..)
@@ -93,6 +96,9 @@ impl ControllerEvent {
     pub fn error_response(&self, error: i16) -> Option<ControllerOutput> {
         let (id, response) = match self {
             Self::ControlledShutdown(id, _) => (id, controlled_shutdown_response(error, [])),
+            Self::AlterPartitionReceived(id, ..) => {
+                (id, m::AlterPartitionResponse::default().with_error_code(error).into())
+            }
             Self::ApiPartitionReassignment(id, _) => {
                 let response = m::AlterPartitionReassignmentsResponse::default();
                 (id, response.with_error_code(error).with_error_message(None).into())

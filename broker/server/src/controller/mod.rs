@@ -7,6 +7,7 @@
 //! replicas; topic deletion; reassignment; the events that change brokers and topics; the
 //! controller election.
 
+mod alter_partition;
 mod broker_change;
 mod controller_broker_request_batch;
 mod controller_context;
@@ -24,6 +25,7 @@ mod topic_deletion_manager;
 
 use std::collections::VecDeque;
 
+use kafka_wire::id::BrokerId;
 use kafka_wire::{Request, Response, error};
 use machine::{Conn, Input, Instant};
 use zookeeper::wire::client::Response as ZkResponse;
@@ -77,6 +79,16 @@ impl Controller {
     /// Whether this broker is the controller, as far as it knows.
     pub fn is_active(&self) -> bool {
         self.state.is_active
+    }
+
+    /// Checks that this is the controller, and that a request comes from the current registration
+    /// of its broker. Returns the error code otherwise.
+    pub fn check_broker_epoch(&self, broker: BrokerId, epoch: i64) -> Result<(), i16> {
+        match self.state.context.live_brokers.get(&broker) {
+            _ if !self.is_active() => Err(error::NOT_CONTROLLER),
+            Some(live) if live.epoch.0 == epoch => Ok(()),
+            _ => Err(error::STALE_BROKER_EPOCH),
+        }
     }
 
     /// Whether this connection belongs to a channel of the controller.
@@ -263,6 +275,14 @@ impl Controller {
                     self.respond_with_error(error);
                 }
             }
+            AlterPartitionReceived(id, request, version) => match self
+                .check_broker_epoch(BrokerId(request.broker_id.0), request.broker_epoch)
+            {
+                Ok(()) => {
+                    alter_partition::process_alter_partition(&mut self.state, id, &request, version)
+                }
+                Err(error) => self.respond_with_error(error),
+            },
             ReplicaLeaderElection(operation) => {
                 replica_leader_election::process_replica_leader_election(state, operation);
             }

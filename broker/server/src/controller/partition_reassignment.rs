@@ -302,7 +302,9 @@ fn store_assignment(
         let mut ongoing = znode::reassignments_from_json(json);
         partitions.insert(name.partition, replicas.clone());
         ongoing.insert(name.partition, change.clone());
-        let json = znode::reassigning_topic_json(&partitions, &ongoing, controller.config.preset);
+        let id = znode::topic_id_from_json(json);
+        let json =
+            znode::reassigning_topic_json(id, &partitions, &ongoing, controller.config.preset);
         // ZooKeeper would close the connection at every attempt.
         if json.len() + 1024 >= MAX_REQUEST_FRAME {
             return;

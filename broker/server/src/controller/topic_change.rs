@@ -16,7 +16,7 @@ use crate::mechanism::InjectedDefect;
 use crate::zk::requests::{children, data_and_stat, delete, get_children2, get_data};
 use crate::zk::znode::{
     ISR_CHANGE_NOTIFICATION, LOG_DIR_EVENT_NOTIFICATION, TOPICS, partition_iteration_order,
-    partitions_from_json, reassignments_from_json, topic_from_json, topic_path,
+    partitions_from_json, reassignments_from_json, topic_from_json, topic_id_from_json, topic_path,
 };
 
 /// Reads the list of topics, and the partitions of new ones. Continues with the new partitions.
@@ -57,6 +57,7 @@ pub fn read_partitions(
             if controller.context.is_queued_for_deletion(topic) {
                 continue;
             }
+            controller.context.topic_ids.insert(topic.clone(), topic_id_from_json(json));
             let mut ongoing = reassignments_from_json(json);
             let order = partition_iteration_order(topic, &assignment);
             for (number, replicas) in order.iter().filter_map(|id| assignment.get_key_value(id)) {

@@ -12,6 +12,8 @@ const DELETE_DIR_SUFFIX: &str = "-delete";
 /// The suffix of a deleted file.
 pub(super) const DELETED_FILE_SUFFIX: &str = ".deleted";
 pub(super) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
+/// Holds the id of the topic (KIP-516).
+pub(super) const PARTITION_METADATA: &str = "partition.metadata";
 /// Exists after a clean shutdown.
 pub(super) const CLEAN_SHUTDOWN_FILE: &str = ".kafka_cleanshutdown";
 /// Marks the directory of a deleted replica until all files have been moved into it. Kafka renames
@@ -35,7 +37,8 @@ pub(super) fn parse_segment_file(name: &str) -> Option<(Offset, &str)> {
 
 /// The replica whose directory has this name, `topic-partition`.
 pub(super) fn parse_log_dir(name: &str) -> Option<TopicPartition> {
-    name.parse().ok()
+    // The metadata log belongs to the Raft client.
+    name.parse().ok().filter(|_| name != "__cluster_metadata-0")
 }
 
 /// The replica whose files are in this directory, `topic-partition.<32 hex digits>-delete`.

@@ -11,7 +11,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::record_batch::{self, RECORD_BATCH_OVERHEAD, RecordBatchHeader};
 use machine::{DiskError, SortedMap};
 
@@ -44,6 +44,7 @@ pub(super) struct LogCheckpoints {
 
 pub(super) struct LogLoader {
     partition: TopicPartition,
+    topic_id: Uuid,
     dir: String,
     config: Arc<TopicConfig>,
     checkpoints: LogCheckpoints,
@@ -104,6 +105,7 @@ impl LogLoader {
             dir,
             config,
             checkpoints,
+            topic_id: Uuid::ZERO,
             base_offsets: Vec::new(),
             segments: VecDeque::new(),
             producer_state_manager: ProducerStateManager::from_snapshots(SortedMap::new()),
@@ -133,6 +135,13 @@ impl LogLoader {
                     let names = files::list_dir(&self.dir, cx)?;
                     if names.is_empty() {
                         return Ok(LogLoadProgress::NoLog);
+                    }
+                    if names.iter().any(|name| name == files::PARTITION_METADATA) {
+                        let path = format!("{}/{}", self.dir, files::PARTITION_METADATA);
+                        let text = read_whole_file(&path, cx)?.unwrap_or_default();
+                        let id =
+                            String::from_utf8_lossy(&text).rsplit(' ').next().and_then(Uuid::parse);
+                        self.topic_id = id.unwrap_or_default();
                     }
                     self.state = LogLoaderState::DeleteLeftovers(self.classify_files(&names));
                 }
@@ -197,7 +206,8 @@ impl LogLoader {
                     self.txn_indexes.push(base);
                     indexes.push((base, name));
                 }
-                _ if name == files::LEADER_EPOCH_CHECKPOINT => {}
+                _ if name == files::LEADER_EPOCH_CHECKPOINT
+                    || name == files::PARTITION_METADATA => {}
                 _ => leftovers.push(name.clone()),
             }
         }
@@ -349,6 +359,7 @@ impl LogLoader {
         let active = self.segments.back().map_or(end, |active| active.base_offset);
         let mut log =
             Log::new(self.partition, self.dir, self.config, self.segments, self.leader_epoch_cache);
+        log.topic_id = self.topic_id;
         log.log_start_offset = log.log_start_offset.max(checkpoints.log_start_offset);
         log.log_end_offset = end;
         log.recovery_point = match checkpoints.clean_shutdown {

@@ -18,7 +18,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use kafka_wire::id::{Offset, TopicPartition};
+use kafka_wire::api_versions::Preset;
+use kafka_wire::id::{BrokerEpoch, Offset, TopicPartition};
 use kafka_wire::partition_map::PartitionMap;
 use machine::{DiskError, Duration, Input, Instant, SortedMap, Ticket, Timers};
 
@@ -67,6 +68,8 @@ pub enum LogEvent {
 pub struct LogId(usize);
 
 pub struct LogManager {
+    /// The last registration of the broker, for the marker of a clean shutdown.
+    pub broker_epoch: BrokerEpoch,
     config: Arc<KafkaConfig>,
     default_topic_config: Arc<TopicConfig>,
     log_dir: String,
@@ -127,6 +130,7 @@ impl LogManager {
         let log_dir = config.log_dir.trim_end_matches('/').to_owned();
         let file = |name: &str| CheckpointFile::new(format!("{log_dir}/{name}"));
         Self {
+            broker_epoch: BrokerEpoch::UNKNOWN,
             default_topic_config: Arc::new(config.topic_defaults.clone()),
             state: LogManagerState::NotStarted,
             ids: PartitionMap::default(),
@@ -223,6 +227,19 @@ impl LogManager {
             }
         };
         has_work.then_some(self.now)
+    }
+
+    /// The registration in which the broker has last shut down cleanly, or `UNKNOWN` (KIP-966).
+    /// Loading the logs removes it. After `WouldBlock`, repeat the call.
+    pub fn read_clean_shutdown_epoch(
+        &self,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<BrokerEpoch, DiskError> {
+        let marker = format!("{}/{}", self.log_dir, files::CLEAN_SHUTDOWN_FILE);
+        let json = read_whole_file(&marker, cx)?.unwrap_or_default();
+        let epoch =
+            || str::from_utf8(&json).ok()?.strip_suffix('}')?.rsplit(':').next()?.parse().ok();
+        Ok(epoch().map_or(BrokerEpoch::UNKNOWN, BrokerEpoch))
     }
 
     /// The content of `meta.properties`, available after [`LogEvent::Loaded`].
@@ -938,7 +955,13 @@ impl LogManager {
                 ShutdownStep::WriteCleanShutdownFile
             }
             ShutdownStep::WriteCleanShutdownFile | ShutdownStep::Complete => {
-                create_empty_file(&format!("{}/{}", self.log_dir, files::CLEAN_SHUTDOWN_FILE), cx)?;
+                let marker = format!("{}/{}", self.log_dir, files::CLEAN_SHUTDOWN_FILE);
+                create_empty_file(&marker, cx)?;
+                if self.config.preset >= Preset::V3_9 {
+                    let json = format!(r#"{{"version":0,"brokerEpoch":{}}}"#, self.broker_epoch);
+                    cx.disk().append(&marker, json.as_bytes())?;
+                    cx.disk().sync(&marker);
+                }
                 ShutdownStep::Complete
             }
         }))

@@ -34,7 +34,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::record_batch::{
     self, EndTransactionMarker, RECORD_BATCH_OVERHEAD, RecordBatchHeader,
 };
@@ -103,6 +103,8 @@ pub struct LogAppendInfo {
 /// The log of one replica.
 pub struct Log {
     partition: TopicPartition,
+    /// `ZERO` before Kafka 2.8.
+    topic_id: Uuid,
     dir: String,
     config: Arc<TopicConfig>,
     /// By base offset. Never empty; the last segment is the active one.
@@ -178,6 +180,7 @@ impl Log {
             dir,
             config,
             segments,
+            topic_id: Uuid::ZERO,
             log_start_offset: start,
             log_end_offset: start,
             high_watermark: start,
@@ -293,6 +296,31 @@ impl Log {
         {
             self.write_leader_epochs(cx);
         }
+    }
+
+    pub fn topic_id(&self) -> Uuid {
+        self.topic_id
+    }
+
+    /// False if the log belongs to another topic of the same name.
+    pub fn matches_topic_id(&self, id: Uuid) -> bool {
+        id == Uuid::ZERO || self.topic_id == id || self.topic_id == Uuid::ZERO
+    }
+
+    /// Writes `partition.metadata`, unless the log has an id. After `WouldBlock`, repeat the call.
+    pub fn assign_topic_id(
+        &mut self,
+        id: Uuid,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<(), DiskError> {
+        if self.topic_id == Uuid::ZERO && id != Uuid::ZERO {
+            let path = format!("{}/{}", self.dir, files::PARTITION_METADATA);
+            files::create_empty_file(&path, cx)?;
+            cx.disk().append(&path, format!("version: 0\ntopic_id: {id}").as_bytes())?;
+            cx.disk().sync(&path);
+            self.topic_id = id;
+        }
+        Ok(())
     }
 
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {

@@ -4,11 +4,12 @@
 //! - Its partitions have at least `min_bytes` of records.
 //! - A partition has an error, or (Kafka 2.4 and 2.5) there is a new high watermark that the
 //!   follower has not received yet.
+//! - The follower's log diverges from the leader's.
 //! - `max_wait_ms` has passed.
 
 use bytes::Bytes;
 use kafka_wire::fetch::{FetchRequest, FetchResponse, PartitionData};
-use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
+use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 use kafka_wire::{Partitions, error, record_batch};
 use machine::{DiskError, Duration, WallTime};
 
@@ -29,6 +30,7 @@ pub(super) struct DelayedFetch {
     pub timed_out: bool,
     /// The follower that sent the request, `NONE` for a consumer.
     pub replica_id: BrokerId,
+    pub replica_epoch: BrokerEpoch,
     pub fetch_time: WallTime,
     pub max_wait: Duration,
     /// Whether the state of the follower has already been updated.
@@ -70,6 +72,7 @@ pub(super) struct LogReadResult {
     last_stable_offset: Offset,
     aborted_transactions: Option<Box<[(i64, Offset)]>>,
     log_start_offset: Offset,
+    diverging_epoch: Option<Box<(LeaderEpoch, Offset)>>,
     records: Bytes,
     /// The next fetch must read the partition again, because there are more records or an error.
     pub keep_queued: bool,
@@ -87,6 +90,7 @@ impl LogReadResult {
             high_watermark: Offset::UNKNOWN,
             last_stable_offset: Offset::UNKNOWN,
             aborted_transactions: None,
+            diverging_epoch: None,
             log_start_offset: Offset::UNKNOWN,
             records: Bytes::new(),
             keep_queued: true,
@@ -94,9 +98,14 @@ impl LogReadResult {
         }
     }
 
+    /// Whether the leader's log continues the reader's at the fetch offset.
+    pub fn is_valid_position(&self) -> bool {
+        self.error == error::NONE && self.diverging_epoch.is_none()
+    }
+
     /// Whether the result contains anything that the client has not received yet.
     fn has_changes(&self, partition: &CachedPartition) -> bool {
-        self.error != error::NONE
+        !self.is_valid_position()
             || !self.records.is_empty()
             || self.high_watermark != partition.sent_high_watermark
             || self.log_start_offset != partition.sent_log_start_offset
@@ -123,6 +132,7 @@ impl DelayedFetch {
             session_epoch,
             timed_out: false,
             replica_id: if is_consumer { BrokerId::NONE } else { request.replica_id },
+            replica_epoch: request.replica_epoch,
             fetch_time,
             max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
             follower_state_updated: false,
@@ -174,7 +184,7 @@ impl DelayedFetch {
                 };
             result.is_watched = index == partition.index;
             results.respond_immediately |=
-                result.error != error::NONE || result.has_new_high_watermark;
+                !result.is_valid_position() || result.has_new_high_watermark;
             results.total_bytes += result.records.len();
             results.partitions.push(result);
         }
@@ -190,6 +200,9 @@ impl DelayedFetch {
         cx: &mut BrokerContext<'_>,
     ) -> Result<LogReadResult, RequestError> {
         let (partition, log) = replicas.find(index, &cached.topic_name, cached.partition)?;
+        if !log.matches_topic_id(cached.topic_id) {
+            return Err(error::INCONSISTENT_TOPIC_ID.into());
+        }
         let expected_epoch =
             if self.checks_leader_epoch { cached.leader_epoch } else { LeaderEpoch::UNKNOWN };
         let leader = match partition.check_current_leader_epoch(expected_epoch) {
@@ -204,6 +217,15 @@ impl DelayedFetch {
         let follower = leader.follower(self.replica_id);
         if self.replica_id.is_some() && follower.is_none() {
             return Err(error::UNKNOWN_TOPIC_OR_PARTITION.into());
+        }
+        if let Some(diverging) =
+            partition.diverging_epoch((cached.last_fetched_epoch, cached.fetch_offset), log)?
+        {
+            let diverging_epoch = Some(Box::new(diverging));
+            return Ok(LogReadResult {
+                diverging_epoch,
+                ..LogReadResult::failed(entry, index, error::NONE)
+            });
         }
         let limit = (max_bytes.min(cached.max_bytes), min_one_batch);
         let reader = (self.replica_id, self.read_committed);
@@ -223,6 +245,7 @@ impl DelayedFetch {
             error: error::NONE,
             high_watermark,
             last_stable_offset: log.last_stable_offset(),
+            diverging_epoch: None,
             aborted_transactions,
             log_start_offset: log.log_start_offset(),
             // Any fetch of a follower outside the ISR may add it to the ISR.
@@ -300,7 +323,8 @@ impl DelayedFetch {
                 } else if partition.has_defect(InjectedDefect::Kafka8400) {
                     let (unknown, never) = (Offset::UNKNOWN, WallTime::default());
                     let offsets = (unknown, unknown);
-                    partition.update_follower_fetch_state(self.replica_id, offsets, never, unknown);
+                    let replica = (self.replica_id, self.replica_epoch);
+                    partition.update_follower_fetch_state(replica, offsets, never, unknown);
                 }
             }
             if self.full_response || has_changes {
@@ -312,7 +336,7 @@ impl DelayedFetch {
                     log_start_offset: result.log_start_offset,
                     last_stable_offset: result.last_stable_offset,
                     aborted_transactions: result.aborted_transactions.take(),
-                    diverging_epoch: None,
+                    diverging_epoch: result.diverging_epoch.take(),
                     records: std::mem::take(&mut result.records),
                 });
             }

@@ -11,7 +11,7 @@ use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
-use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
 use machine::{Duration, Instant, SortedMap, WallTime};
 
 use super::RequestId;
@@ -38,6 +38,9 @@ pub(super) struct CachedPartition {
     /// The leader epoch that the client expects, or `UNKNOWN`.
     pub leader_epoch: LeaderEpoch,
     pub fetch_offset: Offset,
+    pub last_fetched_epoch: LeaderEpoch,
+    /// `ZERO` if the client has not named it.
+    pub topic_id: Uuid,
     /// Of the follower's own log.
     pub log_start_offset: Offset,
     pub max_bytes: usize,
@@ -126,6 +129,10 @@ impl FetchSession {
         let partition = self.partition_mut(entry);
         partition.leader_epoch = requested.current_leader_epoch;
         partition.fetch_offset = requested.fetch_offset;
+        partition.last_fetched_epoch = requested.last_fetched_epoch;
+        if known.is_none() {
+            partition.topic_id = requested.topic_id;
+        }
         partition.log_start_offset = requested.log_start_offset;
         partition.max_bytes = usize::try_from(requested.max_bytes).unwrap_or(0);
         self.enqueue(entry);
@@ -140,6 +147,8 @@ impl FetchSession {
             index: None,
             leader_epoch: LeaderEpoch::UNKNOWN,
             fetch_offset: Offset::ZERO,
+            last_fetched_epoch: LeaderEpoch::UNKNOWN,
+            topic_id: Uuid::ZERO,
             log_start_offset: Offset::UNKNOWN,
             max_bytes: 0,
             sent_high_watermark: Offset::UNKNOWN,

@@ -4,21 +4,23 @@
 use kafka_wire::id::Offset;
 use machine::{Duration, WallTime};
 
-use super::isr::LeaderState;
+use super::isr::{FollowerState, LeaderState};
 
-/// The lowest log end offset of the leader, the ISR, and followers that were caught up within
-/// `max_lag` and may therefore be about to join the ISR (`Partition.maybeIncrementLeaderHW`,
+/// The lowest log end offset of the leader, the ISR, and eligible followers that were caught up
+/// within `max_lag` and may therefore be about to join the ISR (`Partition.maybeIncrementLeaderHW`,
 /// KAFKA-4485).
 pub(super) fn committed_offset(
     leader: &LeaderState,
     log_end: Offset,
     now: WallTime,
     max_lag: Duration,
+    is_eligible: impl Fn(&FollowerState) -> bool,
 ) -> Offset {
     let mut committed = log_end;
     for follower in &leader.followers {
         if follower.log_end_offset < committed
-            && (leader.is_in_maximal_isr(follower.id) || !follower.exceeds_max_lag(now, max_lag))
+            && (leader.is_in_maximal_isr(follower.id)
+                || !follower.exceeds_max_lag(now, max_lag) && is_eligible(follower))
         {
             committed = follower.log_end_offset;
         }

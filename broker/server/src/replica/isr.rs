@@ -1,20 +1,13 @@
 //! The in-sync replicas of a partition: the leader's state of its followers, and which of them
 //! leave or join the ISR.
 //!
-//! ```text
-//!            request                  BADVERSION           ZooKeeper has the requested state
-//!   old ISR ─────────► Writing ─────────────────► ReadingBack ─────────────────► new ISR
-//!                         │ written                   │ ZooKeeper has another state
-//!                         └─────► new ISR             └────► old ISR, until the next leader epoch
-//! ```
-//! If the session ends first, the state is read back in the next session. Until the result is
-//! known, records are committed only when the members of both ISRs have them.
-//!
-//! Before Kafka 2.7 the partition is blocked until the update is complete
-//! ([`crate::mechanism::IsrWrite::Blocking`]). If the session ends first, the update is forgotten.
-//! ZooKeeper may then count a follower that the leader does not wait for.
+//! A leader proposes a new ISR to its control plane. Until the result is known, records are
+//! committed only when the members of both ISRs have them. Before Kafka 2.7, the partition is
+//! blocked instead ([`crate::mechanism::IsrWrite::Blocking`]).
 
-use kafka_wire::id::{BrokerId, Offset};
+use kafka_wire::id::{
+    BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid,
+};
 use machine::{Duration, WallTime};
 
 use crate::mechanism::IsrExpand;
@@ -22,14 +15,14 @@ use crate::mechanism::IsrExpand;
 /// The state that only the leader of a partition has.
 #[derive(Debug)]
 pub(super) struct LeaderState {
-    /// As last confirmed by ZooKeeper, in the same order.
+    /// As last confirmed by the control plane, in the same order.
     pub isr: Vec<BrokerId>,
     /// The log end offset when this epoch began.
     pub epoch_start_offset: Offset,
     /// In the order of the assignment.
     pub followers: Vec<FollowerState>,
     pub isr_update: Option<IsrUpdate>,
-    /// The znode version at which ZooKeeper last rejected an update. Each version is reported once.
+    /// The partition epoch in which an update was last rejected. Each one is reported once.
     pub rejected_zk_version: Option<i32>,
 }
 
@@ -37,23 +30,45 @@ pub(super) struct LeaderState {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct IsrUpdate {
     pub isr: Vec<BrokerId>,
-    pub state: IsrUpdateState,
-    /// The number of the pending ZooKeeper request.
-    pub zk_request: u64,
+    /// The number of its proposal; 0 if no answer is expected.
+    pub number: u64,
+}
+
+/// A new ISR, and the state that it is to replace (`AlterPartitionItem`).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IsrProposal {
+    pub(super) number: u64,
+    pub partition: TopicPartition,
+    pub topic_id: Uuid,
+    pub controller_epoch: ControllerEpoch,
+    pub leader_epoch: LeaderEpoch,
+    pub partition_epoch: i32,
+    pub old_isr: Vec<BrokerId>,
+    /// Each member with the registration in which it has last fetched, or `UNKNOWN` (KIP-903).
+    pub isr: Vec<(BrokerId, BrokerEpoch)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum IsrUpdateState {
-    Writing,
-    /// The znode has an unexpected version. Perhaps the update was written but its reply was lost
-    /// (KAFKA-1382).
-    ReadingBack,
+pub enum IsrUpdateResult {
+    Committed {
+        partition_epoch: i32,
+    },
+    /// The old ISR is still in force.
+    NotApplied,
+    /// There is a later state, which the leader does not know yet.
+    Rejected,
+    /// It was accepted as a part of a later leader epoch.
+    Superseded,
+    /// Nobody knows, and a blocked partition continues with the old ISR.
+    Abandoned,
 }
 
 /// The leader's state of a follower, updated by its fetches (`kafka.cluster.Replica`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FollowerState {
     pub id: BrokerId,
+    /// The registration in which it has last fetched.
+    pub broker_epoch: BrokerEpoch,
     /// The offset of its last fetch, `UNKNOWN` before the first.
     pub log_end_offset: Offset,
     pub log_start_offset: Offset,
@@ -68,6 +83,7 @@ impl FollowerState {
     pub fn new(id: BrokerId) -> Self {
         Self {
             id,
+            broker_epoch: BrokerEpoch::UNKNOWN,
             log_end_offset: Offset::UNKNOWN,
             log_start_offset: Offset::UNKNOWN,
             last_caught_up_time: WallTime::default(),

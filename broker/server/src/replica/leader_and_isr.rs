@@ -6,9 +6,11 @@ use std::sync::Arc;
 
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leader_and_isr_request::LeaderAndIsrPartitionState;
-use kafka_protocol::messages::leader_and_isr_response::LeaderAndIsrPartitionError;
+use kafka_protocol::messages::leader_and_isr_response::{
+    LeaderAndIsrPartitionError, LeaderAndIsrTopicError,
+};
 use kafka_protocol::messages::stop_replica_response::StopReplicaPartitionError;
-use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch};
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition, Uuid};
 use kafka_wire::{Response, error};
 use machine::SortedMap;
 
@@ -19,17 +21,21 @@ use crate::mechanism::{BrokerEpochCheck, InjectedDefect, Mechanisms};
 
 /// The leader and ISR of a partition, as decided by a controller.
 #[derive(Clone, Debug)]
-pub(super) struct LeaderAndIsrPartition {
+pub struct LeaderAndIsrPartition {
+    /// `ZERO` before Kafka 2.8.
+    pub topic_id: Uuid,
     pub controller_epoch: ControllerEpoch,
     pub leader: BrokerId,
     pub leader_epoch: LeaderEpoch,
     pub isr: Vec<BrokerId>,
     pub zk_version: i32,
     pub replicas: Vec<BrokerId>,
+    /// Whether the replica keeps its role if the new leader is not in the metadata cache.
+    pub needs_live_leader: bool,
 }
 
-impl From<LeaderAndIsrPartitionState> for LeaderAndIsrPartition {
-    fn from(state: LeaderAndIsrPartitionState) -> Self {
+impl LeaderAndIsrPartition {
+    fn new(topic_id: Uuid, state: LeaderAndIsrPartitionState) -> Self {
         let ids = |ids: Vec<m::BrokerId>| ids.into_iter().map(|id| BrokerId(id.0)).collect();
         Self {
             controller_epoch: ControllerEpoch(state.controller_epoch),
@@ -38,13 +44,15 @@ impl From<LeaderAndIsrPartitionState> for LeaderAndIsrPartition {
             isr: ids(state.isr),
             zk_version: state.partition_epoch,
             replicas: ids(state.replicas),
+            topic_id,
+            needs_live_leader: true,
         }
     }
 }
 
 /// The command of a control request for one partition.
 #[derive(Debug)]
-pub(super) enum PartitionCommand {
+pub enum PartitionCommand {
     /// The topic config is used for a new log.
     LeaderAndIsr(LeaderAndIsrPartition, Arc<TopicConfig>),
     StopReplica {
@@ -85,8 +93,10 @@ impl ControlRequestHeader {
 /// A control request in progress.
 #[derive(Debug)]
 pub(super) struct ControlRequest {
-    pub id: RequestId,
-    pub header: ControlRequestHeader,
+    /// `None` for commands that need neither a check nor a response.
+    pub sender: Option<(RequestId, ControlRequestHeader)>,
+    /// Only if the response names topics by their ids.
+    topic_ids: Option<SortedMap<m::TopicName, Uuid>>,
     pub epochs_checked: bool,
     pub remaining: VecDeque<(m::TopicName, i32, PartitionCommand)>,
     /// The results of the processed partitions, in order.
@@ -95,22 +105,37 @@ pub(super) struct ControlRequest {
 
 impl ControlRequest {
     fn new(
-        id: RequestId,
-        header: ControlRequestHeader,
+        sender: Option<(RequestId, ControlRequestHeader)>,
         commands: impl Iterator<Item = (m::TopicName, i32, PartitionCommand)>,
     ) -> Self {
         let remaining = commands.collect();
-        Self { id, header, epochs_checked: false, remaining, partition_errors: Vec::new() }
+        Self {
+            sender,
+            topic_ids: None,
+            epochs_checked: false,
+            remaining,
+            partition_errors: Vec::new(),
+        }
+    }
+
+    pub fn from_commands(commands: Vec<(TopicPartition, PartitionCommand)>) -> Self {
+        let commands = commands.into_iter().map(|(name, command)| {
+            (m::TopicName(name.topic.to_string().into()), name.partition, command)
+        });
+        Self::new(None, commands)
     }
 
     pub fn leader_and_isr(
         id: RequestId,
         request: m::LeaderAndIsrRequest,
+        version: i16,
         topic_config: &dyn Fn(&str) -> TopicConfig,
     ) -> Self {
         let (controller, epoch) = (request.controller_id, request.controller_epoch);
         let header =
             ControlRequestHeader::new("LeaderAndIsr", controller, epoch, request.broker_epoch);
+        let ids = request.topic_states.iter().map(|it| (it.topic_name.clone(), it.topic_id.into()));
+        let ids: SortedMap<_, Uuid> = ids.collect();
         let ungrouped = request.ungrouped_partition_states.into_iter();
         let ungrouped = ungrouped.map(|state| (state.topic_name.clone(), state));
         let grouped = request.topic_states.into_iter().flat_map(|topic| {
@@ -121,9 +146,13 @@ impl ControlRequest {
         let commands = ungrouped.chain(grouped).map(|(topic, state)| {
             let new_config = || Arc::new(topic_config(&topic));
             let config = Arc::clone(configs.entry(topic.0.clone()).or_insert_with(new_config));
-            (topic, state.partition_index, PartitionCommand::LeaderAndIsr(state.into(), config))
+            let (number, id) =
+                (state.partition_index, ids.get(&topic).copied().unwrap_or_default());
+            let decision = LeaderAndIsrPartition::new(id, state);
+            (topic, number, PartitionCommand::LeaderAndIsr(decision, config))
         });
-        Self::new(id, header, commands)
+        let request = Self::new(Some((id, header)), commands);
+        Self { topic_ids: (version >= 5).then_some(ids), ..request }
     }
 
     pub fn stop_replica(id: RequestId, request: m::StopReplicaRequest) -> Self {
@@ -148,7 +177,7 @@ impl ControlRequest {
         let commands = stopped.map(|(topic, number, delete)| {
             (topic, number, PartitionCommand::StopReplica { delete })
         });
-        Self::new(id, header, commands)
+        Self::new(Some((id, header)), commands)
     }
 
     /// Removes partitions with outdated epochs and those that are not assigned to this broker. The
@@ -157,11 +186,14 @@ impl ControlRequest {
         &mut self,
         own_id: BrokerId,
         current_epoch: impl Fn(&str, i32) -> LeaderEpoch,
+        matches_topic_id: impl Fn(&str, i32, Uuid) -> bool,
     ) {
         let errors = &mut self.partition_errors;
         self.remaining.retain(|(topic, partition, command)| {
             let PartitionCommand::LeaderAndIsr(decision, _) = command else { return true };
-            let code = if decision.leader_epoch <= current_epoch(topic, *partition) {
+            let code = if !matches_topic_id(topic, *partition, decision.topic_id) {
+                error::INCONSISTENT_TOPIC_ID
+            } else if decision.leader_epoch <= current_epoch(topic, *partition) {
                 error::STALE_CONTROLLER_EPOCH
             } else if !decision.replicas.contains(&own_id) {
                 error::UNKNOWN_TOPIC_OR_PARTITION
@@ -177,9 +209,10 @@ impl ControlRequest {
         });
     }
 
-    pub fn into_response(self, code: i16) -> ReplicaEvent {
+    pub fn into_response(self, code: i16) -> Option<ReplicaEvent> {
+        let (id, header) = self.sender?;
         let errors = self.partition_errors.into_iter();
-        let response = if self.header.api == "LeaderAndIsr" {
+        let response = if header.api == "LeaderAndIsr" {
             let errors = errors.map(|(topic, partition, code)| {
                 LeaderAndIsrPartitionError::default()
                     .with_topic_name(topic)
@@ -187,7 +220,21 @@ impl ControlRequest {
                     .with_error_code(code)
             });
             let body = m::LeaderAndIsrResponse::default().with_error_code(code);
-            Response::LeaderAndIsr(body.with_partition_errors(errors.collect()))
+            Response::LeaderAndIsr(match self.topic_ids {
+                None => body.with_partition_errors(errors.collect()),
+                Some(ids) => {
+                    let mut topics: SortedMap<Uuid, Vec<_>> = SortedMap::new();
+                    for error in errors {
+                        topics.entry(ids[&error.topic_name]).or_default().push(error);
+                    }
+                    let topics = topics.into_iter().map(|(id, errors)| {
+                        LeaderAndIsrTopicError::default()
+                            .with_topic_id(id.into())
+                            .with_partition_errors(errors)
+                    });
+                    body.with_topics(topics.collect())
+                }
+            })
         } else {
             let errors = errors.map(|(topic, partition, code)| {
                 StopReplicaPartitionError::default()
@@ -198,7 +245,7 @@ impl ControlRequest {
             let body = m::StopReplicaResponse::default().with_error_code(code);
             Response::StopReplica(body.with_partition_errors(errors.collect()))
         };
-        ReplicaEvent::Response(self.id, response)
+        Some(ReplicaEvent::Response(id, response))
     }
 }
 

@@ -36,8 +36,9 @@ use machine::{DiskError, Ticket};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::LogError;
 use crate::metadata_cache::MetadataCache;
-use crate::zk::KafkaZkClient;
 
+pub use isr::{IsrProposal, IsrUpdateResult};
+pub use leader_and_isr::{LeaderAndIsrPartition, PartitionCommand};
 pub use partition::PartitionView;
 pub use replica_manager::ReplicaManager;
 
@@ -77,7 +78,6 @@ pub enum InternalSender {
 
 /// The other parts of the broker that a [`ReplicaManager`] uses while it handles an input.
 pub struct ReplicaDependencies<'a> {
-    pub zk_client: &'a mut KafkaZkClient,
     pub metadata: &'a MetadataCache,
 }
 
@@ -96,9 +96,8 @@ pub enum ReplicaEvent {
     /// client.
     CloseConnection(RequestId),
     Delayed(RequestId),
-    /// This broker has changed an ISR in ZooKeeper. The controller must be notified
-    /// (`isr_change_notification`).
-    IsrChanged(TopicPartition),
+    /// Answered with [`ReplicaManager::complete_isr_update`].
+    ProposeIsr(IsrProposal),
     /// This broker has become the leader of a partition of an internal topic, or no longer is.
     InternalLeadershipChanged {
         partition: TopicPartition,

@@ -18,20 +18,20 @@ use bytes::Bytes;
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
-use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::{DiskError, WallTime};
 use serde::Serialize;
-use zookeeper::wire::client::{Request as ZkRequest, Response as ZkResponse, error_code};
 
 use super::high_watermark::committed_offset;
-use super::isr::{FollowerState, IsrUpdate, IsrUpdateState, LeaderState};
+use super::isr::{FollowerState, IsrProposal, IsrUpdate, IsrUpdateResult, LeaderState};
 use super::leader_and_isr::LeaderAndIsrPartition;
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{AppendOrigin, Log, LogAppendInfo, LogError, LogId};
-use crate::mechanism::{FetchFencing, InjectedDefect, IsrWrite};
-use crate::zk::ZkError;
-use crate::zk::znode::{self, TopicPartitionState};
+use crate::mechanism::{
+    FetchFencing, HighWatermarkUnderMinIsr, InjectedDefect, IsrExpand, IsrWrite,
+};
+use crate::metadata_cache::MetadataCache;
 
 #[derive(Debug)]
 pub(super) struct Partition {
@@ -60,12 +60,9 @@ enum Role {
 
 /// The consequence of a step of an ISR update.
 pub(super) enum IsrUpdateStep {
-    /// Send this request to ZooKeeper, and pass its number to [`Partition::expect_isr_reply`].
-    Request(ZkRequest),
-    Complete {
-        /// Whether ZooKeeper has the new ISR, so that the controller must be notified.
-        is_written: bool,
-    },
+    /// Send [`Partition::isr_proposal`] to the control plane.
+    Propose,
+    Complete,
 }
 
 /// The visible state of a partition.
@@ -217,6 +214,28 @@ impl Partition {
         !is_same || self.config.mechanisms.fetch_fencing != FetchFencing::Off
     }
 
+    /// Takes over the ISR and the replicas of a later state in the same leader epoch (KAFKA-15021).
+    /// Returns whether this broker leads the partition and did not know that state.
+    pub fn update_assignment_and_isr(
+        &mut self,
+        decision: &LeaderAndIsrPartition,
+        cx: &mut BrokerContext<'_>,
+    ) -> bool {
+        if decision.leader_epoch != self.leader_epoch || decision.zk_version <= self.zk_version {
+            return false;
+        }
+        self.zk_version = decision.zk_version;
+        let Role::Leader(leader) = &mut self.role else { return false };
+        let follower =
+            |id: &BrokerId| leader.follower(*id).cloned().unwrap_or(FollowerState::new(*id));
+        leader.followers =
+            decision.replicas.iter().filter(|id| **id != self.config.id).map(follower).collect();
+        if leader.isr_update.take().is_some() || leader.isr != decision.isr {
+            self.update_isr(decision.isr.clone(), decision.zk_version, cx);
+        }
+        true
+    }
+
     fn update_epochs(&mut self, decision: &LeaderAndIsrPartition) {
         self.leader_epoch = decision.leader_epoch;
         self.controller_epoch = decision.controller_epoch;
@@ -247,6 +266,26 @@ impl Partition {
             true => (epoch, log.log_end_offset()),
             false => log.end_offset_for_epoch(epoch),
         }
+    }
+
+    /// Where the log of a follower with this last epoch and end offset leaves the leader's, if it
+    /// does (`Partition.readRecords`). Returns the error code if that is not known.
+    #[inline]
+    pub fn diverging_epoch(
+        &self,
+        (last_epoch, from): (LeaderEpoch, Offset),
+        log: &Log,
+    ) -> Result<Option<(LeaderEpoch, Offset)>, i16> {
+        if last_epoch == LeaderEpoch::UNKNOWN
+            || last_epoch == self.leader_epoch && from <= log.log_end_offset()
+        {
+            return Ok(None);
+        }
+        let (epoch, end) = self.last_offset_for_leader_epoch(last_epoch, log);
+        if end == Offset::UNKNOWN || from < log.log_start_offset() {
+            return Err(error::OFFSET_OUT_OF_RANGE);
+        }
+        Ok((epoch < last_epoch || end < from).then_some((epoch, end)))
     }
 
     // -- records
@@ -294,7 +333,19 @@ impl Partition {
     fn is_under_min_isr(&self) -> bool {
         let missing = usize::from(self.has_defect(InjectedDefect::AcceptsOneReplicaLess));
         let in_sync = self.leader().map_or(0, |leader| leader.isr.len() + missing);
+        // `Partition.effectiveMinIsr`
+        let has_all = || self.leader().is_some_and(|leader| in_sync > leader.followers.len());
         in_sync < usize::try_from(self.min_insync_replicas).unwrap_or(usize::MAX)
+            && !(self.has_strict_min_isr() && has_all())
+    }
+
+    fn has_strict_min_isr(&self) -> bool {
+        self.config.mechanisms.high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays
+    }
+
+    fn is_isr_eligible(&self, follower: &FollowerState, metadata: &MetadataCache) -> bool {
+        self.config.mechanisms.isr_expand != IsrExpand::IfEligible
+            || metadata.is_isr_eligible(follower.id, follower.broker_epoch)
     }
 
     /// Reads records for a follower, up to the log end offset, or for a consumer, up to the high
@@ -372,7 +423,7 @@ impl Partition {
     /// Returns whether the follower's log end offset has changed.
     pub fn update_follower_fetch_state(
         &mut self,
-        replica: BrokerId,
+        (replica, broker_epoch): (BrokerId, BrokerEpoch),
         (log_start, from): (Offset, Offset),
         at: WallTime,
         log_end: Offset,
@@ -381,7 +432,7 @@ impl Partition {
         let follower = self.leader_mut().and_then(|leader| leader.follower_mut(replica));
         follower.is_some_and(|follower| {
             let from = if remembers { from.max(follower.log_end_offset) } else { from };
-            follower.log_start_offset = log_start;
+            (follower.log_start_offset, follower.broker_epoch) = (log_start, broker_epoch);
             follower.update_fetch_state(from, at, log_end)
         })
     }
@@ -403,8 +454,16 @@ impl Partition {
 
     /// Advances the high watermark if all relevant replicas have more records. Returns whether it
     /// has changed.
-    pub fn maybe_increment_leader_hw(&self, log: &mut Log, cx: &mut BrokerContext<'_>) -> bool {
+    pub fn maybe_increment_leader_hw(
+        &self,
+        log: &mut Log,
+        metadata: &MetadataCache,
+        cx: &mut BrokerContext<'_>,
+    ) -> bool {
         let Some(leader) = self.leader() else { return false };
+        if self.has_strict_min_isr() && self.is_under_min_isr() {
+            return false;
+        }
         let (current, log_end) = (log.high_watermark(), log.log_end_offset());
         let mechanisms = &self.config.mechanisms;
         let committed = match mechanisms.has_defect(InjectedDefect::CommitsWithoutFollowers) {
@@ -418,7 +477,13 @@ impl Partition {
                 let in_sync = leader.followers.iter().filter(|it| leader.is_in_maximal_isr(it.id));
                 in_sync.map(|it| it.log_end_offset).fold(log_end, Offset::min)
             }
-            false => committed_offset(leader, log_end, cx.wall_time(), self.config.replica_lag_max),
+            false => committed_offset(
+                leader,
+                log_end,
+                cx.wall_time(),
+                self.config.replica_lag_max,
+                |it| self.is_isr_eligible(it, metadata),
+            ),
         };
         let goes_back = (Offset::ZERO..current).contains(&committed)
             && mechanisms.has_defect(InjectedDefect::DecreasesHighWatermark);
@@ -490,7 +555,7 @@ impl Partition {
         }
         if mechanisms.has_defect(InjectedDefect::ShrinksIsrWithoutZookeeper) {
             self.update_isr(isr, self.zk_version, cx);
-            return Some(IsrUpdateStep::Complete { is_written: false });
+            return Some(IsrUpdateStep::Complete);
         }
         if mechanisms.has_defect(InjectedDefect::UsesShrunkIsrAtOnce) {
             self.leader_mut()?.isr.clone_from(&isr);
@@ -503,6 +568,7 @@ impl Partition {
         &mut self,
         replica: BrokerId,
         high_watermark: Offset,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
     ) -> Option<IsrUpdateStep> {
         let leader = self.leader().filter(|leader| leader.isr_update.is_none())?;
@@ -516,6 +582,9 @@ impl Partition {
         };
         let high_watermark = Offset(high_watermark.0 - tolerated);
         let isr = leader.expanded_isr(replica, high_watermark, mechanisms.isr_expand)?;
+        if !self.is_isr_eligible(leader.follower(replica)?, metadata) {
+            return None;
+        }
         self.request_isr_update(isr, cx)
     }
 
@@ -529,78 +598,55 @@ impl Partition {
             isr: isr.as_slice().into(),
             zk_version: self.zk_version,
         });
-        let is_unconditional = self.has_defect(InjectedDefect::WritesIsrUnconditionally);
-        let request = ZkRequest::SetData {
-            path: znode::state_path(&self.id),
-            data: Some(Bytes::from(self.state_in_zk(&isr).to_json())),
-            version: if is_unconditional { -1 } else { self.zk_version },
-        };
-        let update = IsrUpdate { isr, state: IsrUpdateState::Writing, zk_request: 0 };
-        self.leader_mut()?.isr_update = Some(update);
-        Some(IsrUpdateStep::Request(request))
+        self.leader_mut()?.isr_update = Some(IsrUpdate { isr, number: 0 });
+        Some(IsrUpdateStep::Propose)
     }
 
-    fn state_in_zk(&self, isr: &[BrokerId]) -> TopicPartitionState {
-        TopicPartitionState {
-            controller_epoch: self.controller_epoch,
-            leader: self.config.id,
-            leader_epoch: self.leader_epoch,
-            isr: isr.to_vec(),
-        }
-    }
-
-    /// Sets the number of the ZooKeeper request for the last returned step.
-    pub fn expect_isr_reply(&mut self, zk_request: u64) {
-        if let Some(update) = self.leader_mut().and_then(|leader| leader.isr_update.as_mut()) {
-            update.zk_request = zk_request;
-        }
-    }
-
-    /// Continues an ISR update with the reply of ZooKeeper. Returns `None` if the update is no
-    /// longer pending.
-    pub fn handle_isr_reply(
+    /// Gives the pending update a number, by which its result is recognised.
+    pub fn isr_proposal(
         &mut self,
-        zk_request: u64,
-        result: Result<ZkResponse, ZkError>,
+        number: u64,
+        own_epoch: BrokerEpoch,
+        log: &Log,
+    ) -> Option<IsrProposal> {
+        self.leader_mut()?.isr_update.as_mut()?.number = number;
+        let leader = self.leader()?;
+        let with_epoch =
+            |id: &BrokerId| (*id, leader.follower(*id).map_or(own_epoch, |it| it.broker_epoch));
+        Some(IsrProposal {
+            number,
+            partition: self.id.clone(),
+            topic_id: log.topic_id(),
+            controller_epoch: self.controller_epoch,
+            leader_epoch: self.leader_epoch,
+            partition_epoch: self.zk_version,
+            old_isr: leader.isr.clone(),
+            isr: leader.isr_update.as_ref()?.isr.iter().map(with_epoch).collect(),
+        })
+    }
+
+    pub fn complete_isr_update(
+        &mut self,
+        result: IsrUpdateResult,
         cx: &mut BrokerContext<'_>,
     ) -> Option<IsrUpdateStep> {
-        let is_blocking = self.config.mechanisms.isr_write == IsrWrite::Blocking;
-        let reads_back = !self.has_defect(InjectedDefect::Kafka1382);
-        let unchanged = self.state_in_zk(&self.leader()?.isr);
-        let path = znode::state_path(&self.id);
-        let leader = self.leader_mut()?;
-        let update = leader.isr_update.take_if(|update| update.zk_request == zk_request)?;
-        let (written_version, is_rejected) = match (update.state, result) {
-            (IsrUpdateState::Writing, Ok(ZkResponse::Stat(stat))) => (Some(stat.version), false),
-            (_, Err(ZkError::SessionExpired)) if is_blocking => (None, false),
-            (_, Err(ZkError::ErrorCode(_))) if !reads_back => (None, true),
-            // The update may have been written, and then its reply was lost.
-            (IsrUpdateState::Writing, Err(ZkError::ErrorCode(error_code::BAD_VERSION)))
-            | (_, Err(ZkError::SessionExpired)) => {
-                let state = IsrUpdateState::ReadingBack;
-                leader.isr_update = Some(IsrUpdate { state, ..update });
-                return Some(IsrUpdateStep::Request(ZkRequest::GetData { path, watch: false }));
-            }
-            (IsrUpdateState::ReadingBack, Ok(ZkResponse::Data { data, stat })) => {
-                let stored = data.as_deref().and_then(TopicPartitionState::from_json);
-                let is_written = stored == Some(self.state_in_zk(&update.isr))
-                    || self.has_defect(InjectedDefect::AdoptsVersionAfterConflict);
-                (is_written.then_some(stat.version), stored != Some(unchanged))
-            }
-            (_, Ok(_) | Err(ZkError::ErrorCode(_))) => (None, true),
-        };
-        let is_written = written_version.is_some();
-        if let Some(version) = written_version {
-            self.update_isr(update.isr, version, cx);
-        } else if is_rejected {
+        let is_blocked = self.is_blocked();
+        let update = self.leader_mut()?.isr_update.take()?;
+        if result == IsrUpdateResult::Rejected {
             self.report_rejected_isr(cx);
-            if !is_blocking {
-                // ZooKeeper has the state of a later epoch, perhaps with a follower that was to
-                // join: it counts until that epoch arrives (KIP-497).
-                self.leader_mut()?.isr_update = Some(IsrUpdate { zk_request: 0, ..update });
-            }
         }
-        Some(IsrUpdateStep::Complete { is_written })
+        match result {
+            IsrUpdateResult::Committed { partition_epoch } => {
+                self.update_isr(update.isr, partition_epoch, cx)
+            }
+            // The later state may have a follower that was to join: it counts until that state
+            // arrives (KIP-497).
+            IsrUpdateResult::Rejected | IsrUpdateResult::Superseded if !is_blocked => {
+                self.leader_mut()?.isr_update = Some(IsrUpdate { number: 0, ..update });
+            }
+            _ => {}
+        }
+        Some(IsrUpdateStep::Complete)
     }
 
     fn update_isr(&mut self, isr: Vec<BrokerId>, zk_version: i32, cx: &mut BrokerContext<'_>) {
@@ -616,7 +662,7 @@ impl Partition {
         }
     }
 
-    /// Reports that the state znode has an unexpected version, once per version.
+    /// Reports that the partition epoch is outdated, once per epoch.
     fn report_rejected_isr(&mut self, cx: &mut BrokerContext<'_>) {
         let (partition, zk_version) = (self.id.clone(), self.zk_version);
         let Some(leader) = self.leader_mut() else { return };

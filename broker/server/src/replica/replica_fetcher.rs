@@ -4,6 +4,8 @@
 //! ```text
 //!   Truncating ──► Fetching ──(OFFSET_OUT_OF_RANGE)──► OutOfRange ──► Fetching
 //! ```
+//! With [`Truncation::OnFetch`], a log that has an epoch begins in the phase `Fetching`.
+//!
 //! After an error, a partition is delayed for `replica.fetch.backoff.ms` and stays in its phase. If
 //! the leader rejects its current epoch (FENCED_LEADER_EPOCH), the partition is removed until the
 //! next LeaderAndIsr request.
@@ -18,7 +20,7 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
 };
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, PartitionData};
-use kafka_wire::id::{LeaderEpoch, Offset};
+use kafka_wire::id::{BrokerEpoch, LeaderEpoch, Offset, Uuid};
 use kafka_wire::{Api, Partitions, Request, Response, error};
 use machine::{Conn, DiskError, FrameDecoder, Input, Instant, SortedMap, SortedSet, Ticket};
 
@@ -30,13 +32,14 @@ use super::hosted_partitions::{HostedPartitions, PartitionIndex};
 use super::offset_lookup::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
-use crate::log::{LogError, LogManager};
+use crate::log::{Log, LogError, LogManager};
 use crate::mechanism::{FetchFencing, InjectedDefect, Truncation};
 
 const MAX_RESPONSE_BYTES: usize = 100 * 1024 * 1024;
 
 /// What a fetcher can use while it handles an input.
 pub(super) struct FetcherContext<'a, 'c> {
+    pub broker_epoch: BrokerEpoch,
     pub partitions: &'a HostedPartitions,
     pub log_manager: &'a mut LogManager,
     pub cx: &'a mut BrokerContext<'c>,
@@ -49,6 +52,7 @@ pub(super) struct ReplicaFetcher {
     leader_address: String,
     client_id: String,
     versions: FetcherApiVersions,
+    truncates_on_fetch: bool,
     correlation_id: i32,
     /// The next response is decoded over it.
     last_response: Option<Box<Response>>,
@@ -96,6 +100,8 @@ struct FetchPosition {
     leader_epoch: LeaderEpoch,
     /// Initially the high watermark, until the log is truncated.
     fetch_offset: Offset,
+    /// `UNKNOWN` unless the log is truncated on fetch.
+    last_fetched_epoch: LeaderEpoch,
     log_start_offset: Offset,
 }
 
@@ -151,6 +157,11 @@ impl ReplicaFetcher {
         };
         Self {
             leader_address: String::new(),
+            truncates_on_fetch: config.mechanisms.truncation == Truncation::OnFetch
+                && versions.fetch >= 12
+                && !config.mechanisms.has_defect(InjectedDefect::FetchesWithoutTruncating)
+                && !config.mechanisms.has_defect(InjectedDefect::TruncatesOneRecordTooFew)
+                && !config.mechanisms.has_defect(InjectedDefect::NeverTruncates),
             client_id: format!("broker-{}-fetcher-0", config.id),
             config,
             versions,
@@ -175,6 +186,7 @@ impl ReplicaFetcher {
             let position = FetchPosition {
                 leader_epoch: partition.leader_epoch(),
                 fetch_offset: fx.log_manager.log(partition.log).high_watermark(),
+                last_fetched_epoch: LeaderEpoch::UNKNOWN,
                 log_start_offset: Offset::ZERO,
             };
             let phase = FetchPhase::Truncating;
@@ -182,9 +194,11 @@ impl ReplicaFetcher {
             self.partition_states.insert(index, state);
             self.truncating.insert(index);
             self.session.changed_partitions.insert(index);
-            if partition.has_defect(InjectedDefect::FetchesWithoutTruncating) {
-                let log = fx.log_manager.log(partition.log);
-                self.set_fetch_offset(index, log.log_end_offset(), log.log_start_offset());
+            let log = fx.log_manager.log(partition.log);
+            if self.truncates_on_fetch && log.latest_epoch().is_some()
+                || partition.has_defect(InjectedDefect::FetchesWithoutTruncating)
+            {
+                self.fetch_from_log_end(index, log);
                 self.set_phase(index, FetchPhase::Fetching);
             }
         }
@@ -237,9 +251,14 @@ impl ReplicaFetcher {
         fx.cx.now() + self.config.replica_fetch_backoff
     }
 
-    fn set_fetch_offset(&mut self, index: PartitionIndex, offset: Offset, log_start: Offset) {
+    fn fetch_from_log_end(&mut self, index: PartitionIndex, log: &Log) {
         if let Some(state) = self.partition_states.get_mut(&index) {
-            (state.position.fetch_offset, state.position.log_start_offset) = (offset, log_start);
+            state.position.fetch_offset = log.log_end_offset();
+            state.position.log_start_offset = log.log_start_offset();
+            if self.truncates_on_fetch {
+                state.position.last_fetched_epoch =
+                    log.latest_epoch().unwrap_or(LeaderEpoch::UNKNOWN);
+            }
             self.session.changed_partitions.insert(index);
         }
     }
@@ -518,7 +537,8 @@ impl ReplicaFetcher {
             session_epoch: self.session.epoch,
             partitions,
             forgotten_topics,
-            ..FetchRequest::default()
+            replica_epoch: fx.broker_epoch,
+            isolation_level: 0,
         };
         (body.into(), FetcherRequest::Fetch { full })
     }
@@ -545,7 +565,11 @@ impl ReplicaFetcher {
             fetch_offset: position.fetch_offset,
             log_start_offset: position.log_start_offset,
             max_bytes: self.config.replica_fetch_bytes_max,
-            ..FetchPartition::default()
+            last_fetched_epoch: position.last_fetched_epoch,
+            topic_id: match known {
+                Some(_) => Uuid::ZERO,
+                None => fx.log_manager.log(partition.log).topic_id(),
+            },
         });
         if let Some(known) = known {
             known.position = position;
@@ -674,7 +698,7 @@ impl ReplicaFetcher {
         let is_skipped = to <= log.log_end_offset()
             && self.config.mechanisms.has_defect(InjectedDefect::NeverTruncates);
         let result = if is_skipped { Ok(()) } else { partition.truncate_to(to, log, fx.cx) };
-        self.set_fetch_offset(index, log.log_end_offset(), log.log_start_offset());
+        self.fetch_from_log_end(index, log);
         match result {
             Ok(()) => {}
             Err(DiskError::WouldBlock(ticket)) => self.blocked_on = Some(ticket),
@@ -819,6 +843,10 @@ impl ReplicaFetcher {
             self.handle_partition_error(index, data.error_code, epoch, fx);
             return Ok(());
         }
+        if let Some(diverging) = &data.diverging_epoch {
+            self.truncate_to_epoch_end_offset(index, **diverging, fx);
+            return Ok(());
+        }
         let Some(partition) = fx.partitions.get(index) else { return Ok(()) };
         let log = fx.log_manager.log_mut(partition.log);
         if !data.records.is_empty() {
@@ -845,12 +873,12 @@ impl ReplicaFetcher {
         }
         let leader_start = high_watermark.min(log.log_end_offset()).min(data.log_start_offset);
         log.maybe_increment_log_start_offset(leader_start, fx.cx);
-        let (start, end) = (log.log_start_offset(), log.log_end_offset());
+        let end = log.log_end_offset();
         // The next fetch tells the leader that these records are replicated. With `flush.messages`,
         // they must be on disk first.
         let waits = !partition.has_defect(InjectedDefect::FollowerAcksBeforeFlush);
         self.blocked_on = log.pending_flush_ticket(end).filter(|_| waits);
-        self.set_fetch_offset(index, end, start);
+        self.fetch_from_log_end(index, log);
         Ok(())
     }
 

@@ -15,17 +15,17 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_wire::fetch::{FetchRequest, FetchResponse};
-use kafka_wire::id::{BrokerEpoch, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::id::{BrokerEpoch, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::produce::ProduceRequest;
 use kafka_wire::{Partitions, Response, error};
 use machine::{Conn, DiskError, Duration, Input, Instant, SortedMap, Ticket};
-use zookeeper::wire::client::Response as ZkResponse;
 
 use super::delayed_delete_records::DelayedDeleteRecords;
 use super::delayed_fetch::{DelayedFetch, LogReadResults};
 use super::delayed_produce::{DelayedProduce, ProducePartitionStatus, ProduceWatchKey};
 use super::fetch_session::{FetchSessionCache, PartitionChange};
 use super::hosted_partitions::{HostedPartitions, LocalReplicas, PartitionIndex};
+use super::isr::{IsrProposal, IsrUpdateResult};
 use super::leader_and_isr::{
     ControlRequest, ControlRequestFence, ControlRequestHeader, LeaderAndIsrPartition,
     PartitionCommand,
@@ -43,7 +43,6 @@ use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{AppendOrigin, LogError, LogEvent, LogManager};
 use crate::mechanism::InjectedDefect;
 use crate::topic_names;
-use crate::zk::{RequestOwner, ZkError};
 
 /// A partition that is blocked for less than this is not reported.
 const BLOCKED_REPORT_DELAY: Duration = Duration::from_secs(1);
@@ -66,9 +65,7 @@ pub struct ReplicaManager {
     /// The first one is being processed.
     control_requests: VecDeque<ControlRequest>,
     control_request_blocked_on: Option<Ticket>,
-    /// The partitions whose ISR is being written to or read from ZooKeeper, by request number.
-    isr_requests: SortedMap<u64, PartitionIndex>,
-    last_isr_request: u64,
+    last_isr_proposal: u64,
     /// Partitions that are blocked until their ISR is written, and when to report it; `NEVER` if
     /// already reported.
     blocked_partitions: SortedMap<PartitionIndex, Instant>,
@@ -103,8 +100,8 @@ impl<'a, 'c> RequestContext<'a, 'c> {
         cx: &'a mut BrokerContext<'c>,
         events: &'a mut Vec<ReplicaEvent>,
     ) -> Self {
-        let ReplicaDependencies { zk_client, metadata } = dependencies;
-        Self { cx, dependencies: ReplicaDependencies { zk_client, metadata }, events }
+        let ReplicaDependencies { metadata } = dependencies;
+        Self { cx, dependencies: ReplicaDependencies { metadata }, events }
     }
 
     fn respond(&mut self, id: RequestId, response: impl Into<Response>) {
@@ -140,8 +137,8 @@ impl ReplicaManager {
             },
             control_requests: VecDeque::new(),
             control_request_blocked_on: None,
-            isr_requests: SortedMap::new(),
-            last_isr_request: 0,
+
+            last_isr_proposal: 0,
             blocked_partitions: SortedMap::new(),
             partition_unblocked: false,
             isr_shrink_position: None,
@@ -154,7 +151,11 @@ impl ReplicaManager {
 
     /// Sets the registration for which control requests must be meant.
     pub fn set_broker_epoch(&mut self, epoch: BrokerEpoch) {
-        self.fence.broker_epoch = epoch;
+        (self.fence.broker_epoch, self.log_manager.broker_epoch) = (epoch, epoch);
+    }
+
+    pub fn broker_epoch(&self) -> BrokerEpoch {
+        self.fence.broker_epoch
     }
 
     /// Whether this connection belongs to a fetcher.
@@ -358,14 +359,19 @@ impl ReplicaManager {
         &mut self,
         id: RequestId,
         request: m::LeaderAndIsrRequest,
-        _version: i16,
+        version: i16,
         topic_config: &dyn Fn(&str) -> TopicConfig,
         dependencies: &mut ReplicaDependencies<'_>,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
         let ctx = &mut RequestContext::new(dependencies, cx, events);
-        self.control_requests.push_back(ControlRequest::leader_and_isr(id, request, topic_config));
+        self.control_requests.push_back(ControlRequest::leader_and_isr(
+            id,
+            request,
+            version,
+            topic_config,
+        ));
         self.process_control_requests(ctx);
         self.complete_delayed_requests(ctx);
     }
@@ -399,24 +405,58 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Handles the reply of ZooKeeper to the request with this number.
-    pub fn zk_reply(
+    /// Applies commands that come from the metadata log, in this order.
+    pub fn apply_delta(
         &mut self,
-        number: u64,
-        result: Result<ZkResponse, ZkError>,
+        commands: Vec<(TopicPartition, PartitionCommand)>,
         dependencies: &mut ReplicaDependencies<'_>,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
         let ctx = &mut RequestContext::new(dependencies, cx, events);
-        if let Some(index) = self.isr_requests.remove(&number)
+        self.control_requests.push_back(ControlRequest::from_commands(commands));
+        self.process_control_requests(ctx);
+        self.complete_delayed_requests(ctx);
+    }
+
+    /// The partition that waits for the result of a proposal.
+    fn proposer(&self, proposal: &IsrProposal) -> Option<PartitionIndex> {
+        let index =
+            self.partitions.index_of(&proposal.partition.topic, proposal.partition.partition)?;
+        let update = self.partitions.get(index)?.leader()?.isr_update.as_ref()?;
+        (update.number == proposal.number).then_some(index)
+    }
+
+    pub fn is_pending(&self, proposal: &IsrProposal) -> bool {
+        self.proposer(proposal).is_some()
+    }
+
+    /// If this proposal blocks its partition, reports that at once.
+    pub fn expect_long_wait(&mut self, proposal: &IsrProposal, now: Instant) {
+        if let Some(report_at) =
+            self.proposer(proposal).and_then(|index| self.blocked_partitions.get_mut(&index))
+        {
+            *report_at = now;
+        }
+    }
+
+    pub fn complete_isr_update(
+        &mut self,
+        proposal: &IsrProposal,
+        result: IsrUpdateResult,
+        dependencies: &mut ReplicaDependencies<'_>,
+        cx: &mut BrokerContext<'_>,
+        events: &mut Vec<ReplicaEvent>,
+    ) {
+        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        if let Some(index) = self.proposer(proposal)
             && let Some(partition) = self.partitions.get_mut(index)
         {
-            if result == Err(ZkError::SessionExpired) && self.last_shrunk_partition == Some(index) {
+            if result == IsrUpdateResult::Abandoned && self.last_shrunk_partition == Some(index) {
                 // The exception ends this run of the task.
                 self.isr_shrink_position = None;
             }
-            let step = partition.handle_isr_reply(number, result, ctx.cx);
+            let step = partition.complete_isr_update(result, ctx.cx);
             self.continue_isr_update(index, step, ctx);
         }
         self.complete_delayed_requests(ctx);
@@ -424,6 +464,14 @@ impl ReplicaManager {
 
     pub fn update_topic_config(&mut self, topic: &str, config: &TopicConfig) {
         self.log_manager.update_topic_config(topic, config);
+        for (name, _, command) in self.control_requests.iter_mut().flat_map(|it| &mut it.remaining)
+        {
+            if let PartitionCommand::LeaderAndIsr(_, queued) = command
+                && name.as_str() == topic
+            {
+                *queued = Arc::new(config.clone());
+            }
+        }
         if self.config.mechanisms.has_defect(InjectedDefect::KeepsOldMinInsyncReplicas) {
             return;
         }
@@ -545,6 +593,7 @@ impl ReplicaManager {
         act: impl FnOnce(&mut ReplicaFetcherManager, &mut FetcherContext<'_, '_>),
     ) {
         let mut fx = FetcherContext {
+            broker_epoch: self.fence.broker_epoch,
             partitions: &self.partitions,
             log_manager: &mut self.log_manager,
             cx: ctx.cx,
@@ -868,7 +917,7 @@ impl ReplicaManager {
         if let Some(session) = self.fetch_sessions.get_mut(fetch.session) {
             session.last_fetch_time = fetch.fetch_time;
         }
-        for result in results.partitions.iter().filter(|result| result.error == error::NONE) {
+        for result in results.partitions.iter().filter(|result| result.is_valid_position()) {
             let Some(session) = self.fetch_sessions.get(fetch.session) else { break };
             let cached = session.partition(result.entry);
             let offsets = (cached.log_start_offset, cached.fetch_offset);
@@ -876,12 +925,21 @@ impl ReplicaManager {
             let Some(partition) = self.partitions.get_mut(index) else { continue };
             let (replica, log) = (fetch.replica_id, self.log_manager.log(partition.log));
             let (end, high_watermark) = (log.log_end_offset(), log.high_watermark());
-            let has_moved =
-                partition.update_follower_fetch_state(replica, offsets, fetch.fetch_time, end);
+            let has_moved = partition.update_follower_fetch_state(
+                (replica, fetch.replica_epoch),
+                offsets,
+                fetch.fetch_time,
+                end,
+            );
             partition.set_sent_high_watermark(replica, result.high_watermark);
             if result.keep_queued
                 && !fetch.expanded_partitions.contains(&index)
-                && let Some(step) = partition.maybe_expand_isr(replica, high_watermark, ctx.cx)
+                && let Some(step) = partition.maybe_expand_isr(
+                    replica,
+                    high_watermark,
+                    ctx.dependencies.metadata,
+                    ctx.cx,
+                )
             {
                 fetch.expanded_partitions.push(index);
                 self.continue_isr_update(index, Some(step), ctx);
@@ -969,7 +1027,7 @@ impl ReplicaManager {
     ) -> bool {
         let Some(partition) = self.partitions.get(index) else { return false };
         let log = self.log_manager.log_mut(partition.log);
-        let has_moved = partition.maybe_increment_leader_hw(log, ctx.cx);
+        let has_moved = partition.maybe_increment_leader_hw(log, ctx.dependencies.metadata, ctx.cx);
         if has_moved {
             self.partition_changed(index, PartitionChange::HighWatermark);
             self.complete_committed_produces(index, ctx);
@@ -1024,28 +1082,21 @@ impl ReplicaManager {
     ) {
         let (Some(step), Some(partition)) = (step, self.partitions.get_mut(index)) else { return };
         match step {
-            IsrUpdateStep::Request(request) => {
-                self.last_isr_request += 1;
-                self.isr_requests.insert(self.last_isr_request, index);
-                partition.expect_isr_reply(self.last_isr_request);
-                let zk_client = &mut *ctx.dependencies.zk_client;
+            IsrUpdateStep::Propose => {
+                self.last_isr_proposal += 1;
+                let (epoch, log) = (self.fence.broker_epoch, self.log_manager.log(partition.log));
+                let proposal = partition.isr_proposal(self.last_isr_proposal, epoch, log);
+                ctx.events.extend(proposal.map(ReplicaEvent::ProposeIsr));
                 if partition.is_blocked() {
-                    let is_delayed = zk_client.is_connected();
-                    let delay = if is_delayed { BLOCKED_REPORT_DELAY } else { Duration::ZERO };
-                    self.blocked_partitions.entry(index).or_insert(ctx.cx.now() + delay);
+                    self.blocked_partitions.insert(index, ctx.cx.now() + BLOCKED_REPORT_DELAY);
                 }
-                let owner = RequestOwner::ReplicaManager(self.last_isr_request);
-                zk_client.submit(owner, request, ctx.cx);
             }
-            IsrUpdateStep::Complete { is_written } => {
+            IsrUpdateStep::Complete => {
                 let id = partition.id.clone();
                 // Even if the ISR is unchanged: a follower that was about to join no longer counts.
                 self.maybe_increment_leader_hw(index, ctx);
                 // Followers of an idle partition can only rejoin if their fetches read it.
                 self.partition_changed(index, PartitionChange::Isr);
-                if is_written {
-                    ctx.events.push(ReplicaEvent::IsrChanged(id.clone()));
-                }
                 if let Some(report_at) = self.blocked_partitions.remove(&index) {
                     self.partition_unblocked = true;
                     if report_at == Instant::NEVER {
@@ -1074,24 +1125,31 @@ impl ReplicaManager {
             {
                 return self.control_requests.push_front(request);
             }
-            if !request.epochs_checked {
+            if let Some((_, header)) = request.sender
+                && !request.epochs_checked
+            {
                 let mechanisms = &self.config.mechanisms;
-                if let Err(code) = self.fence.check(&request.header, mechanisms, ctx.cx) {
-                    ctx.events.push(request.into_response(code));
+                if let Err(code) = self.fence.check(&header, mechanisms, ctx.cx) {
+                    ctx.events.extend(request.into_response(code));
                     continue;
                 }
                 request.epochs_checked = true;
-                request.filter_and_sort(self.config.id, |topic, number| {
+                let current_epoch = |topic: &str, number| {
                     let index = self.partitions.index_of(topic, number);
                     let partition = index.and_then(|index| self.partitions.get(index));
                     partition.map_or(LeaderEpoch::UNKNOWN, Partition::leader_epoch)
+                };
+                request.filter_and_sort(self.config.id, current_epoch, |topic, number, id| {
+                    self.matches_topic_id(topic, number, id)
                 });
             }
             match self.apply_control_request(&mut request, ctx) {
                 Ok(()) => {
                     self.fetcher_manager.shutdown_idle_fetchers(ctx.cx);
-                    request.header.report_applied(ctx.cx);
-                    ctx.events.push(request.into_response(error::NONE));
+                    if let Some((_, header)) = request.sender {
+                        header.report_applied(ctx.cx);
+                    }
+                    ctx.events.extend(request.into_response(error::NONE));
                 }
                 Err(DiskError::WouldBlock(ticket)) => {
                     self.control_request_blocked_on = Some(ticket);
@@ -1099,7 +1157,7 @@ impl ReplicaManager {
                 }
                 Err(error) => {
                     self.handle_log_dir_failure(error, ctx);
-                    ctx.events.push(request.into_response(error::KAFKA_STORAGE_ERROR));
+                    ctx.events.extend(request.into_response(error::KAFKA_STORAGE_ERROR));
                 }
             }
         }
@@ -1113,7 +1171,16 @@ impl ReplicaManager {
         while let Some((topic, number, command)) = request.remaining.front() {
             match command {
                 PartitionCommand::LeaderAndIsr(decision, config) => {
-                    let index = self.get_or_create_partition(topic, *number, config, ctx)?;
+                    if !self.matches_topic_id(topic, *number, decision.topic_id) {
+                        // The topic was deleted and created again.
+                        self.stop_partition(topic, *number, true, ctx)?;
+                    }
+                    let index = self.get_or_create_partition(
+                        (topic, decision.topic_id),
+                        *number,
+                        config,
+                        ctx,
+                    )?;
                     self.make_leader_or_follower(index, decision, ctx);
                 }
                 PartitionCommand::StopReplica { delete } => {
@@ -1127,9 +1194,14 @@ impl ReplicaManager {
         Ok(())
     }
 
+    fn matches_topic_id(&self, topic: &str, number: i32, id: Uuid) -> bool {
+        let log = self.log_manager.get(&self.partitions.topic_partition(topic, number));
+        log.is_none_or(|log| log.matches_topic_id(id))
+    }
+
     fn get_or_create_partition(
         &mut self,
-        topic: &str,
+        (topic, topic_id): (&str, Uuid),
         number: i32,
         config: &Arc<TopicConfig>,
         ctx: &mut RequestContext<'_, '_>,
@@ -1140,6 +1212,7 @@ impl ReplicaManager {
         let id = self.partitions.topic_partition(topic, number);
         let log_id = self.log_manager.get_or_create_log(&id, config, ctx.cx)?;
         let log = self.log_manager.log_mut(log_id);
+        log.assign_topic_id(topic_id, ctx.cx)?;
         log.update_high_watermark(log.clamp(log.high_watermark()));
         let (min_insync, config) = (config.min_insync_replicas, Arc::clone(&self.config));
         Ok(self.partitions.insert(Partition::new(id, log_id, min_insync, config)))
@@ -1153,7 +1226,9 @@ impl ReplicaManager {
     ) {
         let Some(partition) = self.partitions.get_mut(index) else { return };
         if decision.leader_epoch <= partition.leader_epoch() {
-            // The request contains the partition twice.
+            if partition.update_assignment_and_isr(decision, ctx.cx) {
+                self.continue_isr_update(index, Some(IsrUpdateStep::Complete), ctx);
+            }
             return;
         }
         let leader = decision.leader;
@@ -1172,7 +1247,7 @@ impl ReplicaManager {
             // The leader may be the only replica in the ISR.
             self.maybe_increment_leader_hw(index, ctx);
             self.complete_committed_produces(index, ctx);
-        } else if ctx.dependencies.metadata.is_alive(leader)
+        } else if (!decision.needs_live_leader || ctx.dependencies.metadata.is_alive(leader))
             && partition.make_follower(decision, log, ctx.cx)
         {
             self.fetcher_manager.remove_fetcher_for_partition(index);

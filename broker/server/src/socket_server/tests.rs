@@ -76,7 +76,8 @@ impl Harness {
         let preset = Preset::V2_5;
         let (config, _) = KafkaConfig::from_properties(&properties, preset, Mechanisms::of(preset))
             .expect("the settings are valid");
-        let (server, active) = (SocketServer::new(&config), VecDeque::new());
+        let (server, active) =
+            (SocketServer::new(&config, ApiVersionRanges::for_preset(preset)), VecDeque::new());
         let mut harness = MachineHarness::new(Probe { server, active });
         harness.boot();
         Self(harness)

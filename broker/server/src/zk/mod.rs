@@ -5,7 +5,9 @@ mod kafka_zk_client;
 mod map_order;
 pub(crate) mod requests;
 mod zk_call;
+mod zk_isr_manager;
 pub mod znode;
 
 pub use kafka_zk_client::{KafkaZkClient, RequestOwner, ZkClientEvent, ZkError};
 pub(crate) use zk_call::{CallContext, Continuation, ZkCall};
+pub use zk_isr_manager::ZkIsrManager;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use kafka_wire::api_versions::Preset;
-use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition};
+use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition, Uuid};
 use machine::SortedMap;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -213,11 +213,12 @@ pub type Reassignments = SortedMap<i32, Reassignment>;
 
 /// The data of `/brokers/topics/T`.
 pub fn topic_json(partitions: &SortedMap<i32, Vec<BrokerId>>, preset: Preset) -> Vec<u8> {
-    reassigning_topic_json(partitions, &Reassignments::new(), preset)
+    reassigning_topic_json(Uuid::ZERO, partitions, &Reassignments::new(), preset)
 }
 
-/// The same with reassignments in progress.
+/// The same with reassignments in progress, and an id unless it is `ZERO`.
 pub fn reassigning_topic_json(
+    topic_id: Uuid,
     partitions: &SortedMap<i32, Vec<BrokerId>>,
     ongoing: &Reassignments,
     preset: Preset,
@@ -233,6 +234,11 @@ pub fn reassigning_topic_json(
         Preset::V2_3 => (1, String::new()),
         _ => (2, format!(r#","adding_replicas":{{{adding}}},"removing_replicas":{{{removing}}}"#)),
     };
+    if topic_id != Uuid::ZERO {
+        let id = format!(r#""topic_id":"{topic_id}""#);
+        return format!(r#"{{"partitions":{{{partitions}}},{id}{reassignment},"version":3}}"#)
+            .into();
+    }
     format!(r#"{{"version":{version},"partitions":{{{partitions}}}{reassignment}}}"#).into()
 }
 
@@ -242,6 +248,15 @@ pub fn topic_from_json(json: &[u8]) -> Option<SortedMap<i32, Vec<BrokerId>>> {
         partitions: SortedMap<i32, Vec<BrokerId>>,
     }
     parse(json).map(|Fields { partitions }| partitions)
+}
+
+/// `ZERO` if the topic has no id.
+pub fn topic_id_from_json(json: &[u8]) -> Uuid {
+    #[derive(Deserialize)]
+    struct Fields {
+        topic_id: Uuid,
+    }
+    parse(json).map_or(Uuid::ZERO, |Fields { topic_id }| topic_id)
 }
 
 pub fn reassignments_from_json(json: &[u8]) -> Reassignments {

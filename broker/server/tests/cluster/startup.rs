@@ -56,7 +56,7 @@ fn the_first_broker_creates_the_znodes_in_the_order_of_kafka() {
     assert!(registration.contains(r#""endpoints":["PLAINTEXT://kafka-1:9092"]"#), "{registration}");
     insta::assert_snapshot!(cluster.take_events(), @r"
     kafka-1 loaded 0 logs after an unclean shutdown
-    kafka-1 registers in ZooKeeper (broker epoch 28)
+    kafka-1 registers (broker epoch 28)
     kafka-1 becomes the controller (epoch 1)
     kafka-1 sends UpdateMetadata to broker 1
     kafka-1 serves requests
@@ -126,7 +126,7 @@ fn a_broker_registers_again_in_a_new_session() {
     assert!(cluster.view(1).broker_epoch > first);
     insta::assert_snapshot!(cluster.take_events(), @r"
     kafka-1 is no longer the controller (epoch 1): its session has expired
-    kafka-1 registers in ZooKeeper (broker epoch 31)
+    kafka-1 registers (broker epoch 31)
     kafka-1 becomes the controller (epoch 2)
     kafka-1 sends UpdateMetadata to broker 1
     kafka-1 applies UpdateMetadata from controller 1 (epoch 2)

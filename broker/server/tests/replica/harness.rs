@@ -5,8 +5,10 @@ use broker::event::{BrokerContext, BrokerEvent};
 use broker::log::Log;
 use broker::mechanism::Mechanisms;
 use broker::metadata_cache::{MetadataCache, PartitionMetadata};
-use broker::replica::{ReplicaDependencies, ReplicaEvent, ReplicaManager, RequestId};
-use broker::zk::{KafkaZkClient, ZkError};
+use broker::replica::{
+    IsrUpdateResult, ReplicaDependencies, ReplicaEvent, ReplicaManager, RequestId,
+};
+use broker::zk::{KafkaZkClient, ZkError, ZkIsrManager};
 use bytes::Bytes;
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition};
@@ -23,6 +25,7 @@ pub struct BrokerHarness {
     pub manager: ReplicaManager,
     config: KafkaConfig,
     zk_client: KafkaZkClient,
+    isr_manager: ZkIsrManager,
     pub metadata: MetadataCache,
     last_request: u64,
     /// Requests without a response, and whether each is delayed.
@@ -82,6 +85,7 @@ impl BrokerHarness {
         let mut harness = Self {
             environment: TestEnvironment::new(FaultyDisk::new(1, 0)),
             manager: ReplicaManager::new(&config),
+            isr_manager: ZkIsrManager::new(config.clone().into()),
             config,
             zk_client: KafkaZkClient::new(connect, Duration::from_secs(18), 10),
             metadata,
@@ -146,15 +150,26 @@ impl BrokerHarness {
         self.zk_replies += 1;
         let number = self.zk_replies;
         self.environment.log(&format!("> reply {number} of ZooKeeper"));
-        self.call(|manager, lent, cx, events| manager.zk_reply(number, result, lent, cx, events));
+        self.deliver_zk_reply(number, result);
+    }
+
+    fn deliver_zk_reply(&mut self, number: u64, reply: Result<ZkResponse, ZkError>) {
+        let (completed, _) = self.environment.call(|cx| {
+            self.isr_manager.handle_reply(number, reply, &self.manager, &mut self.zk_client, cx)
+        });
+        let Some((proposal, result)) = completed else { return };
+        self.call(|manager, lent, cx, events| {
+            manager.complete_isr_update(&proposal, result, lent, cx, events)
+        });
+        if matches!(result, IsrUpdateResult::Committed { .. }) {
+            self.environment.log("  notifies the controller");
+        }
     }
 
     /// ZooKeeper gives the same reply to all requests so far.
     pub fn zk_reply_to_all(&mut self, result: &Result<ZkResponse, ZkError>) {
         for number in 1..=self.zk_requests {
-            self.call(|manager, lent, cx, events| {
-                manager.zk_reply(number, result.clone(), lent, cx, events);
-            });
+            self.deliver_zk_reply(number, result.clone());
         }
         // The manager may have sent another request, to read the state back.
         self.zk_requests += 1;
@@ -215,8 +230,7 @@ impl BrokerHarness {
         ),
     ) {
         let mut replica_events = Vec::new();
-        let lent =
-            &mut ReplicaDependencies { zk_client: &mut self.zk_client, metadata: &self.metadata };
+        let lent = &mut ReplicaDependencies { metadata: &self.metadata };
         let manager = &mut self.manager;
         let ((), events) = self.environment.call(|cx| call(manager, lent, cx, &mut replica_events));
         for event in events {
@@ -249,8 +263,11 @@ impl BrokerHarness {
             }
             ReplicaEvent::NoResponse(id) => (id, "needs no response".to_owned()),
             ReplicaEvent::CloseConnection(id) => (id, "closes its connection".to_owned()),
-            ReplicaEvent::IsrChanged(_) => {
-                return self.environment.log("  notifies the controller");
+            ReplicaEvent::ProposeIsr(proposal) => {
+                let Self { environment, isr_manager, manager, zk_client, .. } = self;
+                return environment
+                    .call(|cx| isr_manager.submit(proposal.clone(), manager, zk_client, cx))
+                    .0;
             }
             _ => return,
         };

@@ -346,12 +346,15 @@ impl TransactionCoordinator {
         metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
     ) {
-        let mut new_producer = || ProducerIdAndEpoch {
-            id: producer_ids.next().expect("the caller has got a block"),
-            epoch: 0,
-        };
+        let has_ids = !producer_ids.is_empty();
+        let mut new_producer =
+            || ProducerIdAndEpoch { id: producer_ids.next().expect("there are ids"), epoch: 0 };
         let reply = |producer, code| Reply(request, Self::init_response(producer, code));
         let Some(id) = &body.transactional_id else {
+            if !has_ids {
+                let reply = reply(ProducerIdAndEpoch::NONE, error::COORDINATOR_LOAD_IN_PROGRESS);
+                return self.respond(reply, error::NONE);
+            }
             return self.respond(reply(new_producer(), error::NONE), error::NONE);
         };
         let current = ProducerIdAndEpoch { id: body.producer_id.0, epoch: body.producer_epoch };
@@ -369,6 +372,11 @@ impl TransactionCoordinator {
             Ok((partition, owned)) => {
                 let current = Some(current).filter(|it| *it != ProducerIdAndEpoch::NONE);
                 let to = match owned.transactions.get(&*id.0) {
+                    known
+                        if !has_ids && known.is_none_or(|it| it.producer.epoch >= i16::MAX - 1) =>
+                    {
+                        Err(error::COORDINATOR_LOAD_IN_PROGRESS)
+                    }
                     Some(known) => known.prepare_init(current, timeout_ms, new_producer),
                     None => Ok(TransactionMetadata::new(new_producer(), timeout_ms)),
                 };

@@ -12,7 +12,7 @@ use m::write_txn_markers_response::{
 };
 use machine::SortedMap;
 
-use super::{KafkaServer, dependencies};
+use super::KafkaBroker;
 use crate::event::BrokerContext;
 use crate::replica::{InternalSender, ReplicaDependencies, RequestId};
 use crate::topic_names::CONSUMER_OFFSETS;
@@ -28,7 +28,7 @@ pub(super) struct MarkerAppends {
     last_append: u64,
 }
 
-impl KafkaServer {
+impl KafkaBroker {
     pub(super) fn handle_write_txn_markers(
         &mut self,
         id: RequestId,
@@ -70,7 +70,8 @@ impl KafkaServer {
         cx: &mut BrokerContext<'_>,
     ) {
         let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
-        replicas.produce(id, &request, 0, &mut dependencies!(self, replica), cx, events);
+        let lent = &mut ReplicaDependencies { metadata: &self.metadata_cache };
+        replicas.produce(id, &request, 0, lent, cx, events);
     }
 
     /// `appended` has the partitions in the order of the request.

@@ -12,7 +12,7 @@
 
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerEpoch;
-use machine::{Duration, Input, Instant, ListenError, SortedMap};
+use machine::{Duration, Input, Instant, SortedMap};
 use zookeeper::id::SessionId;
 
 use super::controlled_shutdown::{ControlledShutdown, NextStep};
@@ -20,9 +20,10 @@ use super::startup_znodes::{
     allocate_producer_ids, check_endpoints, create_recursive, create_top_level_paths,
     find_controller, generate_cluster_id, get_or_generate_cluster_id, register_broker,
 };
-use super::{KafkaServer, new_zk_client};
+use super::{ZkServer, new_zk_client};
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::mechanism::InjectedDefect;
+use crate::kafka_broker::bind_failure;
+use crate::mechanism::{InjectedDefect, ProducerIdAllocation};
 use crate::zk::ZkCall;
 
 /// How long the group and transaction coordinators take to start before producer ids are allocated.
@@ -96,18 +97,18 @@ impl BrokerState {
     }
 }
 
-impl KafkaServer {
+impl ZkServer {
     pub(super) fn startup(&mut self, cx: &mut BrokerContext<'_>) {
         let chroot = self.zk_connect.chroot().is_some();
         if chroot {
-            self.zk_client = new_zk_client(&self.config, self.zk_connect.without_chroot());
+            self.zk_client = new_zk_client(&self.broker.config, self.zk_connect.without_chroot());
         }
         self.isr_change_notifier.start(cx.now());
         self.connect_to_zk(chroot, cx);
     }
 
     fn connect_to_zk(&mut self, chroot: bool, cx: &mut BrokerContext<'_>) {
-        let deadline = cx.now() + self.config.zookeeper_connection_timeout;
+        let deadline = cx.now() + self.broker.config.zookeeper_connection_timeout;
         self.state = BrokerState::ConnectingToZooKeeper { deadline, chroot };
         self.zk_client.start(cx);
     }
@@ -146,14 +147,14 @@ impl KafkaServer {
             | BrokerState::PendingControlledShutdown(_)
                 if new_session =>
             {
-                if !self.config.mechanisms.has_defect(InjectedDefect::RegistersOnce) {
+                if !self.broker.config.mechanisms.has_defect(InjectedDefect::RegistersOnce) {
                     let now = cx.wall_time().as_millis();
                     let previous =
-                        match self.config.mechanisms.has_defect(InjectedDefect::Kafka7165) {
+                        match self.broker.config.mechanisms.has_defect(InjectedDefect::Kafka7165) {
                             true => SessionId::NONE,
                             false => self.registration_session,
                         };
-                    let register = register_broker(&self.config, now, previous);
+                    let register = register_broker(&self.broker.config, now, previous);
                     // As in Kafka, a broker that cannot register again continues without a
                     // registration.
                     self.call_zk(register, cx, |server, epoch, cx| {
@@ -172,7 +173,7 @@ impl KafkaServer {
         self.state = BrokerState::GettingClusterId;
         let new_id = generate_cluster_id(cx.rng("cluster-id"));
         self.startup_call(get_or_generate_cluster_id(new_id), cx, |server, id, cx| {
-            server.cluster_id = id;
+            server.broker.metadata_cache.cluster_id = id;
             server.state = BrokerState::LoadingConfigs;
             server.config_manager.load_all(&mut server.zk_client, cx);
         });
@@ -184,7 +185,7 @@ impl KafkaServer {
         {
             return self.fail_startup("session expired while configs were read".into(), cx);
         }
-        if self.broker_epoch != BrokerEpoch::UNKNOWN {
+        if self.broker.epoch() != BrokerEpoch::UNKNOWN {
             self.controller.session_expired(cx);
         }
     }
@@ -197,9 +198,14 @@ impl KafkaServer {
             }
             BrokerState::StartingCoordinators { .. } => {
                 self.state = BrokerState::AllocatingProducerIds;
-                let allocate = allocate_producer_ids(self.config.id);
+                let allocate = match self.broker.config.mechanisms.producer_id_allocation {
+                    ProducerIdAllocation::FromZookeeper => {
+                        allocate_producer_ids(self.broker.config.id)
+                    }
+                    ProducerIdAllocation::FromController => ZkCall::Done(Ok(0..0)),
+                };
                 self.startup_call(allocate, cx, |server, ids, cx| {
-                    server.producer_id_manager.set_block(ids);
+                    server.broker.add_producer_ids(ids, cx);
                     server.state = BrokerState::ProcessingConfigChanges;
                     server.config_manager.process_notifications(&mut server.zk_client, cx);
                 });
@@ -215,7 +221,10 @@ impl KafkaServer {
     pub(super) fn handle_configs_loaded(&mut self, cx: &mut BrokerContext<'_>) {
         if matches!(self.state, BrokerState::LoadingConfigs) {
             self.state = BrokerState::LoadingLogs;
-            self.replica_manager.log_manager.load_logs(self.config_manager.topic_configs(), cx);
+            self.broker
+                .replica_manager
+                .log_manager
+                .load_logs(self.config_manager.topic_configs(), cx);
         } else {
             self.resume_control_requests(cx);
         }
@@ -228,35 +237,32 @@ impl KafkaServer {
         if let Some(reason) = self.meta_properties_mismatch() {
             return self.fail_startup(reason, cx);
         }
-        if let Err((at, error)) = self.socket_server.bind(cx) {
-            let reason = match error {
-                ListenError::AddressInUse => "Address already in use",
-                ListenError::AddressNotAvailable => "Cannot assign requested address",
-            };
-            let reason = format!("failed to bind to {}:{}: {reason}.", at.host, at.port);
-            return self.fail_startup(format!("Socket server {reason}"), cx);
+        if let Err(error) = self.broker.socket_server.bind(cx) {
+            return self.fail_startup(bind_failure(&error), cx);
         }
         self.state = BrokerState::Registering;
         let now = cx.wall_time().as_millis();
-        let register = register_broker(&self.config, now, SessionId::NONE);
-        let register = check_endpoints(&self.config).and_then(|()| register);
+        let register = register_broker(&self.broker.config, now, SessionId::NONE);
+        let register = check_endpoints(&self.broker.config).and_then(|()| register);
         self.startup_call(register, cx, Self::handle_registered);
     }
 
     /// The error if `meta.properties` belongs to another broker or, since 2.4 (KAFKA-7335), to
     /// another cluster.
     fn meta_properties_mismatch(&self) -> Option<String> {
-        let meta = self.replica_manager.log_manager.meta_properties();
-        let cluster = meta.get("cluster.id").filter(|_| self.config.preset != Preset::V2_3);
-        if let Some(stored) = cluster.filter(|stored| **stored != self.cluster_id) {
+        let meta = self.broker.replica_manager.log_manager.meta_properties();
+        let cluster = meta.get("cluster.id").filter(|_| self.broker.config.preset != Preset::V2_3);
+        if let Some(stored) =
+            cluster.filter(|stored| **stored != self.broker.metadata_cache.cluster_id)
+        {
             return Some(format!(
                 "The Cluster ID {} doesn't match stored clusterId Some({stored}) in \
                  meta.properties. The broker is trying to join the wrong cluster. Configured \
                  zookeeper.connect may be wrong.",
-                self.cluster_id
+                self.broker.metadata_cache.cluster_id
             ));
         }
-        let id = self.config.id;
+        let id = self.broker.config.id;
         let stored = meta.get("broker.id").filter(|stored| **stored != id.to_string())?;
         Some(format!(
             "Configured broker.id {id} doesn't match stored broker.id {stored} in meta.properties."
@@ -264,21 +270,20 @@ impl KafkaServer {
     }
 
     fn write_meta_properties(&mut self, cx: &mut BrokerContext<'_>) {
-        let id = self.config.id.to_string();
+        let id = self.broker.config.id.to_string();
         let mut meta = SortedMap::from([("version".into(), "0".into()), ("broker.id".into(), id)]);
-        if self.config.preset != Preset::V2_3 {
-            meta.insert("cluster.id".into(), self.cluster_id.clone());
+        if self.broker.config.preset != Preset::V2_3 {
+            meta.insert("cluster.id".into(), self.broker.metadata_cache.cluster_id.clone());
         }
-        let known = self.replica_manager.log_manager.meta_properties();
+        let known = self.broker.replica_manager.log_manager.meta_properties();
         if meta.iter().any(|(key, value)| known.get(key) != Some(value)) {
-            self.replica_manager.log_manager.write_meta_properties(&meta, cx);
+            self.broker.replica_manager.log_manager.write_meta_properties(&meta, cx);
         }
     }
 
     fn handle_registered(&mut self, epoch: BrokerEpoch, cx: &mut BrokerContext<'_>) {
-        (self.broker_epoch, self.registration_session) = (epoch, self.zk_client.session());
-        cx.emit(BrokerEvent::Registered { epoch });
-        self.replica_manager.set_broker_epoch(epoch);
+        self.registration_session = self.zk_client.session();
+        self.broker.set_registered(epoch, cx);
         if matches!(self.state, BrokerState::Registering) {
             self.write_meta_properties(cx);
             let until = cx.now() + COORDINATOR_STARTUP_TIME;
@@ -290,8 +295,7 @@ impl KafkaServer {
     pub(super) fn handle_config_changes_processed(&mut self, cx: &mut BrokerContext<'_>) {
         if matches!(self.state, BrokerState::ProcessingConfigChanges) {
             self.state = BrokerState::Serving;
-            cx.emit(BrokerEvent::Serving);
-            self.socket_server.start_processing_requests(cx);
+            self.broker.start_serving(cx);
         }
     }
 
@@ -299,11 +303,12 @@ impl KafkaServer {
     pub(super) fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
         match self.state {
             BrokerState::Serving => {
-                let controlled = self.config.controlled_shutdown;
+                let controlled = self.broker.config.controlled_shutdown;
                 cx.emit(BrokerEvent::ShuttingDown { controlled });
                 if controlled {
-                    self.replica_manager.begin_controlled_shutdown();
-                    let shutdown = ControlledShutdown::new(&self.config, self.broker_epoch);
+                    self.broker.replica_manager.begin_controlled_shutdown();
+                    let shutdown =
+                        ControlledShutdown::new(&self.broker.config, self.broker.epoch());
                     self.state = BrokerState::PendingControlledShutdown(Box::new(shutdown));
                     self.advance_controlled_shutdown(cx, |_, _| {});
                 } else {
@@ -314,7 +319,7 @@ impl KafkaServer {
             | BrokerState::ClosingLogs(_)
             | BrokerState::ClosingSession(_)
             | BrokerState::Exited => {}
-            _ => self.exit(1, "Kafka server is still starting up, cannot shut down!", cx),
+            _ => self.broker.exit(1, "Kafka server is still starting up, cannot shut down!", cx),
         }
     }
 
@@ -335,7 +340,7 @@ impl KafkaServer {
         match shutdown.next_step(cx) {
             None => {}
             Some(NextStep::FindController) => {
-                let find = find_controller(self.config.inter_broker_listener.clone());
+                let find = find_controller(self.broker.config.inter_broker_listener.clone());
                 self.call_zk(find, cx, |server, address, cx| {
                     if let BrokerState::PendingControlledShutdown(shutdown) = &mut server.state {
                         shutdown.controller_found(address, cx);
@@ -354,10 +359,8 @@ impl KafkaServer {
 
     fn shutdown_logs(&mut self, reason: ShutdownReason, cx: &mut BrokerContext<'_>) {
         self.state = BrokerState::ClosingLogs(reason);
-        self.socket_server.shutdown(cx);
         self.leader_and_isr_requests.clear();
-        self.transaction_coordinator.shutdown(cx);
-        self.replica_manager.shutdown(cx, &mut self.replica_events);
+        self.broker.shutdown(cx);
     }
 
     pub(super) fn handle_logs_closed(&mut self, cx: &mut BrokerContext<'_>) {
@@ -376,14 +379,14 @@ impl KafkaServer {
     pub(super) fn handle_session_closed(&mut self, cx: &mut BrokerContext<'_>) {
         match std::mem::replace(&mut self.state, BrokerState::Exited) {
             BrokerState::ClosingChrootSession => {
-                self.zk_client = new_zk_client(&self.config, self.zk_connect.clone());
+                self.zk_client = new_zk_client(&self.broker.config, self.zk_connect.clone());
                 self.connect_to_zk(false, cx);
             }
             BrokerState::ClosingSession(ShutdownReason::StopRequested) => {
-                self.exit(0, "stopped", cx);
+                self.broker.exit(0, "stopped", cx);
             }
             BrokerState::ClosingSession(ShutdownReason::StartupFailed(reason)) => {
-                self.exit(1, &reason, cx);
+                self.broker.exit(1, &reason, cx);
             }
             other => self.state = other,
         }
@@ -399,7 +402,7 @@ impl KafkaServer {
             // There is no session yet, or only the one for the chroot, which Kafka does not close.
             BrokerState::NotRunning
             | BrokerState::ConnectingToZooKeeper { .. }
-            | BrokerState::CreatingChroot => self.exit(1, &reason, cx),
+            | BrokerState::CreatingChroot => self.broker.exit(1, &reason, cx),
             BrokerState::CreatingTopLevelPaths
             | BrokerState::GettingClusterId
             | BrokerState::LoadingConfigs => {
@@ -407,10 +410,5 @@ impl KafkaServer {
             }
             _ => self.shutdown_logs(ShutdownReason::StartupFailed(reason), cx),
         }
-    }
-
-    pub(super) fn exit(&mut self, code: i32, reason: &str, cx: &mut BrokerContext<'_>) {
-        self.state = BrokerState::Exited;
-        cx.exit(code, reason);
     }
 }

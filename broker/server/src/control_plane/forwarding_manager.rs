@@ -1,0 +1,190 @@
+//! What a broker asks the controller for its clients, on one channel: their own requests in an
+//! envelope (`ForwardingManager`, KIP-590), topics that they use (`AutoTopicCreationManager`), and
+//! producer ids (`RPCProducerIdManager`, KIP-730).
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use kafka_protocol::messages as m;
+use kafka_wire::{Api, Request, Response, decode_response, encode_request, error};
+use m::create_topics_request::CreatableTopic;
+use machine::Duration;
+
+use super::node_to_controller_channel_manager::{
+    ControllerNodeProvider, NodeToControllerChannelManager,
+};
+use crate::config::KafkaConfig;
+use crate::event::BrokerContext;
+use crate::kafka_broker::KafkaBroker;
+use crate::replica::RequestId;
+
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+/// `User:ANONYMOUS`, as serialized by `DefaultKafkaPrincipalBuilder`.
+const ANONYMOUS: &[u8] = b"\0\0\x05User\x0aANONYMOUS\0\0";
+
+pub struct ForwardingManager {
+    pub channel: NodeToControllerChannelManager,
+    /// One for each request in the channel.
+    handlers: VecDeque<CompletionHandler>,
+}
+
+enum CompletionHandler {
+    /// A client's request, with its version.
+    Forwarded(RequestId, Box<Request>, i16),
+    AutoTopicCreation(m::TopicName),
+    ProducerIds,
+}
+
+impl ForwardingManager {
+    pub fn new(config: &KafkaConfig) -> Self {
+        let channel = NodeToControllerChannelManager::new(config, Some(RETRY_TIMEOUT));
+        Self { channel, handlers: VecDeque::new() }
+    }
+
+    pub fn forward_request(
+        &mut self,
+        id: RequestId,
+        request: Box<Request>,
+        version: i16,
+        cx: &BrokerContext<'_>,
+    ) {
+        self.channel.send_request(envelope(&request, version), cx.now());
+        self.handlers.push_back(CompletionHandler::Forwarded(id, request, version));
+    }
+
+    /// Nobody waits for the result: clients ask again until the topic exists.
+    pub fn create_topic(
+        &mut self,
+        topic: CreatableTopic,
+        config: &KafkaConfig,
+        cx: &BrokerContext<'_>,
+    ) {
+        use CompletionHandler::AutoTopicCreation;
+        if self.handlers.iter().any(|it| matches!(it, AutoTopicCreation(of) if *of == topic.name)) {
+            return;
+        }
+        self.handlers.push_back(AutoTopicCreation(topic.name.clone()));
+        let request = m::CreateTopicsRequest::default()
+            .with_topics(vec![topic])
+            .with_timeout_ms(i32::try_from(config.request_timeout.as_millis()).unwrap_or(i32::MAX));
+        let version = self.channel.versions.latest(Api::CreateTopics);
+        self.channel.send_request(envelope(&request.into(), version), cx.now());
+    }
+
+    pub fn allocate_producer_ids(&mut self, broker: &KafkaBroker, cx: &BrokerContext<'_>) {
+        let request = m::AllocateProducerIdsRequest::default()
+            .with_broker_id(broker.config.id.0.into())
+            .with_broker_epoch(broker.epoch().0);
+        self.channel.send_request(request.into(), cx.now());
+        self.handlers.push_back(CompletionHandler::ProducerIds);
+    }
+
+    /// Returns whether a request was completed.
+    pub fn poll(
+        &mut self,
+        controller: ControllerNodeProvider<'_>,
+        broker: &mut KafkaBroker,
+        cx: &mut BrokerContext<'_>,
+    ) -> bool {
+        let Some(response) = self.channel.poll(controller, broker, cx) else { return false };
+        match self.handlers.pop_front().expect("every request has a handler") {
+            CompletionHandler::Forwarded(id, request, version) => {
+                let response = match response {
+                    Some(Response::Envelope(envelope)) => {
+                        let frame = envelope.response_data.unwrap_or_default();
+                        decode_response(frame, request.api(), version)
+                            .map_err(|_| error::UNKNOWN_SERVER_ERROR)
+                    }
+                    _ => Err(error::REQUEST_TIMED_OUT),
+                };
+                let response = response.unwrap_or_else(|code| error_response(&request, code));
+                broker.socket_server.send_response(id, &response, cx);
+            }
+            CompletionHandler::AutoTopicCreation(_) => {}
+            CompletionHandler::ProducerIds => {
+                let block = match response {
+                    Some(Response::AllocateProducerIds(block))
+                        if block.error_code == error::NONE =>
+                    {
+                        let start = block.producer_id_start.0;
+                        start..start.saturating_add(block.producer_id_len.into())
+                    }
+                    _ => 0..0,
+                };
+                broker.add_producer_ids(block, cx);
+            }
+        }
+        true
+    }
+}
+
+/// Without authorization, neither the client's id nor its address matters.
+fn envelope(request: &Request, version: i16) -> Request {
+    m::EnvelopeRequest::default()
+        .with_request_data(encode_request(request, version, 0, "").slice(4..))
+        .with_request_principal(Some(Bytes::from_static(ANONYMOUS)))
+        .with_client_host_address(Bytes::from_static(&[0; 4]))
+        .into()
+}
+
+/// The response to a forwarded request that has failed as a whole (`getErrorResponse`).
+fn error_response(request: &Request, code: i16) -> Response {
+    /// One result for each resource, with these fields of the request.
+    macro_rules! each {
+        ($kind:ident.$results:ident, $all:expr, |$it:ident| $($to:ident = $from:expr),*) => {{
+            let mut response = m::$kind::default();
+            response.$results.resize_with($all.len(), Default::default);
+            for (result, $it) in response.$results.iter_mut().zip(&$all) {
+                (result.error_code, result.error_message) = (code, None);
+                $(result.$to = $from.clone().into();)*
+            }
+            response.into()
+        }};
+    }
+    match request {
+        Request::CreateTopics(body) => {
+            each!(CreateTopicsResponse.topics, body.topics, |it| name = it.name)
+        }
+        Request::DeleteTopics(body) => {
+            each!(DeleteTopicsResponse.responses, body.topic_names, |it| name = it)
+        }
+        Request::CreatePartitions(body) => {
+            each!(CreatePartitionsResponse.results, body.topics, |it| name = it.name)
+        }
+        Request::AlterConfigs(body) => each!(
+            AlterConfigsResponse.responses,
+            body.resources,
+            |it| resource_type = it.resource_type,
+            resource_name = it.resource_name
+        ),
+        Request::IncrementalAlterConfigs(body) => each!(
+            IncrementalAlterConfigsResponse.responses,
+            body.resources,
+            |it| resource_type = it.resource_type,
+            resource_name = it.resource_name
+        ),
+        Request::ElectLeaders(_) => m::ElectLeadersResponse::default().with_error_code(code).into(),
+        Request::AlterPartitionReassignments(_) => {
+            m::AlterPartitionReassignmentsResponse::default()
+                .with_error_code(code)
+                .with_error_message(None)
+                .into()
+        }
+        Request::ListPartitionReassignments(_) => m::ListPartitionReassignmentsResponse::default()
+            .with_error_code(code)
+            .with_error_message(None)
+            .into(),
+        Request::DescribeQuorum(_) => m::DescribeQuorumResponse::default()
+            .with_error_code(code)
+            .with_error_message(None)
+            .into(),
+        Request::AddRaftVoter(_) => {
+            m::AddRaftVoterResponse::default().with_error_code(code).with_error_message(None).into()
+        }
+        Request::RemoveRaftVoter(_) => m::RemoveRaftVoterResponse::default()
+            .with_error_code(code)
+            .with_error_message(None)
+            .into(),
+        other => unreachable!("{} is not forwarded", other.api().name()),
+    }
+}

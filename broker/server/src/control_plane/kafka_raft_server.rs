@@ -1,0 +1,357 @@
+//! The control plane with KRaft (`KafkaRaftServer`): one Raft client, the image of what it has
+//! committed (`MetadataLoader`), and a controller, a broker or both.
+//!
+//! ```text
+//! metadata log opened ─┬─► registered ─► caught up ─────┬─► unfenced ─► listeners ─► serving
+//!                      └─► at its end ─► logs loaded ───┘
+//! serving ─► controlled shutdown ─► logs closed ─► quorum left ─► exit 0
+//! ```
+//! A broker that loses its controllers goes on serving with the metadata that it has.
+
+mod broker_lifecycle_manager;
+mod broker_metadata_publisher;
+mod raft_apis;
+
+use kafka_wire::Malformed;
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::id::{BrokerId, Offset};
+use kraft::mechanism::InjectedDefect;
+use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
+use kraft::raft::{KafkaRaftClient, RaftOutput};
+use machine::{DiskError, Input, Instant, Ticket};
+
+use super::ControlPlane;
+use super::alter_partition_manager::AlterPartitionManager;
+use super::forwarding_manager::ForwardingManager;
+use crate::config::{KafkaConfig, ProcessRoles};
+use crate::controller_server::ControllerServer;
+use crate::event::{BrokerContext, BrokerEvent};
+use crate::kafka_broker::{BrokerOutput, KafkaBroker, bind_failure};
+use crate::mechanism::IsrExpand;
+use broker_lifecycle_manager::{BrokerLifecycleManager, BrokerState};
+use broker_metadata_publisher::BrokerMetadataPublisher;
+use raft_apis::RaftApis;
+
+pub struct KafkaRaftServer {
+    roles: ProcessRoles,
+    state: ProcessStatus,
+    raft: KafkaRaftClient,
+    image: MetadataImage,
+    /// The offset after the last record in the image.
+    next_offset: Offset,
+    controller: Option<ControllerServer>,
+    /// Never started on a dedicated controller.
+    broker: KafkaBroker,
+    /// `None` unless the broker runs.
+    lifecycle_manager: Option<BrokerLifecycleManager>,
+    publisher: BrokerMetadataPublisher,
+    alter_partition_manager: AlterPartitionManager,
+    apis: RaftApis,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ProcessStatus {
+    OpeningMetadataLog,
+    ReadingCleanShutdownFile(Ticket),
+    CatchingUp,
+    LoadingLogs,
+    AwaitingUnfence,
+    Started,
+    ClosingLogs,
+    LeavingQuorum,
+}
+
+impl ControlPlane for KafkaRaftServer {
+    fn broker(&self) -> &KafkaBroker {
+        &self.broker
+    }
+
+    fn broker_mut(&mut self) -> &mut KafkaBroker {
+        &mut self.broker
+    }
+
+    fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
+        match (input, &mut self.controller) {
+            (Input::Stop, _) => self.shutdown(cx),
+            (Input::Woke, _) => self.handle_timeouts(cx),
+            (Input::DiskReady { ticket }, _)
+                if self.state == ProcessStatus::ReadingCleanShutdownFile(*ticket) =>
+            {
+                self.start_broker(cx)
+            }
+            (_, Some(controller)) if controller.owns(input) => {
+                controller.handle(input, &mut self.raft, cx)
+            }
+            _ => {
+                cx.with_component("raft", BrokerEvent::Raft, |cx| self.raft.handle(input, cx));
+                self.alter_partition_manager.channel.handle(input, cx);
+                self.apis.forwarding_manager.channel.handle(input, cx);
+                if let Some(manager) = &mut self.lifecycle_manager {
+                    manager.channel.handle(input, cx);
+                }
+            }
+        }
+    }
+
+    fn handle_output(&mut self, output: BrokerOutput, cx: &mut BrokerContext<'_>) {
+        match output {
+            BrokerOutput::Request(request) => {
+                self.apis.handle_request(request, &self.image, &mut self.broker, cx)
+            }
+            BrokerOutput::ProposeIsr(proposal) => self.alter_partition_manager.submit(proposal),
+            BrokerOutput::AllocateProducerIds => {
+                self.apis.forwarding_manager.allocate_producer_ids(&self.broker, cx)
+            }
+            BrokerOutput::LogsLoaded => {
+                self.state = ProcessStatus::AwaitingUnfence;
+                self.publisher.publish_all(&self.image, &mut self.broker, cx);
+            }
+            BrokerOutput::LogsClosed => self.leave_quorum(cx),
+        }
+    }
+
+    fn poll(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        let mut is_busy = self.handle_raft_outputs(cx);
+        let Self { raft, broker, lifecycle_manager: Some(manager), .. } = self else {
+            return is_busy;
+        };
+        let controller = &|_: &KafkaBroker| raft.leader_address().map(str::to_owned);
+        is_busy |= manager.poll(Offset(self.next_offset.0 - 1), controller, broker, cx)
+            | self.alter_partition_manager.poll(controller, broker, cx)
+            | self.apis.forwarding_manager.poll(controller, broker, cx)
+            | self.publisher.apply_to_replicas(&self.image, manager.state(), broker, cx);
+        is_busy | self.advance(cx)
+    }
+
+    fn wake_at(&self) -> Option<Instant> {
+        let broker = self.lifecycle_manager.as_ref().and_then(|manager| {
+            Instant::earliest([
+                manager.wake_at(),
+                self.publisher.wake_at(),
+                self.alter_partition_manager.wake_at(),
+                self.apis.forwarding_manager.channel.wake_at(),
+            ])
+        });
+        let controller = self.controller.as_ref().and_then(ControllerServer::wake_at);
+        Instant::earliest([self.raft.wake_at(), controller, broker])
+    }
+
+    fn state_name(&self) -> &'static str {
+        let broker = self.lifecycle_manager.as_ref().map(BrokerLifecycleManager::state);
+        match self.state {
+            ProcessStatus::OpeningMetadataLog | ProcessStatus::ReadingCleanShutdownFile(_) => {
+                "booting"
+            }
+            ProcessStatus::CatchingUp | ProcessStatus::AwaitingUnfence => "registering",
+            ProcessStatus::LoadingLogs => "loading logs",
+            ProcessStatus::Started if broker.is_none_or(|it| it == BrokerState::Running) => {
+                "serving"
+            }
+            ProcessStatus::Started | ProcessStatus::LeavingQuorum => "shutting down",
+            ProcessStatus::ClosingLogs => "closing logs",
+        }
+    }
+
+    fn is_registered(&self) -> bool {
+        let own = self.image.brokers.get(&self.broker.config.id);
+        own.is_some_and(|own| own.broker_epoch == self.broker.epoch() && !own.fenced)
+    }
+
+    fn is_controller(&self) -> bool {
+        self.roles.controller && self.known_controller() == Some(self.broker.config.id)
+    }
+
+    fn known_controller(&self) -> Option<BrokerId> {
+        self.raft.leader_and_epoch().leader
+    }
+}
+
+impl KafkaRaftServer {
+    pub fn new(config: &KafkaConfig, roles: ProcessRoles) -> Self {
+        let config = &mut config.clone();
+        if config.kraft_mechanisms.has_defect(InjectedDefect::AdmitsFencedReplicas) {
+            config.mechanisms.isr_expand = IsrExpand::AtEpochStart;
+        }
+        Self {
+            roles,
+            state: ProcessStatus::OpeningMetadataLog,
+            raft: KafkaRaftClient::new(config.raft_config()),
+            image: MetadataImage::default(),
+            next_offset: Offset::ZERO,
+            controller: roles.controller.then(|| ControllerServer::new(config)),
+            broker: KafkaBroker::new(config, ApiVersionRanges::for_kraft_broker(config.preset)),
+            lifecycle_manager: None,
+            publisher: BrokerMetadataPublisher::default(),
+            alter_partition_manager: AlterPartitionManager::new(config),
+            apis: RaftApis::new(ForwardingManager::new(config)),
+        }
+    }
+
+    fn handle_timeouts(&mut self, cx: &mut BrokerContext<'_>) {
+        let now = cx.now();
+        if self.raft.wake_at().is_some_and(|at| at <= now) {
+            cx.with_component("raft", BrokerEvent::Raft, |cx| self.raft.handle(&Input::Woke, cx));
+            self.handle_raft_outputs(cx);
+        }
+        if let Some(controller) = &mut self.controller
+            && controller.wake_at().is_some_and(|at| at <= now)
+        {
+            controller.handle(&Input::Woke, &mut self.raft, cx);
+        }
+    }
+
+    /// Returns whether there were any.
+    fn handle_raft_outputs(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        let (mut delta, mut is_busy) = (MetadataDelta::default(), false);
+        while !self.broker.has_exited
+            && let Some(output) = self.raft.next_output()
+        {
+            is_busy = true;
+            if let Err(reason) = self.handle_raft_output(&output, &mut delta, cx) {
+                self.broker.exit(1, &format!("Error loading metadata log record: {reason}"), cx);
+            } else if let Some(controller) = &mut self.controller {
+                controller.on_raft_output(&output, &self.image, &mut self.raft, cx);
+            }
+        }
+        if !delta.is_empty()
+            && matches!(self.state, ProcessStatus::AwaitingUnfence | ProcessStatus::Started)
+            && self.roles.broker
+        {
+            self.publisher.publish(delta, &self.image, &mut self.broker, cx);
+        }
+        is_busy
+    }
+
+    fn handle_raft_output(
+        &mut self,
+        output: &RaftOutput,
+        delta: &mut MetadataDelta,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<(), Malformed> {
+        match output {
+            RaftOutput::Initialized => match self.controller.as_mut().map(|it| it.start(cx)) {
+                Some(Err(error)) => self.fail_startup(bind_failure(&error), cx),
+                _ if self.roles.broker => self.start_broker(cx),
+                _ => self.state = ProcessStatus::Started,
+            },
+            RaftOutput::Commit(batch) => {
+                for value in &batch.records {
+                    self.image.replay(&MetadataRecord::decode(value)?, delta);
+                }
+                self.next_offset = Offset(batch.last_offset.0 + 1);
+            }
+            RaftOutput::LoadSnapshot { id, records } => {
+                self.image.load_snapshot(records, delta)?;
+                self.next_offset = id.offset;
+            }
+            RaftOutput::SnapshotDue(id) => cx.with_component("raft", BrokerEvent::Raft, |cx| {
+                self.raft.create_snapshot(*id, self.image.snapshot(), cx);
+            }),
+            RaftOutput::ShutdownComplete => {
+                if let Some(mut controller) = self.controller.take() {
+                    controller.shutdown(cx);
+                }
+                self.broker.exit(0, "stopped", cx);
+            }
+            RaftOutput::FatalFault(reason) if self.state == ProcessStatus::OpeningMetadataLog => {
+                self.fail_startup(reason.clone(), cx)
+            }
+            RaftOutput::FatalFault(reason) => self.broker.exit(1, reason, cx),
+            RaftOutput::Response { .. } | RaftOutput::LeaderChange(_) => {}
+        }
+        Ok(())
+    }
+
+    fn start_broker(&mut self, cx: &mut BrokerContext<'_>) {
+        match self.broker.replica_manager.log_manager.read_clean_shutdown_epoch(cx) {
+            Ok(previous_epoch) => {
+                self.broker.metadata_cache.cluster_id = self.raft.cluster_id().to_owned();
+                let directory = self.raft.directory_id();
+                self.lifecycle_manager = Some(BrokerLifecycleManager::start(
+                    &self.broker,
+                    directory,
+                    previous_epoch,
+                    cx,
+                ));
+                self.state = ProcessStatus::CatchingUp;
+            }
+            Err(DiskError::WouldBlock(ticket)) => {
+                self.state = ProcessStatus::ReadingCleanShutdownFile(ticket)
+            }
+            Err(error) => {
+                self.fail_startup(format!("the only log directory has failed: {error:?}"), cx)
+            }
+        }
+    }
+
+    /// Takes the next step of the broker's startup or shutdown. Returns whether there was one.
+    fn advance(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        let Some(manager) = &mut self.lifecycle_manager else { return false };
+        match (self.state, manager.state()) {
+            (ProcessStatus::Started, BrokerState::ShuttingDown) => self.close_logs(cx),
+            (_, BrokerState::ShuttingDown) => {
+                let reason = "unable to register with the controller quorum";
+                self.fail_startup(reason.to_owned(), cx);
+            }
+            (ProcessStatus::CatchingUp, _)
+                if !self.image.features.is_empty()
+                    && self.raft.high_watermark().is_some_and(|end| end <= self.next_offset) =>
+            {
+                self.state = ProcessStatus::LoadingLogs;
+                broker_metadata_publisher::load_logs(&self.image, &mut self.broker, cx);
+            }
+            (ProcessStatus::AwaitingUnfence, BrokerState::Recovery)
+                if !manager.is_ready_to_unfence() =>
+            {
+                self.publisher.publish_all(&self.image, &mut self.broker, cx);
+                manager.set_ready_to_unfence(cx.now());
+            }
+            (ProcessStatus::AwaitingUnfence, BrokerState::Running) => {
+                self.state = ProcessStatus::Started;
+                match self.broker.socket_server.bind(cx) {
+                    Ok(()) => self.broker.start_serving(cx),
+                    Err(error) => self.fail_startup(bind_failure(&error), cx),
+                }
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// SIGTERM. In combined mode, the controller works until the broker has stopped.
+    fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
+        match (self.state, &mut self.lifecycle_manager) {
+            (ProcessStatus::Started, Some(manager)) if manager.state() == BrokerState::Running => {
+                let controlled = self.broker.config.controlled_shutdown;
+                cx.emit(BrokerEvent::ShuttingDown { controlled });
+                if controlled {
+                    manager.begin_controlled_shutdown(cx.now());
+                } else {
+                    self.close_logs(cx);
+                }
+            }
+            (ProcessStatus::Started, None) => self.leave_quorum(cx),
+            (
+                ProcessStatus::Started | ProcessStatus::ClosingLogs | ProcessStatus::LeavingQuorum,
+                _,
+            ) => {}
+            (ProcessStatus::OpeningMetadataLog, _) => self.broker.exit(0, "stopped", cx),
+            _ => self.close_logs(cx),
+        }
+    }
+
+    fn close_logs(&mut self, cx: &mut BrokerContext<'_>) {
+        (self.state, self.lifecycle_manager) = (ProcessStatus::ClosingLogs, None);
+        self.broker.shutdown(cx);
+    }
+
+    fn leave_quorum(&mut self, cx: &mut BrokerContext<'_>) {
+        self.state = ProcessStatus::LeavingQuorum;
+        cx.with_component("raft", BrokerEvent::Raft, |cx| self.raft.shutdown(cx));
+    }
+
+    fn fail_startup(&mut self, reason: String, cx: &mut BrokerContext<'_>) {
+        cx.emit(BrokerEvent::StartupFailed(reason.clone()));
+        self.broker.exit(1, &reason, cx);
+    }
+}

@@ -1,0 +1,204 @@
+//! Tells a broker what has changed in the metadata log (`BrokerMetadataPublisher`): first its
+//! metadata cache and its topic configs, then its replicas.
+
+use std::sync::Arc;
+
+use kafka_wire::id::{ControllerEpoch, TopicPartition};
+use kraft::metadata::{MetadataDelta, MetadataImage, PartitionRegistration, TopicImage};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+
+use super::broker_lifecycle_manager::BrokerState;
+use crate::config::{Endpoint, KafkaConfig, TOPIC_KEYS, TopicConfig};
+use crate::event::{BrokerContext, BrokerEvent};
+use crate::kafka_broker::{KafkaBroker, become_leader_time};
+use crate::metadata_cache::{MetadataCache, PartitionMetadata};
+use crate::replica::{LeaderAndIsrPartition, PartitionCommand, ReplicaDependencies};
+
+#[derive(Default)]
+pub struct BrokerMetadataPublisher {
+    /// Changed or deleted partitions that the replicas do not know of yet, and when they will.
+    changed: SortedSet<TopicPartition>,
+    apply_at: Option<Instant>,
+}
+
+impl BrokerMetadataPublisher {
+    pub fn wake_at(&self) -> Option<Instant> {
+        self.apply_at
+    }
+
+    /// Publishes the whole image, and compares it with all logs on the disk.
+    pub fn publish_all(
+        &mut self,
+        image: &MetadataImage,
+        broker: &mut KafkaBroker,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        self.changed.extend(broker.replica_manager.log_manager.log_sizes().into_keys());
+        let name = |(topic, it): (&Arc<str>, &PartitionRegistration)| {
+            TopicPartition::new(topic.clone(), it.partition_id)
+        };
+        let delta = MetadataDelta {
+            deleted_topics: Vec::new(),
+            partitions: image.partitions().map(name).collect(),
+            configs: image.topics.keys().cloned().collect(),
+            brokers: image.brokers.keys().copied().collect(),
+        };
+        self.publish(delta, image, broker, cx);
+    }
+
+    pub fn publish(
+        &mut self,
+        delta: MetadataDelta,
+        image: &MetadataImage,
+        broker: &mut KafkaBroker,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let cache = &mut broker.metadata_cache;
+        for (name, topic) in &delta.deleted_topics {
+            cache.topics.remove(name);
+            cache.topic_ids.remove(name);
+            broker.group_coordinator.topic_deleted(name, cx);
+            let numbers = topic.partitions.iter().map(|partition| partition.partition_id);
+            self.changed.extend(numbers.map(|number| TopicPartition::new(name.clone(), number)));
+        }
+        if !delta.brokers.is_empty() {
+            update_brokers(cache, image);
+        }
+        for name in &delta.configs {
+            let topic = &image.topics[name];
+            cache.topic_ids.insert(name.clone(), topic.id);
+            broker
+                .replica_manager
+                .update_topic_config(name, &topic_config(topic, image, &broker.config));
+        }
+        let (mut leaders, mut becomes_leader) = (Vec::new(), false);
+        for name in delta.partitions {
+            let Some(state) = image.partition(&name) else { continue };
+            let metadata = PartitionMetadata {
+                leader: state.leader,
+                epoch: state.leader_epoch,
+                isr: state.isr.clone(),
+                replicas: state.replicas.clone(),
+                offline_replicas: state
+                    .replicas
+                    .iter()
+                    .copied()
+                    .filter(|id| !cache.is_alive(*id))
+                    .collect(),
+                zk_version: state.partition_epoch,
+                controller_epoch: ControllerEpoch::default(),
+            };
+            let old = cache
+                .topics
+                .entry(name.topic.clone())
+                .or_default()
+                .insert(name.partition, metadata);
+            becomes_leader |= state.leader == broker.config.id
+                && old.is_none_or(|old| old.leader != state.leader);
+            leaders.push((name.clone(), state.leader, state.isr[..].into()));
+            self.changed.insert(name);
+        }
+        cx.emit(BrokerEvent::MetadataUpdated(leaders.into()));
+        let time = if becomes_leader { become_leader_time(cx) } else { Duration::ZERO };
+        self.apply_at.get_or_insert(cx.now() + time);
+    }
+
+    /// Deletes, leads and follows the changed partitions (`ReplicaManager.applyDelta`). Returns
+    /// whether that was due.
+    pub fn apply_to_replicas(
+        &mut self,
+        image: &MetadataImage,
+        broker_state: BrokerState,
+        broker: &mut KafkaBroker,
+        cx: &mut BrokerContext<'_>,
+    ) -> bool {
+        if self.apply_at.take_if(|at| *at <= cx.now()).is_none() {
+            return false;
+        }
+        let (id, mut commands, mut configs) = (broker.config.id, Vec::new(), SortedMap::new());
+        for name in std::mem::take(&mut self.changed) {
+            let assigned = image.topics.get(&name.topic).zip(image.partition(&name));
+            let assigned = assigned.filter(|(_, state)| state.replicas.contains(&id));
+            if broker_state == BrokerState::Starting {
+                // A broker follows even before it is registered. But the image may be older than
+                // its logs, and what it leads there was led by its previous process.
+                let log = broker.replica_manager.log_manager.get(&name);
+                let may_follow = assigned.is_some_and(|(topic, state)| {
+                    state.leader != id
+                        && log.is_none_or(|log| {
+                            log.matches_topic_id(topic.id)
+                                && log.latest_epoch() <= Some(state.leader_epoch)
+                        })
+                });
+                if !may_follow {
+                    continue;
+                }
+            }
+            let Some((topic, state)) = assigned else {
+                commands.push((name, PartitionCommand::StopReplica { delete: true }));
+                continue;
+            };
+            let config = configs
+                .entry(topic.id)
+                .or_insert_with(|| Arc::new(topic_config(topic, image, &broker.config)));
+            let decision = LeaderAndIsrPartition {
+                topic_id: topic.id,
+                controller_epoch: ControllerEpoch::default(),
+                leader: state.leader,
+                leader_epoch: state.leader_epoch,
+                isr: state.isr.clone(),
+                zk_version: state.partition_epoch,
+                replicas: state.replicas.clone(),
+                needs_live_leader: false,
+            };
+            commands.push((name.clone(), PartitionCommand::LeaderAndIsr(decision, config.clone())));
+            if broker_state == BrokerState::PendingControlledShutdown && !state.isr.contains(&id) {
+                commands.push((name, PartitionCommand::StopReplica { delete: false }));
+            }
+        }
+        let lent = &mut ReplicaDependencies { metadata: &broker.metadata_cache };
+        broker.replica_manager.apply_delta(commands, lent, cx, &mut broker.replica_events);
+        true
+    }
+}
+
+pub fn load_logs(image: &MetadataImage, broker: &mut KafkaBroker, cx: &mut BrokerContext<'_>) {
+    let topics = image.topics.iter();
+    let configs =
+        topics.map(|(name, it)| (name.to_string(), topic_config(it, image, &broker.config)));
+    broker.replica_manager.log_manager.load_logs(&configs.collect(), cx);
+}
+
+/// Clients and leaders see only the brokers that are not fenced (`KRaftMetadataCache`).
+fn update_brokers(cache: &mut MetadataCache, image: &MetadataImage) {
+    cache.brokers.clear();
+    cache.broker_epochs.clear();
+    for (id, broker) in image.brokers.iter().filter(|(_, broker)| !broker.fenced) {
+        let endpoints = broker.endpoints.iter().map(|at| Endpoint {
+            name: at.name.clone(),
+            host: at.host.clone(),
+            port: at.port,
+        });
+        cache.brokers.insert(*id, (endpoints.collect(), broker.rack.clone()));
+        cache.broker_epochs.insert(*id, broker.is_active().then_some(broker.broker_epoch));
+    }
+    for partition in cache.topics.values_mut().flat_map(SortedMap::values_mut) {
+        partition.offline_replicas.clone_from(&partition.replicas);
+        partition.offline_replicas.retain(|id| !cache.brokers.contains_key(id));
+    }
+}
+
+/// The topic configs for which the cluster has dynamic defaults.
+pub fn cluster_defaults(image: &MetadataImage) -> SortedMap<String, String> {
+    let defaults = TOPIC_KEYS.iter().filter_map(|key| {
+        Some((key.name.to_owned(), image.cluster_config.get(key.broker_key?)?.clone()))
+    });
+    defaults.collect()
+}
+
+fn topic_config(topic: &TopicImage, image: &MetadataImage, config: &KafkaConfig) -> TopicConfig {
+    let mut overrides = cluster_defaults(image);
+    overrides.extend(topic.config.clone());
+    let defaults = &config.topic_defaults;
+    defaults.with_overrides(&overrides).unwrap_or_else(|_| defaults.clone())
+}

@@ -1,0 +1,164 @@
+//! The requests for metadata on a KRaft broker (`KafkaApis` with `RaftSupport`). It answers those
+//! that only read from its own image, however old that is, and forwards the others.
+
+use kafka_protocol::messages as m;
+use kafka_wire::id::BrokerId;
+use kafka_wire::{Request, error, topic_names};
+use kraft::metadata::MetadataImage;
+use m::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use m::describe_topic_partitions_response::{
+    Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
+};
+use machine::SortedSet;
+
+use super::broker_metadata_publisher::cluster_defaults;
+use crate::admin::{
+    self, AutoCreatedTopic, Operation, OperationResult, RequestContext, TopicStore,
+};
+use crate::control_plane::forwarding_manager::ForwardingManager;
+use crate::event::BrokerContext;
+use crate::kafka_broker::KafkaBroker;
+use crate::metadata_cache::MetadataCache;
+use crate::socket_server::IncomingRequest;
+
+/// `max.request.partition.size.limit`
+const DESCRIBED_PARTITIONS_MAX: i32 = 2000;
+
+pub struct RaftApis {
+    pub forwarding_manager: ForwardingManager,
+    reported_too_few_brokers: [Option<u32>; 2],
+}
+
+impl RaftApis {
+    pub fn new(forwarding_manager: ForwardingManager) -> Self {
+        Self { forwarding_manager, reported_too_few_brokers: [None; 2] }
+    }
+
+    pub fn handle_request(
+        &mut self,
+        request: IncomingRequest,
+        image: &MetadataImage,
+        broker: &mut KafkaBroker,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let IncomingRequest { id, version, listener, body, .. } = request;
+        if body.api().is_forwarded() {
+            broker.socket_server.release_handler(id);
+            return self.forwarding_manager.forward_request(id, body, version, cx);
+        }
+        // Clients cannot reach the controller, so they are told that some broker is it.
+        let alive: Vec<_> = broker.metadata_cache.brokers.keys().copied().collect();
+        broker.metadata_cache.controller = cx.rng("controller for clients").choose(&alive).copied();
+        let mut store = ImageTopicStore { image, to_create: Vec::new() };
+        let response = match *body {
+            Request::DescribeTopicPartitions(body) => {
+                describe_topic_partitions(&body, image, &broker.metadata_cache).into()
+            }
+            body => {
+                let context = &mut RequestContext {
+                    version,
+                    config: &broker.config,
+                    metadata_cache: &broker.metadata_cache,
+                    is_controller: false,
+                    store: &mut store,
+                    reported_too_few_brokers: &mut self.reported_too_few_brokers,
+                    cx,
+                };
+                admin::respond_at_once(body, &listener, context)
+            }
+        };
+        for topic in store.to_create {
+            self.forwarding_manager.create_topic(topic, &broker.config, cx);
+        }
+        broker.socket_server.send_response(id, &response, cx);
+    }
+}
+
+struct ImageTopicStore<'a> {
+    image: &'a MetadataImage,
+    to_create: Vec<CreatableTopic>,
+}
+
+impl TopicStore for ImageTopicStore<'_> {
+    /// The controller also places replicas on fenced brokers.
+    fn usable_brokers(&self, _: &MetadataCache) -> usize {
+        self.image.brokers.len()
+    }
+
+    fn create_topic(&mut self, topic: AutoCreatedTopic) -> Operation {
+        if topic_names::topic_name_error(&topic.name).is_some() {
+            return Operation::Done(Err(error::INVALID_TOPIC_EXCEPTION.into()));
+        }
+        let configs = topic.overrides.into_iter().map(|(name, value)| {
+            CreatableTopicConfig::default().with_name(name.into()).with_value(Some(value.into()))
+        });
+        self.to_create.push(
+            CreatableTopic::default()
+                .with_name(m::TopicName(topic.name.into()))
+                .with_num_partitions(topic.partitions)
+                .with_replication_factor(i16::try_from(topic.factor).unwrap_or(i16::MAX))
+                .with_configs(configs.collect()),
+        );
+        Operation::Done(Err(error::UNKNOWN_TOPIC_OR_PARTITION.into()))
+    }
+
+    fn read_config(&self, topic: &str) -> Operation {
+        let own = self.image.topics.get(topic).map(|topic| topic.config.clone());
+        Operation::Done(Ok(OperationResult::Config(
+            own.unwrap_or_default(),
+            cluster_defaults(self.image),
+        )))
+    }
+}
+
+/// `DescribeTopicPartitionsRequestHandler` (KIP-966)
+fn describe_topic_partitions(
+    request: &m::DescribeTopicPartitionsRequest,
+    image: &MetadataImage,
+    cache: &MetadataCache,
+) -> m::DescribeTopicPartitionsResponse {
+    let names: SortedSet<&str> = match request.topics.is_empty() {
+        true => image.topics.keys().map(|name| &**name).collect(),
+        false => request.topics.iter().map(|topic| topic.name.as_str()).collect(),
+    };
+    let first =
+        request.cursor.as_ref().map_or(("", 0), |at| (at.topic_name.as_str(), at.partition_index));
+    let mut remaining = request.response_partition_limit.clamp(1, DESCRIBED_PARTITIONS_MAX);
+    let ids = |ids: &[BrokerId]| ids.iter().map(|id| m::BrokerId(id.0)).collect::<Vec<_>>();
+    let mut response = m::DescribeTopicPartitionsResponse::default();
+    for name in names.into_iter().filter(|name| *name >= first.0) {
+        let wire_name = m::TopicName(name.to_owned().into());
+        let mut described = DescribeTopicPartitionsResponseTopic::default()
+            .with_name(Some(wire_name.clone()))
+            .with_is_internal(topic_names::is_internal(name));
+        let Some(topic) = image.topics.get(name) else {
+            response.topics.push(described.with_error_code(error::UNKNOWN_TOPIC_OR_PARTITION));
+            continue;
+        };
+        for state in topic.partitions.iter().filter(|state| (name, state.partition_id) >= first) {
+            if remaining == 0 {
+                let cursor = Cursor::default().with_partition_index(state.partition_id);
+                response.next_cursor = Some(cursor.with_topic_name(wire_name));
+                break;
+            }
+            remaining -= 1;
+            let cached = cache.partition_metadata(name, state.partition_id);
+            described.partitions.push(
+                DescribeTopicPartitionsResponsePartition::default()
+                    .with_partition_index(state.partition_id)
+                    .with_leader_id(state.leader.0.into())
+                    .with_leader_epoch(state.leader_epoch.0)
+                    .with_replica_nodes(ids(&state.replicas))
+                    .with_isr_nodes(ids(&state.isr))
+                    .with_eligible_leader_replicas(Some(ids(&state.elr)))
+                    .with_last_known_elr(Some(ids(&state.last_known_elr)))
+                    .with_offline_replicas(ids(cached.map_or(&[], |it| &it.offline_replicas))),
+            );
+        }
+        response.topics.push(described.with_topic_id(topic.id.into()));
+        if response.next_cursor.is_some() {
+            break;
+        }
+    }
+    response
+}

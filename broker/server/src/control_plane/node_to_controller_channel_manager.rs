@@ -1,0 +1,149 @@
+//! A queue of requests for the controller, with one in flight (`NodeToControllerChannelManager`).
+//!
+//! It stays with a controller until the connection fails or the answer is NOT_CONTROLLER. Then it
+//! looks up the controller again and repeats the request, unless that has become too old.
+
+use std::collections::VecDeque;
+
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::{Request, Response, decode_response, encode_request, error};
+use machine::{Conn, Duration, FrameDecoder, Input, Instant};
+
+use crate::config::KafkaConfig;
+use crate::event::BrokerContext;
+use crate::kafka_broker::KafkaBroker;
+
+const RECONNECT_BACKOFF: Duration = Duration::from_millis(50);
+/// `socket.connection.setup.timeout.ms`
+const CONNECTION_SETUP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Looks up `host:port` of the controller.
+pub type ControllerNodeProvider<'a> = &'a dyn Fn(&KafkaBroker) -> Option<String>;
+
+pub struct NodeToControllerChannelManager {
+    pub versions: ApiVersionRanges,
+    /// `None` if requests are repeated for ever.
+    retry_timeout: Option<Duration>,
+    request_timeout: Duration,
+    /// Each with the time after which it is no longer sent. The first one may be in flight.
+    queue: VecDeque<(Request, Option<Instant>)>,
+    connection: Option<(Conn, FrameDecoder)>,
+    /// The end of the wait for the connection or the response, or else of the back-off.
+    deadline: Option<Instant>,
+    correlation_id: i32,
+    response: Option<Response>,
+}
+
+impl NodeToControllerChannelManager {
+    pub fn new(config: &KafkaConfig, retry_timeout: Option<Duration>) -> Self {
+        let timeout = config.controller_socket_timeout;
+        Self {
+            versions: ApiVersionRanges::for_preset(config.preset),
+            retry_timeout,
+            request_timeout: retry_timeout.map_or(timeout, |retry| retry.min(timeout)),
+            queue: VecDeque::new(),
+            connection: None,
+            deadline: None,
+            correlation_id: 0,
+            response: None,
+        }
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    pub fn wake_at(&self) -> Option<Instant> {
+        let (_, expiry) = self.queue.front()?;
+        self.deadline.or(*expiry)
+    }
+
+    /// The request is sent by [`Self::poll`].
+    pub fn send_request(&mut self, request: Request, now: Instant) {
+        self.queue.push_back((request, self.retry_timeout.map(|timeout| now + timeout)));
+    }
+
+    /// Handles the inputs of its connection, and ignores all others.
+    pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
+        let Some((own, frames)) = &mut self.connection else { return };
+        match input {
+            Input::Opened { conn, .. } if conn == own => self.deadline = None,
+            Input::Closed { conn, .. } if conn == own => {
+                self.connection = None;
+                self.disconnect(cx);
+            }
+            Input::Received { conn, bytes } if conn == own => {
+                frames.push(bytes);
+                let Some(frame) = frames.next_frame().transpose() else { return };
+                let frame = frame
+                    .ok()
+                    .filter(|it| kafka_wire::correlation_id(it) == Some(self.correlation_id));
+                let response = frame.zip(self.queue.front()).and_then(|(frame, (request, _))| {
+                    decode_response(frame, request.api(), self.versions.latest(request.api())).ok()
+                });
+                match response.filter(|response| !is_not_controller(response)) {
+                    None => self.disconnect(cx),
+                    response => (self.response, self.deadline) = (response, None),
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Continues with the oldest request. Returns its response, or `Some(None)` if it has expired.
+    pub fn poll(
+        &mut self,
+        controller: ControllerNodeProvider<'_>,
+        broker: &KafkaBroker,
+        cx: &mut BrokerContext<'_>,
+    ) -> Option<Option<Response>> {
+        let (expiry, now) = (self.queue.front()?.1, cx.now());
+        if self.deadline.take_if(|at| *at <= now).is_some() && self.connection.is_some() {
+            self.disconnect(cx);
+        }
+        let is_in_flight = self.deadline.is_some() && self.connection.is_some();
+        if self.response.is_some() || !is_in_flight && expiry.is_some_and(|at| at <= now) {
+            self.queue.pop_front();
+            return Some(self.response.take());
+        }
+        match &self.connection {
+            _ if self.deadline.is_some() => {}
+            None => {
+                let frames = FrameDecoder::new(broker.config.request_bytes_max);
+                self.connection = Some((cx.connect(&controller(broker)?), frames));
+                self.deadline = Some(now + self.request_timeout.min(CONNECTION_SETUP_TIMEOUT));
+            }
+            Some((conn, _)) => {
+                let (request, client_id) = (&self.queue[0].0, broker.config.id.to_string());
+                let version = self.versions.latest(request.api());
+                self.correlation_id = self.correlation_id.wrapping_add(1);
+                cx.send(*conn, encode_request(request, version, self.correlation_id, &client_id));
+                self.deadline = Some(now + self.request_timeout);
+            }
+        }
+        None
+    }
+
+    fn disconnect(&mut self, cx: &mut BrokerContext<'_>) {
+        if let Some((conn, _)) = self.connection.take() {
+            cx.close(conn);
+        }
+        self.deadline = Some(cx.now() + RECONNECT_BACKOFF);
+    }
+}
+
+fn is_not_controller(response: &Response) -> bool {
+    let code = match response {
+        Response::BrokerRegistration(body) => body.error_code,
+        Response::BrokerHeartbeat(body) => body.error_code,
+        Response::AllocateProducerIds(body) => body.error_code,
+        Response::Envelope(body) => body.error_code,
+        Response::AlterPartition(body) => {
+            let partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
+            let mut codes = partitions.map(|partition| partition.error_code);
+            codes.find(|code| *code == error::NOT_CONTROLLER).unwrap_or(body.error_code)
+        }
+        _ => error::NONE,
+    };
+    code == error::NOT_CONTROLLER
+}

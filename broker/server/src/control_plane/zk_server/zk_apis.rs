@@ -1,0 +1,269 @@
+//! The requests that need ZooKeeper or its controller, or come from it (`KafkaApis` with
+//! `ZkSupport`).
+
+use std::mem::take;
+
+use kafka_protocol::messages as m;
+use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::{Request, error};
+use machine::{Duration, Instant};
+
+use super::dynamic_config_manager::DynamicConfigEvent;
+use super::startup_znodes::allocate_producer_ids;
+use super::{ZkServer, admin_dependencies};
+use crate::admin::{AdminDependencies, AdminOutput};
+use crate::controller::{
+    ControllerEvent, ControllerOutput, ElectLeadersOperation, ElectLeadersResults,
+    elect_leaders_response,
+};
+use crate::event::{BrokerContext, BrokerEvent};
+use crate::kafka_broker::become_leader_time;
+use crate::replica::{ReplicaDependencies, RequestId};
+use crate::socket_server::IncomingRequest;
+
+impl ZkServer {
+    pub(super) fn handle_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
+        let IncomingRequest { id, version, listener, body, .. } = request;
+        match *body {
+            Request::StopReplica(body) => {
+                let (replicas, events) =
+                    (&mut self.broker.replica_manager, &mut self.broker.replica_events);
+                let lent = &mut ReplicaDependencies { metadata: &self.broker.metadata_cache };
+                replicas.stop_replica(id, body, version, lent, cx, events);
+            }
+            Request::LeaderAndIsr(body) => {
+                let topics = leader_and_isr_topics(&body);
+                if self.config_manager.ensure_loaded(topics, &mut self.zk_client, cx) {
+                    self.handle_leader_and_isr(id, body, version, cx);
+                } else {
+                    self.requests_awaiting_configs.push((id, body, version));
+                }
+            }
+            Request::UpdateMetadata(body) => self.handle_update_metadata(id, &body, cx),
+            Request::ControlledShutdown(body) => {
+                self.pass_to_controller(id, ControllerEvent::ControlledShutdown(id, body), cx);
+            }
+            Request::AlterPartitionReassignments(body) => {
+                let event = ControllerEvent::ApiPartitionReassignment(id, body);
+                self.pass_to_controller(id, event, cx);
+            }
+            Request::ListPartitionReassignments(body) => {
+                let event = ControllerEvent::ListPartitionReassignments(id, body);
+                self.pass_to_controller(id, event, cx);
+            }
+            Request::ElectLeaders(body) => {
+                let (metadata, now) = (&self.broker.metadata_cache, cx.now());
+                let operation =
+                    ElectLeadersOperation::from_request(id, version, &body, metadata, now);
+                self.pass_to_controller(id, ControllerEvent::ReplicaLeaderElection(operation), cx);
+            }
+            Request::AlterPartition(body) => {
+                self.pass_to_controller(
+                    id,
+                    ControllerEvent::AlterPartitionReceived(id, body, version),
+                    cx,
+                );
+            }
+            Request::AllocateProducerIds(body) => self.handle_allocate_producer_ids(id, &body, cx),
+            body => {
+                let dependencies = &mut admin_dependencies!(self);
+                self.admin_manager.handle_request(id, body, version, &listener, dependencies, cx);
+            }
+        }
+    }
+
+    /// `KafkaController.processAllocateProducerIds`
+    fn handle_allocate_producer_ids(
+        &mut self,
+        id: RequestId,
+        request: &m::AllocateProducerIdsRequest,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let (broker, mut response) =
+            (BrokerId(request.broker_id.0), m::AllocateProducerIdsResponse::default());
+        if let Err(code) = self.controller.check_broker_epoch(broker, request.broker_epoch) {
+            response.error_code = code;
+            return self.broker.socket_server.send_response(id, &response.into(), cx);
+        }
+        self.broker.socket_server.release_handler(id);
+        self.call_zk(allocate_producer_ids(broker), cx, move |server, block, cx| {
+            match block {
+                Ok(block) => {
+                    response.producer_id_start = block.start.into();
+                    response.producer_id_len = (block.end - block.start) as i32;
+                }
+                Err(_) => response.error_code = error::UNKNOWN_SERVER_ERROR,
+            }
+            server.broker.socket_server.send_response(id, &response.into(), cx);
+        });
+    }
+
+    /// The controller has its own thread, so the request releases its handler.
+    fn pass_to_controller(
+        &mut self,
+        id: RequestId,
+        event: ControllerEvent,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        self.controller.put(event, &mut self.zk_client, cx);
+        self.broker.socket_server.release_handler(id);
+    }
+
+    /// Applies a request, after the previous ones (`replicaStateChangeLock`). This takes time if
+    /// the broker becomes a leader.
+    fn handle_leader_and_isr(
+        &mut self,
+        id: RequestId,
+        body: m::LeaderAndIsrRequest,
+        version: i16,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let time = match self.broker.replica_manager.becomes_leader(&body) {
+            true => become_leader_time(cx),
+            false => Duration::ZERO,
+        };
+        let previous = self.leader_and_isr_requests.back().map_or(cx.now(), |(at, ..)| *at);
+        let at = previous.max(cx.now()) + time;
+        self.leader_and_isr_requests.push_back((at, id, body, version));
+        self.apply_leader_and_isr_requests(cx);
+    }
+
+    /// Applies the requests that are due.
+    pub(super) fn apply_leader_and_isr_requests(&mut self, cx: &mut BrokerContext<'_>) {
+        let now = cx.now();
+        let is_due = |(at, ..): &mut (Instant, _, _, _)| *at <= now;
+        while let Some((_, id, body, version)) = self.leader_and_isr_requests.pop_front_if(is_due) {
+            let config = |topic: &str| self.config_manager.topic_config(topic);
+            let dependencies = &mut ReplicaDependencies { metadata: &self.broker.metadata_cache };
+            let (replicas, events) =
+                (&mut self.broker.replica_manager, &mut self.broker.replica_events);
+            replicas.leader_and_isr(id, body, version, &config, dependencies, cx, events);
+        }
+    }
+
+    /// Retries the requests that were waiting for configs.
+    pub(super) fn resume_control_requests(&mut self, cx: &mut BrokerContext<'_>) {
+        for (id, body, version) in take(&mut self.requests_awaiting_configs) {
+            // The configs were read after this request arrived, so they are current for its new
+            // partitions as well.
+            let topics = leader_and_isr_topics(&body).map(|(topic, _)| (topic, false));
+            if self.config_manager.ensure_loaded(topics, &mut self.zk_client, cx) {
+                self.handle_leader_and_isr(id, body, version, cx);
+            } else {
+                self.requests_awaiting_configs.push((id, body, version));
+            }
+        }
+    }
+
+    fn handle_update_metadata(
+        &mut self,
+        id: RequestId,
+        body: &m::UpdateMetadataRequest,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let mut response = m::UpdateMetadataResponse::default();
+        match self.broker.replica_manager.validate_update_metadata(body, cx) {
+            Err(error) => response.error_code = error,
+            Ok(()) => {
+                for topic in self.broker.metadata_cache.update(body) {
+                    self.config_manager.remove_topic(&topic);
+                    self.broker.group_coordinator.topic_deleted(&topic, cx);
+                }
+                cx.emit(BrokerEvent::MetadataUpdated(self.broker.metadata_cache.leaders_of(body)));
+                self.admin_manager.complete_delayed(&admin_dependencies!(self), cx.now());
+                self.complete_elections(cx);
+            }
+        }
+        self.broker.socket_server.send_response(id, &response.into(), cx);
+    }
+
+    pub(super) fn handle_controller_outputs(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        if !self.controller.has_outputs() {
+            return false;
+        }
+        for output in self.controller.take_outputs() {
+            match output {
+                ControllerOutput::Response(id, response) => {
+                    self.broker.socket_server.send_response(id, &response, cx);
+                }
+                ControllerOutput::ElectionsDone(operation, results) => {
+                    self.delayed_elections.push((operation, results));
+                    self.complete_elections(cx);
+                }
+            }
+        }
+        true
+    }
+
+    pub(super) fn next_delayed_election(&self) -> Option<Instant> {
+        self.delayed_elections.iter().map(|(operation, _)| operation.deadline).min()
+    }
+
+    /// Responds to ElectLeaders requests when the metadata cache contains the new leaders, or when
+    /// their timeout has passed.
+    pub(super) fn complete_elections(&mut self, cx: &mut BrokerContext<'_>) {
+        let (metadata, now) = (&self.broker.metadata_cache, cx.now());
+        let is_pending = |name: &TopicPartition, result: &Result<BrokerId, i16>| {
+            let known = metadata.partition_metadata(&name.topic, name.partition);
+            result.is_ok_and(|leader| known.map(|known| known.leader) != Some(leader))
+        };
+        let is_done = |(operation, results): &mut (ElectLeadersOperation, ElectLeadersResults)| {
+            operation.deadline <= now || !results.iter().any(|(name, it)| is_pending(name, it))
+        };
+        for (operation, mut results) in self.delayed_elections.extract_if(.., is_done) {
+            for (name, result) in &mut results {
+                if is_pending(name, result) {
+                    *result = Err(error::REQUEST_TIMED_OUT);
+                }
+            }
+            let response = elect_leaders_response(operation.version, results);
+            self.broker.socket_server.send_response(operation.id, &response, cx);
+        }
+    }
+
+    pub(super) fn handle_admin_outputs(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        if !self.admin_manager.has_outputs() {
+            return false;
+        }
+        for output in self.admin_manager.take_outputs() {
+            match output {
+                AdminOutput::Response(id, response) => {
+                    self.broker.socket_server.send_response(id, &response, cx);
+                }
+                AdminOutput::Delayed(id) => self.broker.socket_server.release_handler(id),
+            }
+        }
+        true
+    }
+
+    pub(super) fn handle_config_events(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        if self.config_events.is_empty() {
+            return false;
+        }
+        for event in take(&mut self.config_events) {
+            match event {
+                DynamicConfigEvent::ConfigsLoaded => self.handle_configs_loaded(cx),
+                DynamicConfigEvent::ChangesProcessed => self.handle_config_changes_processed(cx),
+                DynamicConfigEvent::TopicConfigChanged { topic, unclean } => {
+                    let config = self.config_manager.topic_config(&topic);
+                    self.broker.replica_manager.update_topic_config(&topic, &config);
+                    if unclean && self.controller.is_active() {
+                        let event = ControllerEvent::TopicUncleanLeaderElectionEnable(topic.into());
+                        self.controller.put(event, &mut self.zk_client, cx);
+                    }
+                }
+            }
+        }
+        true
+    }
+}
+
+/// The topics of a request, and whether each has new partitions.
+fn leader_and_isr_topics(body: &m::LeaderAndIsrRequest) -> impl Iterator<Item = (&str, bool)> {
+    let ungrouped = body.ungrouped_partition_states.iter();
+    let ungrouped = ungrouped.map(|state| (state.topic_name.0.as_str(), state.is_new));
+    let grouped = body.topic_states.iter().map(|topic| {
+        (topic.topic_name.0.as_str(), topic.partition_states.iter().any(|state| state.is_new))
+    });
+    ungrouped.chain(grouped)
+}

@@ -1,0 +1,217 @@
+//! The part of a broker that is the same with ZooKeeper and with KRaft (`KafkaBroker`): its
+//! connections, replicas and coordinators. Its control plane tells it what to lead and follow, and
+//! handles its [`BrokerOutput`]s. Requests are dispatched in [`kafka_apis`].
+
+mod describe_log_dirs;
+mod kafka_apis;
+mod producer_id_manager;
+mod write_txn_markers;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::id::BrokerEpoch;
+use machine::{Duration, Input, Instant, ListenError, Peer};
+
+use crate::config::{Endpoint, KafkaConfig};
+use crate::coordinator::{GroupCoordinator, TransactionCoordinator};
+use crate::event::{BrokerContext, BrokerEvent};
+use crate::metadata_cache::MetadataCache;
+use crate::replica::{
+    IsrProposal, IsrUpdateResult, ReplicaDependencies, ReplicaEvent, ReplicaManager,
+};
+use crate::socket_server::{IncomingRequest, SocketServer};
+use producer_id_manager::ProducerIdManager;
+use write_txn_markers::MarkerAppends;
+
+/// The shortest and the longest time that a broker needs to become the leader of partitions. It
+/// stops fetching them, and writes and syncs their epochs. Their followers are ready sooner: they
+/// only change their memory.
+///
+/// So a follower that has to connect to the new leader asks for its epoch too early. The answer is
+/// UNKNOWN_LEADER_EPOCH, and the follower waits for `replica.fetch.backoff.ms`. In recordings of
+/// Kafka 2.3 with acks=all, producers waited a second longer for a new leader than with acks=1.
+const BECOME_LEADER_TIME: (Duration, Duration) =
+    (Duration::from_millis(5), Duration::from_millis(15));
+
+pub fn become_leader_time(cx: &mut BrokerContext<'_>) -> Duration {
+    let (fastest, slowest) = BECOME_LEADER_TIME;
+    Duration::from_micros(cx.rng("become leader").between(fastest.as_micros(), slowest.as_micros()))
+}
+
+/// Kafka's message for a listener that cannot be opened.
+pub fn bind_failure((at, error): &(Endpoint, ListenError)) -> String {
+    let reason = match error {
+        ListenError::AddressInUse => "Address already in use",
+        ListenError::AddressNotAvailable => "Cannot assign requested address",
+    };
+    format!("Socket server failed to bind to {}:{}: {reason}.", at.host, at.port)
+}
+
+/// All that a broker asks of its control plane.
+pub enum BrokerOutput {
+    /// A request that reads or changes metadata.
+    Request(IncomingRequest),
+    /// Answered with [`KafkaBroker::complete_isr_update`].
+    ProposeIsr(IsrProposal),
+    /// Answered with [`KafkaBroker::add_producer_ids`].
+    AllocateProducerIds,
+    LogsLoaded,
+    LogsClosed,
+}
+
+pub struct KafkaBroker {
+    pub config: Arc<KafkaConfig>,
+    pub socket_server: SocketServer,
+    pub replica_manager: ReplicaManager,
+    pub replica_events: Vec<ReplicaEvent>,
+    pub metadata_cache: MetadataCache,
+    pub group_coordinator: GroupCoordinator,
+    transaction_coordinator: TransactionCoordinator,
+    marker_appends: MarkerAppends,
+    producer_id_manager: ProducerIdManager,
+    pub outputs: VecDeque<BrokerOutput>,
+    /// Whether this input may have changed the control plane or the coordinators. Produce and Fetch
+    /// do not, and then they are asked neither for outputs nor for deadlines.
+    pub control_plane_changed: bool,
+    pub has_exited: bool,
+}
+
+impl KafkaBroker {
+    pub fn new(config: &KafkaConfig, api_versions: ApiVersionRanges) -> Self {
+        Self {
+            config: Arc::new(config.clone()),
+            socket_server: SocketServer::new(config, api_versions),
+            replica_manager: ReplicaManager::new(config),
+            replica_events: Vec::new(),
+            metadata_cache: MetadataCache::default(),
+            group_coordinator: GroupCoordinator::new(config),
+            transaction_coordinator: TransactionCoordinator::new(config),
+            marker_appends: MarkerAppends::default(),
+            producer_id_manager: ProducerIdManager::default(),
+            outputs: VecDeque::new(),
+            control_plane_changed: true,
+            has_exited: false,
+        }
+    }
+
+    /// Returns false if the input may also concern the control plane.
+    #[inline(always)]
+    pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) -> bool {
+        match input {
+            Input::Received { conn, .. } if self.replica_manager.owns(*conn) => {
+                self.handle_replica_input(input, cx);
+            }
+            Input::Received { conn, .. } if self.socket_server.owns(*conn) => {
+                self.socket_server.handle(input, cx);
+            }
+            _ => return self.handle_other_input(input, cx),
+        }
+        true
+    }
+
+    #[inline(never)]
+    fn handle_other_input(&mut self, input: &Input, cx: &mut BrokerContext<'_>) -> bool {
+        self.control_plane_changed = true;
+        match input {
+            Input::Booted | Input::Stop => {}
+            Input::Opened { conn, .. }
+            | Input::Received { conn, .. }
+            | Input::Drained { conn }
+            | Input::Closed { conn, .. } => {
+                let is_accepted = match input {
+                    Input::Opened { peer: Peer::Accepted { listener, .. }, .. } => {
+                        self.socket_server.has_listener(listener)
+                    }
+                    _ => false,
+                };
+                if is_accepted || self.socket_server.owns(*conn) {
+                    self.socket_server.handle(input, cx);
+                } else if self.replica_manager.owns(*conn) {
+                    self.handle_replica_input(input, cx);
+                } else if self.transaction_coordinator.owns(*conn) {
+                    self.transaction_coordinator.handle(input, cx);
+                } else {
+                    return false;
+                }
+                return true;
+            }
+            Input::Synced { ticket, .. } | Input::DiskReady { ticket } => {
+                self.handle_replica_input(input, cx);
+                if self.transaction_coordinator.awaits(*ticket) {
+                    self.transaction_coordinator.load(&self.replica_manager, cx);
+                }
+                if self.group_coordinator.awaits(*ticket) {
+                    self.group_coordinator.load(&self.replica_manager, cx);
+                }
+            }
+            Input::Woke => self.handle_timeouts(cx),
+        }
+        false
+    }
+
+    fn handle_replica_input(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
+        let dependencies = &mut ReplicaDependencies { metadata: &self.metadata_cache };
+        self.replica_manager.handle(input, dependencies, cx, &mut self.replica_events);
+    }
+
+    fn handle_timeouts(&mut self, cx: &mut BrokerContext<'_>) {
+        let now = cx.now();
+        let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
+        if is_due(self.replica_manager.wake_at()) {
+            self.handle_replica_input(&Input::Woke, cx);
+        }
+        if is_due(self.transaction_coordinator.wake_at()) {
+            self.transaction_coordinator.handle(&Input::Woke, cx);
+        }
+        if is_due(self.group_coordinator.wake_at()) {
+            self.group_coordinator.handle_timeouts(cx);
+        }
+    }
+
+    pub fn coordinators_wake_at(&self) -> Option<Instant> {
+        Instant::earliest([
+            self.group_coordinator.wake_at(),
+            self.transaction_coordinator.wake_at(),
+        ])
+    }
+
+    /// The last registration, or `UNKNOWN`.
+    pub fn epoch(&self) -> BrokerEpoch {
+        self.replica_manager.broker_epoch()
+    }
+
+    pub fn set_registered(&mut self, epoch: BrokerEpoch, cx: &mut BrokerContext<'_>) {
+        cx.emit(BrokerEvent::Registered { epoch });
+        self.replica_manager.set_broker_epoch(epoch);
+    }
+
+    pub fn start_serving(&mut self, cx: &mut BrokerContext<'_>) {
+        cx.emit(BrokerEvent::Serving);
+        self.socket_server.start_processing_requests(cx);
+    }
+
+    pub fn complete_isr_update(
+        &mut self,
+        proposal: &IsrProposal,
+        result: IsrUpdateResult,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let lent = &mut ReplicaDependencies { metadata: &self.metadata_cache };
+        let events = &mut self.replica_events;
+        self.replica_manager.complete_isr_update(proposal, result, lent, cx, events);
+    }
+
+    /// Closes all connections and logs: [`BrokerOutput::LogsClosed`] follows.
+    pub fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
+        self.socket_server.shutdown(cx);
+        self.transaction_coordinator.shutdown(cx);
+        self.replica_manager.shutdown(cx, &mut self.replica_events);
+    }
+
+    pub fn exit(&mut self, code: i32, reason: &str, cx: &mut BrokerContext<'_>) {
+        self.has_exited = true;
+        cx.exit(code, reason);
+    }
+}

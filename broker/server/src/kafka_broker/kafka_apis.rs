@@ -1,0 +1,197 @@
+//! Passes requests to the components that handle them, and responses to the socket server
+//! (`KafkaApis`).
+
+use std::mem::take;
+
+use kafka_wire::id::TopicPartition;
+use kafka_wire::{Request, Response, error};
+
+use super::describe_log_dirs::describe_log_dirs;
+use super::{BrokerOutput, KafkaBroker};
+use crate::coordinator::{ClientRequest, GroupOutput, TransactionOutput};
+use crate::event::{BrokerContext, BrokerEvent};
+use crate::replica::{InternalSender, ReplicaDependencies, ReplicaEvent};
+use crate::socket_server::IncomingRequest;
+use crate::topic_names::TRANSACTION_STATE;
+
+impl KafkaBroker {
+    /// Handles a request that has a request handler.
+    pub fn handle_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
+        let IncomingRequest { id, version, .. } = request;
+        let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
+        let lent = &mut ReplicaDependencies { metadata: &self.metadata_cache };
+        match &*request.body {
+            Request::Produce(body) => replicas.produce(id, body, version, lent, cx, events),
+            Request::Fetch(body) => replicas.fetch(id, body, version, lent, cx, events),
+            _ => return self.handle_other_request(request, cx),
+        }
+        self.socket_server.recycle(request.body);
+    }
+
+    /// Handles any request but Produce and Fetch.
+    #[inline(never)]
+    fn handle_other_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
+        self.control_plane_changed = true;
+        let IncomingRequest { id, version, listener, client_id, client_host, body } = request;
+        let body = *body;
+        let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
+        let lent = &mut ReplicaDependencies { metadata: &self.metadata_cache };
+        match body {
+            Request::ListOffsets(body) => {
+                replicas.list_offsets(id, body, version, lent, cx, events);
+            }
+            Request::OffsetForLeaderEpoch(body) => {
+                replicas.offsets_for_leader_epoch(id, body, version, lent, cx, events);
+            }
+            Request::InitProducerId(body) => self.handle_init_producer_id(id, body, cx),
+            Request::AddPartitionsToTxn(_) | Request::AddOffsetsToTxn(_) | Request::EndTxn(_) => {
+                self.transaction_coordinator.handle_request(id, body, &self.metadata_cache, cx);
+                self.socket_server.release_handler(id);
+            }
+            Request::WriteTxnMarkers(body) => self.handle_write_txn_markers(id, body, cx),
+            Request::DeleteRecords(body) => replicas.delete_records(id, &body, lent, cx, events),
+            Request::DescribeLogDirs(body) => {
+                let response =
+                    describe_log_dirs(&body, &self.config.log_dir, &replicas.log_manager);
+                self.socket_server.send_response(id, &response.into(), cx);
+            }
+            // A response may have to wait for other members or for replicas. Then the request does
+            // not occupy its handler.
+            Request::JoinGroup(_)
+            | Request::SyncGroup(_)
+            | Request::Heartbeat(_)
+            | Request::LeaveGroup(_)
+            | Request::OffsetCommit(_)
+            | Request::TxnOffsetCommit(_)
+            | Request::OffsetFetch(_)
+            | Request::OffsetDelete(_)
+            | Request::DescribeGroups(_)
+            | Request::ListGroups(_)
+            | Request::DeleteGroups(_) => {
+                let client_id = client_id.map(|id| id.to_string());
+                let client = ClientRequest { id, version, client_id, client_host };
+                self.group_coordinator.handle_request(client, body, &self.metadata_cache, cx);
+                self.socket_server.release_handler(id);
+            }
+            body => {
+                let body = Box::new(body);
+                let request =
+                    IncomingRequest { id, version, listener, client_id, client_host, body };
+                self.outputs.push_back(BrokerOutput::Request(request));
+            }
+        }
+    }
+
+    #[inline(always)]
+    pub fn handle_replica_events(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        if self.replica_events.is_empty() {
+            return false;
+        }
+        let mut events = take(&mut self.replica_events);
+        for event in &events {
+            match event {
+                ReplicaEvent::Response(id, response) if !id.is_internal() => {
+                    self.socket_server.send_response(*id, response, cx);
+                }
+                ReplicaEvent::Delayed(id) => self.socket_server.release_handler(*id),
+                other => self.handle_replica_event(other, cx),
+            }
+        }
+        if self.replica_events.is_empty() {
+            // Keeps the allocated memory.
+            events.clear();
+            std::mem::swap(&mut self.replica_events, &mut events);
+        }
+        true
+    }
+
+    /// Handles an event that may concern the control plane.
+    #[inline(never)]
+    fn handle_replica_event(&mut self, event: &ReplicaEvent, cx: &mut BrokerContext<'_>) {
+        self.control_plane_changed = true;
+        match event.clone() {
+            ReplicaEvent::Response(id, Response::Produce(body)) if id.is_internal() => {
+                let code = body.partitions.first().map_or(error::NONE, |it| it.error_code);
+                match id.sender() {
+                    InternalSender::Groups => self.group_coordinator.append_completed(id, code, cx),
+                    InternalSender::Transactions => {
+                        self.transaction_coordinator.append_completed(id, code, cx)
+                    }
+                    InternalSender::Markers => self.markers_appended(id, &body, cx),
+                }
+            }
+            ReplicaEvent::InternalLeadershipChanged { partition, is_leader } => {
+                self.handle_internal_leadership(&partition, is_leader, cx);
+            }
+            ReplicaEvent::Response(id, response) => {
+                self.socket_server.send_response(id, &response, cx);
+            }
+            ReplicaEvent::NoResponse(id) => {
+                self.socket_server.complete_without_response(id, cx);
+            }
+            ReplicaEvent::CloseConnection(id) => self.socket_server.close_connection(id, cx),
+            ReplicaEvent::Delayed(id) => self.socket_server.release_handler(id),
+            ReplicaEvent::ProposeIsr(proposal) => {
+                self.outputs.push_back(BrokerOutput::ProposeIsr(proposal))
+            }
+            ReplicaEvent::LogsLoaded => self.outputs.push_back(BrokerOutput::LogsLoaded),
+            ReplicaEvent::LogsClosed => self.outputs.push_back(BrokerOutput::LogsClosed),
+            ReplicaEvent::LogDirFailed(error) => {
+                cx.emit(BrokerEvent::LogDirFailed(error));
+                self.exit(1, &format!("the only log directory has failed: {error:?}"), cx);
+            }
+        }
+    }
+
+    /// The leader of a partition coordinates what the partition stores.
+    fn handle_internal_leadership(
+        &mut self,
+        partition: &TopicPartition,
+        is_leader: bool,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        if *partition.topic == *TRANSACTION_STATE {
+            match self.replica_manager.leader_epoch(partition).filter(|_| is_leader) {
+                Some(epoch) => {
+                    self.transaction_coordinator.leader_elected(partition.partition, epoch);
+                    self.transaction_coordinator.load(&self.replica_manager, cx);
+                }
+                None => self.transaction_coordinator.leader_resigned(partition.partition),
+            }
+        } else if is_leader {
+            self.group_coordinator.leader_elected(partition.partition);
+            self.group_coordinator.load(&self.replica_manager, cx);
+        } else {
+            self.group_coordinator.leader_resigned(partition.partition, cx);
+        }
+    }
+
+    pub fn handle_group_outputs(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        let outputs = self.group_coordinator.take_outputs(cx);
+        let is_busy = !outputs.is_empty();
+        for output in outputs {
+            match output {
+                GroupOutput::Response(id, response) => {
+                    self.socket_server.send_response(id, &response, cx);
+                }
+                GroupOutput::Append(id, request) => self.append_internal(id, request, cx),
+            }
+        }
+        is_busy
+    }
+
+    pub fn handle_transaction_outputs(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        if !self.transaction_coordinator.has_work() {
+            return false;
+        }
+        for output in self.transaction_coordinator.take_outputs(&self.metadata_cache, cx) {
+            match output {
+                TransactionOutput::Response(id, response) => {
+                    self.socket_server.send_response(id, &response, cx);
+                }
+                TransactionOutput::Append(id, request) => self.append_internal(id, request, cx),
+            }
+        }
+        true
+    }
+}
