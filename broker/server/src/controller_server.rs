@@ -184,6 +184,7 @@ impl ControllerServer {
             min_insync_replicas: own.topic_defaults.min_insync_replicas,
             num_partitions: own.num_partitions,
             replication_factor: own.replication_factor,
+            replaces_registration: own.replaces_registration,
         };
         let controller = QuorumController::activate(config, image.clone(), cx.now());
         let uncommitted = VecDeque::new();

@@ -19,6 +19,7 @@ use crate::kafka::controller::*;
 use crate::kafka::groups::*;
 use crate::kafka::metadata::*;
 use crate::kafka::one_leader_per_epoch::*;
+use crate::kafka::quorum_controller::*;
 use crate::kafka::replica_lag::*;
 use crate::kafka::replica_logs::*;
 use crate::kafka::transactions::*;
@@ -170,7 +171,7 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .kafka(|it| matches!(it, Diverged { .. }), ReplicaAgreement),
         rule("KR-3'", "Batches with the same epoch and offset are identical on all replicas.")
             .kafka(|it| matches!(it, Appended { .. }), LogMatching),
-        rule("KR-4", "All replicas in ZooKeeper's ISR have everything below the high watermark.")
+        rule("KR-4", "All replicas in the stored ISR have everything below the high watermark.")
             .kafka(affects_committed_records, IsrCompleteness),
         rule("KR-4w", "All replicas in the leader's ISR have everything below the high watermark.")
             .kafka(affects_committed_records, LeaderIsrCompleteness),
@@ -192,7 +193,7 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             ),
         rule("KR-9", "In-sync replicas never truncate committed records.")
             .kafka(|it| matches!(it, Truncated { .. }), CommittedTruncation),
-        rule("KR-10", "A leader waits for every replica that ZooKeeper counts as in sync.").kafka(
+        rule("KR-10", "A leader waits for every replica in the stored ISR.").kafka(
             |it| matches!(it, LeaderIsrChanged(_) | PartitionStateChanged { .. }),
             MaximalIsr::default(),
         ),
@@ -248,7 +249,7 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             StaleLeader,
         ),
         rule("CT-4", "New leaders come from the ISR, unless unclean elections are allowed.")
-            .kafka(|it| matches!(it, PartitionStateChanged { .. }), LeaderFromIsr),
+            .kafka(|it| matches!(it, LedFromOutsideIsr { .. }), LeaderFromIsr),
         rule("CT-5", "The replicas of a new topic are distributed evenly over the brokers.")
             .kafka(|it| matches!(it, AssignmentChanged { .. }), ReplicaDistribution),
         rule("CT-6", "Topics never lose partitions, and partitions keep their replicas.").kafka(
@@ -257,7 +258,7 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
         ),
         rule("CT-7", "A deleted topic leaves nothing behind and does not come back.").kafka(
             |it| matches!(it, ReplicaOpened(..) | RoleChanged(..) | TopicDeletionCompleted(_)),
-            TopicDeletion,
+            TopicDeletion::default(),
         ),
         rule("CT-8", "A reassignment keeps the old replicas until the new ones are in sync.")
             .kafka(
@@ -271,6 +272,25 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
                 },
                 ReassignmentOrder::default(),
             ),
+        rule("CT-9", "Brokers that are fenced or shutting down are in no ISR.").kafka(
+            |it| matches!(it, PartitionStateChanged { .. } | RecordCommitted(..)),
+            ActiveIsrMembers,
+        ),
+        rule("CT-10", "Replicas are eligible leaders only while they cannot lack records.").kafka(
+            |it| matches!(it, PartitionStateChanged { .. } | RecordCommitted(..) | BeganServing(_)),
+            EligibleReplicas::default(),
+        ),
+        rule("CT-11", "A broker registers with a new epoch, and serves only once it is unfenced.")
+            .kafka(
+                |it| matches!(it, RecordCommitted(..) | BeganServing(_)),
+                BrokerEpochs::default(),
+            ),
+        rule("CT-12", "A broker is not fenced before its session has timed out.")
+            .kafka(|it| matches!(it, ControllerActed { .. }), BrokerSessions::default()),
+        rule("CT-13", "The controller answers a request only when its records are committed.")
+            .kafka(|it| matches!(it, ControllerActed { .. }), CommittedResponses),
+        rule("CT-14", "The metadata log begins with the bootstrap records, and has them once.")
+            .kafka(|it| matches!(it, RecordCommitted(..)), BootstrapRecords::default()),
         rule("LV-0", "A connected quorum of ZooKeeper servers elects a leader in time.")
             .timed(EnsembleLeader::default()),
         rule("LV-1", "A partition with a living in-sync replica gets a leader in time.")

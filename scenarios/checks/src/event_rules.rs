@@ -2,6 +2,7 @@
 
 use broker::event::{BrokerEvent, GroupEvent, StateChangeReason};
 use kafka_client::event::KafkaClientEvent;
+use kraft::controller::ControllerEvent;
 use kraft::raft::{RaftEvent, RaftRole};
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 
@@ -91,16 +92,35 @@ fn broker_rule(event: &BrokerEvent) -> Option<&'static str> {
             "The controller watches /brokers/ids: a broker is dead when its session has ended, not \
              when its process has."
         }
+        BrokerEvent::Controller(ControllerEvent::Activated { .. }) => {
+            "The leader of the metadata log is the active controller. It gives every unfenced \
+             broker a new session, even a dead one."
+        }
+        BrokerEvent::Controller(ControllerEvent::BrokerFenced { is_expired: true, .. }) => {
+            "A broker is dead when the active controller has had no heartbeat of it for \
+             broker.session.timeout.ms, not when its process has ended."
+        }
+        BrokerEvent::Controller(ControllerEvent::ElrChanged { .. }) => {
+            "Nothing is committed below min.insync.replicas, so replicas that leave the ISR then \
+             may still lead, unless they have an unclean shutdown."
+        }
         BrokerEvent::ControllerElected { .. } => {
             "The first broker to create /controller is the controller; the others watch it."
         }
-        BrokerEvent::LeaderAndIsrWritten { reason, .. } => match reason {
+        BrokerEvent::LeaderAndIsrWritten { reason, isr, .. } => match reason {
             StateChangeReason::Offline => {
                 "The controller chooses the first living replica that is in sync."
             }
             StateChangeReason::Unclean => {
                 "unclean.leader.election.enable allows a leader that lacks records."
             }
+            StateChangeReason::EligibleReplica => {
+                "If the ISR is empty, the first living eligible leader replica is elected."
+            }
+            StateChangeReason::LastKnownLeader => {
+                "With an empty ISR and ELR, the last leader is elected, whatever it has lost."
+            }
+            StateChangeReason::ReplicaOffline if isr.is_empty() => return None,
             StateChangeReason::ReplicaOffline => {
                 "Dead replicas leave the ISR; the last one stays, because only it has all records."
             }

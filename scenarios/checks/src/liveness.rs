@@ -108,7 +108,8 @@ fn max_election_time(ensemble: usize, state: &GlobalState) -> Duration {
     slowest.unwrap_or_default() + MAX_NOTIFICATION_INTERVAL + VOTING_TIME
 }
 
-/// LV-1: a partition with a live in-sync replica has a leader, as long as ZooKeeper serves.
+/// LV-1: a partition with a live in-sync or eligible replica has a leader, as long as ZooKeeper or
+/// the quorum of controllers serves.
 ///
 /// To break it: let the election of one partition block all others.
 ///
@@ -140,7 +141,7 @@ impl Check for PartitionLeader {
             let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
             let applies = kafka.controller().is_none_or(is_stable_or_down)
                 && is_stable_or_down(elected)
-                && partition.isr.iter().any(|member| is_stable(*member));
+                && partition.isr.iter().chain(&partition.elr).any(|member| is_stable(*member));
             if self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
                 let name = &partition.name;
                 cx.fail(format!(

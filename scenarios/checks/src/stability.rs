@@ -14,7 +14,7 @@ use crate::global_state::{GlobalState, WorldQuery};
 /// counts.
 #[derive(Debug, Default)]
 pub struct StabilityTracker {
-    zk_leader: Option<NodeId>,
+    quorum_leader: Option<NodeId>,
     stable_since: Instant,
     /// By node and incarnation.
     stable_nodes: SortedMap<(NodeId, u64), Instant>,
@@ -25,16 +25,20 @@ impl StabilityTracker {
         if state.kafka.brokers.is_empty() {
             return;
         }
-        let leader = state.leader(state.kafka.ensemble, world);
+        let leader = match state.kafka.is_kraft() {
+            true => state.raft.leader(world),
+            false => state.leader(state.kafka.ensemble, world),
+        };
         let connected = leader
             .filter(|_| !state.kafka.may_have_lost_zk_data)
             .map_or_else(Vec::new, |leader| healthy_connected_nodes(leader, state, world));
-        if leader != self.zk_leader || self.stable_nodes.keys().any(|one| !connected.contains(one))
+        if leader != self.quorum_leader
+            || self.stable_nodes.keys().any(|one| !connected.contains(one))
         {
             self.stable_since = state.now;
             self.stable_nodes.clear();
         }
-        self.zk_leader = leader;
+        self.quorum_leader = leader;
         for node in connected {
             self.stable_nodes.entry(node).or_insert(state.now);
         }
@@ -69,14 +73,13 @@ impl StabilityTracker {
 
     /// Whether the controller has been stable for longer than this.
     pub fn has_stable_controller(&self, limit: Duration, state: &GlobalState) -> bool {
-        let controller = state.kafka.controller().and_then(|id| state.kafka.broker_by_id(id));
-        let stable = controller.and_then(|key| self.broker_stable_for(key, state));
+        let stable = state.kafka.controller_node().and_then(|node| self.stable_for(node, state));
         stable.is_some_and(|stable| stable > limit)
     }
 }
 
-/// The healthy ZooKeeper servers connected to this leader, and the healthy brokers connected to all
-/// of them and to each other.
+/// The healthy ZooKeeper servers or controllers connected to this leader, and the healthy brokers
+/// connected to all of them and to each other.
 fn healthy_connected_nodes(
     leader: NodeId,
     state: &GlobalState,
@@ -84,7 +87,8 @@ fn healthy_connected_nodes(
 ) -> Vec<(NodeId, u64)> {
     let connected = |a: NodeId, b: NodeId| a == b || world.has_healthy_connection(a, b);
     let mut group: Vec<(NodeId, u64)> = Vec::new();
-    if !world.is_healthy(leader) {
+    if !world.is_healthy(leader) || state.raft.replica(leader).is_some_and(|it| it.is_timer_stalled)
+    {
         return group;
     }
     for (node, server) in state.members(state.kafka.ensemble) {
@@ -92,9 +96,17 @@ fn healthy_connected_nodes(
             group.push((node, server.incarnation));
         }
     }
-    for broker in &state.kafka.brokers {
+    let controllers = state.kafka.controllers.iter();
+    let controllers =
+        controllers.filter(|it| world.is_healthy(it.node) && connected(it.node, leader));
+    // A combined node must also meet the conditions for brokers.
+    let dedicated = controllers.filter(|it| state.kafka.broker_on(it.node).is_none());
+    group.extend(dedicated.map(|controller| (controller.node, controller.incarnation)));
+    for broker in state.kafka.brokers.iter().filter(|broker| connected(broker.node, leader)) {
         let stays = broker.is_alive && !broker.is_stopping && world.is_healthy(broker.node);
-        if stays && group.iter().all(|(other, _)| connected(broker.node, *other)) {
+        // After its clock was set back, a Raft client may do nothing for a long time.
+        let is_stalled = state.raft.replica(broker.node).is_some_and(|it| it.is_timer_stalled);
+        if stays && !is_stalled && group.iter().all(|(other, _)| connected(broker.node, *other)) {
             group.push((broker.node, broker.incarnation));
         }
     }

@@ -76,9 +76,11 @@ impl ClusterControlManager {
         }
         let broker = BrokerId(request.broker_id.0);
         let incarnation_id = Uuid::from(request.incarnation_id);
+        let is_taken = self.heartbeats.has_valid_session(broker, now)
+            && !metadata.config.replaces_registration;
         let mut record = match metadata.image().brokers.get(&broker) {
             Some(same) if same.incarnation_id == incarnation_id => same.clone(),
-            Some(_) if self.heartbeats.has_valid_session(broker, now) => {
+            Some(_) if is_taken => {
                 return Err(error::DUPLICATE_BROKER_REGISTRATION.into());
             }
             previous => {

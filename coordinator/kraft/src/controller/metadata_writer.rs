@@ -37,6 +37,8 @@ pub struct QuorumControllerConfig {
     pub num_partitions: i32,
     /// `default.replication.factor`
     pub replication_factor: i16,
+    /// Not a key of Kafka: a new process of a broker need not wait for the end of the old session.
+    pub replaces_registration: bool,
 }
 
 /// What is to be reported once its records are committed.

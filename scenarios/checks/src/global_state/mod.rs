@@ -13,6 +13,7 @@ pub mod zk_server;
 use std::borrow::Cow;
 
 use broker::event::BrokerEvent;
+use kraft::raft::RaftEvent;
 use machine::{Duration, Instant, SortedMap};
 use sim::world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
@@ -87,13 +88,24 @@ impl GlobalState {
                     client.apply_event(now, event);
                 }
             }
-            NodeEvent::Broker(BrokerEvent::Raft(event)) => {
-                self.raft.apply(now, node, event);
+            NodeEvent::Broker(BrokerEvent::Raft(event)) => self.apply_raft_event(node, event),
+            NodeEvent::Broker(BrokerEvent::Controller(event)) => {
+                self.kafka.on_controller_event(node, event);
             }
             NodeEvent::Broker(event) => self.kafka.on_broker_event(node, event),
             NodeEvent::KafkaClient(event) => self.kafka.on_client_event(node, event),
             NodeEvent::Guest(_) => {}
         }
+    }
+
+    #[inline(never)]
+    fn apply_raft_event(&mut self, node: NodeId, event: &RaftEvent) {
+        match self.raft.apply(self.now, node, event) {
+            Some(log) if log.is_rewritten => self.kafka.metadata_rewritten(log.batches),
+            Some(new) => self.kafka.metadata_committed(new.batches),
+            None => {}
+        }
+        self.kafka.may_have_lost_zk_data |= self.raft.has_lost_metadata();
     }
 
     #[inline(never)]

@@ -95,7 +95,8 @@ impl Check for AcksOne {
     }
 }
 
-/// KR-4: everything below the leader's high watermark is in the logs of all replicas in the ISR.
+/// KR-4: everything below the leader's high watermark is in the logs of all replicas in the ISR,
+/// and in the ELR.
 ///
 /// Any of them may become the leader and would make the others truncate the rest. To break it: let
 /// a fetch from another epoch advance the high watermark (KAFKA-6880), or add a replica to the ISR
@@ -111,7 +112,8 @@ impl Check for IsrCompleteness {
         let kafka = &cx.state.kafka;
         let Some((at, to, _)) = committed_up_to(change, kafka) else { return };
         let partition = kafka.partition(at.partition);
-        for member in &partition.isr {
+        let is_assigned = |key: &&_| partition.assigned_replicas.contains(&kafka.broker(**key).id);
+        for member in partition.isr.iter().chain(partition.elr.iter().filter(is_assigned)) {
             let replica = partition.replicas.get(member.index());
             let lost = replica.and_then(|replica| replica.lost_range);
             if !lost.is_some_and(|lost| lost.still_in_isr) {
@@ -331,18 +333,21 @@ impl Check for MaximalIsr {
         let partition = kafka.partition(at.partition);
         let Some(leader) = partition.replica(at.broker) else { return };
         if let Some(last) = self.last_isrs.get(&(at.partition, leader.epoch))
-            && leader.isr.as_deref() != Some(&last[..])
+            && let Some(isr) = leader.isr.as_deref()
+            && isr != last
+            // A KRaft controller shrinks the ISR without a new epoch, and the leader learns it late.
+            && !(kafka.is_kraft() && last.iter().all(|id| isr.contains(id)))
             && !kafka.may_have_lost_zk_data
         {
             let who = kafka.describe_replica(*at);
-            cx.fail(format!("{who} was replaced, and uses an ISR that ZooKeeper has not stored"));
+            cx.fail(format!("{who} was replaced, and uses an ISR that was never stored"));
         }
         if partition.confirmed_leader != Some(at.broker) || kafka.may_have_lost_zk_data {
             return;
         }
         if let Some(one) = partition.isr.iter().find(|one| !leader.isr_keys.contains(one)) {
             let (who, name) = (kafka.describe_replica(*at), &kafka.broker(*one).name);
-            cx.fail(format!("{who} leaves {name} out of its ISR, but ZooKeeper does not"));
+            cx.fail(format!("{who} leaves {name} out of its ISR, but the stored one does not"));
         }
     }
 }
@@ -377,7 +382,8 @@ impl Check for MinInSyncReplicas {
             return;
         };
         let topic = &kafka.partition(at.partition).name.topic;
-        let (in_sync, needed) = (leader.isr_keys.len(), kafka.min_insync_replicas(topic));
+        let in_sync = leader.isr_keys.len();
+        let needed = kafka.effective_min_isr(kafka.partition(at.partition));
         if in_sync < needed
             && leader.role == ReplicaRole::Leading
             && self.committed_before.get(&key).is_some_and(|before| last >= *before)

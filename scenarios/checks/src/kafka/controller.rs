@@ -12,6 +12,7 @@ use crate::global_state::kafka::{
     Assignment, BrokerKey, ControlRequest, ControllerChange, DiskDamage, KafkaState, ObservedTopic,
     PartitionKey, RackedBroker, ReplicaKey, StateChange,
 };
+use crate::stability::ConditionTimers;
 
 /// CT-1: all requests of one controller epoch come from the same broker, and brokers only accept
 /// requests from that broker.
@@ -126,11 +127,29 @@ fn wrong_assignment(
     if !was.is_empty() || state.kafka.manually_assigned_topics.contains(topic) {
         return None;
     }
+    if state.kafka.is_kraft() {
+        return uneven_stripes(topic, now, &state.kafka);
+    }
     let history = &state.kafka.registration_history;
     let is_old = |since| state.now.duration_since(since) > METADATA_AGE_MAX;
     let recent = history.iter().rposition(|(since, _)| is_old(*since)).unwrap_or(0);
     let round_robin = history[recent..].iter().any(|(_, brokers)| is_round_robin(brokers, now));
     (!round_robin).then(|| format!("{topic} is assigned to {:?}", now.values().collect::<Vec<_>>()))
+}
+
+/// KRaft shuffles the brokers after each round (`StripedReplicaPlacer`), so only the result can be
+/// judged: a partition is in as many racks as possible, and without racks, no broker is the
+/// preferred leader of more than its share.
+fn uneven_stripes(topic: &str, assignment: &Assignment, kafka: &KafkaState) -> Option<String> {
+    let rack = |id: &BrokerId| kafka.metadata.brokers.get(id).map(|broker| &broker.rack);
+    let racks = |ids: &[BrokerId]| ids.iter().map(rack).collect::<SortedSet<_>>().len();
+    let active: SortedSet<_> = assignment.keys().flat_map(|it| kafka.isr(topic, *it)).collect();
+    let has_racks = kafka.metadata.brokers.values().any(|broker| broker.rack.is_some());
+    let share = assignment.len().div_ceil(active.len().max(1));
+    let leads = |id: &BrokerId| assignment.values().filter(|replicas| replicas[0] == *id).count();
+    let is_uneven = assignment.values().any(|ids| racks(ids) < racks(&active).min(ids.len()))
+        || !has_racks && active.iter().any(|id| leads(id) > share);
+    is_uneven.then(|| format!("{topic} is assigned to {:?}", Vec::from_iter(assignment.values())))
 }
 
 /// Whether any start index and shift result in this assignment (`AdminUtils`). If all brokers have
@@ -205,12 +224,34 @@ impl Check for PartitionGrowth {
 ///
 /// Otherwise consumers of a new topic with the same name would receive old records. To break it:
 /// ignore a broker that was down while the topic was deleted.
-pub struct TopicDeletion;
+///
+/// On KRaft nobody waits for the brokers. Each must have deleted its replicas when it has been
+/// healthy for a failover and one request timeout.
+#[derive(Default)]
+pub struct TopicDeletion {
+    overdue: ConditionTimers,
+}
 
 impl Check for TopicDeletion {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
+        for (broker, partition) in kafka.retired_replicas.keys() {
+            let condition = (broker.index(), partition.index());
+            if cx.stability.broker_stable_for(*broker, state).is_some()
+                && self.overdue.has_exceeded(condition, limit, true, state.now)
+            {
+                let (who, name) = (&kafka.broker(*broker).name, &kafka.partition(*partition).name);
+                cx.fail(format!("{who} still has {name}, which was deleted"));
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
+            _ if kafka.is_kraft() => {}
             StateChange::TopicDeletionCompleted(topic) => cx.fail(leftovers(topic, kafka)),
             StateChange::RoleChanged(at, role) if !role.topic_exists => {
                 cx.fail(reappears(*at, "takes over", kafka));

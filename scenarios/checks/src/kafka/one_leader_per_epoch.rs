@@ -9,8 +9,8 @@ use crate::global_state::kafka::{
     BrokerKey, ControlRequest, KafkaState, ReplicaKey, ReplicaRole, StateChange,
 };
 
-/// KR-5: in ZooKeeper a partition's leader is in its ISR, the ISR is never empty, and contains only
-/// assigned replicas.
+/// KR-5: a partition's leader is in its stored ISR, which contains only assigned replicas. It is
+/// never empty, unless the cluster has eligible leader replicas.
 ///
 /// To break it: remove the last replica from the ISR, or elect another broker.
 pub struct LeaderInIsr;
@@ -20,13 +20,15 @@ impl Check for LeaderInIsr {
         let StateChange::PartitionStateChanged { partition, now, .. } = change else { return };
         let partition = cx.state.kafka.partition(*partition);
         let (name, isr, leader) = (&partition.name, &now.isr, now.leader);
-        if isr.is_empty() {
+        if isr.is_empty() && !cx.state.kafka.metadata.is_elr_enabled() {
             cx.fail(format!("{name} has an empty ISR"));
         } else if leader.is_some() && !isr.contains(&leader) {
             cx.fail(format!("{name} is led by broker {leader}, which is not in the ISR"));
         }
         let assigned = &partition.assigned_replicas;
-        if let Some(stranger) = isr.iter().find(|member| !assigned.contains(member))
+        // Several changes may have been committed together.
+        let mut latest = partition.state.iter().flat_map(|state| &state.isr);
+        if let Some(stranger) = latest.find(|member| !assigned.contains(member))
             && !assigned.is_empty()
         {
             cx.fail(format!("{name} has broker {stranger} in its ISR, which is not a replica"));
@@ -220,7 +222,8 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, kafka: &KafkaState) -> Option<
     ))
 }
 
-/// CT-4: an elected leader was in the ISR before, unless unclean elections are allowed.
+/// CT-4: an elected leader was in the ISR before, unless unclean elections are allowed. With
+/// KIP-966, it may also be an eligible leader replica or the last leader.
 ///
 /// To break it: elect the first live replica. A new leader with an unchanged epoch also counts as
 /// an election.
@@ -228,13 +231,11 @@ pub struct LeaderFromIsr;
 
 impl Check for LeaderFromIsr {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let StateChange::PartitionStateChanged { partition, was: Some(was), now } = change else {
+        let StateChange::LedFromOutsideIsr { partition, was, now } = change else {
             return;
         };
         let (name, leader) = (&cx.state.kafka.partition(*partition).name, now.leader);
-        let elected = was.leader_epoch < now.leader_epoch || was.leader != leader;
-        let unclean = elected && leader.is_some() && !was.isr.contains(&leader);
-        if unclean && !cx.state.kafka.allows_unclean_election(&name.topic) {
+        if was.leader_epoch < now.leader_epoch || was.leader != leader {
             let isr: Vec<_> = was.isr.iter().map(ToString::to_string).collect();
             let isr = isr.join(", ");
             cx.fail(format!("broker {leader} is elected for {name}, but the ISR was {isr}"));

@@ -1,6 +1,6 @@
 //! The state of one broker, derived from its events.
 
-use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch};
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, Offset};
 use machine::Instant;
 use sim::world::NodeId;
 use zookeeper::event::ClientCnxnEvent;
@@ -29,6 +29,10 @@ pub struct ObservedBroker {
     pub last_controller_epoch_at: Instant,
     /// `None` while it has no connection to ZooKeeper.
     pub zk_connected_at: Option<Instant>,
+    /// The last metadata record that it has applied, according to its last heartbeat.
+    pub metadata_offset: Offset,
+    /// According to the broker, when it last loaded its logs.
+    pub was_shutdown_clean: bool,
     /// `log.dirs`
     pub log_dir: String,
     /// What happened to its disk since it last loaded its logs.
@@ -54,6 +58,8 @@ impl ObservedBroker {
             last_controller_epoch: ControllerEpoch::default(),
             last_controller_epoch_at: Instant::ZERO,
             zk_connected_at: None,
+            metadata_offset: Offset::UNKNOWN,
+            was_shutdown_clean: false,
             log_dir: String::new(),
             disk_damage: DiskDamage::Undamaged,
             was_disk_corrupted: false,

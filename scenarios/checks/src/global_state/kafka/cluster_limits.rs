@@ -1,6 +1,7 @@
 //! Time limits and permissions, derived from the configurations of the brokers.
 
 use broker::config::KafkaConfig;
+use broker::mechanism::HighWatermarkUnderMinIsr;
 use machine::Duration;
 
 /// The largest values of all brokers, and the `tickTime` of their ZooKeeper.
@@ -19,6 +20,8 @@ pub struct ClusterLimits {
     pub rebalance_interval: Option<Duration>,
     pub imbalance_percentage: u32,
     pub min_insync_replicas: u32,
+    /// Since 3.7, a partition with fewer replicas than that needs only all of them.
+    pub is_min_isr_capped: bool,
     pub unclean_leader_election: bool,
     /// `log.flush.interval.messages=1` on all brokers: acknowledged records survive a power loss.
     pub flushes_every_batch: bool,
@@ -27,6 +30,7 @@ pub struct ClusterLimits {
     /// The smallest `offsets.topic.replication.factor`.
     pub offsets_topic_replicas: i32,
     has_broker_config: bool,
+    has_controller_config: bool,
 }
 
 impl Default for ClusterLimits {
@@ -42,30 +46,53 @@ impl Default for ClusterLimits {
             rebalance_interval: Some(Duration::from_secs(300)),
             imbalance_percentage: 10,
             min_insync_replicas: 1,
+            is_min_isr_capped: false,
             unclean_leader_election: false,
             flushes_every_batch: false,
             retention: None,
             offsets_topic_replicas: 3,
             has_broker_config: false,
+            has_controller_config: false,
         }
     }
 }
 
 impl ClusterLimits {
-    /// The first broker's values replace the defaults.
+    /// Adds a broker or a controller. The first values for each role replace the defaults.
     pub fn add_broker_config(&mut self, config: &KafkaConfig) {
-        let rebalance = config.auto_leader_rebalance.then_some(config.imbalance_check_interval);
+        if config.roles.is_none_or(|roles| roles.controller) {
+            self.add_controller_role(config);
+        }
+        if config.roles.is_none_or(|roles| roles.broker) {
+            self.add_broker_role(config);
+        }
+    }
+
+    fn add_controller_role(&mut self, config: &KafkaConfig) {
+        let (session_timeout, imbalance_percentage) = match config.roles {
+            Some(_) => (config.broker_session_timeout, 0),
+            None => (config.zookeeper_session_timeout, config.imbalance_percentage),
+        };
+        if !std::mem::replace(&mut self.has_controller_config, true) {
+            (self.session_timeout, self.imbalance_percentage) = (Duration::ZERO, 0);
+            self.rebalance_interval = Some(Duration::ZERO);
+        }
+        self.session_timeout = self.session_timeout.max(session_timeout);
+        self.imbalance_percentage = self.imbalance_percentage.max(imbalance_percentage);
+        let interval = self.rebalance_interval.filter(|_| config.auto_leader_rebalance);
+        self.rebalance_interval = interval.map(|it| it.max(config.imbalance_check_interval));
+        self.unclean_leader_election |= config.topic_defaults.unclean_leader_election;
+    }
+
+    fn add_broker_role(&mut self, config: &KafkaConfig) {
+        self.is_min_isr_capped |=
+            config.mechanisms.high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays;
         let new = Self {
-            session_timeout: config.zookeeper_session_timeout,
-            tick_time: self.tick_time,
             replica_fetch_wait_max: config.replica_fetch_wait_max,
             replica_lag_max: (config.replica_lag_max, config.replica_lag_max),
             socket_timeout: config.controller_socket_timeout.max(config.replica_socket_timeout),
-            rebalance_interval: rebalance,
             transaction_abort_interval: config.transaction.abort_interval,
-            imbalance_percentage: config.imbalance_percentage,
             min_insync_replicas: config.topic_defaults.min_insync_replicas,
-            unclean_leader_election: config.topic_defaults.unclean_leader_election,
             flushes_every_batch: config.topic_defaults.flush_messages == Some(1),
             retention: config
                 .topic_defaults
@@ -73,10 +100,10 @@ impl ClusterLimits {
                 .filter(|_| config.topic_defaults.retention_bytes.is_none()),
             offsets_topic_replicas: config.group.offsets_topic_replication_factor,
             has_broker_config: true,
+            ..self.clone()
         };
         let old = if self.has_broker_config { self.clone() } else { new.clone() };
         *self = Self {
-            session_timeout: old.session_timeout.max(new.session_timeout),
             replica_fetch_wait_max: old.replica_fetch_wait_max.max(new.replica_fetch_wait_max),
             replica_lag_max: (
                 old.replica_lag_max.0.min(config.replica_lag_max),
@@ -86,10 +113,7 @@ impl ClusterLimits {
             transaction_abort_interval: old
                 .transaction_abort_interval
                 .max(new.transaction_abort_interval),
-            rebalance_interval: old.rebalance_interval.zip(rebalance).map(|(a, b)| a.max(b)),
-            imbalance_percentage: old.imbalance_percentage.max(new.imbalance_percentage),
             min_insync_replicas: old.min_insync_replicas.max(new.min_insync_replicas),
-            unclean_leader_election: old.unclean_leader_election || new.unclean_leader_election,
             flushes_every_batch: old.flushes_every_batch && new.flushes_every_batch,
             retention: old.retention.zip(new.retention).map(|(a, b)| a.min(b)),
             offsets_topic_replicas: old.offsets_topic_replicas.min(new.offsets_topic_replicas),

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! committed transactions ─► znodes    leaders, ISRs, assignments, brokers, the controller
+//! or metadata records    ─► image     the same on KRaft
 //! events of brokers      ─► replicas  logs, high watermarks and roles, as each broker believes
 //! events of clients      ─► clients   what was acknowledged, given up and consumed
 //!                             └─► which records are committed, which are lost, and why
@@ -16,6 +17,7 @@ mod brokers;
 mod clients;
 mod cluster_limits;
 mod groups;
+mod metadata_log;
 mod partition;
 mod queries;
 mod state_change;
@@ -28,6 +30,7 @@ use broker::zk::znode::{self, BrokerInfo, TopicPartitionState};
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::partition_map::PartitionMap;
+use kraft::metadata::MetadataImage;
 use machine::{Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
 use sim::world::NodeId;
@@ -38,6 +41,7 @@ use batches::{AckLevel, BatchInfo};
 pub use brokers::ObservedBroker;
 pub use clients::{ClientRecordCounts, ObservedKafkaClient, PendingBatch};
 pub use cluster_limits::ClusterLimits;
+pub use metadata_log::ObservedController;
 use partition::LostBatch;
 pub use partition::{ObservedPartition, ObservedReplica, ReplicaRole};
 pub use queries::{PartitionSummary, TopicSummary};
@@ -93,13 +97,19 @@ pub struct KafkaState {
     pub chroot: String,
     pub limits: ClusterLimits,
     pub brokers: Vec<ObservedBroker>,
+    /// Empty with ZooKeeper.
+    pub controllers: Vec<ObservedController>,
+    /// The result of all committed metadata records.
+    pub metadata: MetadataImage,
+    /// Replicas of topics that were deleted on KRaft, each with the partition that has taken it.
+    pub retired_replicas: SortedMap<(BrokerKey, PartitionKey), PartitionKey>,
     pub clients: Vec<ObservedKafkaClient>,
     pub transactions: ObservedTransactions,
     pub groups: groups::ObservedGroups,
     /// All partitions that ever existed.
     pub partitions: Vec<ObservedPartition>,
     pub topics: SortedMap<Arc<str>, ObservedTopic>,
-    /// The entries of `/brokers/ids`, each with its session.
+    /// The entries of `/brokers/ids`, each with its session. On KRaft, the unfenced brokers.
     pub registered_brokers: SortedMap<BrokerId, SessionId>,
     /// The history of the set of registered brokers, with the start time of each set. The last one
     /// is current.
@@ -195,6 +205,7 @@ impl KafkaState {
     }
 
     pub(super) fn process_exited(&mut self, node: NodeId) {
+        self.controller_exited(node);
         match self.role_of(node) {
             NodeRole::Broker(key) => {
                 self.brokers[key.index()].process_exited();
@@ -345,6 +356,7 @@ impl KafkaState {
                 self.topology_version += 1;
             }
             BrokerEvent::LogsLoaded { clean_shutdown, replicas } => {
+                broker.was_shutdown_clean = *clean_shutdown;
                 self.logs_loaded(by, *clean_shutdown, replicas);
             }
             BrokerEvent::StartupFailed(_) => broker.is_alive = false,
@@ -355,6 +367,7 @@ impl KafkaState {
             }
             BrokerEvent::Serving => {
                 broker.is_serving = true;
+                self.changes.push(StateChange::BeganServing(by));
                 self.topology_version += 1;
             }
             BrokerEvent::ShuttingDown { .. } => broker.is_stopping = true,
@@ -389,6 +402,8 @@ impl KafkaState {
             BrokerEvent::MetadataUpdated(partitions) => {
                 self.changes.push(StateChange::MetadataUpdated(by, partitions.clone()));
             }
+            // On KRaft, the committed record has already told this.
+            BrokerEvent::ReassignmentStarted { .. } if !self.controllers.is_empty() => {}
             BrokerEvent::ReassignmentStarted { partition, target, change } => {
                 let (at, target, change) =
                     (self.key_or_insert(partition), target.clone(), change.clone());
@@ -466,6 +481,7 @@ impl KafkaState {
                 let at = self.replica_key(by, partition);
                 self.topology_version += 1;
                 *self.replica_mut(at) = ObservedReplica::default();
+                self.retired_replicas.retain(|(on, _), key| (*on, *key) != (by, at.partition));
                 let leader = &mut self.partitions[at.partition.index()].confirmed_leader;
                 leader.take_if(|leader| *leader == by);
             }
@@ -551,7 +567,11 @@ impl KafkaState {
 
     #[inline(always)]
     fn replica_key(&mut self, broker: BrokerKey, partition: &TopicPartition) -> ReplicaKey {
-        ReplicaKey { broker, partition: self.key_or_insert(partition) }
+        let mut partition = self.key_or_insert(partition);
+        if !self.retired_replicas.is_empty() {
+            partition = *self.retired_replicas.get(&(broker, partition)).unwrap_or(&partition);
+        }
+        ReplicaKey { broker, partition }
     }
 
     fn replica_mut(&mut self, at: ReplicaKey) -> &mut ObservedReplica {
@@ -605,8 +625,11 @@ impl KafkaState {
             DiskDamage::PowerLoss if broker.was_disk_corrupted => DiskDamage::Corrupted,
             damage => damage,
         };
-        let recovered: SortedMap<PartitionKey, &RecoveredLog> =
-            recovered.iter().map(|one| (self.key_or_insert(&one.partition), one)).collect();
+        let recovered: SortedMap<PartitionKey, &RecoveredLog> = recovered
+            .iter()
+            .map(|one| (self.replica_key(by, &one.partition).partition, one))
+            .collect();
+        self.retired_replicas.retain(|(on, _), key| *on != by || recovered.contains_key(key));
         for (number, partition) in (0..).zip(&mut self.partitions) {
             let key = PartitionKey(number);
             if let Some(log) = recovered.get(&key) {
@@ -985,7 +1008,7 @@ impl KafkaState {
             KafkaZnode::PartitionState(topic, number) => {
                 if let Some(state) = TopicPartitionState::from_json(data) {
                     let key = self.key_or_insert(&TopicPartition::new(topic, number));
-                    self.partition_state_changed(key, Arc::new(state));
+                    self.partition_state_changed(key, Arc::new(state), false);
                 }
             }
             KafkaZnode::Topic(topic) => {
@@ -1050,11 +1073,22 @@ impl KafkaState {
         self.registration_history.push((self.now, now));
     }
 
-    fn partition_state_changed(&mut self, partition: PartitionKey, now: Arc<TopicPartitionState>) {
+    /// `is_eligible`: the leader may be elected even if it was not in the ISR.
+    fn partition_state_changed(
+        &mut self,
+        partition: PartitionKey,
+        now: Arc<TopicPartitionState>,
+        is_eligible: bool,
+    ) {
         let (leader, isr) = (self.broker_by_id(now.leader), self.broker_keys(&now.isr));
-        let unclean = self.allows_unclean_election(&self.partition(partition).name.topic);
+        let is_allowed = self.allows_unclean_election(&self.partition(partition).name.topic);
         let known = &mut self.partitions[partition.index()];
-        let was = known.state_changed(now.clone(), leader, isr, unclean);
+        let was_in_sync = known.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));
+        let is_unclean = now.leader.is_some() && !was_in_sync && !is_eligible;
+        let was = known.state_changed(now.clone(), leader, isr, is_unclean && is_allowed);
+        if let Some(was) = was.clone().filter(|_| is_unclean && !is_allowed) {
+            self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });
+        }
         self.changes.push(StateChange::PartitionStateChanged { partition, was, now });
         self.update_confirmed_leader(partition);
     }

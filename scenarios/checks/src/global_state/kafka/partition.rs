@@ -25,6 +25,9 @@ pub struct ObservedPartition {
     pub state: Option<Arc<TopicPartitionState>>,
     /// The brokers in `state.isr`.
     pub isr: Vec<BrokerKey>,
+    /// The eligible leader replicas, and the last leader if the ISR is empty (KIP-966).
+    pub elr: Vec<BrokerKey>,
+    pub last_known_elr: Vec<BrokerKey>,
     /// The first one is the preferred leader.
     pub assigned_replicas: Vec<BrokerId>,
     /// The replicas that the latest reassignment wants.
@@ -102,7 +105,7 @@ pub struct LostRange {
     pub from: Offset,
     pub to: Offset,
     pub is_disk_corrupted: bool,
-    /// Whether the replica has been in the ISR ever since.
+    /// Whether the replica has been in the ISR, or otherwise electable, ever since.
     pub still_in_isr: bool,
 }
 
@@ -121,6 +124,8 @@ impl ObservedPartition {
             replicas: Vec::new(),
             state: None,
             isr: Vec::new(),
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
             assigned_replicas: Vec::new(),
             reassignment_target: None,
             confirmed_leader: None,
@@ -197,22 +202,27 @@ impl ObservedPartition {
 
     // -- elections
 
-    /// Called when the partition state in ZooKeeper changes. `leader` and `isr` are its brokers.
-    /// `is_unclean_allowed` tells whether leaders outside of the ISR may be elected. If not, such
-    /// an election is a defect and does not justify any loss.
+    /// Whether the controller may elect this broker although unclean elections are disabled.
+    pub fn is_electable(&self, broker: BrokerKey) -> bool {
+        [&self.isr, &self.elr, &self.last_known_elr].iter().any(|list| list.contains(&broker))
+    }
+
+    /// Called when the stored state changes. `leader` and `isr` are its brokers. `is_unclean` is
+    /// only true for an unclean election that is allowed. Any other is a defect, and does not
+    /// justify any loss.
     pub(super) fn state_changed(
         &mut self,
         now: Arc<TopicPartitionState>,
         leader: Option<BrokerKey>,
         isr: Vec<BrokerKey>,
-        is_unclean_allowed: bool,
+        is_unclean: bool,
     ) -> Option<Arc<TopicPartitionState>> {
         let was = self.state.replace(now.clone());
-        if let Some(was) = was.as_ref().filter(|was| was.leader_epoch < now.leader_epoch) {
+        if was.as_ref().is_some_and(|was| was.leader_epoch < now.leader_epoch) {
             if let Some(leader) = leader {
                 self.add_lossy_leader(leader, now.leader_epoch);
             }
-            if is_unclean_allowed && now.leader.is_some() && !was.isr.contains(&now.leader) {
+            if is_unclean {
                 self.loss_events.push(LossEvent {
                     cause: LossCause::UncleanElection,
                     before_epoch: now.leader_epoch,
@@ -224,7 +234,8 @@ impl ObservedPartition {
         for (index, replica) in self.replicas.iter_mut().enumerate() {
             // A replica that is added to the ISR again must have caught up.
             if let Some(lost) = &mut replica.lost_range {
-                lost.still_in_isr &= self.isr.iter().any(|one| one.index() == index);
+                let mut electable = self.isr.iter().chain(&self.elr).chain(&self.last_known_elr);
+                lost.still_in_isr &= electable.any(|one| one.index() == index);
             }
         }
         was
@@ -549,7 +560,7 @@ impl ObservedPartition {
 
     /// Called when a replica has lost all records from this offset on.
     pub(super) fn mark_lost_from(&mut self, broker: BrokerKey, how: DiskDamage, from: Offset) {
-        let in_isr = self.isr.contains(&broker);
+        let in_isr = self.is_electable(broker);
         let Some(replica) = self.replicas.get_mut(broker.index()) else { return };
         let to = replica.log.end();
         if from < to {

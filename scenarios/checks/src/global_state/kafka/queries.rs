@@ -1,12 +1,15 @@
 //! Read-only queries about a Kafka cluster by names and ids.
 
 use broker::topic_names::{CONSUMER_OFFSETS, partition_for};
-use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset};
+use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
 use sim::world::NodeId;
 
 use super::partition::{ObservedPartition, ObservedReplica};
-use super::{BrokerKey, KafkaState, NodeRole, ObservedBroker, ObservedKafkaClient, PartitionKey};
+use super::{
+    BrokerKey, KafkaState, NodeRole, ObservedBroker, ObservedController, ObservedKafkaClient,
+    PartitionKey,
+};
 
 /// The expected output of `kafka-topics --describe`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +34,11 @@ pub struct PartitionSummary {
 const CONFIG_CHANGE_TIME: Duration = Duration::from_secs(30);
 
 impl KafkaState {
-    // -- in ZooKeeper
+    // -- in ZooKeeper or the metadata log
+
+    pub fn is_kraft(&self) -> bool {
+        !self.controllers.is_empty()
+    }
 
     pub fn leader(&self, topic: &str, partition: i32) -> Option<BrokerId> {
         let state = self.find_partition(topic, partition)?.state.as_ref()?;
@@ -45,6 +52,17 @@ impl KafkaState {
     pub fn isr(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
         let state = self.find_partition(topic, partition).and_then(|one| one.state.as_ref());
         state.map(|state| state.isr.clone()).unwrap_or_default()
+    }
+
+    /// The eligible leader replicas (KIP-966).
+    pub fn elr(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
+        let partition = self.metadata.partition(&TopicPartition::new(topic, partition));
+        partition.map(|one| one.elr.clone()).unwrap_or_default()
+    }
+
+    pub fn last_known_elr(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
+        let partition = self.metadata.partition(&TopicPartition::new(topic, partition));
+        partition.map(|one| one.last_known_elr.clone()).unwrap_or_default()
     }
 
     pub fn replicas(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
@@ -74,7 +92,24 @@ impl KafkaState {
     }
 
     pub fn controller(&self) -> Option<BrokerId> {
-        self.controller.map(|(id, _)| id)
+        self.controller.map(|(id, _)| id).or_else(|| Some(self.active_controller()?.id))
+    }
+
+    pub fn controller_node(&self) -> Option<NodeId> {
+        self.active_controller().map(|it| it.node).or_else(|| self.node_of(self.controller()?))
+    }
+
+    /// The KRaft controller of the latest epoch that has committed records, while it is active.
+    fn active_controller(&self) -> Option<&ObservedController> {
+        self.controllers.iter().find(|it| it.active_epoch == Some(self.controller_epoch()))
+    }
+
+    /// The epoch of a node that believes that it is the controller.
+    pub fn active_epoch_on(&self, node: NodeId) -> Option<ControllerEpoch> {
+        match self.controllers.iter().find(|it| it.node == node) {
+            Some(controller) => controller.active_epoch,
+            None => self.broker_on(node)?.controller_epoch,
+        }
     }
 
     pub fn controller_epoch(&self) -> ControllerEpoch {
@@ -91,6 +126,11 @@ impl KafkaState {
         self.registered_brokers.contains_key(&id)
     }
 
+    /// With ZooKeeper: whether the broker was registered, and is no longer.
+    pub fn is_fenced(&self, id: BrokerId) -> bool {
+        self.racks.contains_key(&id) && !self.is_id_registered(id)
+    }
+
     pub fn allows_unclean_election(&self, topic: &str) -> bool {
         let own = self.topic_config(topic, "unclean.leader.election.enable");
         self.unclean_election_requested
@@ -99,8 +139,18 @@ impl KafkaState {
 
     pub fn min_insync_replicas(&self, topic: &str) -> usize {
         let own = self.topic_config(topic, "min.insync.replicas");
+        let own = own.or_else(|| Some(self.metadata.cluster_config.get("min.insync.replicas")?));
         let own = own.and_then(|value| value.parse().ok());
         own.unwrap_or(self.limits.min_insync_replicas) as usize
+    }
+
+    /// How many in-sync replicas a partition needs for acks=all.
+    pub fn effective_min_isr(&self, partition: &ObservedPartition) -> usize {
+        let configured = self.min_insync_replicas(&partition.name.topic);
+        match self.limits.is_min_isr_capped {
+            true => configured.min(partition.assigned_replicas.len()),
+            false => configured,
+        }
     }
 
     /// Whether records are on the disks of all in-sync replicas when they are acknowledged with
@@ -120,10 +170,13 @@ impl KafkaState {
     }
 
     /// Whether a broker must know the current config of a topic: it learns of changes through
-    /// ZooKeeper.
+    /// ZooKeeper, or from the metadata log.
     pub fn knows_topic_config(&self, broker: BrokerKey, topic: &str) -> bool {
         let is_old = |since: Instant| self.now.duration_since(since) > CONFIG_CHANGE_TIME;
         let changed_at = self.topics.get(topic).and_then(|topic| topic.config_changed_at);
+        if let Some(offset) = changed_at.and_then(|_| self.topics[topic].config_offset) {
+            return self.broker(broker).metadata_offset >= offset;
+        }
         let connected_at = self.broker(broker).zk_connected_at;
         changed_at.is_none_or(|at| is_old(at) && connected_at.is_some_and(is_old))
     }
@@ -185,7 +238,8 @@ impl KafkaState {
     }
 
     pub fn node_of(&self, id: BrokerId) -> Option<NodeId> {
-        Some(self.broker(self.broker_by_id(id)?).node)
+        let broker = self.broker_by_id(id).map(|key| self.broker(key).node);
+        broker.or_else(|| Some(self.controllers.iter().find(|it| it.id == id)?.node))
     }
 
     pub fn find_partition(&self, topic: &str, partition: i32) -> Option<&ObservedPartition> {

@@ -8,6 +8,8 @@ use broker::zk::znode::TopicPartitionState;
 use kafka_wire::id::{
     BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, ProducerIdAndEpoch, TopicPartition,
 };
+use kraft::controller::ControllerEvent;
+use kraft::metadata::MetadataRecord;
 use machine::SortedMap;
 
 use super::batches::BatchInfo;
@@ -27,6 +29,7 @@ pub type Assignment = SortedMap<i32, Vec<BrokerId>>;
 #[derive(Clone, Debug)]
 pub enum StateChange {
     // -- by brokers
+    BeganServing(BrokerKey),
     ReplicaOpened(ReplicaKey, Box<OpenedReplica>),
     RoleChanged(ReplicaKey, RoleChange),
     Appended { at: ReplicaKey, batch: BatchInfo, as_leader: bool },
@@ -84,7 +87,15 @@ pub enum StateChange {
     // A consumer drops a batch, or gets it with `read_committed`.
     Filtered { client: ClientKey, batch: (PartitionKey, Offset, u32), is_dropped: bool },
 
-    // -- in ZooKeeper
+    // -- on KRaft
+    // `by` is an index into the controllers.
+    ControllerActed { by: usize, event: Box<ControllerEvent> },
+    // Any record of the metadata log but a NoOp.
+    RecordCommitted(Offset, Box<MetadataRecord>),
+
+    // -- in ZooKeeper or the metadata log
+    // The leader was not electable before this change, and unclean elections are not allowed.
+    LedFromOutsideIsr { partition: PartitionKey, was: ZkState, now: ZkState },
     PartitionStateChanged { partition: PartitionKey, was: Option<ZkState>, now: ZkState },
     AssignmentChanged { topic: Arc<str>, was: Arc<Assignment>, now: Arc<Assignment> },
     // `/brokers/topics/T` was deleted.

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use broker::zk::znode::Reassignments;
-use kafka_wire::id::BrokerId;
+use kafka_wire::id::{BrokerId, Offset};
 use machine::{Instant, SortedMap};
 
 use super::state_change::Assignment;
@@ -18,6 +18,8 @@ pub struct ObservedTopic {
     pub config: Option<SortedMap<String, String>>,
     /// When the config of the existing topic was changed last.
     pub config_changed_at: Option<Instant>,
+    /// On KRaft, where its last change is in the metadata log.
+    pub config_offset: Option<Offset>,
     pub deletions: u32,
 }
 

@@ -1,0 +1,3 @@
+//! The tests of KRaft without a broker.
+
+mod recorded_metadata;

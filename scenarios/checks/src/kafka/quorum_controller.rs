@@ -1,0 +1,229 @@
+//! The decisions of a KRaft controller: about the sessions of brokers, and about who may be in an
+//! ISR or an ELR. CT-9 and CT-10 are invariants of Jack Vanlightly's TLA+ model of KIP-966.
+
+use kafka_wire::id::{BrokerId, Offset, Uuid};
+use kraft::controller::{BrokerIds, ControllerEvent};
+use kraft::metadata::{MetadataRecord, PartitionRegistration};
+use machine::{Instant, SortedMap};
+
+use crate::check::{Check, CheckContext};
+use crate::global_state::kafka::{KafkaState, StateChange};
+
+/// The partitions that a change may have made wrong, each with its topic.
+fn affected_partitions<'a>(
+    change: &StateChange,
+    kafka: &'a KafkaState,
+) -> Vec<(&'a str, &'a PartitionRegistration)> {
+    match change {
+        StateChange::PartitionStateChanged { partition, .. } => {
+            let name = &kafka.partition(*partition).name;
+            kafka.metadata.partition(name).map(|it| (&*name.topic, it)).into_iter().collect()
+        }
+        StateChange::RecordCommitted(_, record) => match **record {
+            MetadataRecord::RegisterBroker(_) | MetadataRecord::BrokerRegistrationChange(_) => {
+                kafka.metadata.partitions().map(|(topic, it)| (&**topic, it)).collect()
+            }
+            _ => Vec::new(),
+        },
+        _ => Vec::new(),
+    }
+}
+
+/// CT-9: a broker that is fenced or shutting down is in no ISR, except as the last member of a
+/// partition without a leader.
+///
+/// It would block acks=all, and nobody would remove it when it dies. To break it: accept every ISR
+/// that a leader proposes (KIP-841).
+pub struct ActiveIsrMembers;
+
+impl Check for ActiveIsrMembers {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        for (topic, partition) in affected_partitions(change, kafka) {
+            let PartitionRegistration { partition_id, isr, leader, .. } = partition;
+            if let Some(id) = isr.iter().find(|id| !kafka.metadata.is_active(**id))
+                && (leader.is_some() || isr.len() > 1)
+            {
+                cx.fail(format!(
+                    "broker {id} is fenced or shutting down, but in the ISR of {topic}-{partition_id}"
+                ));
+            }
+        }
+    }
+}
+
+/// CT-10: the ELR has no member of the ISR, is empty while the ISR has `min.insync.replicas`
+/// members, and loses a broker that registers after an unclean shutdown.
+///
+/// Otherwise its members may lack committed records, which KR-4 would only see once they do. To
+/// break it: never remove anybody from the ELR.
+#[derive(Default)]
+pub struct EligibleReplicas {
+    /// A partition in whose ELR a broker was when it last registered.
+    kept: SortedMap<BrokerId, Option<String>>,
+}
+
+impl Check for EligibleReplicas {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        let partitions = affected_partitions(change, kafka);
+        for (topic, PartitionRegistration { partition_id, isr, elr, .. }) in &partitions {
+            let can_commit = isr.len() >= kafka.min_insync_replicas(topic);
+            if elr.iter().any(|id| can_commit || isr.contains(id)) {
+                let (isr, elr) = (BrokerIds(isr), BrokerIds(elr));
+                cx.fail(format!("{topic}-{partition_id} has the ELR {elr} beside the ISR {isr}"));
+            }
+        }
+        match change {
+            StateChange::RecordCommitted(_, record) => {
+                let MetadataRecord::RegisterBroker(broker) = &**record else { return };
+                let kept = partitions.iter().find(|(_, it)| it.elr.contains(&broker.broker_id));
+                let kept = kept.map(|(topic, it)| format!("{topic}-{}", it.partition_id));
+                self.kept.insert(broker.broker_id, kept);
+            }
+            StateChange::BeganServing(by) => {
+                let broker = kafka.broker(*by);
+                if let Some(Some(name)) = self.kept.remove(&broker.id)
+                    && !broker.was_shutdown_clean
+                {
+                    let who = &broker.name;
+                    cx.fail(format!(
+                        "{who} has stayed in the ELR of {name} after an unclean shutdown"
+                    ));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// CT-11: each process of a broker registers fenced, with the offset of that record as its epoch.
+/// It serves clients only after it was unfenced.
+///
+/// The epoch is all that tells the late requests of a dead process from those of its successor. To
+/// break it: keep the epoch of the previous registration.
+#[derive(Default)]
+pub struct BrokerEpochs {
+    /// The registered incarnation of each broker.
+    incarnations: SortedMap<BrokerId, Uuid>,
+    /// The offset of the last record that has unfenced each broker.
+    unfenced_at: SortedMap<BrokerId, Offset>,
+}
+
+impl Check for BrokerEpochs {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        match change {
+            _ if kafka.may_have_lost_zk_data => {}
+            StateChange::RecordCommitted(offset, record) => match &**record {
+                MetadataRecord::RegisterBroker(broker) => {
+                    let (id, epoch) = (broker.broker_id, broker.broker_epoch);
+                    let previous = self.incarnations.insert(id, broker.incarnation_id);
+                    let is_new = previous != Some(broker.incarnation_id);
+                    if is_new && epoch.0 != offset.0 {
+                        cx.fail(format!(
+                            "broker {id} registers at offset {offset} with epoch {epoch}"
+                        ));
+                    } else if is_new && !broker.fenced {
+                        cx.fail(format!("broker {id} registers without being fenced"));
+                    }
+                }
+                MetadataRecord::BrokerRegistrationChange(change) if change.fenced < 0 => {
+                    self.unfenced_at.insert(change.broker_id, *offset);
+                }
+                _ => {}
+            },
+            StateChange::BeganServing(by) => {
+                let broker = kafka.broker(*by);
+                let unfenced = self.unfenced_at.get(&broker.id).zip(broker.broker_epoch);
+                if self.incarnations.contains_key(&broker.id)
+                    && unfenced.is_none_or(|(offset, epoch)| offset.0 < epoch.0)
+                {
+                    cx.fail(format!("{} serves clients before it is unfenced", broker.name));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// CT-12: a controller fences a broker for its silence only after it has itself been active, and
+/// without a heartbeat of it, for `broker.session.timeout.ms` on its own clock.
+///
+/// Otherwise each failover of the controller takes all partitions offline. To break it: give
+/// brokers no new session. LV-1 and LV-4 check that fencing is not late.
+#[derive(Default)]
+pub struct BrokerSessions {
+    /// By controller: the last heartbeat of each broker, and under `None` the activation.
+    last_contacts: SortedMap<(usize, Option<BrokerId>), Instant>,
+}
+
+impl Check for BrokerSessions {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::ControllerActed { by, event } = change else { return };
+        let controller = &cx.state.kafka.controllers[*by];
+        let now = cx.world.clock(controller.node).unwrap_or(cx.state.now);
+        match **event {
+            ControllerEvent::Activated { .. } => {
+                self.last_contacts.retain(|(other, _), _| other != by);
+                self.last_contacts.insert((*by, None), now);
+            }
+            ControllerEvent::SessionRenewed { broker, .. } => {
+                self.last_contacts.insert((*by, Some(broker)), now);
+            }
+            ControllerEvent::SessionExpired(broker) => {
+                let contact = |with| self.last_contacts.get(&(*by, with)).copied();
+                let silence =
+                    now.duration_since(contact(Some(broker)).or(contact(None)).unwrap_or(now));
+                let (who, timeout) = (&controller.name, controller.session_timeout);
+                if silence < timeout {
+                    cx.fail(format!("{who} fences broker {broker} after {silence}, not {timeout}"));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// CT-13: the controller answers a request only when its records are committed.
+///
+/// The next controller may not have the others: a created topic would vanish, and a leader would
+/// use an ISR that nobody else knows. To break it: answer as soon as the records are written.
+pub struct CommittedResponses;
+
+impl Check for CommittedResponses {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::ControllerActed { by, event } = change else { return };
+        let ControllerEvent::WriteAnswered { api, offset } = **event else { return };
+        let controller = &cx.state.kafka.controllers[*by];
+        let committed = cx.state.raft.replica(controller.node).and_then(|it| it.high_watermark);
+        if committed.is_some_and(|committed| committed <= offset) {
+            let who = &controller.name;
+            cx.fail(format!("{who} answers {api} before its record at {offset} is committed"));
+        }
+    }
+}
+
+/// CT-14: the metadata log begins with the bootstrap records, and has them only once.
+///
+/// They set the feature levels, without which no broker starts. To break it: write them at every
+/// activation, or at none if the first leader has failed (KAFKA-20839).
+#[derive(Default)]
+pub struct BootstrapRecords {
+    has_records: bool,
+}
+
+impl Check for BootstrapRecords {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::RecordCommitted(offset, record) = change else { return };
+        let is_first = !std::mem::replace(&mut self.has_records, true);
+        match (is_first, matches!(**record, MetadataRecord::BeginTransaction(_))) {
+            _ if cx.state.kafka.may_have_lost_zk_data => {}
+            (true, false) => cx.fail("the metadata log has no bootstrap records".to_owned()),
+            (false, true) => {
+                cx.fail(format!("the bootstrap records are repeated at offset {offset}"))
+            }
+            _ => {}
+        }
+    }
+}
