@@ -8,6 +8,7 @@ pub mod explain;
 pub mod html;
 pub mod inspect;
 pub mod origin;
+pub mod platforms;
 pub mod run;
 pub mod story;
 pub mod style;

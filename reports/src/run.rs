@@ -27,6 +27,12 @@ pub struct Run {
     pub fingerprint: String,
     pub violations: Vec<Violation>,
     pub inconclusive_reasons: Vec<String>,
+    /// `kafka-4.1-kraft`, if the platform was asked for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub platform: Option<String>,
+    /// Unmet expectations that are no failures, because they are those of another platform.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<String>,
     pub outages: Vec<Outage>,
     pub clients: Vec<ClientSummary>,
     pub steps: Vec<ExecutedStep>,
@@ -140,6 +146,8 @@ pub struct Expectation {
     pub condition: String,
     /// `None` if it could not be evaluated.
     pub held: Option<bool>,
+    /// How far into its window an `eventually` became true.
+    pub after: Option<u64>,
     /// When the expectation was met, or the reason why it was not.
     pub explanation: String,
 }

@@ -19,6 +19,9 @@ pub struct Story {
     pub about: String,
     /// When the run ended.
     pub end: u64,
+    /// On KRaft, the servers are the controllers, and the metadata log takes the place of ZooKeeper
+    /// everywhere below. A combined node is both a server and a broker.
+    pub is_kraft: bool,
     pub servers: Vec<Server>,
     pub ensembles: Vec<Ensemble>,
     pub brokers: Vec<Broker>,
@@ -44,7 +47,7 @@ pub struct Server {
     pub host: u32,
     pub state: Track<ServerState>,
     pub epoch: Track<u32>,
-    /// The last transaction in its log.
+    /// The last transaction in its log, or the end of its metadata log.
     pub zxid: Column,
 }
 
@@ -78,6 +81,8 @@ pub struct EnsembleState {
     pub leader: Option<usize>,
     /// How many voting servers are running, and whether they are a quorum.
     pub up: usize,
+    /// How many vote at this time.
+    pub voters: usize,
     pub is_quorum: bool,
 }
 

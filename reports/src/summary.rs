@@ -60,9 +60,9 @@ struct OutageLengths {
 impl Tally {
     /// Adds a run. `sometimes` are the marks that at least one run of its scenario must reach.
     pub fn add(&mut self, run: &Run, sometimes: &[String]) {
-        let known = self.scenarios.iter().position(|one| one.name == run.scenario);
+        let known = self.scenarios.iter().position(|one| one.name == run.title());
         let place = known.unwrap_or_else(|| {
-            let (name, seeds) = (run.scenario.clone(), (run.seed, run.seed));
+            let (name, seeds) = (run.title(), (run.seed, run.seed));
             self.scenarios.push(ScenarioTally { name, seeds, ..ScenarioTally::default() });
             self.scenarios.len() - 1
         });

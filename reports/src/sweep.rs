@@ -34,7 +34,7 @@ impl From<&Run> for SweptRun {
         let failure = first.map(|one| (one.check.clone(), one.message.clone())).or_else(undecided);
         let story = failure.iter().map(|(check, message)| format!("{check} {}", shape(message)));
         Self {
-            scenario: run.scenario.clone(),
+            scenario: run.title(),
             seed: run.seed,
             verdict: run.verdict,
             fingerprint: run.fingerprint.clone(),

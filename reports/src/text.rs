@@ -28,6 +28,7 @@ pub fn answer(run: &Run, style: &Style) -> String {
     page.losses();
     page.violations(&run.violations, false);
     page.list("Could not be judged", &run.inconclusive_reasons);
+    page.list(DIFFERENCES, &run.differences);
     page.decisive_events();
     let verdict = verdict_text(run.verdict, style);
     let hint = style.paint(Paint::Dim, "(--verbose shows every event)");
@@ -40,6 +41,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     let mut page = Page::new(run, style);
     page.violations(&run.violations, true);
     page.list("Could not be judged", &run.inconclusive_reasons);
+    page.list(DIFFERENCES, &run.differences);
     page.expectations();
     page.outages(|expected| expected.unwrap_or(NOT_EXPECTED).to_owned());
     page.clients();
@@ -62,25 +64,35 @@ pub fn failure(run: &Run, commands: &[String], style: &Style) -> String {
         page.text.push_str(&format!("  and {} more\n", run.violations.len() - shown));
     }
     page.list("Could not be judged", &run.inconclusive_reasons);
+    page.list(DIFFERENCES, &run.differences);
     page.reproduce(commands);
     page.text
 }
 
 /// Formats a run as one line: verdict, scenario, seed, fingerprint and the first failure.
 pub fn one_line(run: &Run, style: &Style) -> String {
-    let (verdict, name) = (verdict_text(run.verdict, style), escape_control_chars(&run.scenario));
+    let (verdict, name) = (verdict_text(run.verdict, style), escape_control_chars(&run.title()));
     let reason = first_reason(run).map(|reason| format!("  {}", escape_control_chars(&reason)));
     let reason = reason.unwrap_or_default();
     format!("{verdict}  {name}  seed {}  {}{reason}", run.seed, run.fingerprint)
 }
 
 impl Run {
+    /// The scenario, with the platform if one was asked for.
+    pub fn title(&self) -> String {
+        match &self.platform {
+            Some(platform) => format!("{} on {platform}", self.scenario),
+            None => self.scenario.clone(),
+        }
+    }
+
     /// The timeline as text, which is the same on every machine.
     pub fn timeline(&self) -> String {
         timeline(&self.timeline, &Style { colour: false, width: 160 })
     }
 }
 
+pub(crate) const DIFFERENCES: &str = "Not as on the platform that the scenario is written for";
 pub(crate) const NOT_EXPECTED: &str = "not expected by the scenario";
 
 pub(crate) fn verdict_text(verdict: Verdict, style: &Style) -> String {
@@ -108,7 +120,7 @@ struct Page<'r> {
 impl<'r> Page<'r> {
     fn new(run: &'r Run, style: &'r Style) -> Self {
         let word = verdict_text(run.verdict, style);
-        let name = style.paint(Paint::Bold, &escape_control_chars(&run.scenario));
+        let name = style.paint(Paint::Bold, &escape_control_chars(&run.title()));
         let meaning = style.wrap_after("", &explain_verdict(run));
         Self { run, style, text: format!("{word}  {name}  seed {}\n{meaning}", run.seed) }
     }
@@ -152,7 +164,7 @@ impl<'r> Page<'r> {
         if !self.run.expectations.is_empty() {
             self.heading("Expectations", "");
         }
-        for Expectation { condition, held, explanation } in &self.run.expectations {
+        for Expectation { condition, held, explanation, .. } in &self.run.expectations {
             let (word, paint) = match held {
                 Some(true) => ("held", Paint::Success),
                 Some(false) => ("FAILED", Paint::Failure),
@@ -338,7 +350,14 @@ fn explain_verdict(run: &Run) -> String {
                     format!("{}{expected}", pluralize(count, "interruption", "interruptions"))
                 }
             };
-            format!("OK: {held}{outages}, no check failed in {events}.")
+            let unmet = match run.differences.len() as u64 {
+                0 => String::new(),
+                count => format!(
+                    "{} from the scenario's own platform, ",
+                    pluralize(count, "difference", "differences")
+                ),
+            };
+            format!("OK: {held}{unmet}{outages}, no check failed in {events}.")
         }
         Verdict::Fail => {
             let mut checks: Vec<&str> = Vec::new();

@@ -17,7 +17,12 @@ fn line(at: u64, kind: TimelineKind, node: &str, message: &str) -> TimelineEntry
 }
 
 fn expectation(condition: &str, held: Option<bool>, explanation: &str) -> Expectation {
-    Expectation { condition: condition.to_owned(), held, explanation: explanation.to_owned() }
+    Expectation {
+        condition: condition.to_owned(),
+        held,
+        after: None,
+        explanation: explanation.to_owned(),
+    }
 }
 
 /// The leader is killed, and all expectations are met.
@@ -35,6 +40,8 @@ fn passed() -> Run {
         fingerprint: "00a1b2c3d4e5f607".to_owned(),
         violations: Vec::new(),
         inconclusive_reasons: Vec::new(),
+        platform: None,
+        differences: Vec::new(),
         clients: vec![ClientSummary {
             operation: "write(w1)".to_owned(),
             offered: 1_205,

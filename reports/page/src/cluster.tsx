@@ -1,6 +1,7 @@
 // The cluster as a picture, and where a node's belief differs from the truth in ZooKeeper.
 
 import { asButton } from "./keys";
+import { tOn } from "./kraft";
 import { t, translate } from "./language";
 import { fit, textWidth, useWidth } from "./measure";
 import { columnAt, grouped, lastBefore, seconds, valueAt, type Report, type Story } from "./report";
@@ -72,7 +73,7 @@ export function Cluster(props: ClusterProps) {
       <ul class="notes">
         {notes.length === 0
           ? props.report.story.brokers.length > 0 && (
-              <li class="quiet">{t("All brokers agree with what ZooKeeper has recorded.")}</li>
+              <li class="quiet">{tOn(props.report.story, "All brokers agree with what ZooKeeper has recorded.")}</li>
             )
           : notes.slice(0, 5).map((note) => <li>{note}</li>)}
         {notes.length > 5 && (
@@ -115,11 +116,12 @@ function Picture({ report, hands, width }: ClusterProps & { width: number }) {
   const [ensemble] = story.ensembles;
   const quorum = ensemble && valueAt(ensemble.state, time);
   const hasQuorum = quorum?.leader != null;
-  const count = [quorum?.up ?? 0, ensemble?.voters ?? 0];
+  const count = [quorum?.up ?? 0, quorum?.voters ?? 0];
   const servers = place(
     story.servers.map((server) => {
       const state = valueAt(server.state, time) ?? "down";
-      const detail = `, 0x${columnAt(server.zxid, sample).toString(16)}`;
+      const end = columnAt(server.zxid, sample);
+      const detail = story.is_kraft ? `, offset ${end}` : `, 0x${end.toString(16)}`;
       return {
         id: server.name,
         name: server.name,
@@ -132,8 +134,8 @@ function Picture({ report, hands, width }: ClusterProps & { width: number }) {
     story.ensembles.length > 1
       ? t("ZooKeeper: separate ensembles")
       : hasQuorum
-        ? t("ZooKeeper: quorum, {0} of {1} up", ...count)
-        : t("ZooKeeper: no quorum, {0} of {1} up", ...count),
+        ? tOn(story, "ZooKeeper: quorum, {0} of {1} up", ...count)
+        : tOn(story, "ZooKeeper: no quorum, {0} of {1} up", ...count),
     hasQuorum || story.ensembles.length > 1 ? "" : "trouble",
   );
   const brokers = place(
@@ -330,15 +332,16 @@ function differences(story: Story, time: number): string[] {
   story.brokers.forEach((broker, index) => {
     const isRegistered = valueAt(broker.registered, time);
     if (states[index] === "down" && isRegistered) {
-      notes.push(t("{0} is dead, but its session in ZooKeeper has not ended.", broker.name));
+      notes.push(tOn(story, "{0} is dead, but its session in ZooKeeper has not ended.", broker.name));
     }
     if (states[index] !== "down" && !isRegistered && hasStarted(index)) {
-      notes.push(t("{0} is running, but has no session in ZooKeeper.", broker.name));
+      notes.push(tOn(story, "{0} is running, but has no session in ZooKeeper.", broker.name));
     }
     const epoch = valueAt(broker.controller_epoch, time);
     if (epoch != null && controller !== broker.id) {
       notes.push(
-        t(
+        tOn(
+          story,
           "{0} believes that it is the controller (epoch {1}); ZooKeeper says {2}.",
           broker.name,
           epoch,
@@ -353,7 +356,8 @@ function differences(story: Story, time: number): string[] {
     const leader = story.brokers.findIndex((broker) => broker.id === truth.leader);
     if (leader >= 0 && states[leader] === "down") {
       notes.push(
-        t(
+        tOn(
+          story,
           "ZooKeeper says that {0} leads {1}, but it is dead.",
           nameOf(truth.leader),
           partition.name,
@@ -366,7 +370,8 @@ function differences(story: Story, time: number): string[] {
       const isTrue = truth.leader === id && truth.epoch === epoch;
       if (leads && !isTrue && states[broker] !== "down") {
         notes.push(
-          t(
+          tOn(
+            story,
             "{0} believes that it leads {1} (epoch {2}); ZooKeeper says {3} (epoch {4}).",
             name,
             partition.name,

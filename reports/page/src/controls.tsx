@@ -6,6 +6,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { Cluster } from "./cluster";
 import { act, active, goBack, type Action } from "./forks";
 import { useKeys } from "./keys";
+import { tOn } from "./kraft";
 import { t, type Phrase } from "./language";
 import { isWaiting } from "./playback";
 import { seconds, valueAt } from "./report";
@@ -50,7 +51,7 @@ function actionsOf(name: string): [Phrase, Action][] {
   const lasts = ({ at, until }: { at: number; until: number }) =>
     at <= time && (time < until || until === report.value.story.end);
   const verb = (label: Phrase, verb: string): [Phrase, Action] => [label, { node: [verb, name] }];
-  const node = [...servers, ...brokers, ...clients].find((one) => one.name === name);
+  const node = [...brokers, ...servers, ...clients].find((one) => one.name === name);
   if (!node) return [];
   const isCut = cuts.some((cut) => lasts(cut) && [cut.from, cut.to].includes(node.host));
   const network = [verb("Cut off", "isolate"), ...(isCut ? [verb("Reconnect", "rejoin")] : [])];
@@ -92,7 +93,7 @@ function NodeActions({ name }: { name: string }) {
             aria-disabled={isWaiting.value}
             title={
               "expire-session" in action
-                ? t("Keeps it from ZooKeeper until its session has timed out.")
+                ? tOn(report.value.story, "Keeps it from ZooKeeper until its session has timed out.")
                 : undefined
             }
             onClick={() => {

@@ -37,6 +37,29 @@ export const KOREAN = {
   "colour: leader; height: in-sync replicas; dots: their minimum": "색: 리더, 높이: ISR 크기, 점선: 그 하한",
   "first difference": "첫 번째 차이",
 
+  // KRaft
+  Controllers: "컨트롤러",
+  unfenced: "펜싱되지 않음",
+  "unfenced: the controllers count the broker as alive":
+    "펜싱되지 않음: 컨트롤러가 살아 있다고 보는 기간",
+  "Controllers: quorum, {0} of {1} voters up":
+    "컨트롤러: 쿼럼 있음, 투표자 {1}대 중 {0}대 실행",
+  "Controllers: no leader, {0} of {1} voters up":
+    "컨트롤러: 리더 없음, 투표자 {1}대 중 {0}대 실행",
+  "All brokers agree with the metadata log.": "모든 브로커의 상태가 메타데이터 로그와 일치합니다.",
+  "{0} is dead, but has not been fenced yet.": "{0}: 죽었지만 아직 펜싱되지 않았습니다.",
+  "{0} is running, but is fenced.": "{0}: 실행 중이지만 펜싱되어 있습니다.",
+  "The metadata log says that {0} leads {1}, but it is dead.":
+    "{0}: 메타데이터 로그에는 {1}의 리더로 적혀 있지만 죽었습니다.",
+  "{0} believes that it is the controller (epoch {1}); the active one is {2}.":
+    "{0}: 자신이 컨트롤러라고 믿습니다(에포크 {1}). 액티브 컨트롤러: {2}.",
+  "{0} believes that it leads {1} (epoch {2}); the metadata log says {3} (epoch {4}).":
+    "{0}: 자신이 {1}의 리더라고 믿습니다(에포크 {2}). 메타데이터 로그: {3}(에포크 {4}).",
+  "There is no active controller, but no client is interrupted.":
+    "액티브 컨트롤러가 없지만 중단된 클라이언트는 없습니다.",
+  "Keeps it from the controllers until it is fenced.":
+    "펜싱될 때까지 컨트롤러와의 연결을 끊습니다.",
+
   // The cluster and its logs
   "The cluster at {0}": "{0} 시점의 클러스터",
   "ZooKeeper: separate ensembles": "주키퍼: 서로 다른 앙상블",

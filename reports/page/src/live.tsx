@@ -19,6 +19,7 @@ import {
   start,
 } from "./forks";
 import { useKeys } from "./keys";
+import { tOn } from "./kraft";
 import { LanguageButton, t } from "./language";
 import { Logs } from "./logs";
 import { columnAt, lastBefore, valueAt } from "./report";
@@ -52,7 +53,7 @@ const status = computed(() => {
     return t("No client has been served yet.");
   }
   return ensembles.some((one) => valueAt(one.state, time)?.leader == null)
-    ? t("ZooKeeper has no leader, but no client is interrupted.")
+    ? tOn(report.value.story, "ZooKeeper has no leader, but no client is interrupted.")
     : t("No client is interrupted.");
 });
 

@@ -22,7 +22,7 @@ export interface Server {
 export interface Ensemble {
   servers: number[];
   voters: number;
-  state: Track<{ leader: number | null; up: number; is_quorum: boolean }>;
+  state: Track<{ leader: number | null; up: number; voters: number; is_quorum: boolean }>;
 }
 
 export interface Broker {
@@ -98,6 +98,7 @@ export interface Events {
 
 export interface Story {
   end: number;
+  is_kraft: boolean;
   servers: Server[];
   ensembles: Ensemble[];
   brokers: Broker[];

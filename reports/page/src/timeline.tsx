@@ -2,6 +2,7 @@
 
 import type { Signal } from "@preact/signals";
 
+import { tOn } from "./kraft";
 import { t, translate } from "./language";
 import { fit, textWidth, useWidth } from "./measure";
 import { lastBefore, seconds, type Bar, type Lane, type Report } from "./report";
@@ -66,7 +67,7 @@ export function Legend({ report: { lanes, story } }: { report: Report }) {
     ["works", t("works")],
     ["stopped", t("does not work")],
     ["expected", has("expected") && t("the scenario allows an interruption")],
-    ["session", has("session") && t("session: ZooKeeper counts the broker as alive")],
+    ["session", has("session") && tOn(story, "session: ZooKeeper counts the broker as alive")],
     ["led", story.partitions.length > 0 && t("colour: leader; height: in-sync replicas; dots: their minimum")],
   ];
   return (

@@ -55,6 +55,9 @@ pub fn findings(run: &Run, story: &Story) -> Findings {
         let reasons = run.inconclusive_reasons.join("; ");
         answers.push(("What could not be judged", format!("{reasons}.")));
     }
+    if !run.differences.is_empty() {
+        answers.push((crate::text::DIFFERENCES, format!("{}.", run.differences.join("; "))));
+    }
     for loss in run.losses.iter().filter(|loss| loss.records > 0) {
         let (topic, records) = (&loss.topic, group_digits(loss.records));
         let rule = &loss.allowed_by;
@@ -155,6 +158,10 @@ fn explanation(story: &Story, outage: &Outage) -> Vec<(&'static str, String)> {
         return answers;
     }
     let timeout = length(brokers.first().map_or(0, |broker| broker.session_timeout_ms * 1_000));
+    let (quorum, members, timeout_key) = match story.is_kraft {
+        true => ("The cluster", "controllers", "broker.session.timeout.ms"),
+        false => ("ZooKeeper", "servers", "zookeeper.session.timeout.ms"),
+    };
     let has_led = last.is_some_and(|step| !led_by(story, step).is_empty());
     let session_end = last.zip(brokers.first()).and_then(|(step, broker)| {
         let registered = broker.registered.intervals(story.end);
@@ -165,7 +172,8 @@ fn explanation(story: &Story, outage: &Outage) -> Vec<(&'static str, String)> {
     let session_end = session_end.filter(|end| {
         let is_new = |partition: &&Partition| {
             let state = |at: u64| partition.state.at(at).and_then(Option::as_ref);
-            state(to).zip(state(*end)).is_some_and(|(now, before)| now.epoch > before.epoch)
+            // KRaft fences a broker and replaces it as a leader in one step.
+            state(to).zip(state(*end - 1)).is_some_and(|(now, before)| now.epoch > before.epoch)
         };
         *end <= to && story.partitions.iter().any(|partition| is_new(&partition))
     });
@@ -198,8 +206,8 @@ fn explanation(story: &Story, outage: &Outage) -> Vec<(&'static str, String)> {
         answers.push((
             "Why it lasted",
             format!(
-                "ZooKeeper had no quorum from {from} to {back}, with {up} of {all} servers running. \
-                 {consequence}{repair}"
+                "{quorum} had no quorum from {from} to {back}, with {up} of {all} {members} \
+                 running. {consequence}{repair}"
             ),
         ));
         if let Some(end) = session_end.filter(|end| has_led && *end > until) {
@@ -207,14 +215,14 @@ fn explanation(story: &Story, outage: &Outage) -> Vec<(&'static str, String)> {
             answers.push((
                 "Why it lasted longer still",
                 format!(
-                    "ZooKeeper then began to wait for {names} all over again. It gave up \
+                    "{quorum} then began to wait for {names} all over again. It gave up \
                      {waited} later, and only then did another broker take over."
                 ),
             ));
         }
         let more = match all - up {
             lost if up > 0 && lost >= up => {
-                format!(" It takes {} servers to survive the loss of {lost}.", 2 * lost + 1)
+                format!(" It takes {} {members} to survive the loss of {lost}.", 2 * lost + 1)
             }
             _ => String::new(),
         };
@@ -222,31 +230,48 @@ fn explanation(story: &Story, outage: &Outage) -> Vec<(&'static str, String)> {
             (false, _) => String::new(),
             (true, true) => format!(
                 " A crash of {names} would still stop clients for about {timeout} \
-                 (zookeeper.session.timeout.ms); only an orderly shutdown avoids that wait."
+                 ({timeout_key}); only an orderly shutdown avoids that wait."
             ),
             (true, false) => format!(" Then the leader soon goes on without {names}."),
         };
+        let members = if story.is_kraft { members } else { "ZooKeeper servers" };
         answers.push((
             "What would have helped",
-            format!("Keeping more than half of the {all} ZooKeeper servers running.{more}{then}"),
+            format!("Keeping more than half of the {all} {members} running.{more}{then}"),
         ));
         return answers;
     }
     let killed = last.filter(|step| has_led && step.participle == Some("killed"));
     if let (Some(step), Some(end), [broker]) = (killed, session_end, &brokers[..]) {
         let (name, after) = (&broker.name, length(end - step.at));
+        let noticed = match story.is_kraft {
+            true => format!("the controllers have fenced {name}"),
+            false => format!("the ZooKeeper session of {name} has ended"),
+        };
         answers.push((
             "Why it lasted",
             format!(
-                "Another broker may take over only when the ZooKeeper session of {name} has ended. \
-                 That was {after} after it had died."
+                "Another broker may take over only when {noticed}. That was {after} after it had \
+                 died."
             ),
         ));
+        let gaps = story.controller.intervals(story.end).filter(|(.., id)| id.is_none());
+        let gap = gaps.filter(|(_, until, _)| (step.at..end).contains(until)).last();
+        if let Some((from, until, _)) = gap.filter(|_| story.is_kraft) {
+            let gap = length(until - from);
+            answers.push((
+                "Why it lasted longer still",
+                format!(
+                    "There was no active controller for {gap}. The next one began to wait for \
+                     {name} all over again."
+                ),
+            ));
+        }
         answers.push((
             "What would have helped",
             format!(
                 "Stopping {name} in an orderly way: it hands over its partitions first. After a \
-                 crash, a shorter zookeeper.session.timeout.ms (now {timeout}) shortens the wait."
+                 crash, a shorter {timeout_key} (now {timeout}) shortens the wait."
             ),
         ));
     }
@@ -288,5 +313,10 @@ fn without_quorum(story: &Story, from: u64, to: u64) -> Option<(u64, u64, usize,
         }
     }
     let (since, until, up) = found?;
-    (until - since >= WITHOUT_QUORUM_MIN).then_some((since, until, up, ensemble.voters))
+    (until - since >= WITHOUT_QUORUM_MIN).then_some((
+        since,
+        until,
+        up,
+        ensemble.state.at(since)?.voters,
+    ))
 }

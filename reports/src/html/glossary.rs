@@ -25,15 +25,37 @@ const FURTHER: [(&str, &str); 9] = [
     ("seed", "the number that decides everything that the simulation leaves to chance."),
 ];
 
+/// The entries that are different on KRaft, each after the word that it replaces.
+const ON_KRAFT: [(&str, (&str, &str)); 6] = [
+    (
+        "ZooKeeper",
+        ("controllers", "servers that record which brokers are alive, and which one leads."),
+    ),
+    ("quorum", ("quorum", "more than half of the voting controllers. Fewer can decide nothing.")),
+    ("session", ("fenced", "a broker that has been silent for a whole session. It may not lead.")),
+    ("controller", ("active controller", "the one that appoints the leaders of partitions.")),
+    ("leader", ("leader", "each partition has one. That of the controllers is the active one.")),
+    ("0x…", ("metadata log", "the decisions of the controllers. Every broker reads them.")),
+];
+
+fn on_platform(
+    entry: (&'static str, &'static str),
+    is_kraft: bool,
+) -> (&'static str, &'static str) {
+    ON_KRAFT.iter().find(|(word, _)| is_kraft && *word == entry.0).map_or(entry, |(_, new)| *new)
+}
+
 /// The basic words that a text uses, as a note in the margin.
-pub fn beside(text: &str) -> String {
-    let used: String = BASIC.iter().filter(|(word, _)| text.contains(word)).map(entry).collect();
+pub fn beside(text: &str, is_kraft: bool) -> String {
+    let basic = BASIC.map(|entry| on_platform(entry, is_kraft));
+    let used: String = basic.iter().filter(|(word, _)| text.contains(word)).map(entry).collect();
     let more = if used.is_empty() { "" } else { "<p><a href=\"#words\">More words</a></p>" };
     format!("<aside>{used}{more}</aside>")
 }
 
-pub fn all() -> String {
-    format!("<div>{}</div>", BASIC.iter().chain(&FURTHER).map(entry).collect::<String>())
+pub fn all(is_kraft: bool) -> String {
+    let entries = BASIC.into_iter().chain(FURTHER).map(|one| entry(&on_platform(one, is_kraft)));
+    format!("<div>{}</div>", entries.collect::<String>())
 }
 
 fn entry((word, meaning): &(&str, &str)) -> String {

@@ -66,15 +66,15 @@ impl Bar {
 pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     let mut lanes = steps(story);
     lanes.extend(clients(run, story));
+    let group = if story.is_kraft { "Controllers" } else { "ZooKeeper" };
     let several = story.ensembles.len() > 1;
     for (index, ensemble) in story.ensembles.iter().enumerate() {
         let number = if several { format!(" {}", index + 1) } else { String::new() };
-        lanes.push(lane("ZooKeeper", format!("quorum{number}"), quorum(ensemble, story.end)));
+        lanes.push(lane(group, format!("quorum{number}"), quorum(ensemble, story.end)));
         let servers = ensemble.servers.iter().map(|index| &story.servers[*index]);
-        lanes.extend(servers.map(|one| lane("ZooKeeper", &one.name, server(one, story.end))));
+        lanes.extend(servers.map(|one| lane(group, &one.name, server(one, story.end))));
     }
-    lanes
-        .extend(story.brokers.iter().map(|one| lane("Brokers", &one.name, broker(one, story.end))));
+    lanes.extend(story.brokers.iter().map(|one| lane("Brokers", &one.name, broker(one, story))));
     let mut partitions: Vec<_> = story.partitions.iter().collect();
     let more = partitions.len().saturating_sub(PARTITIONS_MAX);
     if more > 0 {
@@ -169,14 +169,13 @@ fn clients(run: &Run, story: &Story) -> Vec<Lane> {
 }
 
 fn quorum(ensemble: &Ensemble, end: u64) -> Vec<Bar> {
-    let all = ensemble.voters;
     let bars = ensemble.state.intervals(end).map(|(from, to, state)| {
         let (look, text) = match state.leader {
             Some(_) => ("works", "{0} of {1}"),
             None if state.is_quorum => ("electing", "no leader"),
             None => ("no-quorum", "no quorum: {0} of {1}"),
         };
-        Bar::new((from, to), look, text).with(state.up).with(all)
+        Bar::new((from, to), look, text).with(state.up).with(state.voters)
     });
     bars.collect()
 }
@@ -198,7 +197,8 @@ fn server(server: &Server, end: u64) -> Vec<Bar> {
     bars.collect()
 }
 
-fn broker(broker: &Broker, end: u64) -> Vec<Bar> {
+fn broker(broker: &Broker, story: &Story) -> Vec<Bar> {
+    let end = story.end;
     let states = broker.state.intervals(end).map(|(from, to, state)| {
         let (look, text) = match state {
             BrokerState::Down => ("down", "down"),
@@ -211,9 +211,9 @@ fn broker(broker: &Broker, end: u64) -> Vec<Bar> {
     });
     let controls = broker.controller_epoch.intervals(end).filter(|(.., epoch)| epoch.is_some());
     let controls = controls.map(|(from, to, _)| Bar::new((from, to), "leads", "controller"));
+    let session = if story.is_kraft { "unfenced" } else { "session in ZooKeeper" };
     let sessions = broker.registered.intervals(end).filter(|(.., is_registered)| **is_registered);
-    let sessions =
-        sessions.map(|(from, to, _)| Bar::new((from, to), "session", "session in ZooKeeper"));
+    let sessions = sessions.map(|(from, to, _)| Bar::new((from, to), "session", session));
     states.chain(controls).chain(sessions).collect()
 }
 

@@ -114,7 +114,9 @@ impl Writer<'_> {
                 run.fingerprint
             ));
         });
-        self.section("words", "Words", |page| page.html.push_str(&glossary::all()));
+        self.section("words", "Words", |page| {
+            page.html.push_str(&glossary::all(page.story.is_kraft))
+        });
         self.html
     }
 
@@ -130,7 +132,7 @@ impl Writer<'_> {
 
     fn verdict(&mut self) {
         let (run, findings) = (self.run, findings::findings(self.run, self.story));
-        let (word, name) = (word(run.verdict), escape(&run.scenario));
+        let (word, name) = (word(run.verdict), escape(&run.title()));
         // "Passed" alone is puzzling above a sentence about an outage.
         let meaning = match run.outages.first().filter(|_| run.verdict == Verdict::Pass) {
             Some(Outage { expected: Some(_), .. }) => ": this test expects the interruption",
@@ -148,7 +150,10 @@ impl Writer<'_> {
             self.html.push_str(&format!("<dt>{question}</dt><dd>{}</dd>", escape(answer)));
         }
         let answers: String = findings.answers.iter().map(|(_, answer)| answer.as_str()).collect();
-        self.html.push_str(&format!("</dl>{}</header>", glossary::beside(&answers)));
+        self.html.push_str(&format!(
+            "</dl>{}</header>",
+            glossary::beside(&answers, self.story.is_kraft)
+        ));
     }
 
     /// A row for each client, with its interruptions.

@@ -56,6 +56,10 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     let source = std::fs::read_to_string(file).map_err(|error| failed("read", error))?;
     let imported = args.target.import_cluster()?;
     let loaded = args.target.load_scenario(file, imported.as_ref())?;
+    if loaded.script.cluster_section.is_moved_to(&loaded.cluster) {
+        let message = "the expectations of a scenario are those of its own platform";
+        return Err(ScenarioError::new(file, message, "change its [cluster] table first"));
+    }
     let runs = observe(&loaded, &args.seeds);
     if refuse(&runs) {
         return Ok(Exit::Fail);

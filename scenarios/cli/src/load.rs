@@ -10,7 +10,7 @@ use cluster::import::{ImportOptions, import_files_with};
 use cluster::secrets::mask_value;
 use machine::SortedSet;
 use rehearsal::chaos::ChaosSource;
-use rehearsal::{ScenarioError, TargetCluster};
+use rehearsal::{Platform, ScenarioError, TargetCluster, move_to_platform};
 use reports::style::Paint;
 use scenario::ScenarioFile;
 
@@ -27,14 +27,22 @@ pub struct LoadedScenario {
     pub cluster: Cluster,
     /// Set if each seed draws a timeline of its own.
     pub chaos: Option<ChaosSource>,
+    /// The platform that was asked for.
+    pub platform: Option<Platform>,
 }
 
 impl LoadedScenario {
+    /// The name of its runs in summaries.
+    pub fn title(&self) -> String {
+        let platform = self.platform.map(|platform| format!(" on {platform}"));
+        format!("{}{}", self.script.name, platform.unwrap_or_default())
+    }
+
     /// The scenario of this seed alone.
     pub fn fixed_at(&self, seed: u64) -> Self {
         let (script, cluster) = self.at_seed(seed);
         let (script, cluster) = (script.into_owned(), cluster.into_owned());
-        Self { path: self.path.clone(), script, cluster, chaos: None }
+        Self { path: self.path.clone(), script, cluster, chaos: None, platform: self.platform }
     }
 
     /// The scenario and the cluster for a seed.
@@ -60,13 +68,42 @@ pub struct TargetArgs {
     #[arg(long, value_name = "FILE", num_args = 1.., action = clap::ArgAction::Append)]
     #[arg(value_hint = ValueHint::FilePath)]
     cluster: Vec<PathBuf>,
+    /// Move the cluster to a platform: kafka-3.9-zookeeper, kafka-4.1-kraft, … `run` compares
+    /// several, separated by commas
+    #[arg(long, visible_alias = "platform", value_name = "NAME", value_delimiter = ',')]
+    pub platforms: Vec<Platform>,
     #[command(flatten)]
     pub import: ImportArgs,
 }
 
 impl TargetArgs {
     pub fn new(cluster: Vec<PathBuf>, import: ImportArgs) -> Self {
-        Self { cluster, import }
+        Self { cluster, import, platforms: Vec::new() }
+    }
+
+    /// These arguments for a single platform, or for the cluster's own.
+    pub fn on(&self, platform: Option<Platform>) -> Self {
+        Self { platforms: platform.into_iter().collect(), ..self.clone() }
+    }
+
+    /// Each platform once; a single `None` if there are none.
+    pub fn each_platform(&self) -> Vec<Option<Platform>> {
+        let mut all = Vec::new();
+        for platform in self.platforms.iter().copied().map(Some) {
+            if !all.contains(&platform) {
+                all.push(platform);
+            }
+        }
+        if all.is_empty() { vec![None] } else { all }
+    }
+
+    /// The only platform, if one is given.
+    pub fn platform(&self) -> Result<Option<Platform>, ScenarioError> {
+        let [platform] = self.each_platform()[..] else {
+            let help = "`rehearsal run` and `rehearsal sweep` take several";
+            return Err(ScenarioError::new("", "this command takes one platform", help));
+        };
+        Ok(platform)
     }
 
     /// Imports the files given with `--cluster`; `None` if there are none.
@@ -81,7 +118,13 @@ impl TargetArgs {
         name: &str,
         imported: Option<&Cluster>,
     ) -> Result<LoadedScenario, ScenarioError> {
-        load_scenario(name, imported, &self.import.options())
+        let options = self.import.options();
+        let own = load_scenario(name, imported, &options)?;
+        let Some(platform) = self.platform()? else { return Ok(own) };
+        let script = move_to_platform(&own.script, &own.cluster, platform)?;
+        let target = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
+        let cluster = target.resolve_with(&script, &options)?;
+        Ok(LoadedScenario { script, cluster, platform: Some(platform), ..own })
     }
 
     /// Random faults for a scenario, or else for `imported` or the default cluster with drawn
@@ -91,6 +134,7 @@ impl TargetArgs {
         name: Option<&str>,
         imported: Option<&Cluster>,
     ) -> Result<LoadedScenario, ScenarioError> {
+        let platform = self.platform()?;
         let source = match (name, imported) {
             (Some(name), _) => {
                 let LoadedScenario { script, cluster, .. } = self.load_scenario(name, imported)?;
@@ -98,13 +142,13 @@ impl TargetArgs {
             }
             (None, Some(cluster)) => {
                 let files = self.cluster.iter().map(|file| file.display().to_string()).collect();
-                ChaosSource::Files(files, Box::new(cluster.clone()))
+                ChaosSource::Files(files, Box::new(cluster.clone()), platform)
             }
-            (None, None) => ChaosSource::Default,
+            (None, None) => platform.map_or(ChaosSource::Default, ChaosSource::Platform),
         };
         let (script, cluster) = source.draw(1)?;
         let path = name.unwrap_or_default().to_owned();
-        Ok(LoadedScenario { path, script, cluster, chaos: Some(source) })
+        Ok(LoadedScenario { path, script, cluster, chaos: Some(source), platform })
     }
 
     /// The files given with `--cluster`.
@@ -115,6 +159,7 @@ impl TargetArgs {
     /// These arguments as words of a shell command.
     pub fn words(&self) -> Vec<String> {
         let mut words = self.import.words();
+        words.extend(self.platforms.iter().map(|platform| format!("--platform {platform}")));
         words.extend((!self.cluster.is_empty()).then(|| "--cluster".to_owned()));
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));
         words
@@ -192,7 +237,7 @@ pub fn load_scenario(
     let script = scenario::parse(&read_text(name)?, name)?;
     let cluster = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
     let cluster = cluster.resolve_with(&script, options)?;
-    Ok(LoadedScenario { path: name.to_owned(), script, cluster, chaos: None })
+    Ok(LoadedScenario { path: name.to_owned(), script, cluster, chaos: None, platform: None })
 }
 
 /// Quotes a word for a POSIX shell.

@@ -70,8 +70,13 @@ fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, ScenarioErr
             Ok(Playground { script, cluster, imported: target.files().to_vec() })
         }
         files => {
+            let platform = target.platform()?;
             let target = TargetArgs::new([files, target.files()].concat(), target.import.clone());
-            Playground::of_cluster(target.files(), target.import_cluster()?)
+            let playground = Playground::of_cluster(target.files(), target.import_cluster()?)?;
+            match platform {
+                Some(platform) => playground.on_platform(platform),
+                None => Ok(playground),
+            }
         }
     }
 }

@@ -97,6 +97,8 @@ pub struct Hardware {
     /// How long a ZooKeeper process takes until it reads its configuration.
     pub zookeeper_start_time: StartTime,
     pub broker_start_time: StartTime,
+    /// Of a dedicated KRaft controller.
+    pub controller_start_time: StartTime,
 }
 
 /// How long a process takes to start, at least and at most.
@@ -117,6 +119,7 @@ impl Default for Hardware {
             disk_speed: 200_000_000,
             zookeeper_start_time: StartTime::Restarts(seconds(1), seconds(2)),
             broker_start_time: StartTime::Restarts(seconds(2), seconds(5)),
+            controller_start_time: StartTime::Restarts(seconds(2), seconds(4)),
         }
     }
 }

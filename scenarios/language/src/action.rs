@@ -4,7 +4,7 @@
 //! | verb | keys |
 //! |---|---|
 //! | `kill` `stop` `restart` `power-on` `pause` `resume` `power-loss` `wipe` | `nodes` or `hosts` |
-//! | `isolate` `rejoin` | `nodes` or `hosts` |
+//! | `isolate` `rejoin` `force-standalone` | `nodes` or `hosts` |
 //! | `cut` | `from`, `to`, `one-way` |
 //! | `heal` | `from` and `to`, or neither for all |
 //! | `latency` | `from`, `to`, `min`, `max` |
@@ -63,6 +63,9 @@ pub enum ActionKind {
     PowerLoss,
     /// Wipes the disks. Running nodes are killed first.
     Wipe,
+    /// Kills a KRaft controller, makes it the only voter, and starts it: the last resort when a
+    /// majority is lost for good.
+    ForceStandalone,
     /// Drops all packets from one side to the other.
     Cut {
         /// Keeps the other direction connected.
@@ -102,7 +105,7 @@ pub enum ActionKind {
         group: String,
         count: usize,
     },
-    /// Runs an admin tool. The step has no target nodes.
+    /// Runs an admin tool. Only a change of the voters has a target node.
     Admin(Box<AdminAction>),
     /// Adds processing time for every input, and for every byte of it.
     ServiceTime {
@@ -191,6 +194,7 @@ impl ActionKind {
             }),
             Self::Restart
             | Self::Resume
+            | Self::ForceStandalone
             | Self::Wipe
             | Self::Heal
             | Self::HealAll
@@ -198,6 +202,14 @@ impl ActionKind {
             | Self::Tamper
             | Self::Admin(_) => return None,
         })
+    }
+
+    /// Whether the action is applied to one KRaft controller, and changes who votes.
+    pub fn changes_voters(&self) -> bool {
+        match self {
+            Self::Admin(admin) => admin.command.changes_voters(),
+            other => *other == Self::ForceStandalone,
+        }
     }
 
     /// Whether the nodes are out of service until they are restarted, resumed or reconnected.
@@ -216,6 +228,7 @@ impl fmt::Display for ActionKind {
             Self::Admin(admin) => admin.command.fmt(f),
             Self::AddMembers { group, .. } => write!(f, "add to group {group}:"),
             Self::Stop => f.write_str("stop"),
+            Self::ForceStandalone => f.write_str("force a quorum of only"),
             Self::Restart => f.write_str("restart"),
             Self::Pause => f.write_str("pause"),
             Self::Resume => f.write_str("resume"),
@@ -270,7 +283,7 @@ impl fmt::Display for DiskAction {
 }
 
 /// All verbs.
-pub const VERBS: [&str; 37] = [
+pub const VERBS: [&str; 42] = [
     "kill",
     "stop",
     "restart",
@@ -308,6 +321,11 @@ pub const VERBS: [&str; 37] = [
     "reassign-partitions",
     "alter-config",
     "elect-leaders",
+    "list-topics",
+    "describe-quorum",
+    "add-voter",
+    "remove-voter",
+    "force-standalone",
 ];
 
 /// Renamed keys and verbs: the current name and the previous one.
@@ -330,9 +348,17 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Action> {
         return None;
     };
     fields.name = format!("a step that does `{verb}`");
+    if matches!(verb, "describe-quorum" | "add-voter" | "remove-voter" | "force-standalone") {
+        fields.cx.mention(ReferenceKind::KRaftWord, verb, &fields.value_span("do"));
+    }
     if admin::VERBS.contains(&verb) {
-        let kind = ActionKind::Admin(Box::new(admin::read(verb, fields)?));
-        return Some(Action { kind, targets: Selector::NOBODY, peers: None });
+        let admin = admin::read(verb, fields)?;
+        let mut targets = Selector::NOBODY;
+        if admin.command.changes_voters() {
+            fields.require("nodes", "as in `nodes = \"controller-4\"`");
+            targets = selector::read(fields, "nodes", "One controller")?;
+        }
+        return Some(Action { kind: ActionKind::Admin(Box::new(admin)), targets, peers: None });
     }
     if verb == "add-members" {
         let count = fields.number("members", "How many: 1 by default", 1..=MEMBERS_MAX);
@@ -354,6 +380,7 @@ fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
         "resume" => ActionKind::Resume,
         "power-loss" => ActionKind::PowerLoss,
         "wipe" => ActionKind::Wipe,
+        "force-standalone" => ActionKind::ForceStandalone,
         "isolate" => ActionKind::Isolate,
         "rejoin" => ActionKind::Rejoin,
         "cut" => {

@@ -11,11 +11,13 @@
 //! | `reassign-partitions` | `topic`, `replicas` (broker ids by partition) or `cancel`; `partition` (the first) |
 //! | `alter-config` | `topic`, `config` |
 //! | `elect-leaders` | `topic` or `partitions` (`["orders-0"]`); without either all; `unclean` |
+//! | `list-topics`, `describe-quorum` | |
+//! | `add-voter`, `remove-voter` | `nodes` (one controller) |
 //! | each of them | `bootstrap` (addresses), `timeout`, `expect-exit`, `expect-output` (a text or several) |
 use std::fmt;
 
 use kafka_client::Command;
-use kafka_wire::id::TopicPartition;
+use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
 use machine::{Duration, SortedMap};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -79,6 +81,14 @@ pub enum AdminToolCommand {
         /// Whether to use `--election-type unclean` instead of `preferred`.
         unclean: bool,
     },
+    /// `kafka-topics --list`
+    ListTopics,
+    /// `kafka-metadata-quorum describe --status`
+    DescribeQuorum,
+    /// `kafka-metadata-quorum add-controller`, for the target of the step.
+    AddVoter,
+    /// `kafka-metadata-quorum remove-controller`, for the target of the step.
+    RemoveVoter,
 }
 
 impl AdminToolCommand {
@@ -91,14 +101,27 @@ impl AdminToolCommand {
             | Self::ReassignPartitions { topic, .. }
             | Self::AlterConfig { topic, .. } => Some(topic),
             Self::DescribeTopic { topic } => topic.as_deref(),
-            Self::ElectLeaders { .. } => None,
+            _ => None,
         }
+    }
+
+    pub fn changes_voters(&self) -> bool {
+        matches!(self, Self::AddVoter | Self::RemoveVoter)
     }
 }
 
 impl From<&AdminToolCommand> for Command {
     fn from(command: &AdminToolCommand) -> Self {
         match command.clone() {
+            AdminToolCommand::ListTopics => Self::ListTopics,
+            AdminToolCommand::DescribeQuorum => Self::DescribeQuorum,
+            // The controller is only known when the step is executed.
+            AdminToolCommand::AddVoter => Self::AddVoter {
+                id: BrokerId::NONE,
+                directory_id: Uuid::ZERO,
+                address: String::new(),
+            },
+            AdminToolCommand::RemoveVoter => Self::RemoveVoter { id: BrokerId::NONE },
             AdminToolCommand::CreateTopic(topic) => Self::CreateTopic {
                 topic: topic.name,
                 partitions: topic.partitions,
@@ -130,6 +153,10 @@ impl fmt::Display for AdminToolCommand {
                 let (partitions, replicas) = (topic.partitions, topic.replication_factor);
                 write!(f, "create topic {} ({partitions} × {replicas})", topic.name)
             }
+            Self::ListTopics => f.write_str("list topics"),
+            Self::DescribeQuorum => f.write_str("describe the quorum"),
+            Self::AddVoter => f.write_str("add the voter"),
+            Self::RemoveVoter => f.write_str("remove the voter"),
             Self::DeleteTopic { topic } => write!(f, "delete topic {topic}"),
             Self::DescribeTopic { topic: Some(topic) } => write!(f, "describe topic {topic}"),
             Self::DescribeTopic { topic: None } => f.write_str("describe all topics"),
@@ -164,7 +191,7 @@ impl fmt::Display for AdminToolCommand {
 }
 
 /// The verbs of steps that use an admin tool.
-pub const VERBS: [&str; 7] = [
+pub const VERBS: [&str; 11] = [
     "create-topic",
     "delete-topic",
     "describe-topic",
@@ -172,6 +199,10 @@ pub const VERBS: [&str; 7] = [
     "reassign-partitions",
     "alter-config",
     "elect-leaders",
+    "list-topics",
+    "describe-quorum",
+    "add-voter",
+    "remove-voter",
 ];
 
 /// Reads the admin command of a step with one of these verbs.
@@ -203,6 +234,13 @@ fn read_expected_output(fields: &mut TableReader<'_>) -> Vec<String> {
 }
 
 fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCommand> {
+    match verb {
+        "list-topics" => return Some(AdminToolCommand::ListTopics),
+        "describe-quorum" => return Some(AdminToolCommand::DescribeQuorum),
+        "add-voter" => return Some(AdminToolCommand::AddVoter),
+        "remove-voter" => return Some(AdminToolCommand::RemoveVoter),
+        _ => {}
+    }
     let is_needed = !matches!(verb, "describe-topic" | "elect-leaders");
     if is_needed {
         fields.require("topic", "");

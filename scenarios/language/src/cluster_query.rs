@@ -24,16 +24,25 @@ pub enum NodeState {
     Serving,
     /// The server is standalone and serves clients.
     Standalone,
-    /// The broker's znode below `/brokers/ids` exists.
+    /// The broker's znode below `/brokers/ids` exists. On KRaft: it is registered and unfenced.
     Registered,
     /// All request handlers of the broker are blocked, or one of its partitions is blocked by an
     /// ISR update.
     Frozen,
+    /// The controller has fenced the broker. On ZooKeeper: its registration has ended.
+    Fenced,
+    /// The controller or server belongs to the current voters, whether it runs or not.
+    Voter,
+    /// This and the following are states of KRaft's `QuorumState`.
+    Unattached,
+    Prospective,
+    Candidate,
+    Resigned,
 }
 
 impl NodeState {
     /// All states with their keywords.
-    pub const ALL: [(&str, Self); 9] = [
+    pub const ALL: [(&str, Self); 16] = [
         ("up", Self::Up),
         ("down", Self::Down),
         ("looking", Self::Looking),
@@ -43,7 +52,18 @@ impl NodeState {
         ("standalone", Self::Standalone),
         ("registered", Self::Registered),
         ("frozen", Self::Frozen),
+        ("fenced", Self::Fenced),
+        ("unfenced", Self::Registered),
+        ("voter", Self::Voter),
+        ("unattached", Self::Unattached),
+        ("prospective", Self::Prospective),
+        ("candidate", Self::Candidate),
+        ("resigned", Self::Resigned),
     ];
+
+    pub(crate) fn is_only_on_kraft(self) -> bool {
+        matches!(self, Self::Unattached | Self::Prospective | Self::Candidate | Self::Resigned)
+    }
 }
 
 /// The numbers of a consumer group.
@@ -91,7 +111,7 @@ pub enum ProducerMetric {
 /// Queries about a running cluster. Nodes, clients and steps are identified by their names in the
 /// plan.
 pub trait ClusterQuery: KafkaQuery {
-    /// All ZooKeeper servers, in the order of the cluster.
+    /// All ZooKeeper servers or KRaft controllers ("servers" below), in the order of the cluster.
     fn servers(&self) -> Vec<String>;
 
     /// Whether the node is currently in this state.
@@ -114,6 +134,9 @@ pub trait ClusterQuery: KafkaQuery {
 
     /// The current epoch of this server.
     fn epoch_seen_by(&self, node: &str) -> u64;
+
+    /// The high watermark and the end of the metadata log of this KRaft node.
+    fn metadata_offsets(&self, node: &str) -> Option<(u64, u64)>;
 
     /// The nodes to which this step was last applied; empty if it has not fired.
     fn victims(&self, step: &str) -> Vec<String>;
@@ -146,8 +169,8 @@ pub trait ClusterQuery: KafkaQuery {
     fn watch_events(&self, client: &str) -> u64;
 }
 
-/// Queries about brokers and topics. Leaders, ISRs and epochs are those committed in ZooKeeper,
-/// even if the broker is down. Offsets are those of the leader registered there.
+/// Queries about brokers and topics. Leaders, ISRs and epochs are those committed in ZooKeeper or
+/// the metadata log, even if the broker is down. Offsets are those of the leader recorded there.
 pub trait KafkaQuery {
     /// All brokers, in the order of the cluster.
     fn brokers(&self) -> Vec<String>;
@@ -170,6 +193,9 @@ pub trait KafkaQuery {
     /// The ISR known to this broker, as leader or from its metadata.
     fn isr_seen_by(&self, partition: &TopicPartition, broker: &str) -> Vec<String>;
 
+    /// The eligible leader replicas (KIP-966), or the last known ones.
+    fn elr(&self, partition: &TopicPartition, last_known: bool) -> Vec<String>;
+
     /// The assigned replicas; the first one is the preferred leader.
     fn replicas(&self, partition: &TopicPartition) -> Vec<String>;
 
@@ -182,7 +208,7 @@ pub trait KafkaQuery {
     /// `None` for the lag of a group that never had partitions.
     fn group_metric(&self, group: &str, metric: GroupMetric) -> Option<u64>;
 
-    /// The broker registered in `/controller`.
+    /// The broker registered in `/controller`, or the active KRaft controller.
     fn controller(&self) -> Option<String>;
 
     /// The broker that this broker believes to be the controller, possibly itself.

@@ -3,29 +3,34 @@
 //!
 //! The files themselves are read by [`cluster::import`].
 
-use cluster::{
-    Broker, Cluster, Host, MYID, Network, Origin, Property, StartTime, Topic, ZooKeeper,
-};
+use cluster::{Cluster, StartTime, Topic};
 use kafka_wire::api_versions::Preset as KafkaPreset;
 use machine::SortedMap;
 use serde_json::json;
-use zookeeper::config::ZooCfgSyntax;
 use zookeeper::mechanism::Preset;
 
+pub use crate::generated_nodes::{ControllerLayout, ServerLists, client_address};
 pub use crate::mechanisms::MechanismOverrides;
 
 use crate::file_context::Located;
+use crate::generated_nodes::{self, is_key_of_one_node, set_property};
+use crate::platform::Platform;
 use crate::table_reader::{self, TableReader};
 use crate::time::{self, DurationRange};
 use crate::topic;
 
 pub type ZooKeeperOverrides = MechanismOverrides<zookeeper::mechanism::Mechanisms>;
+pub type KRaftOverrides = MechanismOverrides<kraft::mechanism::Mechanisms>;
 pub type KafkaOverrides = MechanismOverrides<broker::mechanism::Mechanisms>;
 
 /// The `[cluster]` table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterSection {
     pub source: ServerSource,
+    /// The platform to which the cluster is moved, from the one that the scenario is written for.
+    pub platform: Option<Platform>,
+    /// The keys that were written and that not all platforms have.
+    pub(crate) platform_keys: Vec<Located<&'static str>>,
     /// A node of the Kafka cluster to import, if the files describe several.
     pub only: Option<Located<String>>,
     /// `None` uses the version in the files, or `fixed`.
@@ -37,9 +42,12 @@ pub struct ClusterSection {
     pub brokers: u64,
     /// `None` uses the version in the files, or `fixed`.
     pub kafka_version: Option<KafkaPreset>,
-    /// Keys of `server.properties` that override those of every broker.
+    /// Keys of `server.properties` that override those of every broker and controller.
     pub kafka_config: SortedMap<String, Located<String>>,
     pub kafka_mechanisms: KafkaOverrides,
+    /// Keys that override those of every node with the role of a controller.
+    pub controller_config: SortedMap<String, Located<String>>,
+    pub kraft_mechanisms: KRaftOverrides,
     /// The topics, with the locations of their names.
     pub topics: Vec<Located<Topic>>,
     /// In bytes per second; `None` for that of an ordinary machine, as below.
@@ -47,45 +55,108 @@ pub struct ClusterSection {
     pub disk_speed: Option<u64>,
     pub zookeeper_start_time: Option<DurationRange>,
     pub broker_start_time: Option<DurationRange>,
+    pub controller_start_time: Option<DurationRange>,
 }
 
-/// The source of the ZooKeeper servers.
+/// The source of the ZooKeeper servers or controllers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerSource {
     /// `zookeeper = 3`: servers `zk-1` … `zk-3`, each on its own host.
     Inline { zookeepers: u64, lists: ServerLists },
+    /// `controllers = 3`: a KRaft cluster with this number of voters.
+    Controllers { voters: u64, layout: ControllerLayout },
     /// `from`: file names as written, relative to the scenario.
     Files(Vec<Located<String>>),
 }
 
-/// The `server.N` lines of an inline ensemble.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ServerLists {
-    /// Every server lists all servers.
-    #[default]
-    Correct,
-    /// No `server.N` lines: each server is standalone.
-    None,
-    /// Every server lists all servers on `localhost`, with different ports. Each server only
-    /// reaches itself.
-    Localhost,
-}
+const ZOOKEEPER_KEYS: [&str; 5] = [
+    "zookeeper-version",
+    "zookeeper-config",
+    "zookeeper-mechanisms",
+    "zookeeper-start-time",
+    "server-entries",
+];
+const LAYOUT_KEYS: [&str; 3] = ["combined", "voters", "spare-controllers"];
+const KRAFT_KEYS: [&str; 3] = ["controller-config", "kraft-mechanisms", "controller-start-time"];
 
 impl ClusterSection {
+    /// Whether the cluster is on another platform than the scenario is written for. The times in
+    /// its expectations do not apply then.
+    pub fn is_moved_to(&self, cluster: &Cluster) -> bool {
+        self.platform.is_some()
+            || match self.source {
+                ServerSource::Inline { .. } => cluster.is_kraft(),
+                ServerSource::Controllers { .. } => !cluster.is_kraft(),
+                ServerSource::Files(_) => false,
+            }
+    }
+
+    /// The keys that have no effect on the platform of this cluster.
+    pub fn ignored_keys(&self, cluster: &Cluster) -> Vec<&Located<&'static str>> {
+        let is_ignored = |key: &&Located<&str>| match key.value {
+            "kafka-version" => self.version_on(cluster).is_none(),
+            key => ZOOKEEPER_KEYS.contains(&key) == cluster.is_kraft(),
+        };
+        self.platform_keys.iter().filter(is_ignored).collect()
+    }
+
+    /// The version that the scenario asks for, unless the cluster cannot have it.
+    fn version_on(&self, cluster: &Cluster) -> Option<KafkaPreset> {
+        let version = self.platform.map(|platform| platform.version).or(self.kafka_version)?;
+        Platform { version, is_kraft: cluster.is_kraft() }.is_simulated().then_some(version)
+    }
+
+    fn inline_cluster(&self) -> Option<Cluster> {
+        let (count, lists, layout) = match self.source {
+            ServerSource::Inline { zookeepers, lists } => (zookeepers, lists, None),
+            ServerSource::Controllers { voters, layout } => {
+                (voters, ServerLists::Correct, Some(layout))
+            }
+            ServerSource::Files(_) => return None,
+        };
+        Some(if self.platform.map_or(layout.is_some(), |platform| platform.is_kraft) {
+            generated_nodes::kraft_cluster(count, self.brokers, layout.unwrap_or_default())
+        } else {
+            let version = self.zookeeper_version.unwrap_or_default();
+            generated_nodes::zookeeper_ensemble(count, lists, version)
+        })
+    }
+
+    /// Applies the version and the settings of the scenario to brokers and controllers.
+    fn configure_kafka(&self, cluster: &mut Cluster) {
+        let (version, is_kraft) = (self.version_on(cluster), cluster.is_kraft());
+        let brokers = cluster.brokers.len();
+        for (index, node) in cluster.brokers.iter_mut().chain(&mut cluster.controllers).enumerate()
+        {
+            node.preset = version.unwrap_or(node.preset);
+            for (key, value) in &self.kafka_config {
+                let key = if is_kraft && key == "broker.id" { "node.id" } else { key };
+                if (index < brokers || !is_key_of_one_node(key))
+                    && !(is_kraft && key.starts_with("zookeeper."))
+                {
+                    set_property(&mut node.properties, key, value, "kafka-config of the scenario");
+                }
+            }
+            let is_controller = node.is_controller();
+            for (key, value) in self.controller_config.iter().filter(|_| is_controller) {
+                set_property(&mut node.properties, key, value, "controller-config of the scenario");
+            }
+        }
+    }
+
     /// The cluster to deploy: the inline or imported one, with the changes of the scenario. `None`
     /// if the scenario names files but none were imported.
     pub fn build_cluster(&self, imported: Option<Cluster>) -> Option<Cluster> {
-        let mut cluster = match (imported, &self.source) {
-            (Some(cluster), _) => cluster,
-            (None, ServerSource::Inline { zookeepers, lists }) => {
-                inline_cluster(*zookeepers, *lists, self.zookeeper_version.unwrap_or_default())
-            }
-            (None, ServerSource::Files(_)) => return None,
-        };
+        let mut cluster = imported.or_else(|| self.inline_cluster())?;
+        if let Some(platform) = self.platform {
+            generated_nodes::move_to(&mut cluster, platform);
+        }
         for server in &mut cluster.zookeepers {
             server.preset = self.zookeeper_version.unwrap_or(server.preset);
             let from = "zookeeper-config of the scenario";
-            override_properties(&mut server.properties, &self.zookeeper_config, from);
+            for (key, value) in &self.zookeeper_config {
+                set_property(&mut server.properties, key, value, from);
+            }
         }
         let hardware = &mut cluster.hardware;
         hardware.link_speed = self.link_speed.unwrap_or(hardware.link_speed);
@@ -100,103 +171,22 @@ impl ClusterSection {
         if let Some(range) = self.broker_start_time {
             hardware.broker_start_time = bounds(range);
         }
+        if let Some(range) = self.controller_start_time {
+            hardware.controller_start_time = bounds(range);
+        }
         if cluster.connect_string.is_empty() {
-            let addresses = cluster.zookeepers.iter().map(client_address);
-            cluster.connect_string = addresses.collect::<Vec<_>>().join(",");
+            cluster.connect_string = generated_nodes::connect_string(&cluster);
         }
-        let missing = if cluster.brokers.is_empty() { self.brokers } else { 0 };
-        for number in 1..=missing {
-            let name = format!("kafka-{number}");
-            cluster.hosts.push(inline_host(&name));
-            cluster.brokers.push(inline_broker(name, number, &cluster.connect_string));
+        if cluster.brokers.is_empty() && !cluster.is_kraft() {
+            generated_nodes::add_brokers(&mut cluster, self.brokers);
         }
-        for broker in &mut cluster.brokers {
-            broker.preset = self.kafka_version.unwrap_or(broker.preset);
-            let from = "kafka-config of the scenario";
-            override_properties(&mut broker.properties, &self.kafka_config, from);
-        }
+        self.configure_kafka(&mut cluster);
         for topic in &self.topics {
             cluster.topics.retain(|there| there.name != topic.name);
             cluster.topics.push(topic.value.clone());
         }
         Some(cluster)
     }
-}
-
-fn override_properties(
-    properties: &mut Vec<Property>,
-    config: &SortedMap<String, Located<String>>,
-    from: &str,
-) {
-    for (key, value) in config {
-        properties.retain(|property| property.key != *key);
-        properties.push(property(key, value, from));
-    }
-}
-
-/// The client address of this server, from its settings.
-pub fn client_address(server: &ZooKeeper) -> String {
-    let settings = server.config(server.preset, server.preset.mechanisms());
-    let address = settings.ok().and_then(|(config, _)| config.client_port_address);
-    let port = address.as_deref().and_then(|address| address.rsplit(':').next());
-    format!("{}:{}", server.host, port.unwrap_or("2181"))
-}
-
-fn property(key: &str, value: &str, from: &str) -> Property {
-    Property::new(key, value, Origin::Derived(from.to_string()))
-}
-
-fn inline_host(name: &str) -> Host {
-    let network = Network { name: "net".to_string(), aliases: vec![name.to_string()] };
-    Host { name: name.to_string(), networks: vec![network], machine: None }
-}
-
-fn inline_cluster(zookeepers: u64, lists: ServerLists, preset: Preset) -> Cluster {
-    let names: Vec<_> = (1..=zookeepers).map(|number| format!("zk-{number}")).collect();
-    let from = "zookeeper = N of the scenario";
-    let server = |(number, name): (usize, &String)| {
-        let mut settings: Vec<_> =
-            [("tickTime", "2000"), ("initLimit", "10"), ("syncLimit", "5"), ("dataDir", "/data")]
-                .map(|(key, value)| property(key, value, from))
-                .into();
-        settings.push(property("clientPort", "2181", from));
-        for (index, other) in names.iter().enumerate() {
-            let address = match lists {
-                ServerLists::Correct => format!("{other}:2888:3888"),
-                ServerLists::Localhost => format!("localhost:{}:{}", 2888 + index, 3888 + index),
-                ServerLists::None => continue,
-            };
-            settings.push(property(&format!("server.{}", index + 1), &address, from));
-        }
-        ZooKeeper {
-            name: name.clone(),
-            host: name.clone(),
-            myid: (lists != ServerLists::None).then(|| property(MYID, &number.to_string(), from)),
-            properties: settings,
-            preset,
-            syntax: ZooCfgSyntax::of(preset),
-            startup_failure: None,
-            container: None,
-        }
-    };
-    Cluster {
-        hosts: names.iter().map(|name| inline_host(name)).collect(),
-        zookeepers: (1..).zip(&names).map(server).collect(),
-        ..Cluster::default()
-    }
-}
-
-fn inline_broker(name: String, number: u64, connect: &str) -> Broker {
-    let settings = [
-        ("broker.id", number.to_string()),
-        ("listeners", "PLAINTEXT://:9092".to_string()),
-        ("advertised.listeners", format!("PLAINTEXT://{name}:9092")),
-        ("log.dirs", "/kafka".to_string()),
-        ("zookeeper.connect", connect.to_string()),
-    ];
-    let from = "brokers = N of the scenario";
-    let properties = settings.iter().map(|(key, value)| property(key, value, from)).collect();
-    Broker { properties, ..Broker::new(&name, KafkaPreset::default()) }
 }
 
 /// The supported keys of `zoo.cfg`.
@@ -263,19 +253,25 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let about = "What differed between versions of ZooKeeper, and injected defects";
     let zookeeper_mechanisms = MechanismOverrides::read(fields, "zookeeper-mechanisms", about);
 
-    let brokers =
-        fields.number("brokers", "How many brokers: kafka-1, kafka-2, …", 0..=99).unwrap_or(0);
-    if brokers > 0 {
-        fields.not_both("from", "brokers");
-    }
+    let brokers = read_brokers(fields, source.as_ref());
     let versions = KafkaPreset::ALL.map(|preset| (preset.name(), preset));
     let kafka_version = fields.one_of("kafka-version", "The version of Kafka", "E0107", &versions);
-    let schema = || json!({ "$ref": "#/$defs/broker-settings" });
-    let about = "Keys of server.properties for every broker";
-    let kafka_config = fields.value("kafka-config", about, schema).map(|value| {
+    if let (Some(version), Some(source)) = (kafka_version, &source) {
+        check_version(version, source, fields);
+    }
+    let names: Vec<_> = Platform::all().map(|platform| platform.to_string()).collect();
+    let platforms: Vec<_> = names.iter().map(String::as_str).zip(Platform::all()).collect();
+    let about = "Moves the cluster to this platform. Unmet expectations are then only reported";
+    let platform = fields.one_of("platform", about, "E0107", &platforms);
+    let mut settings = |key, about| {
+        let value = fields.value(key, about, || json!({ "$ref": "#/$defs/broker-settings" }))?;
         let is_known = broker::config::is_broker_key;
-        topic::read_settings(value, "`kafka-config`", cx, "brokers", is_known)
-    });
+        Some(topic::read_settings(value, &format!("`{key}`"), cx, "brokers", is_known))
+    };
+    let kafka_config = settings("kafka-config", "Keys of server.properties for every Kafka node");
+    let controller_config = settings("controller-config", "Such keys for KRaft controllers only");
+    let about = "What differed between versions of KRaft, and injected defects";
+    let kraft_mechanisms = MechanismOverrides::read(fields, "kraft-mechanisms", about);
     let about = "What differed between versions of Kafka, and injected defects";
     let kafka_mechanisms = MechanismOverrides::read(fields, "kafka-mechanisms", about);
     let topics = fields.tables("topics", "Topics that exist before the clients start", topic::read);
@@ -297,17 +293,29 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let zookeeper_start_time = start_time("zookeeper-start-time", about);
     let about = "How long a broker's process takes to start (`2s..5s` when restarted)";
     let broker_start_time = start_time("broker-start-time", about);
-    let kafka_keys = ["kafka-version", "kafka-config", "kafka-mechanisms", "topics"];
+    let about = "How long the process of a dedicated controller takes to start";
+    let controller_start_time = start_time("controller-start-time", about);
+    let kafka_keys: &[&str] = match fields.has("controllers") {
+        true => &["topics"],
+        false => &["kafka-version", "kafka-config", "kafka-mechanisms", "topics"],
+    };
     if brokers == 0
         && !fields.has("from")
-        && let Some(key) = kafka_keys.into_iter().find(|key| fields.has(key))
+        && let Some(key) = kafka_keys.iter().find(|key| fields.has(key))
     {
         let message = format!("[cluster] has `{key}` but no brokers");
         cx.error("E0311", &fields.key_span(key), message).help("write `brokers = 3`");
         return None;
     }
+    let keys = [&ZOOKEEPER_KEYS[..], &LAYOUT_KEYS, &KRAFT_KEYS, &["kafka-version"]].concat();
+    let keys = keys.into_iter().filter(|key| fields.has(key));
     Some(ClusterSection {
         source: source?,
+        platform,
+        platform_keys: keys.map(|value| Located { value, span: fields.key_span(value) }).collect(),
+        controller_config: controller_config.unwrap_or_default(),
+        kraft_mechanisms,
+        controller_start_time,
         only,
         zookeeper_version,
         zookeeper_config: zookeeper_config.unwrap_or_default(),
@@ -334,7 +342,23 @@ fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
         ("localhost", ServerLists::Localhost),
     ];
     let lists = fields.word("server-entries", "What the `server.N` lines of zoo.cfg say", &words);
-    fields.needs_one_of(["zookeeper", "from"]);
+    let about = "How many KRaft controllers vote: controller-1, controller-2, …";
+    let voters = fields.number("controllers", about, 1..=99);
+    let layout = read_layout(fields);
+    fields.needs_one_of(&["zookeeper", "controllers", "from"]);
+    for key in ["zookeeper", "from", "only"].into_iter().chain(ZOOKEEPER_KEYS) {
+        fields.not_both("controllers", key);
+    }
+    if fields.has("controllers") {
+        return Some(ServerSource::Controllers { voters: voters?, layout });
+    }
+    let keys =
+        LAYOUT_KEYS.into_iter().chain(KRAFT_KEYS.into_iter().filter(|_| !fields.has("from")));
+    for key in keys.filter(|key| fields.has(key)) {
+        let message = format!("[cluster] has `{key}` but no `controllers`");
+        let report = fields.cx.error("E0319", &fields.key_span(key), message);
+        report.help("`controllers = 3` makes a KRaft cluster, instead of `zookeeper` or `from`");
+    }
     fields.not_both("zookeeper", "from");
     fields.not_both("from", "server-entries");
     if fields.has("from") {
@@ -342,7 +366,59 @@ fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
     }
     if !fields.has("zookeeper") {
         let report = fields.cx.error("E0102", &fields.span, "[cluster] needs servers");
-        report.help("write `zookeeper = 3`, or `from = [\"docker-compose.yml\"]`");
+        report
+            .help("write `zookeeper = 3`, `controllers = 3` or `from = [\"docker-compose.yml\"]`");
     }
     Some(ServerSource::Inline { zookeepers: zookeepers?, lists: lists.unwrap_or_default() })
+}
+
+fn read_layout(fields: &mut TableReader<'_>) -> ControllerLayout {
+    let is_combined = fields.flag("combined", "The first brokers are also the controllers");
+    let about = "Whether voters can be added and removed (KIP-853): `static` by default";
+    let is_dynamic = fields.word("voters", about, &[("static", false), ("dynamic", true)]);
+    let about = "Further controllers that only observe until a step adds them to the voters";
+    let spares = fields.number("spare-controllers", about, 0..=99).unwrap_or(0);
+    if spares > 0 && is_dynamic != Some(true) {
+        let message = "a static set of voters cannot have spare controllers";
+        let report = fields.cx.error("E0319", &fields.key_span("spare-controllers"), message);
+        report.help("write `voters = \"dynamic\"`");
+    }
+    ControllerLayout { is_combined, is_dynamic: is_dynamic.unwrap_or(false), spares }
+}
+
+fn read_brokers(fields: &mut TableReader<'_>, source: Option<&ServerSource>) -> u64 {
+    let combined = match source {
+        Some(ServerSource::Controllers { voters, layout }) if layout.is_combined => {
+            voters + layout.spares
+        }
+        _ => 0,
+    };
+    let brokers = fields.number("brokers", "How many brokers: kafka-1, kafka-2, …", 0..=99);
+    let brokers = brokers.unwrap_or(combined);
+    if brokers > 0 {
+        fields.not_both("from", "brokers");
+    }
+    if brokers < combined {
+        let message = format!("{combined} combined controllers are also {combined} brokers");
+        let report = fields.cx.error("E0105", &fields.value_span("brokers"), message);
+        report.label("too few").help("`brokers` counts the combined nodes, too; leave it out");
+    }
+    brokers.max(combined)
+}
+
+fn check_version(version: KafkaPreset, source: &ServerSource, fields: &TableReader<'_>) {
+    let (is_kraft, problem, help) = match source {
+        ServerSource::Inline { .. } => {
+            (false, "cannot use ZooKeeper", "write `controllers` instead of `zookeeper`")
+        }
+        ServerSource::Controllers { .. } => {
+            (true, "is not simulated on KRaft", "choose 3.9, 4.0 or 4.1")
+        }
+        ServerSource::Files(_) => return,
+    };
+    let platform = Platform { version, is_kraft };
+    if !platform.is_simulated() {
+        let message = format!("Kafka {version} {problem}");
+        fields.cx.error("E0319", &fields.value_span("kafka-version"), message).help(help);
+    }
 }

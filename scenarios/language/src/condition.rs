@@ -12,9 +12,12 @@
 //!           | consumed(client) | assigned(client) | lost(topic) | controller-epoch
 //!           | ( leader-epoch(partition) | high-watermark(partition) | log-end(partition) )
 //!             [ as seen by broker ]
+//!           | ( metadata.high-watermark | metadata.log-end ) [ as seen by node ]
 //!           | offline-partitions | under-replicated-partitions | reassigning-partitions
 //!           | ( lag | generation | members | redelivered | skipped | rejected-commits )(group)
 //! ```
+//! `controller.quorum` and `controller.epoch` are other words for `zk.quorum` and `zk.epoch`.
+//!
 //! `A is …` is true if A selects at least one node and the state applies to all of them. `A is not
 //! …` is true if A selects at least one node and the state applies to none of them. `A is nobody`
 //! is true if A selects no node. Counts of several clients are added up; a topic selects all
@@ -42,7 +45,7 @@ pub struct StatedCondition {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Condition {
-    /// A ZooKeeper leader is serving its quorum.
+    /// The ZooKeeper servers or KRaft controllers have a leader with a quorum.
     Quorum,
     Not(Box<Condition>),
     All(Vec<Condition>),
@@ -77,8 +80,13 @@ pub enum Predicate {
 #[serde(rename_all = "kebab-case")]
 pub enum NumericExpr {
     Literal(u64),
-    /// The epoch of the last established ZooKeeper leader, or the highest epoch of these servers.
+    /// The epoch of the last established quorum leader, or the highest epoch of these servers.
     Epoch {
+        seen_by: Option<Box<Selector>>,
+    },
+    /// The high watermark or the end of the metadata log: the leader's, or the highest of these.
+    MetadataOffset {
+        is_log_end: bool,
         seen_by: Option<Box<Selector>>,
     },
     /// The number of selected nodes.
@@ -225,6 +233,14 @@ impl NumericExpr {
                 let observers = observers.resolve(cluster);
                 observers.iter().map(|server| cluster.epoch_seen_by(server)).max().unwrap_or(0)
             }
+            Self::MetadataOffset { is_log_end, seen_by } => {
+                let nodes = match seen_by {
+                    Some(nodes) => nodes.resolve(cluster),
+                    None => vec![cluster.leader()?],
+                };
+                let offsets = nodes.iter().filter_map(|node| cluster.metadata_offsets(node));
+                offsets.map(|(committed, end)| if *is_log_end { end } else { committed }).max()?
+            }
             Self::Size(selector) => selector.resolve(cluster).len() as u64,
             Self::Count(selector, predicate) => {
                 let nodes = selector.resolve(cluster);
@@ -257,6 +273,7 @@ impl NumericExpr {
     fn visit_selectors(&mut self, visit: &mut dyn FnMut(&mut Selector)) {
         match self {
             Self::Epoch { seen_by: Some(selector) }
+            | Self::MetadataOffset { seen_by: Some(selector), .. }
             | Self::PartitionMetric { seen_by: Some(selector), .. } => visit(selector),
             Self::Size(selector) | Self::ClientTotal(_, selector) => visit(selector),
             Self::Count(selector, predicate) => {
@@ -399,7 +416,7 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Condition> {
 
 /// Parses a condition that contains no other conditions.
 fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
-    if lexer.take_if("zk.quorum") {
+    if lexer.take_if("zk.quorum") || lexer.take_if("controller.quorum") {
         return Ok(Condition::Quorum);
     }
     if lexer.take_call("topic") {
@@ -445,7 +462,10 @@ fn parse_is(lexer: &mut Lexer<'_>) -> Parse<bool> {
 
 fn parse_predicate(lexer: &mut Lexer<'_>) -> Parse<Predicate> {
     if let Some((word, state)) = NodeState::ALL.iter().find(|(word, _)| *word == lexer.peek()) {
-        lexer.take_if(word);
+        match state.is_only_on_kraft() {
+            true => lexer.take_kraft_word(word),
+            false => lexer.take_if(word),
+        };
         return Ok(Predicate::Role(*state));
     }
     let those = selector::parse_union(lexer)?;
@@ -510,7 +530,13 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
         lexer.take_if(word);
         return Ok(Some(NumericExpr::Literal(literal)));
     }
-    if lexer.take_if("zk.epoch") {
+    for (word, is_log_end) in [("metadata.high-watermark", false), ("metadata.log-end", true)] {
+        if lexer.take_kraft_word(word) {
+            let seen_by = selector::parse_seen_by(lexer, ReferenceKind::Node)?;
+            return Ok(Some(NumericExpr::MetadataOffset { is_log_end, seen_by }));
+        }
+    }
+    if lexer.take_if("zk.epoch") || lexer.take_if("controller.epoch") {
         let seen_by = selector::parse_seen_by(lexer, ReferenceKind::Node)?;
         return Ok(Some(NumericExpr::Epoch { seen_by }));
     }

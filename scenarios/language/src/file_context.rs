@@ -89,6 +89,8 @@ pub enum ReferenceKind {
     ClientWithSetting(&'static str),
     /// A client with a ZooKeeper session.
     ClientWithSession,
+    /// A word that only has a meaning on KRaft.
+    KRaftWord,
     /// One of [`crate::expect::COVERAGE_MARKS`].
     Mark,
     Step,

@@ -159,6 +159,14 @@ impl<'t> Lexer<'t> {
         Ok(group.to_string())
     }
 
+    /// Consumes the next token if it is `word`, which only has a meaning on KRaft.
+    pub fn take_kraft_word(&mut self, word: &str) -> bool {
+        if self.peek() == word {
+            self.cx.mention(ReferenceKind::KRaftWord, word, &self.span_since(self.next));
+        }
+        self.take_if(word)
+    }
+
     /// The index of the next token.
     pub fn position(&self) -> usize {
         self.next

@@ -11,13 +11,16 @@ use crate::ScenarioFile;
 use crate::action::ActionKind;
 use crate::admin::{AdminAction, AdminToolCommand};
 use crate::client::{ClientEntry, ClientWorkload};
-use crate::file_context::{FileContext, Located, NameReference, ReferenceKind, Span};
+use crate::cluster_section::ServerSource;
+use crate::file_context::{FileContext, Located, NameReference, ReferenceKind, Span, is_within};
+use crate::generated_nodes::ServerLists;
 use crate::selector::{NameKind, NodeState, Selector, is_pattern, matches_pattern};
 
 /// All names that a scenario can use on a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScenarioNames {
-    /// The ZooKeeper servers, in the order of the cluster.
+    /// The ZooKeeper servers or KRaft controllers, in the order of the cluster. Combined nodes are
+    /// also brokers.
     pub servers: Vec<String>,
     /// The brokers, in the order of the cluster.
     pub brokers: Vec<String>,
@@ -47,7 +50,14 @@ impl ScenarioNames {
             Some((client.id.value.clone(), client.work.topic()?.to_string()))
         };
         let mut names = Self {
-            servers: cluster.zookeepers.iter().map(|server| server.name.clone()).collect(),
+            servers: cluster
+                .zookeepers
+                .iter()
+                .filter(|_| !cluster.is_kraft())
+                .map(|server| &server.name)
+                .chain(cluster.all_controllers().map(|node| &node.name))
+                .cloned()
+                .collect(),
             brokers: cluster.brokers.iter().map(|broker| broker.name.clone()).collect(),
             clients: script.clients.iter().map(|client| client.id.value.clone()).collect(),
             guests: script.guests.iter().map(|guest| guest.value.clone()).collect(),
@@ -72,7 +82,8 @@ impl ScenarioNames {
             }
         }
         let servers = cluster.zookeepers.iter().map(|server| (&*server.host, &server.name));
-        let brokers = cluster.brokers.iter().map(|broker| (&*broker.host, &broker.name));
+        let brokers = cluster.controllers.iter().chain(&cluster.brokers);
+        let brokers = brokers.map(|broker| (&*broker.host, &broker.name));
         let nodes = servers.chain(brokers).map(|(host, node)| (cluster.machine_of(host), node));
         let programs =
             names.clients.iter().chain(&names.guests).map(|program| (&**program, program));
@@ -89,12 +100,17 @@ impl ScenarioNames {
     /// All nodes: servers, brokers, clients and guests.
     pub fn all(&self) -> Vec<String> {
         let programs = self.clients.iter().chain(&self.guests);
-        self.servers.iter().chain(&self.brokers).chain(programs).cloned().collect()
+        self.cluster_nodes().chain(programs).cloned().collect()
     }
 
-    /// The nodes that match a name or pattern. `zk-n` is an alias of the n-th server and `kafka-n`
-    /// of the n-th broker, and a group of its members. Aliases are only used if no node matches by
-    /// its own name.
+    /// Servers and brokers, each once.
+    pub fn cluster_nodes(&self) -> impl Iterator<Item = &String> {
+        self.servers.iter().filter(|server| !self.is_broker(server)).chain(&self.brokers)
+    }
+
+    /// The nodes that match a name or pattern. `zk-n` and `controller-n` are aliases of the n-th
+    /// server, `kafka-n` of the n-th broker, and a group of its members. Aliases are only used if
+    /// no node matches by its own name.
     pub fn nodes(&self, pattern: &str) -> Vec<String> {
         let own: Vec<_> =
             self.all().into_iter().filter(|name| matches_pattern(pattern, name)).collect();
@@ -104,12 +120,14 @@ impl ScenarioNames {
         if let Some(members) = self.members.get(pattern) {
             return members.clone();
         }
-        let numbered = [("zk", &self.servers), ("kafka", &self.brokers)].into_iter();
-        let numbered = numbered.flat_map(|(kind, nodes)| {
+        let numbered =
+            [("zk", &self.servers), ("controller", &self.servers), ("kafka", &self.brokers)];
+        let numbered = numbered.into_iter().flat_map(|(kind, nodes)| {
             (1..).zip(nodes).map(move |(number, node)| (format!("{kind}-{number}"), node))
         });
         let fit = numbered.filter(|(alias, _)| matches_pattern(pattern, alias));
-        fit.map(|(_, node)| node.clone()).collect()
+        let mut seen = SortedSet::new();
+        fit.filter(|(_, node)| seen.insert(*node)).map(|(_, node)| node.clone()).collect()
     }
 
     /// The nodes that match a name, a pattern or a list of names.
@@ -227,8 +245,19 @@ fn topics(script: &ScenarioFile, cluster: &Cluster) -> SortedMap<String, Option<
 }
 
 /// Keywords that cannot be used as names.
-const RESERVED: [&str; 10] =
-    ["start", "end", "clients", "all", "any", "is", "not", "brokers", "controller", "nobody"];
+const RESERVED: [&str; 11] = [
+    "start",
+    "end",
+    "clients",
+    "all",
+    "any",
+    "is",
+    "not",
+    "brokers",
+    "controller",
+    "controllers",
+    "nobody",
+];
 
 /// Reports an invalid `id`. Valid ones consist of letters and digits, joined by `-` or `_`. A step
 /// begins with a letter, because `10s` is a time.
@@ -257,6 +286,11 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
     if let (Some(names), Some(cluster)) = (&names, cluster) {
         let checker = NameChecker { script, names, cx };
         checker.check_hosts();
+        if cluster.is_kraft() {
+            checker.check_fits_kraft();
+        } else {
+            checker.check_fits_zookeeper(cluster);
+        }
         checker.check_cluster(cluster);
         for id in clients {
             let what = match &id.value {
@@ -366,7 +400,8 @@ impl NameChecker<'_> {
             report.label("unknown step").suggest(name, steps.iter().map(|step| step.id.as_str()));
             return;
         };
-        let has_no_nodes = matches!(step.action.kind, ActionKind::HealAll | ActionKind::Admin(_));
+        let has_no_nodes = matches!(step.action.kind, ActionKind::HealAll | ActionKind::Admin(_))
+            && !step.action.kind.changes_voters();
         let what = match reference.kind {
             ReferenceKind::StepWithVictims if has_no_nodes => "victims",
             ReferenceKind::StepWithPeers if step.action.peers.is_none() => "other side",
@@ -501,6 +536,51 @@ impl NameChecker<'_> {
         self.names.brokers.is_empty()
     }
 
+    /// Reports what needs ZooKeeper, and changes of the voters that are not about one controller.
+    fn check_fits_kraft(&self) {
+        let section = &self.script.cluster_section;
+        for client in self.script.clients.iter().filter(|client| client.work.topic().is_none()) {
+            let message = format!("client `{}` uses znodes, and KRaft has none", client.id);
+            let report = self.cx.error("E0319", &client.id.span, message);
+            report.help("clients of a KRaft cluster `produce` or `consume`");
+        }
+        if let Some(connect) = section.kafka_config.get("zookeeper.connect") {
+            let message = "the scenario sets `zookeeper.connect`, which KRaft does not use";
+            self.cx.error("E0319", &connect.span, message);
+        }
+        if matches!(section.source, ServerSource::Inline { lists, .. } if lists != ServerLists::Correct)
+        {
+            let message = "the scenario is about `server.N` lines, which KRaft does not have";
+            self.cx.error("E0319", &self.script.name.span, message);
+        }
+        for step in self.script.steps.iter().filter(|step| step.action.kind.changes_voters()) {
+            let is_wrong =
+                match (&step.action.targets, self.names.static_nodes(&step.action.targets)) {
+                    (_, Some(nodes)) => {
+                        nodes.len() > 1
+                            || nodes.iter().any(|node| !self.names.servers.contains(node))
+                    }
+                    (targets, None) => matches!(targets, Selector::Any { count: 2.., .. }),
+                };
+            if is_wrong {
+                let report = self.cx.error("E0319", &step.span, "this step needs one controller");
+                report.help(format!("the controllers are {}", self.names.servers.join(", ")));
+            }
+        }
+    }
+
+    /// Reports what needs KRaft. A scenario that was written for KRaft may still expect it.
+    fn check_fits_zookeeper(&self, cluster: &Cluster) {
+        let is_moved = self.script.cluster_section.is_moved_to(cluster);
+        for NameReference { kind, name, span } in &self.script.references {
+            let is_in_step = || self.script.steps.iter().any(|step| is_within(span, &step.span));
+            if *kind == ReferenceKind::KRaftWord && (!is_moved || is_in_step()) {
+                let report = self.cx.error("E0319", span, format!("only KRaft has `{name}`"));
+                report.help("`controllers = 3` in [cluster] makes a KRaft cluster");
+            }
+        }
+    }
+
     /// Checks that every node in `[hosts]` exists and is on a single host.
     fn check_hosts(&self) {
         let mut on: SortedMap<String, (&str, &Span)> = SortedMap::new();
@@ -573,6 +653,7 @@ impl NameChecker<'_> {
                     }
                 }
                 AdminToolCommand::DescribeTopic { topic: None }
+                | AdminToolCommand::ListTopics
                 | AdminToolCommand::ElectLeaders { topic: None, .. } => {
                     self.reports_no_brokers(&step.span);
                 }
@@ -584,18 +665,21 @@ impl NameChecker<'_> {
     /// Checks that brokers start with the settings of the scenario, and accept its topic configs.
     fn check_settings(&self, cluster: &Cluster) {
         let section = &self.script.cluster_section;
-        let Some(broker) = cluster.brokers.first() else { return };
-        let mechanisms = section.kafka_mechanisms.apply_to(Mechanisms::of(broker.preset));
-        let settings = match broker.config(mechanisms) {
-            Ok((settings, _)) => settings,
-            Err(error) => {
-                if let Some(written) = section.kafka_config.get(&error.key) {
-                    let report = self.cx.error("E0109", &written.span, error.to_string());
-                    report.label(format!("{} would not start", broker.name));
+        let mut settings = None;
+        for node in cluster.controllers.first().into_iter().chain(cluster.brokers.first()) {
+            match node.config(section.kafka_mechanisms.apply_to(Mechanisms::of(node.preset))) {
+                Ok((config, _)) => settings = Some(config),
+                Err(error) => {
+                    let written = section.controller_config.get(&error.key);
+                    if let Some(written) = written.or(section.kafka_config.get(&error.key)) {
+                        let report = self.cx.error("E0109", &written.span, error.to_string());
+                        report.label(format!("{} would not start", node.name));
+                    }
+                    return;
                 }
-                return;
             }
-        };
+        }
+        let Some(settings) = settings else { return };
         for topic in &section.topics {
             // Unknown configs were already reported when the topic was read.
             let is_known = |key: &String| config::topic_keys().any(|known| known == key);

@@ -18,7 +18,7 @@ use crate::ScenarioFile;
 use crate::action::{Action, ActionKind};
 use crate::admin::{AdminAction, AdminToolCommand};
 use crate::client::{ClientEntry, ClientWorkload, KnownServers};
-use crate::cluster_section::{KafkaOverrides, ZooKeeperOverrides, client_address};
+use crate::cluster_section::{KRaftOverrides, KafkaOverrides, ZooKeeperOverrides, client_address};
 use crate::names::ScenarioNames;
 use crate::selector::Selector;
 use crate::step::{StepEntry, StepTime};
@@ -32,7 +32,12 @@ pub struct Plan {
     pub about: String,
     pub seed: u64,
     pub duration: Duration,
-    /// The servers, in the order of the cluster.
+    pub is_kraft: bool,
+    /// Whether the scenario is written for another platform. Unmet expectations are then reported
+    /// as differences, and do not fail the run.
+    pub is_moved: bool,
+    /// The ZooKeeper servers or KRaft controllers, in the order of the cluster. Combined nodes are
+    /// also brokers.
     pub servers: Vec<String>,
     /// The brokers, in the order of the cluster.
     pub brokers: Vec<String>,
@@ -44,6 +49,7 @@ pub struct Plan {
     pub mechanisms: ZooKeeperOverrides,
     /// Overrides of the mechanisms of each broker's version.
     pub kafka_mechanisms: KafkaOverrides,
+    pub kraft_mechanisms: KRaftOverrides,
     pub clients: Vec<Client>,
     /// The names of the guest programs of a test.
     pub guests: Vec<String>,
@@ -115,6 +121,11 @@ pub enum Trigger {
 }
 
 impl Plan {
+    /// Servers and brokers, each once.
+    pub fn cluster_nodes(&self) -> impl Iterator<Item = &String> {
+        self.servers.iter().filter(|server| !self.brokers.contains(server)).chain(&self.brokers)
+    }
+
     /// All nodes on the hosts of these nodes, ordered by host. They lose power together.
     pub fn nodes_on_same_hosts(&self, nodes: &[String]) -> Vec<String> {
         let hit = |on: &&Vec<String>| on.iter().any(|node| nodes.contains(node));
@@ -160,10 +171,15 @@ const REPETITIONS_MAX: u64 = 10_000;
 /// [`ScenarioFile::check`]. The result is deterministic.
 pub fn make_plan(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Plan {
     let names = ScenarioNames::new(script, cluster);
+
     let mut planner = Planner {
         script,
         names: &names,
         broker_addresses: cluster.brokers.iter().map(Broker::client_address).collect(),
+        controller_addresses: cluster
+            .all_controllers()
+            .filter_map(Broker::controller_address)
+            .collect(),
         seed,
         step_times: SortedMap::new(),
     };
@@ -174,12 +190,15 @@ pub fn make_plan(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Plan {
         about: script.about.clone(),
         seed,
         duration: script.duration.value,
+        is_kraft: cluster.is_kraft(),
+        is_moved: script.cluster_section.is_moved_to(cluster),
         servers: names.servers.clone(),
         brokers: names.brokers.clone(),
         topics: cluster.topics.clone(),
         hosts: power_groups(script, &names),
         mechanisms: script.cluster_section.zookeeper_mechanisms.clone(),
         kafka_mechanisms: script.cluster_section.kafka_mechanisms.clone(),
+        kraft_mechanisms: script.cluster_section.kraft_mechanisms.clone(),
         clients: script.clients.iter().map(client).collect(),
         guests: names.guests.clone(),
         steps: script.steps.iter().flat_map(|step| planner.step(step)).collect(),
@@ -206,6 +225,8 @@ struct Planner<'n> {
     names: &'n ScenarioNames,
     /// The addresses of all brokers.
     broker_addresses: Vec<String>,
+    /// For `--bootstrap-controller`.
+    controller_addresses: Vec<String>,
     seed: u64,
     /// The first firing of each step in µs, except for steps that depend on a condition.
     step_times: SortedMap<&'n str, u64>,
@@ -352,7 +373,13 @@ impl<'n> Planner<'n> {
     /// Fills in the defaults of an admin command: all brokers, and all partitions of its topic.
     fn expand_admin(&self, admin: &mut AdminAction) {
         if admin.bootstrap.is_empty() {
-            admin.bootstrap.clone_from(&self.broker_addresses);
+            let is_about_quorum =
+                admin.command.changes_voters() || admin.command == AdminToolCommand::DescribeQuorum;
+            admin.bootstrap.clone_from(if is_about_quorum {
+                &self.controller_addresses
+            } else {
+                &self.broker_addresses
+            });
         }
         let numbers = |topic: &str| 0..self.names.topics.get(topic).copied().flatten().unwrap_or(1);
         if let AdminToolCommand::ReassignPartitions { topic, replicas } = &mut admin.command

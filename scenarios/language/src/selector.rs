@@ -7,6 +7,8 @@
 //! these    = one { "-" one }                        A - B     those of A that are not in B
 //! one      = name | pattern | clients | brokers
 //!          | zk.servers | zk.leader | zk.followers | zk.looking | zk.serving
+//!          | controllers | controller.leader | controller.followers | controller.voters
+//!          | controller.observers | elr(partition) | last-known-elr(partition)
 //!          | controller | leader(partition) | isr(partition)
 //!          | replicas(partition) | followers(partition) | coordinator(group)
 //!          | victims(step) | peers(step) | host(name) | zone(name) | server-of(client)
@@ -20,7 +22,8 @@
 //! as seen by kafka-2)`). Without it, the actual state is used. A partition is written as topic,
 //! `-` and number. `followers` are all replicas except the leader. `zk-1`, `zk-2`, … and `kafka-1`,
 //! `kafka-2`, … are aliases of the servers and brokers in the order of the cluster, so that a
-//! scenario can run on different clusters.
+//! scenario can run on different clusters. For the same reason, the words for ZooKeeper servers and
+//! those for KRaft controllers (`controller-1`) select the members of whichever quorum there is.
 
 use kafka_wire::id::TopicPartition;
 use serde::{Deserialize, Serialize};
@@ -98,11 +101,16 @@ pub enum NameKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
-    /// The ZooKeeper leader with a quorum.
-    ZkLeader,
+    /// The leader of the ZooKeeper servers or KRaft controllers, if it has a quorum.
+    QuorumLeader,
     Controller,
     PartitionLeader(TopicPartition),
     Isr(TopicPartition),
+    /// The eligible leader replicas.
+    Elr {
+        partition: TopicPartition,
+        last_known: bool,
+    },
     /// The coordinator of this consumer group.
     Coordinator(String),
 }
@@ -111,8 +119,8 @@ impl Role {
     /// The nodes with this role, or those that have it according to `seen_by`.
     fn nodes(&self, seen_by: Option<&str>, cluster: &dyn ClusterQuery) -> Vec<String> {
         let one = match (self, seen_by) {
-            (Self::ZkLeader, None) => cluster.leader(),
-            (Self::ZkLeader, Some(node)) => cluster.leader_seen_by(node),
+            (Self::QuorumLeader, None) => cluster.leader(),
+            (Self::QuorumLeader, Some(node)) => cluster.leader_seen_by(node),
             (Self::Controller, None) => cluster.controller(),
             (Self::Controller, Some(node)) => cluster.controller_seen_by(node),
             (Self::PartitionLeader(partition), None) => cluster.partition_leader(partition),
@@ -120,6 +128,7 @@ impl Role {
                 cluster.partition_leader_seen_by(partition, node)
             }
             (Self::Coordinator(group), _) => cluster.group_coordinator(group),
+            (Self::Elr { partition, last_known }, _) => return cluster.elr(partition, *last_known),
             (Self::Isr(partition), None) => return cluster.isr(partition),
             (Self::Isr(partition), Some(node)) => return cluster.isr_seen_by(partition, node),
         };
@@ -315,10 +324,16 @@ const GROUPS: [(&str, &str); 3] = [("hosts", "*"), ("machines", "*"), ("zones", 
 const ZOOKEEPER_SELECTORS: [&str; 5] =
     ["zk.servers", "zk.leader", "zk.followers", "zk.looking", "zk.serving"];
 
+/// The same for KRaft controllers.
+const CONTROLLER_SELECTORS: [&str; 4] =
+    ["controller.leader", "controller.followers", "controller.voters", "controller.observers"];
+
 /// The selectors with an argument in parentheses.
-const SELECTOR_FUNCTIONS: [&str; 10] = [
+const SELECTOR_FUNCTIONS: [&str; 12] = [
     "leader",
     "isr",
+    "elr",
+    "last-known-elr",
     "replicas",
     "followers",
     "victims",
@@ -341,23 +356,30 @@ fn parse_primary(lexer: &mut Lexer<'_>, kind: ReferenceKind) -> Parse<Selector> 
         return parse_call(&name, lexer);
     }
     Ok(match name.value {
-        "zk.servers" => Selector::Servers,
-        "zk.leader" => Selector::Role {
-            role: Role::ZkLeader,
+        "zk.servers" | "controllers" => Selector::Servers,
+        "zk.leader" | "controller.leader" => Selector::Role {
+            role: Role::QuorumLeader,
             seen_by: parse_seen_by(lexer, ReferenceKind::Node)?,
         },
-        "zk.followers" => Selector::InState(NodeState::Following),
+        "zk.followers" | "controller.followers" => Selector::InState(NodeState::Following),
         "zk.looking" => Selector::InState(NodeState::Looking),
         "zk.serving" => Selector::InState(NodeState::Serving),
+        "controller.voters" => Selector::InState(NodeState::Voter),
+        "controller.observers" => Selector::Difference(
+            Box::new(Selector::Servers),
+            Box::new(Selector::InState(NodeState::Voter)),
+        ),
         "clients" => Selector::Clients,
         "brokers" => Selector::Brokers,
         "controller" => Selector::Role {
             role: Role::Controller,
             seen_by: parse_seen_by(lexer, ReferenceKind::Broker)?,
         },
-        other if other.starts_with("zk.") => {
+        other if ["zk.", "controller.", "controllers."].iter().any(|it| other.starts_with(it)) => {
+            let known: &[&str] =
+                if other.starts_with("zk.") { &ZOOKEEPER_SELECTORS } else { &CONTROLLER_SELECTORS };
             let message = format!("`{other}` cannot be selected");
-            lexer.cx.error("E0205", &name.span, message).suggest(other, ZOOKEEPER_SELECTORS);
+            lexer.cx.error("E0205", &name.span, message).suggest(other, known.iter().copied());
             return Err(SyntaxError);
         }
         pattern => {
@@ -400,6 +422,11 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
         "coordinator" => {
             let role = Role::Coordinator(lexer.take_group(CODE)?);
             return Ok(Selector::Role { role, seen_by: None });
+        }
+        "elr" | "last-known-elr" => {
+            lexer.cx.mention(ReferenceKind::KRaftWord, name, &name.span);
+            let (partition, last_known) = (parse_partition(lexer)?, name.value != "elr");
+            Selector::Role { role: Role::Elr { partition, last_known }, seen_by: None }
         }
         "replicas" => Selector::Replicas { partition: parse_partition(lexer)? },
         "followers" => {

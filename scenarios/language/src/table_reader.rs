@@ -182,9 +182,9 @@ impl<'a> TableReader<'a> {
     }
 
     /// Adds to the schema that one of these keys is required. The caller must report a missing one.
-    pub fn needs_one_of(&mut self, keys: [&str; 2]) {
+    pub fn needs_one_of(&mut self, keys: &[&str]) {
         if let Some(schema) = &mut self.schema {
-            schema["anyOf"] = keys.map(|key| json!({ "required": [key] })).to_vec().into();
+            schema["anyOf"] = keys.iter().map(|key| json!({ "required": [key] })).collect();
         }
     }
 

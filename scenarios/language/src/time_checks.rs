@@ -109,13 +109,17 @@ impl<'s> TimeChecker<'s> {
         if settings.any(|key| voting.iter().any(|prefix| key.starts_with(prefix))) {
             return;
         }
-        let ServerSource::Inline { .. } = self.script.cluster_section.source else { return };
+        if matches!(self.script.cluster_section.source, ServerSource::Controllers { layout, .. } if layout.is_dynamic)
+        {
+            return;
+        }
         let Some(cluster) = self.script.build_cluster(None) else { return };
         let returns = |step: &StepEntry| {
             let kind = &step.action.kind;
             step.undo_after.is_some()
                 || matches!(kind, ActionKind::Restart | ActionKind::Resume | ActionKind::Rejoin)
                 || matches!(kind, ActionKind::Heal | ActionKind::HealAll)
+                || *kind == ActionKind::ForceStandalone
         };
         if self.script.steps.iter().any(returns) {
             return;

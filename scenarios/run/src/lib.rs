@@ -27,8 +27,9 @@ pub mod what_if;
 pub use cluster::Cluster;
 pub use rehearsal_macros::tests;
 pub use reports::run::{Run, Verdict};
+pub use scenario::platform::Platform;
 pub use scenario_error::{ScenarioError, render_diagnostics};
-pub use target_cluster::{TargetCluster, add_cluster_errors};
+pub use target_cluster::{TargetCluster, add_cluster_errors, move_to_platform};
 pub use testing::{ClusterState, PassedRuns, Scenario, ScenarioFailure, Sim, TimedOut};
 
 /// The API for [`Scenario::guest`] programs: [`Net`](guest::Net), and madsim's time, tasks and

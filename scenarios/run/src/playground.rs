@@ -17,7 +17,7 @@ use serde::Deserialize;
 
 use crate::build::{self, Builder, Step, Value, client, consume, produce};
 use crate::runner::{self, RunObserver};
-use crate::{ScenarioError, TargetCluster, add_cluster_errors, record};
+use crate::{Platform, ScenarioError, TargetCluster, add_cluster_errors, move_to_platform, record};
 
 /// By how many minutes a run can be extended. Each action repeats all of it.
 const EXTRA_MINUTES_MAX: u64 = 60;
@@ -80,6 +80,7 @@ impl Playground {
         let topic = own_topic.map_or("orders", |topic| &topic.name);
         let scenario = Builder::new("playground").duration("120s").cluster(section);
         let scenario = match brokers {
+            0 if imported.as_ref().is_some_and(Cluster::is_kraft) => scenario,
             0 => scenario.client(client("w1").does(build::write("/app").every("200ms"))),
             _ => scenario
                 .client(client("p1").does(produce(topic).rate("5/s").acks("all")))
@@ -88,6 +89,17 @@ impl Playground {
         let script = scenario::parse(&scenario.to_toml(), "playground")?;
         let cluster = imported.map(TargetCluster::from).unwrap_or_default().resolve(&script)?;
         Ok(Self { script, cluster, imported: Vec::new() })
+    }
+
+    /// The same with its cluster moved to a platform.
+    ///
+    /// # Errors
+    /// The scenario needs something that the platform does not have.
+    pub fn on_platform(self, platform: Platform) -> Result<Self, ScenarioError> {
+        let script = move_to_platform(&self.script, &self.cluster, platform)?;
+        let is_imported = !self.imported.is_empty() || script.build_cluster(None).is_none();
+        let target = if is_imported { self.cluster.into() } else { TargetCluster::FromScenario };
+        Ok(Self { cluster: target.resolve(&script)?, script, imported: self.imported })
     }
 
     /// Runs a fork. Returns the run with its story, and the scenario file that repeats it.
@@ -192,6 +204,17 @@ impl Playground {
     fn expire_session(&self, name: &str) -> Option<Step> {
         let Cluster { brokers, zookeepers, .. } = &self.cluster;
         let broker = brokers.iter().find(|broker| broker.name == name)?;
+        if let Some(controller) =
+            self.cluster.controllers.iter().chain(brokers).find(|node| node.is_controller())
+        {
+            let timeout = controller.config(Mechanisms::default()).ok()?.0.broker_session_timeout;
+            let step = match self.cluster.controllers.iter().any(|node| node.host == broker.host) {
+                true => build::pause(name),
+                false => build::cut(name, "controllers"),
+            };
+            // A combined node may have to be replaced as the active controller first.
+            return Some(step.lasting((timeout + Duration::from_secs(6)).to_string()));
+        }
         let timeout = broker.config(Mechanisms::default()).ok()?.0.zookeeper_session_timeout;
         let configs = zookeepers.iter().flat_map(|it| it.config(it.preset, it.preset.mechanisms()));
         let two_ticks = configs.map(|(config, _)| config.tick_time).max()?.saturating_mul(2);

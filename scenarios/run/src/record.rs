@@ -24,7 +24,9 @@ pub(crate) fn portable(script: &ScenarioFile, imported: &[PathBuf]) -> Builder {
         let absolute = |file: &PathBuf| std::path::absolute(file).unwrap_or_else(|_| file.clone());
         let files: Vec<String> =
             files.iter().map(|file| absolute(file).to_string_lossy().into_owned()).collect();
-        for key in ["zookeeper", "brokers"] {
+        for key in
+            ["zookeeper", "brokers", "controllers", "combined", "voters", "spare-controllers"]
+        {
             scenario.cluster.remove(key);
         }
         scenario.cluster.set("from", files);

@@ -222,7 +222,9 @@ impl Shrinker<'_> {
     }
 
     fn simplify_cluster(&mut self) {
-        for (key, smallest) in [("brokers", 1), ("zookeeper", 1)] {
+        for (key, smallest) in
+            [("brokers", 1), ("zookeeper", 1), ("controllers", 1), ("spare-controllers", 0)]
+        {
             while let Some(count) = self.best.cluster.number(key).filter(|count| *count > smallest)
             {
                 let mut candidate = self.best.clone();
@@ -255,7 +257,7 @@ impl Shrinker<'_> {
                 }
             }
         }
-        for key in ["zookeeper-config", "kafka-config"] {
+        for key in ["zookeeper-config", "kafka-config", "controller-config", "combined", "voters"] {
             let mut candidate = self.best.clone();
             if candidate.cluster.remove(key).is_some() {
                 self.try_candidate(candidate);

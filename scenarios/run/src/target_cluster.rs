@@ -8,8 +8,10 @@ use cluster::import::{ImportOptions, import_files_with};
 use reports::run::{Run, Verdict, Violation};
 use scenario::ScenarioFile;
 use scenario::cluster_section::{ClusterSection, ServerSource};
+use scenario::platform::Platform;
 
 use crate::ScenarioError;
+use crate::build::Builder;
 
 /// The cluster a scenario runs on.
 #[derive(Clone, Debug, Default)]
@@ -99,6 +101,28 @@ impl TargetCluster {
         let problems = script.check(&cluster);
         if problems.is_empty() { Ok(cluster) } else { Err(problems.into()) }
     }
+}
+
+/// The scenario with its cluster moved to `platform`. `cluster` is the one it would run on.
+///
+/// # Errors
+/// The scenario needs something that the platform does not have.
+pub fn move_to_platform(
+    script: &ScenarioFile,
+    cluster: &Cluster,
+    platform: Platform,
+) -> Result<ScenarioFile, ScenarioError> {
+    if Platform::of(cluster).map_or(!platform.is_kraft, |own| own == platform) {
+        return Ok(script.clone());
+    }
+    // Errors point into the file as it was written.
+    let mut written = script.clone();
+    written.cluster_section.platform = Some(platform);
+    TargetCluster::from(cluster).resolve(&written)?;
+    let mut scenario = Builder::from_toml(&script.source);
+    scenario.top_level.remove("fingerprint");
+    scenario.cluster.set("platform", platform.to_string());
+    Ok(scenario::parse(&scenario.to_toml(), &script.file)?)
 }
 
 /// The files from which the `[cluster]` table of `scenario` is imported.

@@ -21,6 +21,8 @@ Examples:
       on your own cluster
   rehearsal run lose-the-leader --cluster zk-1/zoo.cfg zk-2/zoo.cfg zk-3/zoo.cfg
       on the servers that these files configure
+  rehearsal run lose-the-leader-broker --platforms kafka-3.9-zookeeper,kafka-4.1-kraft
+      one table, with a column for each platform
   rehearsal run my-scenario.toml --seeds 1..50
       fifty runs, summed up; Ctrl-C shows what is known so far
   rehearsal run scenarios/*.toml --seeds 1..50 --quiet
@@ -86,6 +88,11 @@ impl RunArgs {
     pub fn seeds(&self) -> RangeInclusive<u64> {
         let one = self.seed.unwrap_or(1);
         self.seeds.clone().unwrap_or(one..=one)
+    }
+
+    /// Whether the runs are shown as tables with a column for each platform.
+    pub fn compares_platforms(&self) -> bool {
+        self.target.each_platform().len() > 1 && !(self.json || self.quiet || self.chaos)
     }
 
     /// The number of runs of each scenario.

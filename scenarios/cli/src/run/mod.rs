@@ -22,7 +22,7 @@ pub use worker::thread_cpu_micros;
 
 use crate::terminal::{self, Exit};
 use output::RunOutput;
-use worker::{Jobs, WorkerEvent};
+use worker::{Jobs, SkippedPlatform, WorkerEvent};
 
 /// Finished runs buffered per worker while an earlier run is still going. Limits memory use.
 const BUFFERED_PER_WORKER: u64 = 8;
@@ -47,17 +47,36 @@ pub fn run(args: &RunArgs) -> Exit {
 fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     let errors = |error: ScenarioError| error.diagnostics().to_vec();
     let imported = args.target.import_cluster().map_err(errors)?;
-    let load = |file: &String| match (args.chaos, file.as_str()) {
-        (false, file) => args.target.load_scenario(file, imported.as_ref()),
-        (true, file) => {
-            let scenario = (!file.is_empty()).then_some(file);
-            args.target.load_chaos(scenario, imported.as_ref())
-        }
+    let load = |file: &str, platform| match (args.chaos, args.target.on(platform)) {
+        (false, target) => target.load_scenario(file, imported.as_ref()),
+        (true, target) => target.load_chaos((!file.is_empty()).then_some(file), imported.as_ref()),
     };
-    let loaded = args.files.iter().map(load);
-    let (scenarios, failed): (Vec<_>, Vec<_>) = loaded.partition(Result::is_ok);
-    let mut failed: Vec<_> = failed.into_iter().filter_map(Result::err).collect();
-    let scenarios: Vec<_> = scenarios.into_iter().flatten().collect();
+    let (mut scenarios, mut skipped, mut failed) = (Vec::new(), Vec::new(), Vec::new());
+    let platforms = args.target.each_platform();
+    for file in &args.files {
+        for platform in &platforms {
+            match (load(file, *platform), *platform) {
+                (Ok(loaded), _) => scenarios.push(loaded),
+                (Err(error), Some(platform)) => match load(file, None) {
+                    Ok(own) => skipped.push((own.script.name.value, platform, error)),
+                    Err(error) => failed.push(error),
+                },
+                (Err(error), None) => failed.push(error),
+            }
+        }
+    }
+    if scenarios.is_empty() {
+        failed.extend(skipped.drain(..).map(|(.., error)| error));
+    }
+    failed.dedup();
+    let skipped = skipped.into_iter().map(|(scenario, platform, error)| SkippedPlatform {
+        scenario,
+        platform,
+        reason: error.diagnostics()[0].message.clone(),
+    });
+    // From here on, a file is there once for each platform on which it runs.
+    let files = scenarios.iter().map(|one| one.path.clone()).collect();
+    let args = &RunArgs { files, ..args.clone() };
     let mut trace = None;
     for path in args.save_plan.iter().chain(&args.html).filter(|_| args.total_runs() > 1) {
         let name = path.display().to_string();
@@ -82,7 +101,7 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     if !failed.is_empty() {
         return Err(failed.into_iter().flat_map(errors).collect());
     }
-    if !args.quiet {
+    if !args.quiet && platforms.len() == 1 {
         let warnings = scenarios.iter().flat_map(|one| one.script.lint(&one.cluster));
         args.format.print(&warnings.collect::<Vec<_>>());
     }
@@ -96,7 +115,7 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
         }
     }
     let (trace, simulated_ms) = (Mutex::new(trace), Default::default());
-    Ok(Jobs { args: args.clone(), scenarios, trace, simulated_ms })
+    Ok(Jobs { args: args.clone(), scenarios, skipped: skipped.collect(), trace, simulated_ms })
 }
 
 /// Why printing ended.
@@ -137,7 +156,7 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
                 &args.files[place],
                 seed,
                 args.chaos,
-                &args.target,
+                &args.target.on(jobs.scenarios[place].platform),
             ));
             Exit::Panicked
         }

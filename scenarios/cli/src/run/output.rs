@@ -6,12 +6,13 @@ use std::sync::atomic::Ordering;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use reports::html;
+use reports::platforms::PlatformTable;
 use reports::run::{Run, Verdict};
 use reports::style::Style;
 use reports::summary::Tally;
 use reports::text;
 
-use super::worker::{FinishedRun, Jobs};
+use super::worker::{FinishedRun, Jobs, SkippedPlatform};
 use crate::terminal::{self, Exit};
 
 pub struct RunOutput {
@@ -21,6 +22,8 @@ pub struct RunOutput {
     tally: Tally,
     /// With `--quiet`: the runs of the scenario that was not printed yet.
     scenario_tally: Tally,
+    /// With several platforms: the table of each scenario, by its name.
+    tables: Vec<(String, PlatformTable)>,
     finished: u64,
     failed: u64,
     is_nondeterministic: bool,
@@ -46,6 +49,7 @@ impl RunOutput {
             style,
             tally: Tally::default(),
             scenario_tally: Tally::default(),
+            tables: Vec::new(),
             finished: 0,
             failed: 0,
             is_nondeterministic: false,
@@ -73,7 +77,7 @@ impl RunOutput {
     /// Prints a run. Returns `false` if the output is closed.
     pub fn add_run(&mut self, finished: &FinishedRun) -> bool {
         let FinishedRun { run, sometimes_marks, second_fingerprint, record } = finished;
-        let page = html::page(run);
+        let page = self.jobs.args.html.as_ref().and_then(|_| html::page(run));
         let files = [(&self.jobs.args.save_plan, record), (&self.jobs.args.html, &page)];
         for (path, content) in files {
             if let (Some(path), Some(content)) = (path, content)
@@ -96,7 +100,13 @@ impl RunOutput {
         self.tally.add(run, sometimes_marks);
         self.failed += u64::from(run.verdict == Verdict::Fail);
         let args = &self.jobs.args;
-        if args.json {
+        if args.compares_platforms() {
+            if self.tables.last().is_none_or(|(name, _)| *name != run.scenario) {
+                self.tables.push((run.scenario.clone(), empty_table(&self.jobs, &run.scenario)));
+            }
+            self.tables.last_mut().expect("it was just added").1.add(run);
+            true
+        } else if args.json {
             self.progress.suspend(|| print_line(run, &run.to_json()))
         } else if args.quiet && args.seeds_per_scenario() == 1 {
             print_line(run, &text::one_line(run, &self.style))
@@ -125,7 +135,27 @@ impl RunOutput {
     /// Prints the summary of all runs and returns the exit code.
     pub fn finish(&mut self) -> Exit {
         let args = &self.jobs.args;
-        if args.json {
+        for SkippedPlatform { scenario, platform, reason } in &self.jobs.skipped {
+            if args.json {
+                let platform = platform.to_string();
+                let line = serde_json::json!({ "scenario": scenario, "platform": platform, "skipped": reason });
+                terminal::print(&format!("{line}\n"));
+            } else if self.tables.iter().all(|(name, _)| name != scenario) {
+                terminal::print(&format!("SKIPPED  {scenario} on {platform}  {reason}\n"));
+            }
+        }
+        if args.compares_platforms() {
+            let seeds = match args.seeds().into_inner() {
+                (first, last) if first == last => format!("seed {first}"),
+                (first, last) => format!("seeds {first}..{last}"),
+            };
+            let tables = self
+                .tables
+                .iter()
+                .map(|(name, table)| table.render(&format!("{name}  {seeds}"), &self.style));
+            terminal::print(&tables.collect::<Vec<_>>().join("\n"));
+            self.tally.reproduce_commands().iter().for_each(|command| print_command(command));
+        } else if args.json {
             let unreached = self.tally.unreached_marks();
             unreached.iter().for_each(|mark| terminal::print_to_stderr(&format!("{mark}\n")));
         } else if args.quiet {
@@ -169,4 +199,22 @@ fn print_line(run: &Run, line: &str) -> bool {
 
 pub fn print_command(command: &str) {
     terminal::print_to_stderr(&format!("run it again: {command}\n"));
+}
+
+/// The columns of a scenario, with notes on what does not apply to each platform.
+fn empty_table(jobs: &Jobs, name: &str) -> PlatformTable {
+    let mut table = PlatformTable::default();
+    for platform in jobs.args.target.each_platform().into_iter().flatten() {
+        let skipped =
+            jobs.skipped.iter().find(|one| one.scenario == name && one.platform == platform);
+        let mut loaded = jobs.scenarios.iter().filter(|one| one.platform == Some(platform));
+        let ignored = loaded.find(|one| *one.script.name == name).and_then(|one| {
+            let keys = one.script.cluster_section.ignored_keys(&one.cluster);
+            let keys: Vec<_> = keys.iter().map(|key| format!("`{key}`")).collect();
+            (!keys.is_empty()).then(|| format!("without {}", keys.join(", ")))
+        });
+        let skipped = skipped.map(|one| format!("not run: {}", one.reason));
+        table.add_platform(platform.to_string(), skipped.or(ignored));
+    }
+    table
 }

@@ -26,9 +26,14 @@ pub fn remaining_commands(args: &RunArgs, place: usize, seed: u64) -> Vec<String
             (args.json, "--json"),
         ];
         options.extend(flags.iter().filter(|(on, _)| *on).map(|(_, flag)| (*flag).to_owned()));
-        command(files, options, &args.target)
+        let mut files = files.to_vec();
+        files.dedup();
+        command(&files, options, &args.target)
     };
     match files.split_first() {
+        Some((_, others)) if args.target.platforms.len() > 1 && !others.is_empty() => {
+            vec![rest(files, *seeds.start())]
+        }
         Some((_, others)) if seed > *seeds.start() && !others.is_empty() => {
             vec![rest(&files[..1], seed), rest(others, *seeds.start())]
         }

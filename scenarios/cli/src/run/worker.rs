@@ -26,10 +26,18 @@ pub struct Jobs {
     pub args: RunArgs,
     /// In command-line order.
     pub scenarios: Vec<LoadedScenario>,
+    pub skipped: Vec<SkippedPlatform>,
     /// Set only for a single run.
     pub trace: Mutex<Option<File>>,
     /// The simulated time of all runs, including those in progress.
     pub simulated_ms: AtomicU64,
+}
+
+/// A platform on which a scenario makes no sense.
+pub struct SkippedPlatform {
+    pub scenario: String,
+    pub platform: rehearsal::Platform,
+    pub reason: String,
 }
 
 /// A finished run, with the data needed to print it.
@@ -98,9 +106,9 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
                 &loaded.path,
                 seed,
                 args.chaos,
-                &args.target,
+                &args.target.on(loaded.platform),
             ),
-            records_story: args.html.is_some(),
+            records_story: args.html.is_some() || args.compares_platforms(),
         },
     );
     add_cost(&mut run.statistics, thread_cpu_micros().saturating_sub(cpu_before));
@@ -108,7 +116,8 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let repeat = || runner::run(&plan, cluster, &mut RunObserver::default()).fingerprint;
     let second_fingerprint = args.twice.then(repeat);
     add_cluster_errors(&mut run, cluster);
-    let sometimes_marks = plan.expectations.sometimes;
+    run.platform = loaded.platform.map(|platform| platform.to_string());
+    let sometimes_marks = if plan.is_moved { Vec::new() } else { plan.expectations.sometimes };
     if args.total_runs() == 1 {
         let expectation = |mark: &String| {
             let is_reached = run.marks.contains(mark);
@@ -117,7 +126,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
                 false => "not reached by this run; judged over several seeds",
             };
             let (condition, explanation) = (format!("sometimes {mark}"), explanation.to_owned());
-            Expectation { condition, held: is_reached.then_some(true), explanation }
+            Expectation { condition, held: is_reached.then_some(true), after: None, explanation }
         };
         let expectations: Vec<_> = sometimes_marks.iter().map(expectation).collect();
         run.expectations.extend(expectations);

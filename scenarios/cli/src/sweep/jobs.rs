@@ -60,8 +60,7 @@ impl Sweep {
         done: &'a BTreeSet<(String, u64)>,
     ) -> impl Iterator<Item = (usize, u64)> + 'a {
         self.jobs().filter(|(place, seed)| {
-            let name = &self.scenarios[*place].script.name.value;
-            done.is_empty() || !done.contains(&(name.clone(), *seed))
+            done.is_empty() || !done.contains(&(self.scenarios[*place].title(), *seed))
         })
     }
 
@@ -73,7 +72,9 @@ impl Sweep {
         let mut run = run_once(&scenario, seed);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
         run.statistics.cpu_seconds = cpu as f64 / 1e6;
-        run.reproduce = rerun_command(&loaded.path, seed, is_chaos, &self.target);
+        run.reproduce =
+            rerun_command(&loaded.path, seed, is_chaos, &self.target.on(loaded.platform));
+        run.platform = loaded.platform.map(|platform| platform.to_string());
         let repeat = || describe_difference(&run, &run_once(&scenario, seed));
         let difference = seed.is_multiple_of(REPEATED_SEEDS).then(repeat).flatten();
         (SweptRun::from(&run), difference)
@@ -110,20 +111,24 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
     };
     let (files, scenarios): (Vec<_>, Vec<_>) = args.files.iter().partition(is_cluster_file);
     let files = files.into_iter().map(PathBuf::from).collect();
-    let target = TargetArgs::new(files, args.import.clone());
+    let mut target = TargetArgs::new(files, args.import.clone());
+    target.platforms.clone_from(&args.platforms);
     let imported = target.import_cluster()?;
     let imported = imported.as_ref();
-    if scenarios.is_empty() {
-        let loaded = target.load_chaos(None, imported)?;
-        return Ok((target, vec![loaded]));
+    let mut loaded = Vec::new();
+    for target in target.each_platform().into_iter().map(|platform| target.on(platform)) {
+        if scenarios.is_empty() {
+            loaded.push(target.load_chaos(None, imported)?);
+        }
+        for name in &scenarios {
+            loaded.push(match args.as_written {
+                true => target.load_scenario(name, imported)?,
+                false => target.load_chaos(Some(name), imported)?,
+            });
+        }
     }
-    let load = |name: &&String| match args.as_written {
-        true => target.load_scenario(name, imported),
-        false => target.load_chaos(Some(name), imported),
-    };
-    let loaded: Vec<_> = scenarios.iter().map(load).collect::<Result<_, _>>()?;
     for (place, one) in loaded.iter().enumerate() {
-        if loaded[..place].iter().any(|other| other.script.name.value == one.script.name.value) {
+        if loaded[..place].iter().any(|other| other.title() == one.title()) {
             let message = format!("two scenarios are called `{}`", one.script.name.value);
             return Err(ScenarioError::new(&one.path, message, "rename one of them"));
         }

@@ -27,6 +27,8 @@ const EXAMPLES: &str = "\
 Examples:
   rehearsal sweep
       a thousand runs of a default cluster with random faults
+  rehearsal sweep --platform kafka-4.1-kraft
+      the same on KRaft, with quorums of different kinds and sizes
   rehearsal sweep docker-compose.yml --time-limit 10m
       ten minutes of random faults on your own cluster
   rehearsal sweep mine.toml --seeds 1..20000 --database sweep.sqlite
@@ -44,6 +46,9 @@ pub struct SweepArgs {
     files: Vec<String>,
     #[command(flatten)]
     import: ImportArgs,
+    /// Move the cluster to these platforms: kafka-3.9-zookeeper,kafka-4.1-kraft
+    #[arg(long, visible_alias = "platform", value_name = "NAME", value_delimiter = ',')]
+    platforms: Vec<rehearsal::Platform>,
     /// The seeds [default: 1..1000, or as many as fit into the time limit]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     seeds: Option<RangeInclusive<u64>>,
@@ -131,7 +136,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     let failed = |error| database_error(path, &error);
     let mut store = SweepStore::open(path).map_err(failed)?;
     for one in &sweep.scenarios {
-        if !store.register(&one.script.name, &jobs::digest(one)).map_err(failed)? {
+        if !store.register(&one.title(), &jobs::digest(one)).map_err(failed)? {
             let message = format!("`{}` has changed since the sweep began", one.script.name.value);
             return Err(ScenarioError::new(&one.path, message, "begin another sweep"));
         }

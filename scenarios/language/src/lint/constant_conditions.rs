@@ -191,7 +191,7 @@ fn analyze_is(
     predicate: &Predicate,
     lint: &LintContext<'_>,
 ) -> Option<&'static str> {
-    use NodeState::{Following, Frozen, Leading, Looking, Registered, Standalone};
+    use NodeState::{Fenced, Following, Frozen, Leading, Looking, Registered, Standalone};
     let candidates = lint.candidates(selector);
     if candidates.is_empty() {
         return Some("this selects no node");
@@ -199,13 +199,17 @@ fn analyze_is(
     let can_be = |those: &[String]| candidates.iter().any(|node| those.contains(node));
     match predicate {
         _ if negated => None,
-        Predicate::Role(Registered | Frozen) if !can_be(&lint.names.brokers) => {
+        Predicate::Role(Registered | Fenced | Frozen) if !can_be(&lint.names.brokers) => {
             Some("only brokers can be")
         }
         Predicate::Role(Looking | Following | Leading | Standalone)
             if !can_be(&lint.names.servers) =>
         {
-            Some("only ZooKeeper servers can be")
+            Some(if lint.cluster.is_kraft() {
+                "only controllers can be"
+            } else {
+                "only ZooKeeper servers can be"
+            })
         }
         Predicate::OneOf(those) if lint.candidates(those).is_disjoint(&candidates) => {
             Some("no node can be both")
@@ -252,6 +256,7 @@ fn exists(number: &NumericExpr) -> bool {
         NumericExpr::PartitionMetric { .. }
             | NumericExpr::GroupMetric(..)
             | NumericExpr::ControllerEpoch
+            | NumericExpr::MetadataOffset { .. }
             | NumericExpr::Epoch { .. }
     )
 }

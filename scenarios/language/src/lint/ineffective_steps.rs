@@ -1,5 +1,5 @@
 //! Steps without effect: they undo something that was not done (W0603), use the victims of a later
-//! step (W0604), or create topics that are rejected (W0605).
+//! step (W0604), or create topics that are rejected (W0605). Also settings without effect (W0610).
 
 use super::LintContext;
 use crate::action::{ActionKind, DiskAction};
@@ -16,6 +16,11 @@ pub(super) fn check(lint: &LintContext<'_>) {
         }
     }
     check_topics(lint);
+    for key in lint.script.cluster_section.ignored_keys(lint.cluster) {
+        let mode = if lint.cluster.is_kraft() { "KRaft" } else { "ZooKeeper" };
+        let message = format!("this `{key}` has no effect on a cluster with {mode}");
+        lint.cx.warn("W0610", &key.span, message).label("ignored");
+    }
 }
 
 /// A description of the action to be undone, and a function that recognises it.
@@ -91,8 +96,10 @@ impl LintContext<'_> {
             if self.may_exit_by_itself(&mine) {
                 return;
             }
-            if mine.iter().any(|node| self.names.brokers.contains(node)) {
-                // A broker exits if it cannot connect to ZooKeeper when it starts.
+            if self.cluster.is_kraft() || mine.iter().any(|node| self.names.brokers.contains(node))
+            {
+                // A broker exits if it starts without a quorum, and every KRaft node if the quorum
+                // has lost committed records.
                 mine.extend(self.names.servers.iter().cloned());
             }
         }
@@ -119,7 +126,11 @@ impl LintContext<'_> {
     /// that.
     fn may_exit_by_itself(&self, nodes: &SortedSet<String>) -> bool {
         let section = &self.script.cluster_section;
-        let ServerSource::Inline { lists, .. } = &section.source else { return true };
+        let lists = match &section.source {
+            ServerSource::Inline { lists, .. } => lists,
+            ServerSource::Controllers { .. } => &ServerLists::Correct,
+            ServerSource::Files(_) => return true,
+        };
         // A broker refuses to start if its id or address is already registered.
         let shared = ["broker.id", "listeners", "advertised.listeners"];
         let is_shared = shared.iter().any(|key| section.kafka_config.contains_key(*key));

@@ -27,7 +27,9 @@ impl ScenarioFile {
             names: &ScenarioNames::new(self, cluster),
             step_times: &StepTimes::new(self),
         };
-        constant_conditions::check(&lint);
+        if !self.cluster_section.is_moved_to(cluster) {
+            constant_conditions::check(&lint);
+        }
         ineffective_steps::check(&lint);
         impossible_expectations::check(&lint);
         lint.cx.take_sorted()

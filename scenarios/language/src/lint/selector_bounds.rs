@@ -25,14 +25,20 @@ impl LintContext<'_> {
         }
         let Some(depth) = depth.checked_sub(1) else { return all(&self.names.all()) };
         match who {
-            Selector::Role { role: Role::ZkLeader, .. }
+            Selector::Role { role: Role::QuorumLeader, .. }
             | Selector::InState(_)
             | Selector::ServerOf(_) => all(&self.names.servers),
             Selector::Role {
-                role: Role::PartitionLeader(partition) | Role::Isr(partition),
+                role:
+                    Role::PartitionLeader(partition)
+                    | Role::Isr(partition)
+                    | Role::Elr { partition, .. },
                 ..
             }
             | Selector::Replicas { partition } => self.replicas_of(partition),
+            Selector::Role { role: Role::Controller, .. } if self.cluster.is_kraft() => {
+                all(&self.names.servers)
+            }
             Selector::Role { role: Role::Controller | Role::Coordinator(_), .. } => {
                 all(&self.names.brokers)
             }
@@ -70,7 +76,10 @@ impl LintContext<'_> {
             return (most, most);
         }
         match who {
-            Selector::Role { role: Role::Isr(partition), seen_by: None }
+            Selector::Role {
+                role: Role::Isr(partition) | Role::Elr { partition, .. },
+                seen_by: None,
+            }
             | Selector::Replicas { partition } => {
                 let factors = self.topics(&partition.topic).map(|topic| topic.replication_factor);
                 let factor = factors.max().and_then(|factor| u64::try_from(factor).ok());

@@ -105,7 +105,9 @@ pub fn complete_scenario(example: &str) -> String {
         if !has("[cluster]") || lines.iter().any(|line| line.contains("name = \"orders\"")) {
             text.push_str("\n[[clients]]\nid = \"p1\"\nproduce = { topic = \"orders\" }\n");
         }
-        text.push_str("\n[[clients]]\nid = \"w1\"\nwrite = { path = \"/app\" }\n");
+        if !has("controllers") {
+            text.push_str("\n[[clients]]\nid = \"w1\"\nwrite = { path = \"/app\" }\n");
+        }
     }
     text
 }

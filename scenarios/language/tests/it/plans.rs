@@ -66,7 +66,7 @@ impl ClusterQuery for Moment {
             NodeState::Serving => matches!(node, "zk-1" | "zk-3"),
             NodeState::Registered => self.is_registered(node),
             NodeState::Frozen => self.is_frozen(node),
-            NodeState::Down | NodeState::Standalone => false,
+            _ => false,
         }
     }
     fn leader(&self) -> Option<String> {
@@ -80,6 +80,9 @@ impl ClusterQuery for Moment {
     }
     fn epoch_seen_by(&self, _: &str) -> u64 {
         1
+    }
+    fn metadata_offsets(&self, _: &str) -> Option<(u64, u64)> {
+        None
     }
     fn victims(&self, _: &str) -> Vec<String> {
         names(["zk-2"])
@@ -128,6 +131,9 @@ impl KafkaQuery for Moment {
     }
     fn isr(&self, partition: &TopicPartition) -> Vec<String> {
         if partition.partition == 0 { names(["kafka-2", "kafka-3"]) } else { names(["kafka-1"]) }
+    }
+    fn elr(&self, _: &TopicPartition, _: bool) -> Vec<String> {
+        Vec::new()
     }
     fn isr_seen_by(&self, _: &TopicPartition, _: &str) -> Vec<String> {
         self.brokers()

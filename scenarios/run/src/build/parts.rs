@@ -16,9 +16,17 @@ pub fn cluster() -> Cluster {
 keys!(Cluster {
     /// The number of ZooKeeper servers: `zk-1` and so on.
     zookeepers = "zookeeper",
+    /// The number of KRaft controllers that vote, instead: `controller-1` and so on.
+    controllers = "controllers",
+    /// Whether the first brokers are also the controllers.
+    combined = "combined",
+    /// `static`, or `dynamic` if voters can be added and removed.
+    voters = "voters",
+    /// The number of further controllers that can be added to dynamic voters.
+    spare_controllers = "spare-controllers",
     /// The number of brokers: `kafka-1` and so on.
     brokers = "brokers",
-    /// The version of Kafka: `2.3`, `2.5` or `fixed`.
+    /// The version of Kafka: `2.3`, `2.5`, `fixed`, `2.8`, `3.9`, `4.0` or `4.1`.
     kafka_version = "kafka-version",
     /// The version of ZooKeeper.
     zookeeper_version = "zookeeper-version",
@@ -53,6 +61,27 @@ impl Cluster {
     #[must_use]
     pub fn kafka_config(mut self, key: &str, value: impl Into<Value>) -> Self {
         self.table.table("kafka-config").set(key, value);
+        self
+    }
+
+    /// A key of `server.properties` for every KRaft controller.
+    #[must_use]
+    pub fn controller_config(mut self, key: &str, value: impl Into<Value>) -> Self {
+        self.table.table("controller-config").set(key, value);
+        self
+    }
+
+    /// Overrides a mechanism of KRaft.
+    #[must_use]
+    pub fn kraft_mechanism(mut self, which: &str, word: &str) -> Self {
+        self.table.table("kraft-mechanisms").set(which, word);
+        self
+    }
+
+    /// Injects a defect into the KRaft quorum or controller (`injected-defects`).
+    #[must_use]
+    pub fn kraft_defect(mut self, name: &str) -> Self {
+        self.table.table("kraft-mechanisms").push("injected-defects", name);
         self
     }
 

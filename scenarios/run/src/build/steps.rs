@@ -213,4 +213,14 @@ verbs!(
     alter_config(topic) = "alter-config",
     /// `kafka-leader-election`
     elect_leaders() = "elect-leaders",
+    /// `kafka-topics --list`
+    list_topics() = "list-topics",
+    /// `kafka-metadata-quorum describe --status`
+    describe_quorum() = "describe-quorum",
+    /// `kafka-metadata-quorum add-controller`
+    add_voter(nodes) = "add-voter",
+    /// `kafka-metadata-quorum remove-controller`
+    remove_voter(nodes) = "remove-voter",
+    /// Restarts a KRaft controller as the only voter.
+    force_standalone(nodes) = "force-standalone",
 );

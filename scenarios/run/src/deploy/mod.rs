@@ -3,7 +3,10 @@
 mod ensemble_choice;
 mod ensemble_index;
 mod generated_ids;
+mod kraft_nodes;
 mod node;
+use std::cell::RefCell;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use broker::mechanism::{InjectedDefect, Mechanisms};
@@ -11,7 +14,7 @@ use broker::topic_names::CONSUMER_OFFSETS;
 use checks::global_state::zk_server::EnsembleConfig;
 use checks::global_state::{CommittedState, GlobalState, ObservedZkClient, ObservedZkServer};
 use cluster::{Cluster, Container, DOCKER_HOST, StartTime, ZooKeeper};
-use kafka_client::{AdminConfig, ClientConfig, ClientKind};
+use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command};
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
 use machine::{Duration, SortedMap, SortedSet};
@@ -28,6 +31,7 @@ use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
 use ensemble_choice::{ClusterRoot, EnsembleChoice};
 use ensemble_index::{EnsembleIndex, ListedServer};
 use generated_ids::GeneratedIds;
+use kraft_nodes::{KRaftNodes, SharedFormat};
 pub use node::{Node, NodeView};
 
 /// How long a process takes to open a file that existed when it started.
@@ -43,6 +47,8 @@ pub struct Deployment {
     pub global_state: GlobalState,
     /// ZooKeeper servers, in the order of the cluster.
     pub servers: Vec<NodeId>,
+    /// Dedicated KRaft controllers, in the order of the cluster.
+    pub controllers: Vec<NodeId>,
     /// Brokers, in the order of the cluster.
     pub brokers: Vec<NodeId>,
     /// Clients, in the order of the plan.
@@ -64,6 +70,9 @@ pub struct Deployment {
     /// The client port of each ZooKeeper server.
     client_ports: Vec<(NodeId, u16)>,
     generated_ids: GeneratedIds,
+    pub(crate) kraft_nodes: KRaftNodes,
+    /// The settings for the next process of each Kafka client.
+    client_configs: SortedMap<NodeId, Rc<RefCell<ClientConfig>>>,
     /// The published ports of the Docker host, each with the container and the container port.
     published_ports: Vec<(u16, HostId, u16)>,
     client_defects: kafka_client::InjectedDefects,
@@ -95,17 +104,24 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
         nodes: SortedMap::new(),
         global_state: GlobalState::default(),
         servers: Vec::new(),
+        controllers: Vec::new(),
         brokers: Vec::new(),
         clients: Vec::new(),
         guests: Vec::new(),
         topic_creators: Vec::new(),
         step_admins: Vec::new(),
         containers: SortedMap::new(),
-        preset: cluster.brokers.first().map_or_else(Default::default, |one| one.preset),
+        preset: cluster
+            .brokers
+            .first()
+            .or(cluster.controllers.first())
+            .map_or_else(Default::default, |one| one.preset),
         notices: Vec::new(),
         networks: all_networks,
         client_ports: Vec::new(),
         generated_ids: GeneratedIds::default(),
+        kraft_nodes: KRaftNodes::default(),
+        client_configs: SortedMap::new(),
         observed_cluster: None,
         other_cluster_brokers: SortedSet::new(),
     };
@@ -115,12 +131,13 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
     }
     deployment.open_secure_ports(cluster, &hosts);
     deployment.observe_ensembles(&ensembles);
-    for broker in &cluster.brokers {
-        deployment.add_broker(broker, plan, hosts[&*broker.host]);
+    for node in cluster.brokers.iter().chain(&cluster.controllers) {
+        deployment.add_kafka_node(node, plan, hosts[&*node.host]);
     }
-    let Deployment { world, servers, brokers, .. } = &mut deployment;
+    let Deployment { world, servers, controllers, brokers, .. } = &mut deployment;
     for (nodes, start_time) in [
         (servers, cluster.hardware.zookeeper_start_time),
+        (controllers, cluster.hardware.controller_start_time),
         (brokers, cluster.hardware.broker_start_time),
     ] {
         for node in nodes.iter().copied() {
@@ -302,14 +319,17 @@ impl Deployment {
 
     // -- Kafka
 
-    fn add_broker(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) {
+    /// Adds a broker, a dedicated controller, or a node that is both.
+    fn add_kafka_node(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) {
         let (name, preset) = (&broker.name, broker.preset);
         let mechanisms = plan.kafka_mechanisms(Mechanisms::of(preset));
         let config = match &broker.startup_failure {
             Some(why) => Err(why.clone()),
             None => broker.config(mechanisms).map_err(|error| error.to_string()),
         };
-        let config = self.note_warnings(name, config).map(|config| {
+        let config = self.note_warnings(name, config).map(|mut config| {
+            config.kraft_mechanisms =
+                plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(preset));
             let found = self.servers_at(host, &config.zookeeper_connect);
             let servers = &self.global_state.servers;
             let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
@@ -317,7 +337,15 @@ impl Deployment {
         });
         let mut is_observed = true;
         if let Ok((config, choice)) = &config {
-            if let Some((root, connect)) = choice.draw(name, 1) {
+            if broker.is_kraft() {
+                is_observed =
+                    self.kraft_nodes.observe(config, &|address| self.world.resolve(host, address));
+                if !is_observed {
+                    self.notices.push(format!(
+                        "{name} is in another quorum: checks and clients use that of the first node"
+                    ));
+                }
+            } else if let Some((root, connect)) = choice.draw(name, 1) {
                 is_observed = self.is_observed_cluster(root);
                 let count = choice.candidates.len();
                 if count > 1 {
@@ -341,16 +369,21 @@ impl Deployment {
             Ok((config, _)) => config.id,
             Err(_) => broker.id().map_or(BrokerId::NONE, BrokerId),
         };
+        let raft_config =
+            config.as_ref().ok().filter(|_| broker.is_kraft()).map(|it| it.0.raft_config());
+        let format = SharedFormat::new(broker.format.clone().into());
         let is_startable = config.is_ok();
         let log_dir =
             config.as_ref().map_or("", |(config, _)| config.log_dir.trim_end_matches('/'));
         let log_dir = log_dir.to_owned();
         let generated_id = self.generated_ids.add(broker, id);
         let node = self.add_node(name, host, {
-            let (name, generated_id) = (name.clone(), generated_id.clone());
+            let (name, generated_id, format) = (name.clone(), generated_id.clone(), format.clone());
             move |start| match &config {
                 Ok((config, choice)) => {
                     let mut config = choice.config(config, &name, start.incarnation);
+                    config.format = format.borrow().clone();
+                    format.borrow_mut().force_standalone = false;
                     if let Some(id) = &generated_id {
                         config.id = id.get();
                         config.originals.insert("broker.id".to_owned(), config.id.to_string());
@@ -360,7 +393,19 @@ impl Deployment {
                 Err(why) => Node::FailsToStart(why.clone()),
             }
         });
-        if is_observed {
+        if let Some(config) = raft_config {
+            if is_observed {
+                self.global_state.raft.add_node(node, &config);
+            }
+            self.kraft_nodes.add(
+                node,
+                format,
+                config.advertised_address.filter(|_| config.is_controller),
+            );
+        }
+        if !broker.is_broker() {
+            self.controllers.push(node);
+        } else if is_observed {
             self.global_state.kafka.add_broker(node, name, id);
             let observed = self.global_state.kafka.brokers.last_mut().expect("just added");
             observed.log_dir = log_dir;
@@ -368,7 +413,7 @@ impl Deployment {
             self.other_cluster_brokers.insert(broker.client_address());
         }
         self.containers.extend(broker.container.filter(|_| is_startable).map(|it| (node, it)));
-        self.brokers.push(node);
+        self.brokers.extend(broker.is_broker().then_some(node));
         let missing = preset.not_modelled();
         self.notices
             .extend(missing.iter().map(|what| format!("Kafka {preset}, not modelled: {what}")));
@@ -377,6 +422,27 @@ impl Deployment {
     /// Called when the disk of a node was emptied.
     pub(crate) fn disk_wiped(&mut self, node: NodeId) {
         self.generated_ids.disk_wiped(self.world.name_of(node));
+        // A container formats an empty disk as it did the first time.
+        if !self.containers.contains_key(&node) {
+            self.kraft_nodes.disk_replaced(node);
+        }
+    }
+
+    /// Tells the admin tool of a step which voter to add or remove. `None` if that is no controller.
+    pub(crate) fn choose_voter(&self, tool: NodeId, name: &str) -> Option<()> {
+        let node = *self.nodes.get(name)?;
+        let (replica, address) = (
+            self.global_state.raft.replica(node)?,
+            self.kraft_nodes.controller_address(node)?.clone(),
+        );
+        if let ClientKind::Admin(admin) = &mut self.client_configs.get(&tool)?.borrow_mut().kind {
+            let (id, directory_id) = (replica.id, replica.directory_id);
+            admin.command = match admin.command {
+                Command::AddVoter { .. } => Command::AddVoter { id, directory_id, address },
+                _ => Command::RemoveVoter { id },
+            };
+        }
+        Some(())
     }
 
     /// Called before a process starts: a broker that has lost its generated id gets the next one.
@@ -410,9 +476,12 @@ impl Deployment {
         let reads_committed = matches!(&config.kind, ClientKind::Consumer(it) if it.read_committed);
         let name = config.id.clone();
         let host = self.add_external_host(&name);
-        let make =
-            move |_: &_| Node::KafkaClient(Box::new(kafka_client::Client::new(config.clone())));
-        let node = self.add_node(&name, host, make);
+        let config = Rc::new(RefCell::new(config));
+        let node = self.add_node(&name, host, {
+            let config = config.clone();
+            move |_| Node::KafkaClient(Box::new(kafka_client::Client::new(config.borrow().clone())))
+        });
+        self.client_configs.insert(node, config);
         self.global_state.kafka.add_client(node, &name, keeps_order);
         let observed = self.global_state.kafka.clients.last_mut().expect("just added");
         observed.reads_committed = reads_committed;

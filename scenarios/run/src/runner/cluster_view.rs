@@ -1,13 +1,16 @@
 //! The state of a running cluster for conditions, selectors and tests. The actual state is what
-//! ZooKeeper has committed; the view of a single node is what that node believes.
+//! ZooKeeper or the KRaft controllers have committed; the view of a single node is what that node
+//! believes.
 
 use std::cmp::Reverse;
 
 use checks::global_state::kafka::{KafkaState, ObservedKafkaClient, ObservedReplica, ReplicaRole};
+use checks::global_state::raft::RaftReplica;
 use checks::global_state::{
     GlobalState, ObservedServerState, ObservedZkClient, ObservedZkServer, WorldQuery,
 };
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
+use kraft::raft::RaftRole;
 use machine::{Duration, Instant, SortedMap};
 use scenario::cluster_query::{ClusterQuery, GroupMetric, KafkaQuery, ProducerMetric};
 use scenario::plan::Plan;
@@ -92,6 +95,35 @@ impl ClusterView<'_> {
         self.state().servers.get(&self.node(name)?)
     }
 
+    fn raft_replica(&self, name: &str) -> Option<&RaftReplica> {
+        self.state().raft.replica(self.node(name)?)
+    }
+
+    /// The ZooKeeper servers or KRaft controllers that vote.
+    pub(crate) fn voters(&self) -> impl Iterator<Item = &String> + Clone {
+        self.plan.servers.iter().filter(|name| self.has_role(name, NodeState::Voter))
+    }
+
+    /// Why a KRaft cluster has no active controller; `None` if it has one.
+    pub(super) fn why_no_controller(&self) -> Option<String> {
+        if self.controller().is_some() {
+            return None;
+        }
+        let (world, voters) = (SimWorldQuery(&self.deployment.world), self.state().raft.voters());
+        let up = || voters.iter().copied().filter(|node| world.is_up(*node));
+        let reaches_majority = |node| {
+            2 * up()
+                .filter(|other| world.can_reach(node, *other) && world.can_reach(*other, node))
+                .count()
+                > voters.len()
+        };
+        Some(match (up().count(), voters.len()) {
+            (up, all) if 2 * up <= all => format!("no majority of the voters runs ({up} of {all})"),
+            _ if !up().any(reaches_majority) => "no voter reaches a majority".to_owned(),
+            _ => "the voters have to elect one".to_owned(),
+        })
+    }
+
     fn zk_client(&self, name: &str) -> Option<&ObservedZkClient> {
         self.state().clients.get(&self.node(name)?)
     }
@@ -158,11 +190,32 @@ impl ClusterQuery for ClusterView<'_> {
         let up = self.deployment.world.is_up(node);
         let server = self.server(name);
         let state = server.map(|server| server.state);
+        let raft = self.raft_replica(name).and_then(|replica| replica.state);
+        let is_controller = self.plan.is_kraft && self.plan.servers.iter().any(|one| one == name);
+        let has_leader = matches!(raft, Some(RaftRole::Leader | RaftRole::Follower));
         match role {
             NodeState::Up => up,
             NodeState::Down => !up,
             NodeState::Registered => self.is_registered(name),
+            NodeState::Fenced => {
+                self.kafka().broker_on(node).is_some_and(|broker| self.kafka().is_fenced(broker.id))
+            }
+            NodeState::Voter => match server {
+                Some(server) => {
+                    state == Some(ObservedServerState::Standalone)
+                        || self.state().voters(server.ensemble).contains(server.sid)
+                }
+                None => self.state().raft.voters().contains(&node),
+            },
             _ if !up => false,
+            NodeState::Unattached => raft == Some(RaftRole::Unattached),
+            NodeState::Prospective => raft == Some(RaftRole::Prospective),
+            NodeState::Candidate => raft == Some(RaftRole::Candidate),
+            NodeState::Resigned => raft == Some(RaftRole::Resigned),
+            NodeState::Leading if is_controller => raft == Some(RaftRole::Leader),
+            NodeState::Following if is_controller => raft == Some(RaftRole::Follower),
+            NodeState::Looking if is_controller => !has_leader,
+            NodeState::Serving if self.deployment.controllers.contains(&node) => has_leader,
             NodeState::Looking => matches!(
                 state,
                 Some(
@@ -186,10 +239,20 @@ impl ClusterQuery for ClusterView<'_> {
 
     fn leader(&self) -> Option<String> {
         let world = SimWorldQuery(&self.deployment.world);
-        self.state().leader(self.main_ensemble(), &world).map(|node| self.name(node))
+        let leader = match self.plan.is_kraft {
+            true => self.state().raft.leader(&world),
+            false => self.state().leader(self.main_ensemble(), &world),
+        };
+        leader.map(|node| self.name(node))
     }
 
     fn leader_seen_by(&self, name: &str) -> Option<String> {
+        if let Some(replica) = self.raft_replica(name) {
+            let is_leader = |name: &&String| {
+                self.raft_replica(name).is_some_and(|other| Some(other.id) == replica.leader)
+            };
+            return self.plan.servers.iter().find(is_leader).cloned();
+        }
         let server = self.server(name)?;
         match server.state {
             ObservedServerState::Leading { .. } | ObservedServerState::Standalone => {
@@ -204,12 +267,23 @@ impl ClusterQuery for ClusterView<'_> {
     }
 
     fn epoch(&self) -> u64 {
+        if self.plan.is_kraft {
+            return u64::try_from(self.state().raft.epoch().0).unwrap_or(0);
+        }
         let committed = &self.state().ensembles[self.main_ensemble()];
         committed.established_leaders.keys().next_back().map_or(0, |epoch| u64::from(epoch.0))
     }
 
     fn epoch_seen_by(&self, name: &str) -> u64 {
+        if let Some(replica) = self.raft_replica(name) {
+            return u64::try_from(replica.epoch.0).unwrap_or(0);
+        }
         self.server(name).map_or(0, |server| u64::from(server.current_epoch.0))
+    }
+
+    fn metadata_offsets(&self, name: &str) -> Option<(u64, u64)> {
+        let replica = self.raft_replica(name)?;
+        Some((replica.high_watermark.map_or(0, number), number(replica.log_end)))
     }
 
     fn victims(&self, step: &str) -> Vec<String> {
@@ -258,6 +332,12 @@ impl ClusterQuery for ClusterView<'_> {
     }
 }
 
+/// The leader of the KRaft quorum, once its controller has become active.
+pub(super) fn active_controller(state: &GlobalState, world: &World<Node>) -> Option<NodeId> {
+    let leader = state.raft.leader(&SimWorldQuery(world))?;
+    (state.raft.replica(leader)?.id == state.kafka.controller()?).then_some(leader)
+}
+
 fn number(offset: Offset) -> u64 {
     u64::try_from(offset.0).unwrap_or_default()
 }
@@ -300,6 +380,13 @@ impl KafkaQuery for ClusterView<'_> {
         self.broker_names(isr.unwrap_or_default())
     }
 
+    fn elr(&self, of: &TopicPartition, last_known: bool) -> Vec<String> {
+        self.broker_names(&match last_known {
+            true => self.kafka().last_known_elr(&of.topic, of.partition),
+            false => self.kafka().elr(&of.topic, of.partition),
+        })
+    }
+
     fn replicas(&self, of: &TopicPartition) -> Vec<String> {
         self.broker_names(&self.kafka().replicas(&of.topic, of.partition))
     }
@@ -317,10 +404,17 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn controller(&self) -> Option<String> {
+        if self.plan.is_kraft {
+            return active_controller(self.state(), &self.deployment.world)
+                .map(|node| self.name(node));
+        }
         self.broker_name(self.kafka().controller()?)
     }
 
     fn controller_seen_by(&self, broker: &str) -> Option<String> {
+        if self.plan.is_kraft {
+            return self.leader_seen_by(broker);
+        }
         let epoch = self.kafka().broker_on(self.node(broker)?)?.controller_epoch;
         epoch.map(|_| broker.to_owned())
     }

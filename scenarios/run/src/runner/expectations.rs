@@ -103,7 +103,10 @@ impl ExpectationTracker {
                     (Some(false), format!("not true in {window}"))
                 }
             };
-            results.push("eventually", text, held, explanation);
+            let after = fulfilled.zip(time_of(&window.from, view));
+            let after = after.map(|(at, from)| at.duration_since(from).as_micros());
+            let condition = format!("eventually {text}");
+            results.expectations.push(Expectation { after, condition, held, explanation });
         }
         for (violated, ((expected, Located { value: window, .. }), keyword, _)) in
             self.violated.iter().zip(throughout(view.plan))
@@ -129,7 +132,7 @@ impl ExpectationTracker {
 impl ExpectationResults {
     fn push(&mut self, keyword: &str, text: &str, held: Option<bool>, explanation: String) {
         let condition = format!("{keyword} {text}");
-        self.expectations.push(Expectation { condition, held, explanation });
+        self.expectations.push(Expectation { condition, held, after: None, explanation });
     }
 }
 

@@ -45,7 +45,9 @@ pub fn faults_of(
             }
             faults
         };
-    let each = |make: &dyn Fn(NodeId) -> Fault| nodes.iter().map(|node| make(*node)).collect();
+    let each = |make: &dyn Fn(NodeId) -> Fault| -> Vec<Fault> {
+        nodes.iter().map(|node| make(*node)).collect()
+    };
     match action {
         ActionKind::Kill => each(&|node| Fault::Kill { node }),
         ActionKind::Stop => each(&|node| Fault::Stop { node }),
@@ -66,6 +68,9 @@ pub fn faults_of(
             let kill_and_wipe =
                 |node: &NodeId| [Fault::Kill { node: *node }, Fault::Wipe { node: *node }];
             nodes.iter().flat_map(kill_and_wipe).collect()
+        }
+        ActionKind::ForceStandalone => {
+            [each(&|node| Fault::Kill { node }), each(&|node| Fault::Restart { node })].concat()
         }
         ActionKind::Cut { one_way } => {
             links(&nodes, &others, !one_way, &|from, to| Fault::Cut { from, to })
@@ -167,7 +172,9 @@ pub fn with_fixed_targets(action: &Action, targets: &[String], peers: &[String])
 pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]) -> String {
     let who = if targets.is_empty() { "no node".to_owned() } else { targets.join(", ") };
     match (action, peers.is_empty()) {
-        (ActionKind::HealAll | ActionKind::Admin(_), _) => action.to_string(),
+        (ActionKind::HealAll | ActionKind::Admin(_), _) if !action.changes_voters() => {
+            action.to_string()
+        }
         (_, true) => format!("{action} {who}"),
         (ActionKind::Cut { one_way: true } | ActionKind::Tamper, false) => {
             format!("{action} {who} to {}", peers.join(", "))

@@ -30,7 +30,7 @@ use cluster::Cluster;
 use machine::{Duration, Event, Instant, Level, SortedSet};
 use reports::run::{ExecutedStep, Run, Verdict};
 use reports::timeline::{TimelineEntry, TimelineKind};
-use scenario::action::Action;
+use scenario::action::{Action, ActionKind};
 use scenario::plan::{Plan, Trigger};
 use sim::Trace;
 use sim::world::{DiskFault, Fault, NodeId, Output};
@@ -94,8 +94,6 @@ const VIOLATIONS_MAX: usize = 20;
 /// The check of `recovers`.
 pub(crate) const RECOVERY_CHECK: &str = "recovery";
 
-const EXPECTATIONS_RULE: &str = "The expectations of the scenario are met.";
-
 /// A run in progress.
 pub(crate) struct Runner<'w> {
     plan: Arc<Plan>,
@@ -116,6 +114,8 @@ pub(crate) struct Runner<'w> {
     /// Guest programs that must finish before the run ends.
     unfinished_guests: SortedSet<String>,
     isolations: Isolations,
+    /// Why a KRaft cluster last had no active controller; `None` before it had one.
+    controller_problem: Option<Option<String>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -162,17 +162,17 @@ impl<'w> Runner<'w> {
             next_progress_at: Instant::ZERO,
             unfinished_guests: SortedSet::new(),
             isolations: Isolations::default(),
+            controller_problem: None,
             observer,
             plan,
             deployment,
         }
     }
 
-    /// Starts ZooKeeper servers and brokers.
+    /// Starts ZooKeeper servers, controllers and brokers.
     fn boot_servers(&mut self) {
-        let nodes: Vec<NodeId> =
-            self.deployment.servers.iter().chain(&self.deployment.brokers).copied().collect();
-        for node in nodes {
+        let Deployment { servers, controllers, brokers, .. } = &self.deployment;
+        for node in [&servers[..], controllers, brokers].concat() {
             self.restart_manager.started(node, Instant::ZERO);
             self.apply_fault(&Fault::Boot { node });
         }
@@ -284,12 +284,33 @@ impl<'w> Runner<'w> {
             self.add_failures(failures, at, true);
         }
         if kind.is_some() {
+            self.note_missing_controller(at);
             self.log.timeline.mark_notable(node.0);
         }
         if let Some(story) = &mut self.story {
             let Deployment { global_state, world, .. } = &self.deployment;
             story.on_event(at, node, event, global_state, world);
         }
+    }
+
+    /// Adds a line when a KRaft cluster loses its active controller, or the reason changes.
+    fn note_missing_controller(&mut self, now: Instant) {
+        if !self.plan.is_kraft {
+            return;
+        }
+        let problem = self.view().why_no_controller();
+        if self.controller_problem.as_ref().map_or(problem.is_some(), |known| *known == problem) {
+            return;
+        }
+        if let Some(why) = &problem {
+            self.log.add_line(
+                now,
+                TimelineKind::KeyEvent,
+                "quorum",
+                format!("no active controller: {why}"),
+            );
+        }
+        self.controller_problem = Some(problem);
     }
 
     fn add_failures(&mut self, failures: Vec<CheckFailure>, at: Instant, is_event: bool) {
@@ -356,7 +377,7 @@ impl<'w> Runner<'w> {
         let view = ClusterView { plan, deployment, firings };
         schedule.check_triggers(now, &view);
         for message in expectations.check_now(now, &view) {
-            log.add_violation("expect", EXPECTATIONS_RULE, now, message, true);
+            log.add_unmet(now, message, true);
         }
     }
 
@@ -444,6 +465,7 @@ impl<'w> Runner<'w> {
             let undo = fault_injection::with_fixed_targets(undo, &firing.targets, &firing.peers);
             self.schedule(now + *after, ScheduledAction::UndoStep(step.id.clone(), Box::new(undo)));
         }
+        let target = firing.targets.first().cloned().unwrap_or_default();
         let firings = self.firings.entry(step.id.clone()).or_default();
         firings.push(firing);
         let is_first = firings.len() == 1;
@@ -463,14 +485,25 @@ impl<'w> Runner<'w> {
         let mut admins = self.deployment.step_admins.iter();
         if let Some((_, node)) = admins.find(|(step, _)| *step == index) {
             let node = *node;
-            self.apply_fault(&Fault::Restart { node });
+            if !step.action.kind.changes_voters()
+                || self.deployment.choose_voter(node, &target).is_some()
+            {
+                self.apply_fault(&Fault::Restart { node });
+            }
         }
     }
 
     /// Applies an action to the nodes that its selectors match now.
     fn execute(&mut self, id: &str, action: &Action, now: Instant) -> StepFiring {
         let view = self.view();
-        let targets = action.targets.resolve(&view);
+        let mut targets = action.targets.resolve(&view);
+        if action.kind.changes_voters() {
+            targets.retain(|node| self.plan.servers.contains(node));
+            targets.truncate(1);
+        }
+        if let (ActionKind::ForceStandalone, [survivor]) = (&action.kind, &targets[..]) {
+            self.deployment.kraft_nodes.force_standalone(self.deployment.nodes[survivor]);
+        }
         let peers = action.peers.as_ref().map(|peers| peers.resolve(&view)).unwrap_or_default();
         let mut faults = fault_injection::faults_of(
             &action.kind,
@@ -492,6 +525,7 @@ impl<'w> Runner<'w> {
         }
         let (id, at) = (id.to_owned(), now.as_micros());
         self.log.steps.push(ExecutedStep { id, at, action: text, nodes });
+        self.note_missing_controller(now);
         StepFiring { at: now, targets, peers }
     }
 
@@ -599,13 +633,16 @@ impl<'w> Runner<'w> {
         results.expectations.extend(admin_steps);
         failed.append(&mut results.failed);
         for message in failed {
-            self.log.add_violation("expect", EXPECTATIONS_RULE, end, message, false);
+            self.log.add_unmet(end, message, false);
         }
         let (outages, violations) =
             self.outages.evaluate(end, &self.deployment.global_state, &self.plan, &self.firings);
-        for (at, message) in violations {
+        for (at, message, has_never_worked) in violations {
             let rule = "Clients are interrupted only as the scenario expects.";
-            self.log.add_violation("outage", rule, at, message, false);
+            match &mut self.log.differences {
+                Some(differences) if !has_never_worked => differences.push(message),
+                _ => self.log.add_violation("outage", rule, at, message, false),
+            }
         }
         let mut undecided = Vec::new();
         for step in &self.plan.steps {
@@ -650,13 +687,15 @@ impl<'w> Runner<'w> {
             fingerprint: format!("{:016x}", self.deployment.world.fingerprint()),
             violations: self.log.violations,
             inconclusive_reasons: undecided,
+            platform: None,
+            differences: self.log.differences.unwrap_or_default(),
             outages,
             clients: summary::clients(&self.plan, &self.deployment),
             steps: self.log.steps,
             expectations: results.expectations,
             marks: self.log.marks.iter().map(|mark| (*mark).to_owned()).collect(),
             timeline: self.log.timeline,
-            final_state: summary::final_state(&self.deployment),
+            final_state: summary::final_state(&self.plan, &self.deployment),
             topics: summary::describe_topics(&self.deployment),
             losses,
             remarks: std::mem::take(&mut self.deployment.notices),

@@ -381,14 +381,15 @@ impl OutageTracker {
 
     /// Evaluates the interruptions at the end of the run: each must be expected, and each expected
     /// one must have happened unless it is optional. Returns all interruptions and the violations.
-    /// Without an `[expect]` table only clients that never succeeded are violations.
+    /// Without an `[expect]` table only clients that never succeeded are violations. Each says
+    /// whether it is of that kind.
     pub fn evaluate(
         &mut self,
         end: Instant,
         state: &GlobalState,
         plan: &Plan,
         firings: &StepFirings,
-    ) -> (Vec<Outage>, Vec<(Instant, String)>) {
+    ) -> (Vec<Outage>, Vec<(Instant, String, bool)>) {
         let (mut outages, mut failed) = (Vec::new(), Vec::new());
         let expected: Vec<_> =
             plan.expectations.outages.iter().map(|one| Expected::new(one, plan, firings)).collect();
@@ -428,7 +429,7 @@ impl OutageTracker {
                 } else if let Some((_, error)) =
                     never_worked.iter().find(|(never, _)| never == name && to.is_none())
                 {
-                    failed.push((*from, format!("{name} never succeeded{error}")));
+                    failed.push((*from, format!("{name} never succeeded{error}"), true));
                 } else if plan.expectations.are_given {
                     let until = to.map_or("the end".to_owned(), |to| to.to_string());
                     let near = candidates.find(|(_, one)| one.opens_at(*from));
@@ -437,7 +438,7 @@ impl OutageTracker {
                         None => "not expected by the scenario".to_owned(),
                     };
                     let message = format!("{name} was interrupted from {from} to {until}: {why}");
-                    failed.push((*from, message));
+                    failed.push((*from, message, false));
                 }
                 outages.push(Outage {
                     operation: name.clone(),
@@ -451,7 +452,7 @@ impl OutageTracker {
             let missing = one.services.iter().filter(|name| !matched.contains(name));
             for name in missing.filter(|_| one.outage.must && !one.opens.is_empty()) {
                 let message = format!("{name} was not interrupted; expected: {}", one.describe());
-                failed.push((end, message));
+                failed.push((end, message, false));
             }
         }
         outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));

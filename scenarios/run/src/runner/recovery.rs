@@ -5,7 +5,8 @@
 //!   enabled;
 //! - producers with acks=all are refused while fewer replicas than `min.insync.replicas` exist;
 //! - a ZooKeeper server does not start on a log or snapshot with a hole, which a torn write leaves;
-//! - ZooKeeper without a majority of its servers elects nobody, and Kafka decides nothing.
+//! - without a majority of the ZooKeeper servers or voters nobody is elected, and Kafka decides
+//!   nothing.
 
 use machine::{Duration, Instant, SortedSet};
 use scenario::action::{ActionKind, DiskAction};
@@ -109,7 +110,17 @@ impl RecoveryStatus {
             }
         }
         let is_back = |node: &String| nodes.contains(node);
-        if view.leader().is_none() && view.plan.servers.len() > 1 {
+        if view.plan.is_kraft {
+            let (back, all) =
+                (view.voters().filter(|one| is_back(one)).count(), view.voters().count());
+            if 2 * back <= all && all > 0 {
+                status.excused.push(format!("{back} of {all} voters are no majority"));
+                return status;
+            }
+            status
+                .broken
+                .extend(view.why_no_controller().map(|why| format!("no active controller: {why}")));
+        } else if view.leader().is_none() && view.plan.servers.len() > 1 {
             let back = view.plan.servers.iter().filter(|server| is_back(server)).count();
             if 2 * back <= view.plan.servers.len() {
                 let all = view.plan.servers.len();
@@ -118,15 +129,20 @@ impl RecoveryStatus {
             }
             status.broken.push("ZooKeeper has no leader".to_owned());
         }
-        for node in view.plan.servers.iter().chain(&view.plan.brokers).filter(|one| is_back(one)) {
+        for node in view.plan.cluster_nodes().filter(|one| is_back(one)) {
             if !view.has_role(node, NodeState::Serving) {
                 let exit = view.exit_reason(node).map(|why| format!(": {why}"));
                 status.broken.push(format!("{node} does not serve{}", exit.unwrap_or_default()));
             } else if view.plan.brokers.contains(node) && !view.is_registered(node) {
-                status.broken.push(format!("{node} is not registered in ZooKeeper"));
+                let state =
+                    if view.plan.is_kraft { "fenced" } else { "not registered in ZooKeeper" };
+                status.broken.push(format!("{node} is {state}"));
             }
         }
-        if !view.plan.brokers.is_empty() && view.controller().is_none_or(|one| !is_back(&one)) {
+        if !view.plan.is_kraft
+            && !view.plan.brokers.is_empty()
+            && view.controller().is_none_or(|one| !is_back(&one))
+        {
             status.broken.push("Kafka has no controller".to_owned());
         }
         let limited_topics = status.add_partitions(view, &nodes);
@@ -153,8 +169,11 @@ impl RecoveryStatus {
             let leader = view.partition_leader(&partition);
             if leader.as_ref().is_none_or(|leader| !nodes.contains(leader)) {
                 limited.insert(partition.topic.to_string());
-                // Any replica can lead a new partition.
-                let candidates = if isr.is_empty() { &replicas } else { &isr };
+                // The first of these that is not empty can lead: any replica a new partition.
+                let eligible = [isr, view.elr(&partition, false)].concat();
+                let choices = [eligible, view.elr(&partition, true), replicas];
+                let candidates =
+                    choices.into_iter().find(|these| !these.is_empty()).unwrap_or_default();
                 if candidates.iter().any(|one| nodes.contains(one)) {
                     self.broken.push(format!("{partition} has no leader"));
                 } else {

@@ -19,6 +19,8 @@ pub(super) struct RunLog {
     pub timeline: Timeline,
     pub steps: Vec<ExecutedStep>,
     pub violations: Vec<Violation>,
+    /// Unmet expectations, if the scenario is written for another platform.
+    pub differences: Option<Vec<String>>,
     pub marks: SortedSet<&'static str>,
 }
 
@@ -29,7 +31,11 @@ impl RunLog {
             _ => None,
         });
         let topics = plan.topics.iter().map(|topic| topic.name.as_str()).chain(created);
-        Self { timeline: Timeline::new(topics.map(str::to_owned)), ..Self::default() }
+        Self {
+            timeline: Timeline::new(topics.map(str::to_owned)),
+            differences: plan.is_moved.then(Vec::new),
+            ..Self::default()
+        }
     }
 
     /// Adds a line about something that happens in the current step.
@@ -56,6 +62,15 @@ impl RunLog {
         for ServiceChange { at, step, service, message } in changes {
             let (at, kind) = (at.as_micros(), TimelineKind::Outage);
             self.timeline.add(TimelineEntry { at, kind, node: service, message, step, rule: None });
+        }
+    }
+
+    /// An expectation of the scenario is not met.
+    pub(super) fn add_unmet(&mut self, at: Instant, message: String, is_event: bool) {
+        let rule = "The expectations of the scenario are met.";
+        match &mut self.differences {
+            Some(differences) => differences.push(message),
+            None => self.add_violation("expect", rule, at, message, is_event),
         }
     }
 

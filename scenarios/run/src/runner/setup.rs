@@ -43,7 +43,10 @@ impl SetupPhase {
                 let kafka = &deployment.global_state.kafka;
                 let is_settled = |node: &NodeId| {
                     let is_observed = kafka.broker_on(*node).is_some();
-                    !is_observed || kafka.is_registered(*node) || has_exited(*node)
+                    // A KRaft broker opens its ports only after it has been unfenced.
+                    let listens = deployment.global_state.raft.replica(*node).is_none()
+                        || kafka.broker_on(*node).is_some_and(|broker| broker.is_serving);
+                    !is_observed || kafka.is_registered(*node) && listens || has_exited(*node)
                 };
                 let timeout = Instant::ZERO + BROKER_START_TIMEOUT;
                 if now < timeout && !deployment.brokers.iter().all(is_settled) {

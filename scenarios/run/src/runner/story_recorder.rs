@@ -7,6 +7,7 @@ use checks::global_state::kafka::{PartitionKey, ReplicaKey, ReplicaRole, StateCh
 use checks::global_state::{GlobalState, ObservedServerState, ObservedZkServer};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{BrokerId, TopicPartition};
+use kraft::raft::RaftRole;
 use machine::{Duration, Instant, SortedMap};
 use reports::story::{
     Broker, BrokerState, Client, Cut, Destination, Ensemble, EnsembleState, Events, Loss,
@@ -20,6 +21,7 @@ use sim::world::{Fault, HostId, NodeId, World};
 use zookeeper::event::ClientCnxnEvent;
 
 use super::SimWorldQuery;
+use super::cluster_view::active_controller;
 use super::outages::ExpectedInterruption;
 use crate::deploy::{Deployment, Node};
 
@@ -31,6 +33,8 @@ const SAMPLES_MAX: usize = 4_000;
 pub(super) struct StoryRecorder {
     story: Story,
     roles: Vec<NodeRole>,
+    /// On KRaft, the nodes of [`Story::servers`].
+    controllers: Vec<NodeId>,
     clients: Vec<NodeId>,
     /// The offset up to which each replica has acknowledged records, by partition and replica.
     acknowledged: SortedMap<(usize, usize), i64>,
@@ -58,16 +62,23 @@ impl StoryRecorder {
         let mut roles = vec![NodeRole::Other; world.nodes().count()];
         let host = |node: NodeId| world.host_of(node).0;
         let mut servers = Vec::new();
-        for (node, server) in &global_state.servers {
+        let server = |node: NodeId, id| Server {
+            name: world.name_of(node).to_owned(),
+            id,
+            host: host(node),
+            state: Default::default(),
+            epoch: Default::default(),
+            zxid: Default::default(),
+        };
+        let controllers = plan.servers.iter().filter(|_| plan.is_kraft);
+        let controllers: Vec<_> = controllers.map(|name| deployment.nodes[name]).collect();
+        for node in &controllers {
+            let id = global_state.raft.replica(*node).map_or(0, |it| it.id.0.unsigned_abs());
+            servers.push(server(*node, id.into()));
+        }
+        for (node, observed) in global_state.servers.iter().filter(|_| !plan.is_kraft) {
             roles[node.0 as usize] = NodeRole::Server(servers.len());
-            servers.push(Server {
-                name: server.name.clone(),
-                id: server.sid.0,
-                host: host(*node),
-                state: Default::default(),
-                epoch: Default::default(),
-                zxid: Default::default(),
-            });
+            servers.push(server(*node, observed.sid.0));
         }
         let ensemble = |index: usize| {
             let members = global_state.servers.values().enumerate();
@@ -80,6 +91,12 @@ impl StoryRecorder {
                 state: Default::default(),
             }
         };
+        let ensembles = match (plan.is_kraft, controllers.len()) {
+            (true, voters) => {
+                vec![Ensemble { servers: (0..voters).collect(), voters, state: Track::default() }]
+            }
+            (false, _) => (0..global_state.ensembles.len()).map(ensemble).collect(),
+        };
         let mut brokers = Vec::new();
         for broker in &global_state.kafka.brokers {
             roles[broker.node.0 as usize] = NodeRole::Broker(brokers.len());
@@ -90,7 +107,7 @@ impl StoryRecorder {
                 state: Default::default(),
                 registered: Default::default(),
                 connected: Default::default(),
-                session_timeout_ms: 0,
+                session_timeout_ms: deployment.kraft_nodes.session_timeout.as_millis(),
                 controller_epoch: Default::default(),
             });
         }
@@ -108,8 +125,9 @@ impl StoryRecorder {
             version: STORY_VERSION,
             about: plan.about.split_whitespace().collect::<Vec<_>>().join(" "),
             end: 0,
+            is_kraft: plan.is_kraft,
             servers,
-            ensembles: (0..global_state.ensembles.len()).map(ensemble).collect(),
+            ensembles,
             brokers,
             controller: Default::default(),
             partitions: Vec::new(),
@@ -122,6 +140,7 @@ impl StoryRecorder {
         Self {
             story,
             roles,
+            controllers,
             clients: deployment.clients.clone(),
             acknowledged: SortedMap::new(),
             destinations: SortedMap::new(),
@@ -149,7 +168,7 @@ impl StoryRecorder {
                 if let Some(server) = state.servers.get(&node) {
                     self.record_server(now, index, node, server, state, world);
                 }
-                self.record_registrations(now, state);
+                self.record_registrations(now, state.kafka.controller(), state);
             }
             (NodeEvent::Broker(event), NodeRole::Broker(index)) => {
                 if let BrokerEvent::Session(event) = event {
@@ -173,6 +192,9 @@ impl StoryRecorder {
                 self.record_destination(now, node, partition, *to);
             }
             _ => {}
+        }
+        if matches!(event, NodeEvent::Broker(BrokerEvent::Raft(_) | BrokerEvent::Controller(_))) {
+            self.record_controllers(now, state, world);
         }
         for change in &state.kafka.changes {
             is_sampled |= self.on_change(now, change, state, world);
@@ -210,11 +232,15 @@ impl StoryRecorder {
             }
             _ => {}
         }
-        for (index, (node, server)) in state.servers.iter().enumerate() {
-            self.record_server(now, index, *node, server, state, world);
-        }
-        for index in 0..self.story.ensembles.len() {
-            self.record_ensemble(now, index, state, world);
+        if self.story.is_kraft {
+            self.record_controllers(now, state, world);
+        } else {
+            for (index, (node, server)) in state.servers.iter().enumerate() {
+                self.record_server(now, index, *node, server, state, world);
+            }
+            for index in 0..self.story.ensembles.len() {
+                self.record_ensemble(now, index, state, world);
+            }
         }
         for index in 0..self.story.brokers.len() {
             self.record_broker(now, index, state, world);
@@ -327,7 +353,33 @@ impl StoryRecorder {
         let up = state.members(index).filter(|(node, _)| world.is_up(*node));
         let up: Vec<_> = up.map(|(_, one)| one.sid).filter(|one| voters.contains(*one)).collect();
         let (up, is_quorum) = (up.len(), voters.is_quorum(up));
-        ensemble.state.set(now.as_micros(), EnsembleState { leader, up, is_quorum });
+        ensemble
+            .state
+            .set(now.as_micros(), EnsembleState { leader, up, voters: ensemble.voters, is_quorum });
+    }
+
+    fn record_controllers(&mut self, now: Instant, state: &GlobalState, world: &World<Node>) {
+        let (at, raft) = (now.as_micros(), &state.raft);
+        for (known, node) in self.story.servers.iter_mut().zip(&self.controllers) {
+            let replica = raft.replica(*node);
+            let now_in = match replica.and_then(|replica| replica.state) {
+                _ if world.machine(*node).is_none() => ServerState::Down,
+                _ if !world.is_up(*node) => ServerState::Paused,
+                None => ServerState::Starting,
+                Some(RaftRole::Leader) => ServerState::Leading,
+                Some(RaftRole::Follower) => ServerState::Following,
+                Some(_) => ServerState::Looking,
+            };
+            known.state.set(at, now_in);
+            known.epoch.set(at, replica.and_then(|it| it.epoch.0.try_into().ok()).unwrap_or(0));
+        }
+        let (leader, voters) = (raft.leader(&SimWorldQuery(world)), raft.voters());
+        let leader = self.controllers.iter().position(|node| Some(*node) == leader);
+        let (up, voters) = (voters.iter().filter(|node| world.is_up(**node)).count(), voters.len());
+        let quorum = EnsembleState { leader, up, voters, is_quorum: 2 * up > voters };
+        self.story.ensembles[0].state.set(at, quorum);
+        let controller = active_controller(state, world).and(state.kafka.controller());
+        self.record_registrations(now, controller, state);
     }
 
     fn record_broker(
@@ -356,10 +408,15 @@ impl StoryRecorder {
         known.controller_epoch.set(at, broker.controller_epoch.map(|epoch| epoch.0));
     }
 
-    /// Who is registered in ZooKeeper, and who is the controller.
-    fn record_registrations(&mut self, now: Instant, state: &GlobalState) {
+    /// Who is registered in ZooKeeper or unfenced, and who is the controller.
+    fn record_registrations(
+        &mut self,
+        now: Instant,
+        controller: Option<BrokerId>,
+        state: &GlobalState,
+    ) {
         let (kafka, at) = (&state.kafka, now.as_micros());
-        self.story.controller.set(at, kafka.controller().map(|id| id.0));
+        self.story.controller.set(at, controller.map(|id| id.0));
         if self.registrations != kafka.registration_history.len() {
             self.registrations = kafka.registration_history.len();
             for (known, broker) in self.story.brokers.iter_mut().zip(&kafka.brokers) {
@@ -501,6 +558,11 @@ impl StoryRecorder {
             let zxid = i64::try_from(server.last_zxid().0).unwrap_or(i64::MAX);
             known.zxid.set(sample, zxid);
         }
+        for (known, node) in self.story.servers.iter_mut().zip(&self.controllers) {
+            known
+                .zxid
+                .set(sample, state.raft.replica(*node).map_or(0, |replica| replica.log_end.0));
+        }
         for (client, node) in self.story.clients.iter_mut().zip(&self.clients) {
             let kafka = state.kafka.client_on(*node).map(|one| one.counts);
             let kafka = kafka.map(|counts| counts.acknowledged + counts.read);
@@ -590,7 +652,7 @@ fn step_kind(action: &ActionKind) -> StepKind {
             | DiskAction::LoseRenames { on: false }
             | DiskAction::TornTail { on: false },
         ) => StepKind::Repair,
-        ActionKind::Admin(_) => StepKind::Command,
+        ActionKind::ForceStandalone | ActionKind::Admin(_) => StepKind::Command,
         _ => StepKind::Condition,
     }
 }

@@ -10,8 +10,12 @@ use sim::world::NodeId;
 
 use crate::deploy::{Deployment, NodeView};
 
-pub fn final_state(deployment: &Deployment) -> Vec<Table> {
-    let mut tables = vec![zookeeper_table(deployment)];
+pub fn final_state(plan: &Plan, deployment: &Deployment) -> Vec<Table> {
+    let mut tables = vec![if plan.is_kraft {
+        controller_table(plan, deployment)
+    } else {
+        zookeeper_table(deployment)
+    }];
     if !deployment.brokers.is_empty() {
         tables.push(broker_table(deployment));
     }
@@ -47,6 +51,35 @@ fn zookeeper_table(deployment: &Deployment) -> Table {
     Table { columns: columns.map(str::to_owned).to_vec(), rows }
 }
 
+fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
+    let columns = ["controller", "id", "state", "votes", "leader", "epoch", "log end", "committed"];
+    let (raft, world) = (&deployment.global_state.raft, &deployment.world);
+    let rows = plan.servers.iter().map(|name| {
+        let node = deployment.nodes[name];
+        let replica = raft.replica(node);
+        let running = replica.filter(|_| world.is_up(node));
+        let state = match (world.is_up(node), world.exit_of(node), replica.map(|it| it.state)) {
+            (true, _, Some(Some(role))) => format!("{role:?}").to_lowercase(),
+            (true, _, Some(None)) => "starting".to_owned(),
+            (true, _, None) => "in another cluster".to_owned(),
+            (false, Some((code, _)), _) => format!("exited {code}"),
+            (false, None, _) => "down".to_owned(),
+        };
+        let cells = [
+            Some(name.clone()),
+            replica.map(|it| it.id.to_string()),
+            Some(state),
+            Some(if raft.voters().contains(&node) { "yes" } else { "no" }.to_owned()),
+            running.and_then(|it| it.leader).map(|id| id.to_string()),
+            replica.map(|it| it.epoch.to_string()),
+            replica.map(|it| it.log_end.to_string()),
+            running.and_then(|it| it.high_watermark).map(|offset| offset.to_string()),
+        ];
+        cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).into()
+    });
+    Table { columns: columns.map(str::to_owned).to_vec(), rows: rows.collect() }
+}
+
 fn broker_table(deployment: &Deployment) -> Table {
     let columns = ["broker", "id", "state", "registered", "leads", "follows"];
     let (kafka, world) = (&deployment.global_state.kafka, &deployment.world);
@@ -70,7 +103,13 @@ fn broker_table(deployment: &Deployment) -> Table {
         let count = |role: &dyn Fn(&PartitionSummary) -> bool| {
             partitions.iter().filter(|one| counts && role(one)).count().to_string()
         };
-        let registered = if counts && kafka.is_id_registered(id) { "yes" } else { "no" };
+        let registered = if counts && kafka.is_id_registered(id) {
+            "yes"
+        } else if deployment.global_state.raft.replica(*node).is_some() && kafka.is_fenced(id) {
+            "fenced"
+        } else {
+            "no"
+        };
         vec![
             world.name_of(*node).to_owned(),
             if id == BrokerId::NONE { "-".to_owned() } else { id.to_string() },

@@ -71,7 +71,12 @@ pub(super) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Ve
             if !held {
                 failed.push(format!("{condition}: {explanation}"));
             }
-            expectations.push(Expectation { condition, held: Some(held), explanation });
+            expectations.push(Expectation {
+                condition,
+                held: Some(held),
+                after: None,
+                explanation,
+            });
         }
     }
     (expectations, failed)

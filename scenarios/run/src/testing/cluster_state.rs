@@ -11,7 +11,7 @@ use scenario::selector::NodeState;
 use crate::runner::cluster_view::ClusterView;
 
 /// The actual state of a running cluster, regardless of what single nodes believe. The state of
-/// Kafka is what ZooKeeper has committed; the ZooKeeper leader is the one with a quorum.
+/// Kafka is what ZooKeeper or the KRaft controllers have committed.
 pub struct ClusterState<'a>(pub(super) &'a ClusterView<'a>);
 
 impl ClusterState<'_> {
@@ -24,19 +24,44 @@ impl ClusterState<'_> {
         Duration::from_micros(self.0.deployment.world.now().as_micros())
     }
 
-    /// Whether a ZooKeeper leader has a quorum.
+    /// Whether the ZooKeeper servers or KRaft controllers have a leader with a quorum.
     pub fn has_quorum(&self) -> bool {
         self.0.has_quorum()
     }
 
     /// The ZooKeeper server that leads with a quorum.
     pub fn zookeeper_leader(&self) -> Option<String> {
+        self.quorum_leader().filter(|_| !self.0.plan.is_kraft)
+    }
+
+    /// The ZooKeeper server or KRaft controller that leads with a quorum.
+    pub fn quorum_leader(&self) -> Option<String> {
         ClusterQuery::leader(self.0)
+    }
+
+    /// The epoch of the last such leader; 0 before the first.
+    pub fn quorum_epoch(&self) -> u64 {
+        self.0.epoch()
+    }
+
+    /// The ZooKeeper servers or KRaft controllers that vote.
+    pub fn voters(&self) -> Vec<String> {
+        self.0.voters().cloned().collect()
+    }
+
+    /// Whether the controller has fenced a broker, or its ZooKeeper session has ended.
+    pub fn is_fenced(&self, broker: &str) -> bool {
+        self.0.has_role(broker, NodeState::Fenced)
+    }
+
+    /// The eligible leader replicas of a partition (KIP-966).
+    pub fn elr(&self, topic: &str, partition: i32) -> Vec<i32> {
+        numbers(self.kafka().elr(topic, partition))
     }
 
     /// The controller.
     pub fn controller(&self) -> Option<i32> {
-        self.kafka().controller().map(|id| id.0)
+        self.0.controller().and(self.kafka().controller()).map(|id| id.0)
     }
 
     /// The ids of the registered brokers, ascending.
@@ -113,9 +138,10 @@ impl ClusterState<'_> {
 impl fmt::Display for ClusterState<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plan = self.0.plan;
-        let leader = self.zookeeper_leader().unwrap_or_else(|| "none".to_owned());
-        writeln!(f, "zookeeper   leader with a quorum: {leader}")?;
-        let nodes = plan.servers.iter().chain(&plan.brokers).chain(&plan.guests);
+        let kind = if plan.is_kraft { "controllers" } else { "zookeeper" };
+        let leader = self.quorum_leader().unwrap_or_else(|| "none".to_owned());
+        writeln!(f, "{kind:<11} leader with a quorum: {leader}")?;
+        let nodes = plan.cluster_nodes().chain(&plan.guests);
         let down: Vec<_> = nodes.filter(|node| !self.is_up(node)).cloned().collect();
         if !down.is_empty() {
             writeln!(f, "down        {}", down.join(", "))?;

@@ -17,7 +17,7 @@ use crate::build::Builder;
 use crate::chaos::ChaosSource;
 use crate::runner::RunObserver;
 use crate::runner::interactive::{InteractiveRun, ScheduledGuest};
-use crate::{ScenarioError, TargetCluster, add_cluster_errors};
+use crate::{ScenarioError, TargetCluster, add_cluster_errors, move_to_platform};
 
 /// A scenario that can be run. It is opened from a file, parsed from a string, or built in Rust.
 ///
@@ -113,6 +113,18 @@ impl Scenario {
     pub fn on(mut self, cluster: impl Into<TargetCluster>) -> Self {
         self.target = cluster.into();
         self
+    }
+
+    /// Moves the cluster to a platform such as `kafka-4.1-kraft`. If the scenario is written for
+    /// another one, only guarantees fail a run, and unmet expectations are [`Run::differences`].
+    ///
+    /// # Errors
+    /// There is no such platform, or the scenario needs something that it does not have.
+    pub fn on_platform(mut self, name: &str) -> Result<Self, ScenarioError> {
+        let unknown = |help: String| ScenarioError::new("", format!("no platform `{name}`"), &help);
+        let platform = name.parse().map_err(unknown)?;
+        self.script = move_to_platform(&self.script, &self.cluster()?, platform)?;
+        Ok(self)
     }
 
     /// Sets the seed, which is 1 by default. The environment variables `REHEARSAL_SEED=17` and
@@ -292,7 +304,9 @@ impl Scenario {
             TargetCluster::Cluster(_) => return None,
         };
         let chaos = if self.is_chaos { " --chaos" } else { "" };
-        Some(format!("rehearsal run {file}{chaos} --seed {seed}{cluster}"))
+        let platform = self.script.cluster_section.platform;
+        let platform = platform.map(|name| format!(" --platform {name}")).unwrap_or_default();
+        Some(format!("rehearsal run {file}{chaos} --seed {seed}{platform}{cluster}"))
     }
 }
 

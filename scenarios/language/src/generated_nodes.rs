@@ -1,0 +1,272 @@
+//! Generates nodes with their settings: those that `[cluster]` only counts, and those that replace
+//! the ZooKeeper servers or the controllers of an imported cluster on another platform.
+
+use cluster::{Broker, Cluster, Host, MYID, Network, Origin, Property, ZooKeeper};
+use kafka_wire::api_versions::Preset as KafkaPreset;
+use kafka_wire::id::{BrokerId, Uuid};
+use kraft::raft::InitialControllers;
+use zookeeper::config::ZooCfgSyntax;
+use zookeeper::mechanism::Preset;
+
+use crate::platform::Platform;
+
+/// The `server.N` lines of an inline ensemble.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ServerLists {
+    /// Every server lists all servers.
+    #[default]
+    Correct,
+    /// No `server.N` lines: each server is standalone.
+    None,
+    /// Every server lists all servers on `localhost`, with different ports. Each server only
+    /// reaches itself.
+    Localhost,
+}
+
+/// How the controllers of a KRaft cluster are set up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ControllerLayout {
+    /// Whether the first brokers are also the controllers.
+    pub is_combined: bool,
+    /// Whether the voters are in the metadata log (KIP-853), not in `controller.quorum.voters`.
+    pub is_dynamic: bool,
+    /// The number of further controllers that begin as observers.
+    pub spares: u64,
+}
+
+/// The name of a node, and that of its host.
+type Placement = (String, String);
+
+const NETWORK: &str = "net";
+
+/// Keys that tell the nodes apart. Dedicated controllers do not take them over from brokers.
+pub fn is_key_of_one_node(key: &str) -> bool {
+    matches!(key, "broker.id" | "node.id" | "broker.rack" | "process.roles" | "port")
+        || ["listener", "advertised.", "host.name", "log.dir", "inter.broker."]
+            .iter()
+            .any(|start| key.starts_with(start))
+}
+
+/// Replaces all lines with this key.
+pub fn set_property(properties: &mut Vec<Property>, key: &str, value: &str, from: &str) {
+    properties.retain(|property| property.key != key);
+    properties.push(property(key, value, from));
+}
+
+fn property(key: &str, value: &str, from: &str) -> Property {
+    Property::new(key, value, Origin::Derived(from.to_string()))
+}
+
+/// The client address of this server, from its settings.
+pub fn client_address(server: &ZooKeeper) -> String {
+    let settings = server.config(server.preset, server.preset.mechanisms());
+    let address = settings.ok().and_then(|(config, _)| config.client_port_address);
+    let port = address.as_deref().and_then(|address| address.rsplit(':').next());
+    format!("{}:{}", server.host, port.unwrap_or("2181"))
+}
+
+pub fn connect_string(cluster: &Cluster) -> String {
+    cluster.zookeepers.iter().map(client_address).collect::<Vec<_>>().join(",")
+}
+
+fn add_host(cluster: &mut Cluster, name: &str, machine: Option<String>) {
+    let network = Network { name: NETWORK.to_string(), aliases: vec![name.to_string()] };
+    cluster.hosts.push(Host { name: name.to_string(), networks: vec![network], machine });
+}
+
+/// Adds a host for each of the nodes `kind-1` to `kind-N`.
+fn add_hosts(cluster: &mut Cluster, kind: &str, count: u64) -> Vec<Placement> {
+    let place = |number| {
+        let name = format!("{kind}-{number}");
+        add_host(cluster, &name, None);
+        (name.clone(), name)
+    };
+    (1..=count).map(place).collect()
+}
+
+pub fn zookeeper_ensemble(servers: u64, lists: ServerLists, preset: Preset) -> Cluster {
+    let mut cluster = Cluster::default();
+    let places = add_hosts(&mut cluster, "zk", servers);
+    cluster.zookeepers = zookeepers(&places, lists, preset);
+    cluster
+}
+
+fn zookeepers(places: &[Placement], lists: ServerLists, preset: Preset) -> Vec<ZooKeeper> {
+    let from = "zookeeper = N of the scenario";
+    let server = |(number, (name, host)): (usize, &Placement)| {
+        let mut settings: Vec<_> =
+            [("tickTime", "2000"), ("initLimit", "10"), ("syncLimit", "5"), ("dataDir", "/data")]
+                .map(|(key, value)| property(key, value, from))
+                .into();
+        settings.push(property("clientPort", "2181", from));
+        for (index, (_, other)) in places.iter().enumerate() {
+            let address = match lists {
+                ServerLists::Correct => format!("{other}:2888:3888"),
+                ServerLists::Localhost => format!("localhost:{}:{}", 2888 + index, 3888 + index),
+                ServerLists::None => continue,
+            };
+            settings.push(property(&format!("server.{}", index + 1), &address, from));
+        }
+        ZooKeeper {
+            name: name.clone(),
+            host: host.clone(),
+            myid: (lists != ServerLists::None).then(|| property(MYID, &number.to_string(), from)),
+            properties: settings,
+            preset,
+            syntax: ZooCfgSyntax::of(preset),
+            startup_failure: None,
+            container: None,
+        }
+    };
+    (1..).zip(places).map(server).collect()
+}
+
+/// Adds `kafka-1` to `kafka-N`, on the ZooKeeper servers of the cluster.
+pub fn add_brokers(cluster: &mut Cluster, count: u64) {
+    for (number, (name, _)) in (1..).zip(add_hosts(cluster, "kafka", count)) {
+        let settings = [
+            ("broker.id", format!("{number}")),
+            ("listeners", "PLAINTEXT://:9092".to_string()),
+            ("advertised.listeners", format!("PLAINTEXT://{name}:9092")),
+            ("log.dirs", "/kafka".to_string()),
+            ("zookeeper.connect", cluster.connect_string.clone()),
+        ];
+        let from = "brokers = N of the scenario";
+        let properties = settings.iter().map(|(key, value)| property(key, value, from)).collect();
+        cluster.brokers.push(Broker { properties, ..Broker::new(&name, KafkaPreset::default()) });
+    }
+}
+
+/// In combined mode there must be a broker for each controller.
+pub fn kraft_cluster(voters: u64, brokers: u64, layout: ControllerLayout) -> Cluster {
+    let mut cluster = Cluster::default();
+    let dedicated = if layout.is_combined { 0 } else { voters + layout.spares };
+    let places = add_hosts(&mut cluster, "controller", dedicated);
+    add_brokers(&mut cluster, brokers);
+    add_controllers(&mut cluster, &places, voters as usize, layout);
+    cluster
+}
+
+/// Adds dedicated controllers at `places`, and puts the brokers on KRaft.
+fn add_controllers(
+    cluster: &mut Cluster,
+    places: &[Placement],
+    voters: usize,
+    layout: ControllerLayout,
+) {
+    let set = |node: &mut Broker, key: &str, value: &str| {
+        set_property(&mut node.properties, key, value, "controllers = N of the scenario");
+    };
+    let combined = if layout.is_combined { voters + layout.spares as usize } else { 0 };
+    for (index, broker) in cluster.brokers.iter_mut().enumerate() {
+        let id = broker.id().unwrap_or(-1).to_string();
+        broker.properties.retain(|line| !is_only_for_zookeeper(&line.key));
+        (broker.has_generated_id, broker.zookeeper_wait_ms) = (false, None);
+        set(broker, "node.id", &id);
+        set(broker, "process.roles", if index < combined { "broker,controller" } else { "broker" });
+        if index < combined {
+            let listeners = format!("PLAINTEXT://:9092,CONTROLLER://{}:9093", broker.host);
+            set(broker, "listeners", &listeners);
+        }
+        if let Some(map) = broker.property("listener.security.protocol.map").cloned() {
+            set(broker, &map.key, &format!("{},CONTROLLER:PLAINTEXT", map.value));
+        }
+    }
+    let ids = (101..).filter(|id| cluster.brokers.iter().all(|broker| broker.id() != Some(*id)));
+    for (id, (name, host)) in ids.zip(places) {
+        let mut node = Broker { host: host.clone(), ..Broker::new(name, Platform::KRAFT.version) };
+        // Controllers decide by their own defaults for topics and elections.
+        let shared = cluster.brokers.iter().take(1).flat_map(|broker| &broker.properties);
+        node.properties.extend(shared.filter(|line| !is_key_of_one_node(&line.key)).cloned());
+        set(&mut node, "node.id", &id.to_string());
+        set(&mut node, "process.roles", "controller");
+        set(&mut node, "listeners", &format!("CONTROLLER://{host}:9093"));
+        set(&mut node, "log.dirs", "/kafka");
+        cluster.controllers.push(node);
+    }
+    // Any distinct directory ids will do, other than the hundred that Kafka reserves.
+    let voter = |(number, node): (u128, &Broker)| {
+        let directory_id = Uuid(number.wrapping_mul(0x1e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
+        (BrokerId(node.id().unwrap_or(-1)), format!("{}:9093", node.host), directory_id)
+    };
+    let all: Vec<_> = (1..).zip(cluster.all_controllers()).map(voter).collect();
+    let addresses: Vec<_> = all.iter().map(|(_, address, _)| address.as_str()).collect();
+    let entries: Vec<_> = all.iter().map(|(id, address, _)| format!("{id}@{address}")).collect();
+    for (index, node) in cluster.controllers.iter_mut().chain(&mut cluster.brokers).enumerate() {
+        node.preset = Platform::KRAFT.version;
+        set(node, "controller.listener.names", "CONTROLLER");
+        if layout.is_dynamic {
+            set(node, "controller.quorum.bootstrap.servers", &addresses.join(","));
+            if index < voters {
+                node.format.initial_controllers = InitialControllers::List(all[..voters].to_vec());
+            }
+        } else {
+            set(node, "controller.quorum.voters", &entries.join(","));
+        }
+    }
+}
+
+fn is_only_for_zookeeper(key: &str) -> bool {
+    ["zookeeper.", "broker.id", "reserved.broker.", "control.plane."]
+        .iter()
+        .any(|start| key.starts_with(start))
+}
+
+fn is_only_for_kraft(key: &str) -> bool {
+    ["process.roles", "node.id", "controller.quorum.", "controller.listener.", "metadata."]
+        .iter()
+        .any(|start| key.starts_with(start))
+}
+
+/// Moves an imported cluster to a platform. If that has the other kind of quorum, each ZooKeeper
+/// server becomes a dedicated controller or each controller a ZooKeeper server: on the same
+/// machine, with default timeouts, and within reach of all brokers.
+pub fn move_to(cluster: &mut Cluster, platform: Platform) {
+    for broker in &mut cluster.brokers {
+        let versions = ["inter.broker.protocol.version", "log.message.format.version"];
+        broker.properties.retain(|line| !versions.contains(&line.key.as_str()));
+    }
+    if cluster.is_kraft() == platform.is_kraft {
+        return;
+    }
+    let servers = cluster.zookeepers.iter().map(|node| (node.name.clone(), node.host.clone()));
+    let others = cluster.all_controllers().map(|node| (node.name.clone(), node.host.clone()));
+    let mut places: Vec<Placement> = servers.chain(others).collect();
+    for host in
+        cluster.hosts.iter_mut().filter(|it| it.networks.iter().all(|on| on.name != NETWORK))
+    {
+        host.networks.push(Network { name: NETWORK.to_owned(), aliases: Vec::new() });
+    }
+    for (number, (name, host)) in (1..).zip(&mut places) {
+        if cluster.brokers.iter().any(|broker| broker.name == *name) {
+            *name = format!("zk-{number}");
+        }
+        let machine = cluster.machine_of(host).to_owned();
+        *host = format!("quorum-{number}");
+        add_host(cluster, host, Some(machine));
+    }
+    (cluster.zookeepers, cluster.controllers, cluster.connect_string) = Default::default();
+    if platform.is_kraft {
+        return add_controllers(cluster, &places, places.len(), ControllerLayout::default());
+    }
+    cluster.zookeepers = zookeepers(&places, ServerLists::Correct, Preset::default());
+    cluster.connect_string = connect_string(cluster);
+    for broker in &mut cluster.brokers {
+        let id = broker.id().unwrap_or(-1).to_string();
+        let names = broker.property("controller.listener.names");
+        let names = names.map(|line| line.value.to_uppercase()).unwrap_or_default();
+        let is_for_clients = |listener: &&str| {
+            let listener = listener.trim().to_uppercase();
+            names.split(',').all(|name| !listener.starts_with(&format!("{}:", name.trim())))
+        };
+        let lines = &mut broker.properties;
+        lines.retain(|line| !is_only_for_kraft(&line.key));
+        for line in lines.iter_mut().filter(|line| line.key.ends_with("listeners")) {
+            line.value = line.value.split(',').filter(is_for_clients).collect::<Vec<_>>().join(",");
+        }
+        let from = "platform of the scenario";
+        set_property(lines, "broker.id", &id, from);
+        set_property(lines, "broker.id.generation.enable", "false", from);
+        set_property(lines, "zookeeper.connect", &cluster.connect_string, from);
+    }
+}

@@ -1,0 +1,68 @@
+//! What the deployment knows about KRaft nodes beyond their processes: the quorum that is observed,
+//! and what an operator does to a node's storage before it starts.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use broker::config::KafkaConfig;
+use kraft::raft::{InitialControllers, StorageFormat};
+use machine::{Duration, SortedMap};
+use sim::world::{HostId, NodeId};
+
+/// Shared with the function that creates the processes of a node.
+pub(super) type SharedFormat = Rc<RefCell<StorageFormat>>;
+
+#[derive(Default)]
+pub(crate) struct KRaftNodes {
+    /// Each node's format, and its address if it is a controller.
+    nodes: SortedMap<NodeId, (SharedFormat, Option<String>)>,
+    /// The hosts and ports of the controllers of the observed quorum.
+    observed_quorum: Vec<(HostId, u16)>,
+    /// The longest `broker.session.timeout.ms` of the controllers.
+    pub session_timeout: Duration,
+}
+
+impl KRaftNodes {
+    /// Whether a node is in the observed quorum: that of the first node that reaches a controller.
+    /// `resolve` returns what is behind an address, as seen from this node.
+    pub(super) fn observe(
+        &mut self,
+        config: &KafkaConfig,
+        resolve: &dyn Fn(&str) -> Option<(HostId, u16)>,
+    ) -> bool {
+        let voters = config.quorum.voters.iter().map(|(_, address)| address);
+        let addresses = voters.chain(&config.quorum.bootstrap_servers);
+        let found: Vec<_> = addresses.filter_map(|address| resolve(address)).collect();
+        let known = &mut self.observed_quorum;
+        if !known.is_empty() && !found.is_empty() && !found.iter().any(|it| known.contains(it)) {
+            return false;
+        }
+        known.extend(found);
+        if config.roles.is_some_and(|roles| roles.controller) {
+            self.session_timeout = self.session_timeout.max(config.broker_session_timeout);
+        }
+        true
+    }
+
+    pub(super) fn add(&mut self, node: NodeId, format: SharedFormat, address: Option<String>) {
+        self.nodes.insert(node, (format, address));
+    }
+
+    pub(super) fn controller_address(&self, node: NodeId) -> Option<&String> {
+        self.nodes.get(&node)?.1.as_ref()
+    }
+
+    /// A new disk is formatted with `--no-initial-controllers`, as Kafka's documentation says.
+    pub(super) fn disk_replaced(&self, node: NodeId) {
+        if let Some((format, _)) = self.nodes.get(&node) {
+            format.borrow_mut().initial_controllers = InitialControllers::None;
+        }
+    }
+
+    /// The next process of this controller makes itself the only voter.
+    pub fn force_standalone(&self, node: NodeId) {
+        if let Some((format, Some(_))) = self.nodes.get(&node) {
+            format.borrow_mut().force_standalone = true;
+        }
+    }
+}
