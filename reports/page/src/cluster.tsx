@@ -191,11 +191,13 @@ function Picture({ report, hands, width }: ClusterProps & { width: number }) {
   );
   const isCut = (from: Node, to: Node) =>
     cuts.some((cut) => cut.from === from.host && cut.to === to.host);
+  // A combined node has two cards, and its links end at that of the broker.
+  const linked = [...new Map(all.map((node) => [node.id, node])).values()];
   // A selected node shows all of its own links, and no others.
-  const selected = all.find((node) => node.id === hands?.selected);
+  const selected = linked.find((node) => node.id === hands?.selected);
   const links = selected ? [] : lines.filter(({ from, to }) => !isCut(from, to));
-  for (const from of selected ? [selected] : all) {
-    for (const to of all.filter((node) => node.host !== from.host)) {
+  for (const from of selected ? [selected] : linked) {
+    for (const to of linked.filter((node) => node.host !== from.host)) {
       const isOneWay = selected !== undefined || !isCut(to, from);
       if (isCut(from, to) ? isOneWay || from.host < to.host : selected) {
         links.push({ from, to, look: isCut(from, to) ? "cut" : "", hasArrow: isOneWay });
@@ -219,7 +221,7 @@ function Picture({ report, hands, width }: ClusterProps & { width: number }) {
         </text>
       ))}
       {all.map((node) => (
-        <Card key={node.id} {...node} hands={hands} />
+        <Card key={`${node.id} ${node.broker}`} {...node} hands={hands} />
       ))}
     </svg>
   );

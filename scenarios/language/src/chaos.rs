@@ -51,7 +51,7 @@ pub enum ChaosFault {
     FailDisk,
     ClockJump,
     ClockDrift,
-    /// Separates a broker from ZooKeeper for longer than its session timeout.
+    /// Separates a broker from ZooKeeper or the controllers for longer than its session timeout.
     ExpireSession,
     ElectLeaders,
     AlterConfig,
@@ -66,11 +66,13 @@ pub enum ChaosFault {
     LyingFsync,
     BitRot,
     CorruptPacket,
+    /// Adds and removes voters, if the KRaft quorum is dynamic.
+    ChangeVoters,
 }
 
 impl ChaosFault {
     /// All kinds with their keywords.
-    pub const ALL: [(&str, Self); 26] = [
+    pub const ALL: [(&str, Self); 27] = [
         ("kill", Self::Kill),
         ("stop", Self::Stop),
         ("power-loss", Self::PowerLoss),
@@ -97,6 +99,7 @@ impl ChaosFault {
         ("lying-fsync", Self::LyingFsync),
         ("bit-rot", Self::BitRot),
         ("corrupt-packet", Self::CorruptPacket),
+        ("change-voters", Self::ChangeVoters),
     ];
 
     /// Whether Kafka and ZooKeeper may lose acknowledged data by it. Such faults are only injected

@@ -56,10 +56,12 @@ const HARMLESS: [&str; 6] = [
 /// What differs from the default behaviour, as in the `[cluster]` table of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Defect {
-    /// `kafka-mechanisms` or `zookeeper-mechanisms`
+    /// `kafka-mechanisms`, `kraft-mechanisms` or `zookeeper-mechanisms`
     table: &'static str,
     key: String,
     word: String,
+    /// Whether it is tried on KRaft clusters: it is in their code, or its scenario has one.
+    is_on_kraft: bool,
 }
 
 /// A seed that catches a defect, and the checks that fail.
@@ -76,22 +78,37 @@ struct Detection {
 type Detections = BTreeMap<String, Detection>;
 
 impl Defect {
+    fn new(table: &'static str, key: String, word: String) -> Self {
+        let defect = Self { table, key, word, is_on_kraft: false };
+        let has_controllers = |name: &String| {
+            let text = fs::read_to_string(root().join(format!("scenarios/failing/{name}.toml")));
+            text.is_ok_and(|text| parse(&text).1.is_kraft())
+        };
+        Self {
+            is_on_kraft: table == "kraft-mechanisms"
+                || scripted(&defect).first().is_some_and(has_controllers),
+            ..defect
+        }
+    }
+
     fn all() -> Vec<Self> {
         let kafka = deviations::<broker::mechanism::Mechanisms>();
         let zookeeper = deviations::<zookeeper::mechanism::Mechanisms>();
         let in_table = |table, all: Vec<(String, Vec<String>)>| {
             all.into_iter().flat_map(move |(key, words)| {
-                words.into_iter().map(move |word| Self { table, key: key.clone(), word })
+                words.into_iter().map(move |word| Self::new(table, key.clone(), word))
             })
         };
         let kafka = in_table("kafka-mechanisms", kafka);
-        let all = kafka.chain(in_table("zookeeper-mechanisms", zookeeper));
+        let all = kafka
+            .chain(in_table("zookeeper-mechanisms", zookeeper))
+            .chain(in_table("kraft-mechanisms", deviations::<kraft::mechanism::Mechanisms>()));
         all.filter(|defect| !HARMLESS.contains(&&*defect.name())).collect()
     }
 
     /// `kafka-mechanisms.truncation = by-high-watermark`
     fn name(&self) -> String {
-        let Self { table, key, word } = self;
+        let Self { table, key, word, .. } = self;
         let table = table.trim_end_matches("-mechanisms");
         if key == INJECTED {
             format!("{table}: {word}")
@@ -109,6 +126,7 @@ impl Defect {
     fn description(&self) -> String {
         let source = match self.table {
             "kafka-mechanisms" => include_str!("../../../broker/server/src/mechanism.rs"),
+            "kraft-mechanisms" => include_str!("../../../coordinator/kraft/src/mechanism.rs"),
             _ => include_str!("../../../coordinator/zookeeper/src/mechanism.rs"),
         };
         let field = format!("pub {}: ", self.key.replace('-', "_"));
@@ -134,7 +152,7 @@ impl Defect {
 /// The random scenario of a seed, with one defect or with several injected ones.
 fn draw(seed: u64, defects: &[&Defect]) -> (ScenarioFile, Cluster) {
     let mut words: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for Defect { table, key, word } in defects {
+    for Defect { table, key, word, .. } in defects {
         words.entry((table, key)).or_default().push(word);
     }
     let mut lines = String::from("[cluster]\n");
@@ -142,8 +160,16 @@ fn draw(seed: u64, defects: &[&Defect]) -> (ScenarioFile, Cluster) {
         let value = if key == INJECTED { format!("{words:?}") } else { format!("{:?}", words[0]) };
         let _ = writeln!(lines, "{table} = {{ {key} = {value} }}");
     }
-    let (drawn, _) = ChaosSource::Default.draw(seed).expect("the default needs no files");
-    parse(&drawn.source.replacen("[cluster]\n", &lines, 1))
+    parse(&draw_without(seed, defects).0.source.replacen("[cluster]\n", &lines, 1))
+}
+
+/// The same scenario without the defects, which all belong to one kind of cluster.
+fn draw_without(seed: u64, defects: &[&Defect]) -> (ScenarioFile, Cluster) {
+    let source = match defects[0].is_on_kraft {
+        true => ChaosSource::Platform(rehearsal::Platform::KRAFT),
+        false => ChaosSource::Default,
+    };
+    source.draw(seed).expect("the default needs no files")
 }
 
 fn parse(source: &str) -> (ScenarioFile, Cluster) {
@@ -168,7 +194,7 @@ fn run((scenario, cluster): (ScenarioFile, Cluster), seed: u64) -> BTreeSet<Stri
 /// Those of the defects that this seed catches.
 fn detect(seed: u64, defects: &[&Defect]) -> Detections {
     let checks = failed_checks(seed, defects);
-    if checks.is_empty() || !failed_checks(seed, &[]).is_empty() {
+    if checks.is_empty() || !run(draw_without(seed, defects), seed).is_empty() {
         return Detections::new();
     }
     isolate(seed, defects, checks)
@@ -230,7 +256,8 @@ fn search(
     in_parallel(seeds, |seed| {
         let left = rare.iter().copied().filter(|defect| !lock().contains_key(&defect.name()));
         let (injected, mechanisms): (Vec<_>, Vec<_>) = left.partition(|one| one.key == INJECTED);
-        for group in mechanisms.chunks(1).chain([&injected[..]]).filter(|it| !it.is_empty()) {
+        let (kraft, others): (Vec<_>, Vec<_>) = injected.into_iter().partition(|it| it.is_on_kraft);
+        for group in mechanisms.chunks(1).chain([&others[..], &kraft]).filter(|it| !it.is_empty()) {
             add(detect(seed, group));
         }
     });
@@ -287,6 +314,7 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
     let mut text = String::from(
         "# Defects, and which check catches them\n\n\
          Each defect is injected into a default cluster with random faults (`rehearsal sweep`).\n\
+         Those of KRaft get one with `--platform kafka-4.1-kraft`.\n\
          Seeds are tried from 1 on, so the seed says how many runs it took, at most. Historical\n\
          behaviours are those of released versions ([HISTORY.md](HISTORY.md)); those that have a\n\
          scenario are tried with five seeds only. All other defects never existed.\n\n\

@@ -8,10 +8,10 @@ use scenario::chaos::ChaosFault;
 
 use super::{FIRST_FAULT_AT, Swarm};
 use crate::build::{
-    Step, add_partitions, alter_config, bit_rot, clock_drift, clock_jump, corrupt_packet,
-    create_topic, cut, delete_topic, elect_leaders, fail_disk, full_disk, isolate, kill, latency,
-    loss, lying_fsync, pause, power_loss, reassign_partitions, slow_fsync, stall_disk, stop,
-    torn_tail, wipe,
+    Step, add_partitions, add_voter, alter_config, bit_rot, clock_drift, clock_jump,
+    corrupt_packet, create_topic, cut, delete_topic, elect_leaders, fail_disk, full_disk, isolate,
+    kill, latency, loss, lying_fsync, pause, power_loss, reassign_partitions, remove_voter,
+    slow_fsync, stall_disk, stop, torn_tail, wipe,
 };
 
 /// A step of the random timeline, and the keyword of its fault.
@@ -111,7 +111,8 @@ impl<'a> FaultGenerator<'a> {
         ];
         if rng.random_ratio(1, 2) {
             let rest = self.healed_at.saturating_sub(later).to_string();
-            steps.push(cut("victims(held-up)", "zk.servers").at(later.to_string()).lasting(rest));
+            let quorum = if self.cluster.is_kraft() { "controllers" } else { "zk.servers" };
+            steps.push(cut("victims(held-up)", quorum).at(later.to_string()).lasting(rest));
         }
         steps
     }
@@ -233,6 +234,21 @@ impl<'a> FaultGenerator<'a> {
                 let ppm = rng.between(100, 200_000) as i32;
                 lasting(clock_drift(node).ppm(if rng.random_ratio(1, 2) { ppm } else { -ppm }))
             }
+            ChaosFault::ChangeVoters => {
+                let controllers = remaining(servers).map(String::as_str).collect::<Vec<_>>();
+                let one = rng.choose(&controllers).copied().unwrap_or(node);
+                let add = || add_voter("any 1 of controller.observers");
+                let (first, second) = match rng.below(4) {
+                    0 => (add(), add()),
+                    1 => (add(), remove_voter(one)),
+                    2 => (remove_voter("controller.leader"), add()),
+                    _ => (remove_voter(one), add_voter(one)),
+                };
+                return vec![timed(first), second.at((at + lasts).to_string())];
+            }
+            ChaosFault::ExpireSession | ChaosFault::ElectLeaders if brokers.is_empty() => {
+                return Vec::new();
+            }
             ChaosFault::ExpireSession => {
                 let others = remaining(if is_broker { servers } else { brokers });
                 let others = others.map(String::as_str).collect::<Vec<_>>().join(", ");
@@ -285,7 +301,11 @@ impl<'a> FaultGenerator<'a> {
             ChaosFault::Wipe => timed(wipe(node)),
             ChaosFault::LyingFsync => lasting(lying_fsync(node)),
             ChaosFault::BitRot => {
-                timed(bit_rot(node).path(if is_broker { ".log" } else { "log." }))
+                timed(bit_rot(node).path(if is_broker || self.cluster.is_kraft() {
+                    ".log"
+                } else {
+                    "log."
+                }))
             }
             ChaosFault::CorruptPacket => timed(corrupt_packet(node, other)),
         }]

@@ -19,10 +19,11 @@ use cluster::Cluster;
 use machine::{Duration, Rng, RngKey, SortedSet};
 use scenario::chaos::{ChaosFault, ChaosSection};
 use scenario::client::Acks;
+use scenario::cluster_section::ServerSource;
 use scenario::{ScenarioFile, ScenarioNames};
 
 use crate::build::{self, Builder, Table, restart};
-use crate::{ScenarioError, TargetCluster};
+use crate::{Platform, ScenarioError, TargetCluster};
 use faults::FaultGenerator;
 use workload::default_scenario;
 
@@ -44,9 +45,11 @@ pub enum ChaosSource {
     /// The cluster and the clients of a scenario.
     Scenario(Box<ScenarioFile>, Box<Cluster>),
     /// The cluster that these files describe, with clients that the seed draws.
-    Files(Vec<String>, Box<Cluster>),
+    Files(Vec<String>, Box<Cluster>, Option<Platform>),
     /// Three ZooKeeper servers and three brokers, with clients that the seed draws.
     Default,
+    /// The same on this platform. On KRaft the seed also draws the kind and size of the quorum.
+    Platform(Platform),
 }
 
 impl ChaosSource {
@@ -57,14 +60,15 @@ impl ChaosSource {
     pub fn draw(&self, seed: u64) -> Result<(ScenarioFile, Cluster), ScenarioError> {
         let (base, cluster) = match self {
             Self::Scenario(base, cluster) => (base.clone(), cluster.clone()),
-            Self::Files(files, imported) => {
-                let text = default_scenario(files, Some(imported), seed);
+            Self::Files(files, imported, platform) => {
+                let text = default_scenario(files, Some(imported), *platform, seed);
                 let base = scenario::parse(&text, "chaos")?;
                 let cluster = TargetCluster::Cluster(imported.clone()).resolve(&base)?;
                 (Box::new(base), Box::new(cluster))
             }
-            Self::Default => {
-                let base = scenario::parse(&default_scenario(&[], None, seed), "chaos")?;
+            Self::Default | Self::Platform(_) => {
+                let platform = if let Self::Platform(it) = self { Some(*it) } else { None };
+                let base = scenario::parse(&default_scenario(&[], None, platform, seed), "chaos")?;
                 let cluster = TargetCluster::FromScenario.resolve(&base)?;
                 (Box::new(base), Box::new(cluster))
             }
@@ -77,11 +81,20 @@ impl ChaosSource {
 }
 
 fn draw_text(base: &ScenarioFile, cluster: &Cluster, seed: u64) -> String {
-    let section = base.chaos.clone().unwrap_or_default();
+    let mut section = base.chaos.clone().unwrap_or_default();
+    let is_static =
+        cluster.all_controllers().all(|it| !it.list("controller.quorum.voters").is_empty());
+    if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
+        section.faults.retain(|fault| *fault != ChaosFault::ChangeVoters);
+    }
     let names = ScenarioNames::new(base, cluster);
     let healed_at = FIRST_FAULT_AT + section.lasts;
     let swarm = Swarm::new(base, &section, &names, seed);
-    let lost = swarm.draw_lost_nodes(&names);
+    let voters = match base.cluster_section.source {
+        ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
+        _ => names.servers.len(),
+    };
+    let lost = swarm.draw_lost_nodes(&names, voters);
     let generator = FaultGenerator::new(&swarm, &names, cluster, healed_at);
     let faults = generator.draw(&lost);
     let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
@@ -94,7 +107,7 @@ fn draw_text(base: &ScenarioFile, cluster: &Cluster, seed: u64) -> String {
     for fault in faults {
         scenario = scenario.step(fault.step);
     }
-    let nodes = names.servers.iter().chain(&names.brokers).filter(|node| !lost.contains(node));
+    let nodes = names.cluster_nodes().filter(|node| !lost.contains(node));
     let nodes = nodes.cloned().collect::<Vec<_>>().join(", ");
     let restarted = restart(&nodes).id("restarted").every(RESTART_INTERVAL.to_string());
     scenario = scenario
@@ -170,7 +183,7 @@ impl Swarm {
         let rng = |purpose| stream(seed, purpose);
         let faults = subset(&mut rng("kinds"), &section.faults);
         let selected = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes));
-        let all = || names.servers.iter().chain(&names.brokers).cloned().collect();
+        let all = || names.cluster_nodes().cloned().collect();
         let mut nodes: Vec<String> = selected.unwrap_or_else(all);
         let mut nodes_rng = rng("nodes");
         // Repeated faults on the same few nodes reach states that spread ones do not.
@@ -209,21 +222,23 @@ impl Swarm {
     }
 
     /// Nodes that are lost for good: in one of three seeds some, but never a majority of the
-    /// ZooKeeper servers, nor all brokers.
-    fn draw_lost_nodes(&self, names: &ScenarioNames) -> Vec<String> {
+    /// initial voters, nor all brokers.
+    fn draw_lost_nodes(&self, names: &ScenarioNames, voters: usize) -> Vec<String> {
         let mut rng = stream(self.seed, "lost");
         if !rng.random_ratio(1, 3) {
             return Vec::new();
         }
-        let servers_max = names.servers.len().saturating_sub(1) / 2;
+        let servers_max = voters.saturating_sub(1) / 2;
         let brokers_max = names.brokers.len().saturating_sub(1);
         let mut candidates = self.nodes.clone();
         rng.shuffle(&mut candidates);
         let mut lost: Vec<String> = Vec::new();
         for node in candidates.into_iter().take(rng.between(1, 2) as usize) {
-            let group = if names.servers.contains(&node) { &names.servers } else { &names.brokers };
-            let max = if names.servers.contains(&node) { servers_max } else { brokers_max };
-            if lost.iter().filter(|one| group.contains(one)).count() < max {
+            let has_room = |group: &[String], max| {
+                !group.contains(&node)
+                    || lost.iter().filter(|one| group.contains(one)).count() < max
+            };
+            if has_room(&names.servers, servers_max) && has_room(&names.brokers, brokers_max) {
                 lost.push(node);
             }
         }

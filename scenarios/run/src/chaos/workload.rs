@@ -4,16 +4,23 @@ use cluster::Cluster;
 use machine::Rng;
 
 use super::stream;
+use crate::Platform;
 use crate::build::{
     self, Builder, Client, client, cluster, consume, lock, multi, produce, read, sequence, topic,
     watch, write,
 };
 
 /// A scenario for random faults, with clients that `seed` draws: on the cluster of these files, or
-/// on three ZooKeeper servers and three brokers.
+/// on three brokers with three ZooKeeper servers or with KRaft controllers.
 ///
 /// `imported` is the cluster that the files describe.
-pub fn default_scenario(files: &[String], imported: Option<&Cluster>, seed: u64) -> String {
+pub fn default_scenario(
+    files: &[String],
+    imported: Option<&Cluster>,
+    platform: Option<Platform>,
+    seed: u64,
+) -> String {
+    let is_kraft = platform.map_or(imported.is_some_and(Cluster::is_kraft), |it| it.is_kraft);
     let mut scenario = Builder::new("chaos").duration("60s");
     let mut topics: Vec<String> = Vec::new();
     let mut rng = stream(seed, "cluster");
@@ -21,8 +28,18 @@ pub fn default_scenario(files: &[String], imported: Option<&Cluster>, seed: u64)
     if let Some(imported) = imported {
         section = section.from(files.to_vec());
         topics.extend(imported.topics.iter().map(|topic| topic.name.clone()));
+        if let Some(platform) = platform {
+            section = section.with("platform", platform.to_string());
+        }
     } else {
-        section = with_settings(section.zookeepers(3u32).brokers(3u32), &mut rng);
+        section = match is_kraft {
+            true => with_controllers(section, &mut stream(seed, "quorum")),
+            false => section.zookeepers(3u32).brokers(3u32),
+        };
+        if let Some(platform) = platform {
+            section = section.kafka_version(platform.version.name());
+        }
+        section = with_settings(section, is_kraft, &mut rng);
     }
     let brokers = imported.map_or(3, |cluster| cluster.brokers.len());
     if topics.is_empty() && brokers > 0 {
@@ -65,16 +82,59 @@ pub fn default_scenario(files: &[String], imported: Option<&Cluster>, seed: u64)
     for client in kafka_clients(&mut stream(seed, "kafka-clients"), &topics) {
         scenario = scenario.client(client);
     }
-    for client in zookeeper_clients(&mut stream(seed, "zookeeper-clients")) {
-        scenario = scenario.client(client);
+    if !is_kraft {
+        for client in zookeeper_clients(&mut stream(seed, "zookeeper-clients")) {
+            scenario = scenario.client(client);
+        }
     }
     scenario.to_toml()
 }
 
+/// One, three or five voters: dedicated or combined, static or dynamic. Some seeds have short
+/// timeouts, and some a metadata log so short that nodes need snapshots to catch up.
+fn with_controllers(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+    let mut controllers: u32 = [1, 3, 3, 3, 3, 5][rng.below(6) as usize];
+    section = section.controllers(controllers);
+    if rng.random_ratio(1, 2) {
+        let spares = rng.below(3) as u32;
+        section = section.voters("dynamic").spare_controllers(spares);
+        controllers += spares;
+    }
+    section = match rng.random_ratio(1, 3) {
+        true => section.combined(true).brokers(controllers.max(3)),
+        false => section.brokers(3u32),
+    };
+    // Settings that go together, each with its smallest and its largest value.
+    let groups: [&[(&str, u64, u64)]; 4] = [
+        &[
+            ("broker.heartbeat.interval.ms", 500, 1_000),
+            ("broker.session.timeout.ms", 2_500, 6_000),
+        ],
+        &[
+            ("controller.quorum.election.timeout.ms", 200, 1_500),
+            ("controller.quorum.fetch.timeout.ms", 1_000, 4_000),
+        ],
+        &[("controller.quorum.append.linger.ms", 0, 100)],
+        &[
+            ("metadata.log.max.record.bytes.between.snapshots", 500, 5_000),
+            ("metadata.log.segment.ms", 1_000, 10_000),
+            ("metadata.max.retention.bytes", 1, 3_000),
+        ],
+    ];
+    for group in groups {
+        if rng.random_ratio(1, 2) {
+            for (key, min, max) in group {
+                section = section.kafka_config(key, rng.between(*min, *max) as u32);
+            }
+        }
+    }
+    section
+}
+
 /// Settings that let more happen in half a minute: short timeouts, frequent checkpoints, checks of
 /// the preferred leaders, retention. A quarter of the seeds keep the defaults.
-fn with_settings(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
-    if rng.random_ratio(1, 3) {
+fn with_settings(mut section: build::Cluster, is_kraft: bool, rng: &mut Rng) -> build::Cluster {
+    if !is_kraft && rng.random_ratio(1, 3) {
         section = section.zookeeper_config("snapCount", rng.between(20, 200) as u32);
     }
     if rng.random_ratio(1, 4) {
@@ -92,7 +152,7 @@ fn with_settings(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
         ("replica.high.watermark.checkpoint.interval.ms", 500, 10),
     ];
     for (key, smallest, factor) in settings {
-        if rng.random_ratio(3, 4) {
+        if !(is_kraft && key.starts_with("zookeeper.")) && rng.random_ratio(3, 4) {
             let value = rng.between(smallest, smallest * factor);
             section = section.kafka_config(key, value as u32);
         }
@@ -100,7 +160,7 @@ fn with_settings(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
     if rng.random_ratio(1, 8) {
         section = section.kafka_config("log.flush.interval.messages", 1u32);
     }
-    if rng.random_ratio(1, 2) {
+    if !is_kraft && rng.random_ratio(1, 2) {
         section = section.zookeeper_config("tickTime", rng.between(500, 2_000) as u32);
     }
     section

@@ -369,8 +369,8 @@ impl Deployment {
             Ok((config, _)) => config.id,
             Err(_) => broker.id().map_or(BrokerId::NONE, BrokerId),
         };
-        let raft_config =
-            config.as_ref().ok().filter(|_| broker.is_kraft()).map(|it| it.0.raft_config());
+        let kraft_config =
+            config.as_ref().ok().filter(|_| broker.is_kraft()).map(|it| it.0.clone());
         let format = SharedFormat::new(broker.format.clone().into());
         let is_startable = config.is_ok();
         let log_dir =
@@ -393,7 +393,11 @@ impl Deployment {
                 Err(why) => Node::FailsToStart(why.clone()),
             }
         });
-        if let Some(config) = raft_config {
+        if let Some(config) = kraft_config {
+            if is_observed && broker.is_controller() {
+                self.global_state.kafka.add_controller(node, name, &config);
+            }
+            let config = config.raft_config();
             if is_observed {
                 self.global_state.raft.add_node(node, &config);
             }

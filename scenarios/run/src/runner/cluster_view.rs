@@ -335,7 +335,7 @@ impl ClusterQuery for ClusterView<'_> {
 /// The leader of the KRaft quorum, once its controller has become active.
 pub(super) fn active_controller(state: &GlobalState, world: &World<Node>) -> Option<NodeId> {
     let leader = state.raft.leader(&SimWorldQuery(world))?;
-    (state.raft.replica(leader)?.id == state.kafka.controller()?).then_some(leader)
+    state.kafka.controller_node().filter(|node| *node == leader)
 }
 
 fn number(offset: Offset) -> u64 {

@@ -15,6 +15,7 @@ use scenario::plan::Plan;
 
 use super::cluster_view::ClusterView;
 use super::outages::OutageTracker;
+use crate::deploy::Deployment;
 
 /// Everything must have worked for this time.
 const STABLE_TIME: Duration = Duration::from_secs(2);
@@ -111,15 +112,15 @@ impl RecoveryStatus {
         }
         let is_back = |node: &String| nodes.contains(node);
         if view.plan.is_kraft {
-            let (back, all) =
-                (view.voters().filter(|one| is_back(one)).count(), view.voters().count());
-            if 2 * back <= all && all > 0 {
-                status.excused.push(format!("{back} of {all} voters are no majority"));
-                return status;
+            let Deployment { global_state, world, .. } = view.deployment;
+            if let Some(why) = view.why_no_controller() {
+                let takes_part = |node| nodes.contains(world.name_of(node));
+                if let Some(obstacle) = global_state.raft.election_obstacle(&takes_part) {
+                    status.excused.push(format!("no active controller: {obstacle}"));
+                    return status;
+                }
+                status.broken.push(format!("no active controller: {why}"));
             }
-            status
-                .broken
-                .extend(view.why_no_controller().map(|why| format!("no active controller: {why}")));
         } else if view.leader().is_none() && view.plan.servers.len() > 1 {
             let back = view.plan.servers.iter().filter(|server| is_back(server)).count();
             if 2 * back <= view.plan.servers.len() {

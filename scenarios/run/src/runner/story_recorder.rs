@@ -405,7 +405,9 @@ impl StoryRecorder {
         if !has_process {
             known.connected.set(at, false);
         }
-        known.controller_epoch.set(at, broker.controller_epoch.map(|epoch| epoch.0));
+        known
+            .controller_epoch
+            .set(at, state.kafka.active_epoch_on(broker.node).map(|epoch| epoch.0));
     }
 
     /// Who is registered in ZooKeeper or unfenced, and who is the controller.

@@ -91,7 +91,7 @@ fn broker_table(deployment: &Deployment) -> Table {
         // If two brokers have the same id, the registered one is shown.
         let counts = kafka.node_of(id) == Some(*node);
         let is_serving = known.is_some_and(|broker| broker.is_serving);
-        let is_controller = known.is_some_and(|broker| broker.controller_epoch.is_some());
+        let is_controller = kafka.active_epoch_on(*node).is_some();
         let state = match (world.is_up(*node), world.exit_of(*node)) {
             (true, _) if known.is_none() => "in another cluster".to_owned(),
             (true, _) if !is_serving => "starting".to_owned(),
