@@ -83,7 +83,7 @@ impl ChaosSource {
 fn draw_text(base: &ScenarioFile, cluster: &Cluster, seed: u64) -> String {
     let mut section = base.chaos.clone().unwrap_or_default();
     let is_static =
-        cluster.all_controllers().all(|it| !it.list("controller.quorum.voters").is_empty());
+        cluster.all_controllers().all(|it| it.list("controller.quorum.voters").next().is_some());
     if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
         section.faults.retain(|fault| *fault != ChaosFault::ChangeVoters);
     }
