@@ -5,5 +5,6 @@ mod determinism;
 mod failing_scenarios;
 mod foreign_zookeeper_client;
 mod measured;
+mod raft_simulation;
 mod tidy;
 mod wrong_cluster_files;

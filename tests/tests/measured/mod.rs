@@ -17,6 +17,7 @@ mod leader_failure;
 mod leadership_moves;
 mod log_files;
 mod measured_run;
+mod quorum_failover;
 mod recorded_values;
 mod znodes;
 mod zookeeper_failure;
