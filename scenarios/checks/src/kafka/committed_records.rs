@@ -111,6 +111,10 @@ impl Check for IsrCompleteness {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         let Some((at, to, _)) = committed_up_to(change, kafka) else { return };
+        // The ISR is then an older one.
+        if cx.state.raft.has_lost_metadata() {
+            return;
+        }
         let partition = kafka.partition(at.partition);
         let is_assigned = |key: &&_| partition.assigned_replicas.contains(&kafka.broker(**key).id);
         for member in partition.isr.iter().chain(partition.elr.iter().filter(is_assigned)) {
