@@ -9,11 +9,12 @@ mod command;
 pub mod metadata_quorum_command;
 mod output;
 
-use kafka_wire::Response;
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::{Api, Response};
 use machine::{Duration, Input, Instant};
 
+use crate::errors::retry_backoff;
 use crate::event::{AdminCommandResult, KafkaClientEvent};
 use crate::metadata::Metadata;
 use crate::network_client::{NetworkClient, NetworkClientConfig, NetworkEvent};
@@ -77,7 +78,7 @@ impl AdminTool {
             request_timeout,
             in_flight_max: 1,
         };
-        let metadata = Metadata::new(None, &client.bootstrap, RETRY_BACKOFF, METADATA_AGE_MAX);
+        let metadata = Metadata::new(None, client, RETRY_BACKOFF, METADATA_AGE_MAX);
         cx.emit(KafkaClientEvent::AdminCommandStarted {
             id: config.step_id.clone(),
             summary: command::summary(&config.command).into(),
@@ -176,7 +177,8 @@ impl AdminTool {
         call.in_flight = None;
         call.has_node = false;
         call.attempts += 1;
-        call.backoff_until = Some(cx.now() + RETRY_BACKOFF);
+        call.backoff_until =
+            Some(cx.now() + retry_backoff(RETRY_BACKOFF, call.attempts, self.preset));
         if self.preset == Preset::V2_3 && call.attempts > 5 {
             self.fail_call(error, cx);
         }
@@ -188,6 +190,9 @@ impl AdminTool {
         let Some(call) = &self.call else { return };
         let error = match self.preset {
             Preset::V2_3 => last,
+            preset if preset >= Preset::V3_9 && call.in_flight.is_none() => {
+                last.in_call(self.command.call_name(call.call))
+            }
             _ => {
                 let (name, deadline) = (self.command.call_name(call.call), call.deadline_ms);
                 let (now, attempts) = (cx.wall_time().as_millis(), call.attempts);
@@ -243,7 +248,8 @@ impl AdminTool {
         if self.client.is_ready(node, cx) {
             let remaining = call.deadline.duration_since(cx.now()).as_millis();
             let timeout_ms = i32::try_from(remaining).unwrap_or(i32::MAX);
-            let request = self.command.request(call.call, timeout_ms);
+            let knows_elr = self.client.supports(node, Api::DescribeTopicPartitions);
+            let request = self.command.request(call.call, timeout_ms, knows_elr);
             call.in_flight = Some((node, self.client.send(node, &request, Some(()), cx)));
         }
     }

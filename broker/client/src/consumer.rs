@@ -114,7 +114,7 @@ impl Consumer {
     pub fn new(client: &ClientConfig, config: ConsumerConfig, cx: &mut Cx<'_>) -> Self {
         let metadata = Metadata::new(
             Some(&config.topic),
-            &client.bootstrap,
+            client,
             config.retry_backoff,
             config.metadata_age_max,
         );

@@ -1,26 +1,32 @@
-//! The output of `kafka-topics --describe` in Kafka 2.3 and 2.5.
+//! The output of `kafka-topics --describe`.
 
 use std::fmt::Write as _;
 
 use kafka_wire::api_versions::Preset;
-use kafka_wire::id::BrokerId;
+use kafka_wire::id::{BrokerId, Uuid};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicDescription {
     pub topic: String,
+    /// `ZERO` if it is not known.
+    pub id: Uuid,
     /// Configs that are not defaults, in the order of the output.
     pub configs: Vec<(String, String)>,
     /// In ascending order.
     pub partitions: Vec<PartitionDescription>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionDescription {
     pub partition: i32,
     pub leader: Option<BrokerId>,
     /// The preferred leader first.
     pub replicas: Vec<BrokerId>,
     pub isr: Vec<BrokerId>,
+    /// The replicas that are being added, and those that are being removed.
+    pub reassignment: Option<(Vec<BrokerId>, Vec<BrokerId>)>,
+    /// The eligible leader replicas and the last known ones; `None` with ZooKeeper.
+    pub elr: Option<(Vec<BrokerId>, Vec<BrokerId>)>,
 }
 
 /// 2.5 has a space after the colons in a topic's line, 2.3 has none.
@@ -33,10 +39,18 @@ pub fn topics(preset: Preset, topics: &[TopicDescription]) -> String {
             Preset::V2_3 => "",
             _ => " ",
         };
-        let replication_factor = topic.partitions.first().map_or(0, |first| first.replicas.len());
+        let replication_factor = topic.partitions.first().map_or(0, |first| {
+            let adding = first.reassignment.as_ref().map_or(&[][..], |(adding, _)| adding);
+            first.replicas.iter().filter(|id| !adding.contains(id)).count()
+        });
+        let id = match topic.id {
+            Uuid::ZERO => String::new(),
+            id => format!("\tTopicId: {id}"),
+        };
         writeln!(
             text,
-            "Topic:{blank}{}\tPartitionCount:{blank}{}\tReplicationFactor:{blank}{}\tConfigs:{blank}{}",
+            "Topic:{blank}{}{id}\tPartitionCount:{blank}{}\tReplicationFactor:{blank}{}\t\
+             Configs:{blank}{}",
             topic.topic,
             topic.partitions.len(),
             replication_factor,
@@ -48,16 +62,31 @@ pub fn topics(preset: Preset, topics: &[TopicDescription]) -> String {
             let leader = leader.map_or_else(|| "none".into(), |leader| leader.to_string());
             writeln!(
                 text,
-                "\tTopic: {}\tPartition: {}\tLeader: {leader}\tReplicas: {}\tIsr: {}",
+                "\tTopic: {}\tPartition: {}\tLeader: {leader}\tReplicas: {}\tIsr: {}{}",
                 topic.topic,
                 partition.partition,
                 ids(&partition.replicas),
                 ids(&partition.isr),
+                later_columns(partition, preset),
             )
             .expect("writing to a string cannot fail");
         }
     }
     text
+}
+
+fn later_columns(partition: &PartitionDescription, preset: Preset) -> String {
+    let moving = partition.reassignment.as_ref().map(|(adding, removing)| {
+        format!("\tAdding Replicas: {}\tRemoving Replicas: {}", ids(adding), ids(removing))
+    });
+    let elr = match &partition.elr {
+        _ if preset < Preset::V3_9 => String::new(),
+        Some((elr, last_known)) => {
+            format!("\tElr: {}\tLastKnownElr: {}", ids(elr), ids(last_known))
+        }
+        None => "\tElr: N/A\tLastKnownElr: N/A".to_owned(),
+    };
+    moving.unwrap_or_default() + &elr
 }
 
 fn ids(brokers: &[BrokerId]) -> String {

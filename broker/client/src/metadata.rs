@@ -6,11 +6,12 @@ use std::sync::Arc;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::protocol::StrBytes;
+use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
-use kafka_wire::id::{BrokerId, LeaderEpoch};
+use kafka_wire::id::{BrokerId, LeaderEpoch, Uuid};
 use machine::{Duration, Instant, SortedMap};
 
-use crate::errors;
+use crate::{ClientConfig, errors};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderAndEpoch {
@@ -24,6 +25,10 @@ pub struct LeaderAndEpoch {
 pub struct Metadata {
     /// The topic whose partitions are needed; `None` for admin tools, which need only the brokers.
     topic: Option<StrBytes>,
+    /// `ZERO` before Kafka 2.8.
+    topic_id: Uuid,
+    preset: Preset,
+    bootstrap: SortedMap<BrokerId, Arc<str>>,
     brokers: SortedMap<BrokerId, Arc<str>>,
     controller: Option<BrokerId>,
     coordinator: Option<(BrokerId, Arc<str>)>,
@@ -31,8 +36,9 @@ pub struct Metadata {
     refresh_backoff: Duration,
     max_age: Duration,
     update_requested: bool,
-    /// When the last request ended.
-    last_refresh: Option<Instant>,
+    /// Requests in a row that have failed or brought no new leader epoch.
+    fruitless_requests: u32,
+    backoff_until: Instant,
     last_successful_refresh: Option<Instant>,
 }
 
@@ -40,14 +46,17 @@ impl Metadata {
     /// Bootstrap servers have the ids -1, -2, ….
     pub fn new(
         topic: Option<&str>,
-        bootstrap: &[String],
+        client: &ClientConfig,
         refresh_backoff: Duration,
         max_age: Duration,
     ) -> Self {
-        let brokers = bootstrap.iter().zip(1..);
+        let brokers = client.bootstrap.iter().zip(1..);
         let brokers = brokers.map(|(address, id)| (BrokerId(-id), address.as_str().into()));
         Self {
             topic: topic.map(|topic| StrBytes::from_string(topic.to_owned())),
+            topic_id: Uuid::ZERO,
+            preset: client.preset,
+            bootstrap: brokers.clone().collect(),
             brokers: brokers.collect(),
             controller: None,
             coordinator: None,
@@ -55,7 +64,8 @@ impl Metadata {
             refresh_backoff,
             max_age,
             update_requested: true,
-            last_refresh: None,
+            fruitless_requests: 0,
+            backoff_until: Instant::ZERO,
             last_successful_refresh: None,
         }
     }
@@ -101,14 +111,20 @@ impl Metadata {
         self.update_requested = true;
     }
 
+    /// Forgets all brokers and leaders, and begins again with the bootstrap servers (KIP-899).
+    pub fn rebootstrap(&mut self) {
+        self.brokers.clone_from(&self.bootstrap);
+        self.partitions.values_mut().for_each(|known| known.leader = None);
+        self.forget_controller();
+    }
+
     pub fn request_update(&mut self) {
         self.update_requested = true;
     }
 
     pub fn next_update_at(&self) -> Instant {
-        let backoff_ends = self.last_refresh.map_or(Instant::ZERO, |at| at + self.refresh_backoff);
         let expires = self.last_successful_refresh.filter(|_| !self.update_requested);
-        backoff_ends.max(expires.map_or(Instant::ZERO, |at| at + self.max_age))
+        self.backoff_until.max(expires.map_or(Instant::ZERO, |at| at + self.max_age))
     }
 
     /// The request. Brokers may create the topic (`auto.create.topics.enable`).
@@ -122,12 +138,17 @@ impl Metadata {
     }
 
     pub fn refresh_failed(&mut self, now: Instant) {
-        self.last_refresh = Some(now);
+        self.fruitless_requests += 1;
+        self.backoff_until =
+            now + errors::retry_backoff(self.refresh_backoff, self.fruitless_requests, self.preset);
     }
 
     /// Returns `false` for an empty response, which is ignored.
     pub fn update(&mut self, response: &m::MetadataResponse, now: Instant) -> bool {
-        self.last_refresh = Some(now);
+        if !self.update_requested || self.topic.is_none() {
+            self.fruitless_requests = 0;
+        }
+        self.refresh_failed(now);
         if response.brokers.is_empty() {
             return false;
         }
@@ -144,7 +165,13 @@ impl Metadata {
             let found = response.topics.iter().find(|topic| topic.name.as_deref() == Some(wanted));
             match found {
                 Some(topic) if topic.error_code == error::NONE => {
-                    self.update_partitions(&topic.partitions);
+                    // A topic that was created again begins with epoch 0 (KAFKA-12257).
+                    if std::mem::replace(&mut self.topic_id, topic.topic_id.into()) != self.topic_id
+                    {
+                        let unknown = LeaderAndEpoch { leader: None, epoch: LeaderEpoch::UNKNOWN };
+                        self.partitions.values_mut().for_each(|known| *known = unknown);
+                    }
+                    self.update_partitions(&topic.partitions, now);
                 }
                 // If the topic no longer exists, only the epochs are kept.
                 Some(_) => self.partitions.values_mut().for_each(|known| known.leader = None),
@@ -159,12 +186,16 @@ impl Metadata {
     fn update_partitions(
         &mut self,
         partitions: &[m::metadata_response::MetadataResponsePartition],
+        now: Instant,
     ) {
         for partition in partitions {
             let epoch = LeaderEpoch(partition.leader_epoch);
             let known = self.leader_epoch(partition.partition_index);
             if epoch != LeaderEpoch::UNKNOWN && epoch < known {
                 continue;
+            }
+            if epoch > known {
+                (self.fruitless_requests, self.backoff_until) = (0, now + self.refresh_backoff);
             }
             let leader = BrokerId(partition.leader_id.0);
             let leader = self.brokers.contains_key(&leader).then_some(leader);

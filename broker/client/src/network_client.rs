@@ -34,6 +34,9 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// `socket.connection.setup.timeout.max.ms`
 const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
+/// `metadata.recovery.rebootstrap.trigger.ms` (KIP-1102)
+const REBOOTSTRAP_TRIGGER: Duration = Duration::from_secs(300);
+
 /// The longest accepted response in bytes, much longer than any real one.
 const FRAME_MAX: usize = 256 << 20;
 
@@ -121,6 +124,8 @@ pub struct NetworkClient<T> {
     node_by_conn: SortedMap<Conn, BrokerId>,
     next_correlation_id: i32,
     metadata_request_in_flight: bool,
+    /// Since when it has been trying to get metadata.
+    metadata_wanted_since: Option<Instant>,
     /// The earliest time at which a request can time out.
     next_timeout_check: Instant,
     /// When to retry after no broker was ready.
@@ -140,6 +145,7 @@ impl<T> NetworkClient<T> {
             node_by_conn: SortedMap::new(),
             next_correlation_id: 0,
             metadata_request_in_flight: false,
+            metadata_wanted_since: None,
             next_timeout_check: Instant::NEVER,
             retry_at: Instant::NEVER,
             events: NetworkEvents::new(),
@@ -275,6 +281,9 @@ impl<T> NetworkClient<T> {
         if self.metadata_request_in_flight || self.metadata.next_update_at() > cx.now() {
             return;
         }
+        if self.config.preset >= Preset::V4_0 {
+            self.maybe_rebootstrap(cx);
+        }
         if let Some(node) = self.least_loaded_node(cx)
             && self.is_ready(node, cx)
         {
@@ -284,6 +293,32 @@ impl<T> NetworkClient<T> {
         } else {
             self.retry_at = self.retry_at.min(cx.now() + RECONNECT_BACKOFF);
         }
+    }
+
+    /// Since 4.0, a client returns to its bootstrap servers if none of the brokers that it knows is
+    /// available, or has given it metadata for five minutes.
+    fn maybe_rebootstrap(&mut self, cx: &mut Cx<'_>) {
+        let now = cx.now();
+        if *self.metadata_wanted_since.get_or_insert(now) + REBOOTSTRAP_TRIGGER < now {
+            for node in self.node_by_conn.clone().into_values() {
+                self.disconnect(node, cx);
+            }
+        } else if !self
+            .metadata
+            .brokers()
+            .keys()
+            .all(|node| node.0 >= 0 && self.is_unavailable(*node, now))
+        {
+            return;
+        }
+        self.metadata.rebootstrap();
+        (self.metadata_wanted_since, self.retry_at) = (Some(now), now);
+        self.events.push(NetworkEvent::MetadataUpdated);
+    }
+
+    /// Whether a broker that [`Self::is_ready`] answers this API.
+    pub fn supports(&self, node: BrokerId, api: Api) -> bool {
+        self.connections.get(&node).is_some_and(|it| it.api_versions.contains_key(&api))
     }
 
     /// The broker for a request that any broker can answer: preferably one that is ready and idle,
@@ -384,6 +419,7 @@ impl<T> NetworkClient<T> {
                 (InFlightKind::Metadata, Response::Metadata(metadata)) => {
                     self.metadata_request_in_flight = false;
                     if self.metadata.update(metadata, cx.now()) {
+                        self.metadata_wanted_since = None;
                         self.events.push(NetworkEvent::MetadataUpdated);
                     }
                 }

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kafka_protocol::messages::{InitProducerIdRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::id::{BrokerId, Offset, TopicPartition};
+use kafka_wire::api_versions::Preset;
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::{Partitions, Request, Response, error};
 use machine::{Duration, Input, Instant};
@@ -28,6 +29,7 @@ const REQUEST_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
 pub struct Producer {
+    preset: Preset,
     config: ProducerConfig,
     topic: TopicName,
     /// The batches of each request; none for other requests than Produce.
@@ -54,7 +56,7 @@ impl Producer {
     pub fn new(client: &ClientConfig, config: ProducerConfig, cx: &mut Cx<'_>) -> Self {
         let metadata = Metadata::new(
             Some(&config.topic),
-            &client.bootstrap,
+            client,
             config.retry_backoff,
             config.metadata_age_max,
         );
@@ -72,6 +74,7 @@ impl Producer {
             &origin,
         );
         let accumulator = AccumulatorConfig {
+            preset: client.preset,
             linger: config.linger,
             groups_max: batch_generator.groups_per_batch(u64::from(config.batch_bytes)),
             retry_backoff: config.retry_backoff,
@@ -81,6 +84,7 @@ impl Producer {
             idempotent: config.idempotent,
         };
         Self {
+            preset: client.preset,
             topic: TopicName(StrBytes::from_string(config.topic.to_string())),
             client: NetworkClient::new(network, metadata),
             accumulator: RecordAccumulator::new(accumulator),
@@ -237,6 +241,7 @@ impl Producer {
             crc: 0,
             created: now,
             attempts: 0,
+            failed_epoch: LeaderEpoch::UNKNOWN,
             enqueued_at: now,
         };
         if self.accumulator.is_empty(partition) {
@@ -269,8 +274,10 @@ impl Producer {
     /// whether it did.
     fn maybe_bump_epoch(&mut self, cx: &mut Cx<'_>) -> bool {
         let Some(manager) = &mut self.transaction_manager else { return false };
-        let queued = self.accumulator.queued_mut().count() as u64;
-        if !manager.needs_epoch_bump || queued < self.accumulator.incomplete_batches() {
+        if !manager.needs_epoch_bump
+            || (self.accumulator.queued_mut().count() as u64)
+                < self.accumulator.incomplete_batches()
+        {
             return false;
         }
         manager.bump_epoch();
@@ -356,7 +363,10 @@ impl Producer {
             self.next_drain_at = Instant::NEVER;
             let mut requests: Partitions<(BrokerId, usize, Partitions<i32>)> = Partitions::new();
             for partition in self.accumulator.partitions() {
-                let Some(ready_at) = self.accumulator.ready_at(partition) else { continue };
+                let Some(ready_at) = self.accumulator.ready_at(partition, &self.client.metadata)
+                else {
+                    continue;
+                };
                 if self.transactions.as_ref().is_some_and(|it| !it.contains(partition)) {
                     continue;
                 }
@@ -484,7 +494,13 @@ impl Producer {
                 error::OUT_OF_ORDER_SEQUENCE_NUMBER | error::UNKNOWN_PRODUCER_ID,
             ) if !self.accumulator.is_oldest(&batch) => (true, false),
             // Retention has deleted the last batch: begin again with 0 (KAFKA-5793).
-            RequestFailure::Error(error::UNKNOWN_PRODUCER_ID) if self.transactions.is_none() => {
+            // Later clients do the same if the leader has lost batches (KIP-360).
+            RequestFailure::Error(code)
+                if self.transactions.is_none()
+                    && (code == error::UNKNOWN_PRODUCER_ID
+                        || code == error::OUT_OF_ORDER_SEQUENCE_NUMBER
+                            && self.preset >= Preset::V2_8) =>
+            {
                 self.transaction_manager.iter_mut().for_each(|it| it.needs_epoch_bump = true);
                 (true, false)
             }
@@ -504,7 +520,8 @@ impl Producer {
         let is_in_time = batch.created + self.config.delivery_timeout > cx.now();
         if is_retriable && is_in_time && batch.attempts < self.config.retries {
             cx.emit(KafkaClientEvent::Retrying { partition, batch: number, reason });
-            self.accumulator.reenqueue(batch, cx.now());
+            let failed_epoch = self.client.metadata.leader_epoch(batch.partition);
+            self.accumulator.reenqueue(ProducerBatch { failed_epoch, ..batch }, cx.now());
         } else {
             self.accumulator.complete(&batch);
             self.give_up(partition, number, reason, cx);

@@ -10,7 +10,12 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use kafka_wire::Partitions;
+use kafka_wire::api_versions::Preset;
+use kafka_wire::id::LeaderEpoch;
 use machine::{Duration, Instant, SortedMap, SortedSet};
+
+use crate::errors::retry_backoff;
+use crate::metadata::Metadata;
 
 /// The records of one call of `send`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,6 +38,8 @@ pub struct ProducerBatch {
     pub created: Instant,
     /// The number of failed attempts.
     pub attempts: u32,
+    /// The leader epoch in the metadata when the last attempt failed.
+    pub failed_epoch: LeaderEpoch,
     /// When it was created or last failed.
     pub enqueued_at: Instant,
 }
@@ -40,6 +47,7 @@ pub struct ProducerBatch {
 /// The configs that determine when a batch may be sent.
 #[derive(Clone, Copy, Debug)]
 pub struct AccumulatorConfig {
+    pub preset: Preset,
     /// `linger.ms`
     pub linger: Duration,
     /// How many groups fit into `batch.size`: a full batch does not linger.
@@ -153,7 +161,7 @@ impl RecordAccumulator {
     }
 
     /// When the first batch of a queue may be sent; `None` if another one must complete first.
-    pub fn ready_at(&self, partition: i32) -> Option<Instant> {
+    pub fn ready_at(&self, partition: i32, metadata: &Metadata) -> Option<Instant> {
         let queue = self.queues.get(&partition).filter(|_| !self.muted.contains(&partition))?;
         let first = queue.front()?;
         // `RecordAccumulator.shouldStopDrainBatchesForPartition`
@@ -161,7 +169,12 @@ impl RecordAccumulator {
             return None;
         }
         Some(if first.attempts > 0 {
-            first.enqueued_at + self.config.retry_backoff
+            let AccumulatorConfig { preset, retry_backoff: backoff, .. } = self.config;
+            // Since 3.7 (KAFKA-15415), a new leader is tried at once.
+            if preset >= Preset::V3_9 && metadata.leader_epoch(partition) > first.failed_epoch {
+                return Some(first.enqueued_at);
+            }
+            first.enqueued_at + retry_backoff(backoff, first.attempts, preset)
         } else if queue.len() > 1 || first.groups.len().max(1) >= self.config.groups_max {
             first.enqueued_at
         } else {

@@ -18,9 +18,7 @@ use crate::config::{Endpoint, KafkaConfig};
 use crate::coordinator::{GroupCoordinator, TransactionCoordinator};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::metadata_cache::MetadataCache;
-use crate::replica::{
-    IsrProposal, IsrUpdateResult, ReplicaDependencies, ReplicaEvent, ReplicaManager,
-};
+use crate::replica::{IsrProposal, IsrUpdateResult, ReplicaEvent, ReplicaManager};
 use crate::socket_server::{IncomingRequest, SocketServer};
 use producer_id_manager::ProducerIdManager;
 use write_txn_markers::MarkerAppends;
@@ -152,8 +150,8 @@ impl KafkaBroker {
     }
 
     fn handle_replica_input(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
-        let dependencies = &mut ReplicaDependencies { metadata: &self.metadata_cache };
-        self.replica_manager.handle(input, dependencies, cx, &mut self.replica_events);
+        let metadata = &self.metadata_cache;
+        self.replica_manager.handle(input, metadata, cx, &mut self.replica_events);
     }
 
     fn handle_timeouts(&mut self, cx: &mut BrokerContext<'_>) {
@@ -198,9 +196,9 @@ impl KafkaBroker {
         result: IsrUpdateResult,
         cx: &mut BrokerContext<'_>,
     ) {
-        let lent = &mut ReplicaDependencies { metadata: &self.metadata_cache };
+        let metadata = &self.metadata_cache;
         let events = &mut self.replica_events;
-        self.replica_manager.complete_isr_update(proposal, result, lent, cx, events);
+        self.replica_manager.complete_isr_update(proposal, result, metadata, cx, events);
     }
 
     /// Closes all connections and logs: [`BrokerOutput::LogsClosed`] follows.

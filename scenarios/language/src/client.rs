@@ -4,6 +4,7 @@
 
 use broker::topic_names::TRANSACTION_STATE;
 use kafka_client::{ConsumerConfig, GroupMembershipConfig, ProducerConfig, TransactionConfig};
+use kafka_wire::api_versions::Preset;
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -109,7 +110,7 @@ pub struct ProducerWorkload {
     pub acks: Acks,
     /// `enable.idempotence`
     #[serde(default)]
-    pub idempotent: bool,
+    pub idempotent: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<TransactionConfig>,
     /// Produces to this partition only, instead of using all partitions in turn.
@@ -176,8 +177,10 @@ pub(crate) const MEMBERS_MAX: u64 = 100;
 const METADATA_AGE_MAX: Duration = Duration::from_secs(300);
 
 impl ProducerWorkload {
-    /// The settings of a producer of Kafka 2.1 and later.
-    pub fn config(&self) -> ProducerConfig {
+    /// The settings of a producer of this version. Since 3.0 (KIP-679) it is idempotent unless
+    /// another setting prevents that, and since 4.0 (KIP-1030) it lingers.
+    pub fn config(&self, preset: Preset) -> ProducerConfig {
+        let linger_ms = if preset >= Preset::V4_0 { 5 } else { 0 };
         ProducerConfig {
             topic: self.topic.as_str().into(),
             partition: self.partition,
@@ -191,11 +194,13 @@ impl ProducerWorkload {
                 Acks::Leader => 1,
                 Acks::All => -1,
             },
-            idempotent: self.idempotent,
+            idempotent: self
+                .idempotent
+                .unwrap_or(preset >= Preset::V3_9 && idempotence_obstacle(self).is_none()),
             transactions: self.transactions.clone(),
             retries: self.retries.unwrap_or(2_147_483_647),
             retry_backoff: self.retry_backoff.unwrap_or(RETRY_BACKOFF),
-            linger: self.linger.unwrap_or(Duration::ZERO),
+            linger: self.linger.unwrap_or(Duration::from_millis(linger_ms)),
             batch_bytes: 16_384,
             in_flight_max: self.in_flight.unwrap_or(5),
             request_timeout: self.request_timeout.unwrap_or(REQUEST_TIMEOUT),
@@ -207,22 +212,23 @@ impl ProducerWorkload {
 }
 
 impl ConsumerWorkload {
-    /// The settings of a consumer of Kafka 2.0 and later.
-    pub fn config(&self) -> ConsumerConfig {
+    /// The settings of a consumer of this version. Its session is longer since 3.0 (KIP-735).
+    pub fn config(&self, preset: Preset) -> ConsumerConfig {
         let commits = self.output.as_ref().is_none_or(|output| output.transactions.is_none());
+        let session_timeout = Duration::from_secs(if preset >= Preset::V3_9 { 45 } else { 10 });
         ConsumerConfig {
             topic: self.topic.as_str().into(),
             partitions: self.partitions.clone(),
             from_beginning: self.from_beginning,
             read_committed: self.read_committed,
-            output: self.output.as_ref().map(|output| Box::new(output.config())),
+            output: self.output.as_ref().map(|output| Box::new(output.config(preset))),
             fetch_wait_max: Duration::from_millis(500),
             request_timeout: self.request_timeout.unwrap_or(REQUEST_TIMEOUT),
             retry_backoff: RETRY_BACKOFF,
             metadata_age_max: METADATA_AGE_MAX,
             group: self.group.as_deref().map(|id| GroupMembershipConfig {
                 id: id.into(),
-                session_timeout: self.session_timeout.unwrap_or(Duration::from_secs(10)),
+                session_timeout: self.session_timeout.unwrap_or(session_timeout),
                 is_static: self.is_static,
                 heartbeat_interval: HEARTBEAT_INTERVAL,
                 poll_interval_max: Duration::from_secs(300),
@@ -495,7 +501,11 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
         records: 1,
         bytes: bytes.unwrap_or(100),
         acks: acks?,
-        idempotent: idempotent || transactions.is_some(),
+        idempotent: if transactions.is_some() {
+            Some(true)
+        } else {
+            fields.has("idempotent").then_some(idempotent)
+        },
         transactions,
         partition,
         retry_backoff,
@@ -503,7 +513,7 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
         delivery_timeout,
         request_timeout,
     };
-    check_delivery(&produce.config(), fields);
+    check_delivery(&produce.config(Preset::default()), fields);
     check_idempotence(&produce, fields);
     Some(produce)
 }
@@ -599,16 +609,22 @@ fn read_acks(fields: &mut TableReader<'_>) -> Option<Acks> {
 }
 
 /// Like Kafka's producer, requires acks=all, retries and at most five requests in flight
-/// (`ProducerConfig.configureAcks` and others).
-fn check_idempotence(produce: &ProducerWorkload, fields: &mut TableReader<'_>) {
-    let (key, help) = match produce {
-        ProducerWorkload { idempotent: false, .. } => return,
+/// (`ProducerConfig.configureAcks` and others). Returns the key in the way, and a hint.
+fn idempotence_obstacle(produce: &ProducerWorkload) -> Option<(&'static str, &'static str)> {
+    Some(match produce {
         ProducerWorkload { acks: Acks::None | Acks::Leader, .. } => {
             ("acks", "set `acks = \"all\"`")
         }
         ProducerWorkload { retries: Some(0), .. } => ("retries", "allow at least one"),
         ProducerWorkload { in_flight: Some(6..), .. } => ("in-flight", "allow at most 5"),
-        _ => return,
+        _ => return None,
+    })
+}
+
+fn check_idempotence(produce: &ProducerWorkload, fields: &mut TableReader<'_>) {
+    let (Some(true), Some((key, help))) = (produce.idempotent, idempotence_obstacle(produce))
+    else {
+        return;
     };
     let span = fields.key_span(key);
     let report = fields.cx.error("E0114", &span, "an idempotent producer cannot work like this");
@@ -649,7 +665,8 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
     });
     let group = fields.text("group", "The consumer group with which it shares the partitions");
     fields.not_both("group", "partitions");
-    let session_timeout = fields.duration("session-timeout", "session.timeout.ms: 10s by default");
+    let session_timeout =
+        fields.duration("session-timeout", "session.timeout.ms: 10s, since Kafka 3.0 45s");
     let members = fields.number("members", "This many consumers: ID-1, ID-2, …", 1..=MEMBERS_MAX);
     let is_static = fields.flag("static", "group.instance.id: a restart causes no rebalance");
     let commit_interval =

@@ -77,8 +77,8 @@ impl Client {
     /// The settings of a Kafka client of this version; `None` for a ZooKeeper client.
     pub fn kafka_config(&self, preset: kafka_wire::api_versions::Preset) -> Option<ClientConfig> {
         let kind = match &self.work {
-            ClientWorkload::Produce(produce) => ClientKind::Producer(produce.config()),
-            ClientWorkload::Consume(consume) => ClientKind::Consumer(consume.config()),
+            ClientWorkload::Produce(produce) => ClientKind::Producer(produce.config(preset)),
+            ClientWorkload::Consume(consume) => ClientKind::Consumer(consume.config(preset)),
             _ => return None,
         };
         let (id, bootstrap) = (self.id.clone(), self.bootstrap.clone());

@@ -6,6 +6,8 @@
 //!   config     configs ─► alter configs                  elect    elect leaders
 //!   reassign   alter reassignments
 //! ```
+//! The tools of 2.8 and later create without listing, and end a description by asking the
+//! controller for reassignments. So they cannot describe a topic without a controller.
 
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -17,11 +19,13 @@ use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
+use kafka_protocol::messages::incremental_alter_configs_request as incremental;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::Preset;
-use kafka_wire::id::BrokerId;
+use kafka_wire::id::{BrokerId, Uuid};
 use kafka_wire::{Request, Response, error};
 use machine::SortedMap;
 
@@ -41,6 +45,7 @@ pub enum Call {
     ListTopics,
     DescribeConfigs,
     DescribeTopics,
+    ListReassignments,
     /// The last call, which executes the command.
     Execute,
 }
@@ -64,11 +69,21 @@ pub struct CommandExecution {
     topics: Vec<String>,
     /// The configs of these topics.
     configs: SortedMap<String, Vec<(String, String)>>,
+    described: SortedMap<String, TopicDescription>,
+    /// Where the description continues, if it needs several requests.
+    cursor: Option<Cursor>,
 }
 
 impl CommandExecution {
     pub fn new(command: Command, preset: Preset) -> Self {
-        Self { command, preset, topics: Vec::new(), configs: SortedMap::new() }
+        Self {
+            command,
+            preset,
+            topics: Vec::new(),
+            configs: SortedMap::new(),
+            described: SortedMap::new(),
+            cursor: None,
+        }
     }
 
     /// The name of the call in `KafkaAdminClient`.
@@ -76,10 +91,14 @@ impl CommandExecution {
         match (call, &self.command) {
             (Call::ListTopics, _) | (_, Command::ListTopics) => "listTopics",
             (Call::DescribeConfigs, _) => "describeConfigs",
+            (Call::ListReassignments, _) => "listPartitionReassignments",
             (Call::DescribeTopics, _) | (_, Command::DescribeTopic { .. }) => "describeTopics",
             (_, Command::CreateTopic { .. }) => "createTopics",
             (_, Command::DeleteTopic { .. }) => "deleteTopics",
             (_, Command::AddPartitions { .. }) => "createPartitions",
+            (_, Command::AlterConfig { .. }) if self.preset >= Preset::V2_8 => {
+                "incrementalAlterConfigs"
+            }
             (_, Command::AlterConfig { .. }) => "alterConfigs",
             (_, Command::ReassignPartitions { .. }) => "alterPartitionReassignments",
             (_, Command::ElectLeaders { .. }) if self.preset == Preset::V2_3 => {
@@ -94,13 +113,15 @@ impl CommandExecution {
     pub fn needs_controller(&self, call: Call) -> bool {
         match call {
             Call::ListTopics | Call::DescribeConfigs => false,
-            Call::DescribeTopics => true,
+            Call::DescribeTopics => self.preset < Preset::V2_8,
+            Call::ListReassignments => true,
             Call::Execute => !matches!(self.command, Command::AlterConfig { .. }),
         }
     }
 
     /// Checks the arguments as the tool does, and returns the first action.
     pub fn first_action(&self) -> NextAction {
+        let create = if self.preset >= Preset::V2_8 { Call::Execute } else { Call::ListTopics };
         NextAction::Call(match &self.command {
             Command::CreateTopic { partitions, replication_factor, assignment, .. }
                 if self.preset != Preset::V2_3 && assignment.is_empty() =>
@@ -113,19 +134,32 @@ impl CommandExecution {
                     let message = "The partitions must be greater than 0";
                     return NextAction::Failed(CommandError::illegal_argument(message));
                 }
-                Call::ListTopics
+                create
             }
+            Command::CreateTopic { .. } => create,
             Command::AlterConfig { .. } => Call::DescribeConfigs,
             Command::ElectLeaders { .. } | Command::ReassignPartitions { .. } => Call::Execute,
             _ => Call::ListTopics,
         })
     }
 
-    pub fn request(&self, call: Call, timeout_ms: i32) -> Request {
+    pub fn request(&self, call: Call, timeout_ms: i32, knows_elr: bool) -> Request {
         match call {
             Call::ListTopics => {
                 let all = m::MetadataRequest::default().with_topics(None);
                 all.with_allow_auto_topic_creation(false).into()
+            }
+            Call::ListReassignments => m::ListPartitionReassignmentsRequest::default()
+                .with_topics(None)
+                .with_timeout_ms(timeout_ms)
+                .into(),
+            Call::DescribeTopics if knows_elr => {
+                let topics =
+                    self.topics.iter().map(|it| TopicRequest::default().with_name(topic_name(it)));
+                m::DescribeTopicPartitionsRequest::default()
+                    .with_topics(topics.collect())
+                    .with_cursor(self.cursor.clone())
+                    .into()
             }
             Call::DescribeTopics => {
                 let topics = self.topics.iter().map(|topic| {
@@ -195,6 +229,18 @@ impl CommandExecution {
                     .with_topics(vec![topic.with_partitions(partitions.collect())])
                     .into()
             }
+            Command::AlterConfig { topic, config } if self.preset >= Preset::V2_8 => {
+                let configs = config.iter().map(|(key, value)| {
+                    incremental::AlterableConfig::default()
+                        .with_name(text(key))
+                        .with_value(Some(text(value)))
+                });
+                let resource = incremental::AlterConfigsResource::default()
+                    .with_resource_type(TOPIC)
+                    .with_resource_name(text(topic))
+                    .with_configs(configs.collect());
+                m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).into()
+            }
             Command::AlterConfig { topic, config } => {
                 // The request replaces all configs of the topic.
                 let present = self.configs.get(topic).into_iter().flatten();
@@ -247,6 +293,15 @@ impl CommandExecution {
             }
             (_, Response::DescribeConfigs(response)) => return self.configs_described(&response),
             (_, Response::ElectLeaders(response)) => return self.leaders_elected(&response),
+            (_, Response::DescribeTopicPartitions(response)) => {
+                return self.partitions_described(response);
+            }
+            (_, Response::ListPartitionReassignments(response)) => {
+                return self.reassignments_listed(&response);
+            }
+            (_, Response::IncrementalAlterConfigs(response)) => {
+                response.responses.into_iter().next().map(|one| (one.error_code, one.error_message))
+            }
             (_, Response::CreateTopics(response)) => {
                 response.topics.into_iter().next().map(|one| (one.error_code, one.error_message))
             }
@@ -336,26 +391,87 @@ impl CommandExecution {
     }
 
     fn topics_described(&mut self, response: &m::MetadataResponse) -> NextAction {
-        let mut topics = Vec::new();
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
             if topic.error_code != error::NONE {
                 return error_action(topic.error_code, None);
             }
-            let ids = |ids: &[m::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
             let partitions = topic.partitions.iter().map(|partition| PartitionDescription {
                 partition: partition.partition_index,
                 leader: Some(BrokerId(partition.leader_id.0)).filter(|leader| leader.0 >= 0),
                 replicas: ids(&partition.replica_nodes),
                 isr: ids(&partition.isr_nodes),
+                ..PartitionDescription::default()
             });
-            let mut partitions: Vec<_> = partitions.collect();
-            partitions.sort_by_key(|partition| partition.partition);
-            let topic = name.0.to_string();
-            let configs = self.configs.remove(&topic).unwrap_or_default();
-            topics.push(TopicDescription { topic, configs, partitions });
+            self.add_description(name, topic.topic_id.into(), partitions.collect());
         }
-        topics.sort_by(|a, b| a.topic.cmp(&b.topic));
+        if self.preset >= Preset::V2_8 {
+            NextAction::Call(Call::ListReassignments)
+        } else {
+            self.print_descriptions()
+        }
+    }
+
+    fn partitions_described(&mut self, response: m::DescribeTopicPartitionsResponse) -> NextAction {
+        for topic in &response.topics {
+            let Some(name) = &topic.name else { continue };
+            if topic.error_code != error::NONE {
+                return error_action(topic.error_code, None);
+            }
+            let partitions = topic.partitions.iter().map(|partition| {
+                let elr = partition.eligible_leader_replicas.as_deref().map(ids);
+                PartitionDescription {
+                    partition: partition.partition_index,
+                    leader: Some(BrokerId(partition.leader_id.0)),
+                    replicas: ids(&partition.replica_nodes),
+                    isr: ids(&partition.isr_nodes),
+                    reassignment: None,
+                    elr: elr.zip(partition.last_known_elr.as_deref().map(ids)),
+                }
+            });
+            self.add_description(name, topic.topic_id.into(), partitions.collect());
+        }
+        self.cursor = response.next_cursor.map(|at| {
+            Cursor::default()
+                .with_topic_name(at.topic_name)
+                .with_partition_index(at.partition_index)
+        });
+        NextAction::Call(if self.cursor.is_some() {
+            Call::DescribeTopics
+        } else {
+            Call::ListReassignments
+        })
+    }
+
+    fn add_description(&mut self, name: &str, id: Uuid, partitions: Vec<PartitionDescription>) {
+        let topic = self.described.entry(name.to_owned()).or_default();
+        (topic.topic, topic.id) = (name.to_owned(), id);
+        topic.configs.extend(self.configs.remove(name).unwrap_or_default());
+        topic.partitions.extend(partitions);
+        topic.partitions.sort_by_key(|partition| partition.partition);
+    }
+
+    fn reassignments_listed(
+        &mut self,
+        response: &m::ListPartitionReassignmentsResponse,
+    ) -> NextAction {
+        if response.error_code != error::NONE {
+            return error_action(response.error_code, response.error_message.as_ref());
+        }
+        for topic in &response.topics {
+            let Some(described) = self.described.get_mut(topic.name.as_str()) else { continue };
+            for partition in &mut described.partitions {
+                let ongoing =
+                    topic.partitions.iter().find(|it| it.partition_index == partition.partition);
+                partition.reassignment =
+                    ongoing.map(|it| (ids(&it.adding_replicas), ids(&it.removing_replicas)));
+            }
+        }
+        self.print_descriptions()
+    }
+
+    fn print_descriptions(&mut self) -> NextAction {
+        let topics: Vec<_> = std::mem::take(&mut self.described).into_values().collect();
         NextAction::Done(describe::topics(self.preset, &topics))
     }
 
@@ -388,6 +504,10 @@ fn error_action(code: i16, message: Option<&StrBytes>) -> NextAction {
         return NextAction::RetryCall(code);
     }
     NextAction::Failed(CommandError::from_broker(code, message.map(StrBytes::as_str)))
+}
+
+fn ids(ids: &[m::BrokerId]) -> Vec<BrokerId> {
+    ids.iter().map(|id| BrokerId(id.0)).collect()
 }
 
 fn text(text: &str) -> StrBytes {

@@ -1,4 +1,4 @@
-//! The output of the tools of Kafka 2.3 and 2.5, for success and failure.
+//! The output of the tools of Kafka, for success and failure.
 //!
 //! Standard output and standard error are combined. Stack traces contain only the exception and its
 //! causes.
@@ -56,6 +56,10 @@ impl CommandError {
     /// A call exceeded its deadline or its number of attempts; `last` is its last error.
     pub fn timed_out_after(message: String, last: &Self) -> Self {
         Self { cause: Some(last.exception()), ..Self::timed_out(message) }
+    }
+
+    pub fn in_call(self, name: &str) -> Self {
+        Self { message: format!("{} Call: {name}", self.message), ..self }
     }
 
     pub fn disconnected(call: &str, correlation_id: i32, node: BrokerId) -> Self {
@@ -201,11 +205,22 @@ pub fn failure_output(
         | Command::DeleteTopic { .. }
         | Command::ListTopics
         | Command::DescribeTopic { .. }
-        | Command::AddPartitions { .. } => format!(
-            "Error while executing topic command : {message}\n\
-             [{}] ERROR {thrown}\n{cause} (kafka.admin.TopicCommand$)\n",
-            timestamp(wall),
-        ),
+        | Command::AddPartitions { .. } => {
+            // Later tools print the cause itself.
+            let (thrown, message, cause) = match preset >= Preset::V2_8 {
+                true => (exception, error.message.clone(), error.causes()),
+                false => (thrown, message, cause),
+            };
+            let logger = match preset >= Preset::V3_9 {
+                true => "org.apache.kafka.tools.TopicCommand",
+                false => "kafka.admin.TopicCommand$",
+            };
+            format!(
+                "Error while executing topic command : {message}\n\
+                 [{}] ERROR {thrown}\n{cause} ({logger})\n",
+                timestamp(wall),
+            )
+        }
         Command::AlterConfig { topic, config } => format!(
             "Error while executing config command with args '--bootstrap-server {bootstrap} \
              --alter --entity-type topics --entity-name {topic} --add-config {}'\n\

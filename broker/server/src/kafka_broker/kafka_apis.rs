@@ -10,7 +10,7 @@ use super::describe_log_dirs::describe_log_dirs;
 use super::{BrokerOutput, KafkaBroker};
 use crate::coordinator::{ClientRequest, GroupOutput, TransactionOutput};
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::replica::{InternalSender, ReplicaDependencies, ReplicaEvent};
+use crate::replica::{InternalSender, ReplicaEvent};
 use crate::socket_server::IncomingRequest;
 use crate::topic_names::TRANSACTION_STATE;
 
@@ -19,10 +19,10 @@ impl KafkaBroker {
     pub fn handle_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
         let IncomingRequest { id, version, .. } = request;
         let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
-        let lent = &mut ReplicaDependencies { metadata: &self.metadata_cache };
+        let metadata = &self.metadata_cache;
         match &*request.body {
-            Request::Produce(body) => replicas.produce(id, body, version, lent, cx, events),
-            Request::Fetch(body) => replicas.fetch(id, body, version, lent, cx, events),
+            Request::Produce(body) => replicas.produce(id, body, version, metadata, cx, events),
+            Request::Fetch(body) => replicas.fetch(id, body, version, metadata, cx, events),
             _ => return self.handle_other_request(request, cx),
         }
         self.socket_server.recycle(request.body);
@@ -35,13 +35,13 @@ impl KafkaBroker {
         let IncomingRequest { id, version, listener, client_id, client_host, body } = request;
         let body = *body;
         let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
-        let lent = &mut ReplicaDependencies { metadata: &self.metadata_cache };
+        let metadata = &self.metadata_cache;
         match body {
             Request::ListOffsets(body) => {
-                replicas.list_offsets(id, body, version, lent, cx, events);
+                replicas.list_offsets(id, body, version, metadata, cx, events);
             }
             Request::OffsetForLeaderEpoch(body) => {
-                replicas.offsets_for_leader_epoch(id, body, version, lent, cx, events);
+                replicas.offsets_for_leader_epoch(id, body, version, metadata, cx, events);
             }
             Request::InitProducerId(body) => self.handle_init_producer_id(id, body, cx),
             Request::AddPartitionsToTxn(_) | Request::AddOffsetsToTxn(_) | Request::EndTxn(_) => {
@@ -49,7 +49,9 @@ impl KafkaBroker {
                 self.socket_server.release_handler(id);
             }
             Request::WriteTxnMarkers(body) => self.handle_write_txn_markers(id, body, cx),
-            Request::DeleteRecords(body) => replicas.delete_records(id, &body, lent, cx, events),
+            Request::DeleteRecords(body) => {
+                replicas.delete_records(id, &body, metadata, cx, events)
+            }
             Request::DescribeLogDirs(body) => {
                 let response =
                     describe_log_dirs(&body, &self.config.log_dir, &replicas.log_manager);

@@ -14,7 +14,7 @@ use machine::SortedMap;
 
 use super::KafkaBroker;
 use crate::event::BrokerContext;
-use crate::replica::{InternalSender, ReplicaDependencies, RequestId};
+use crate::replica::{InternalSender, RequestId};
 use crate::topic_names::CONSUMER_OFFSETS;
 
 /// How many batches one request may append. Each takes twenty times the bytes that ask for it. The
@@ -70,8 +70,8 @@ impl KafkaBroker {
         cx: &mut BrokerContext<'_>,
     ) {
         let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
-        let lent = &mut ReplicaDependencies { metadata: &self.metadata_cache };
-        replicas.produce(id, &request, 0, lent, cx, events);
+        let metadata = &self.metadata_cache;
+        replicas.produce(id, &request, 0, metadata, cx, events);
     }
 
     /// `appended` has the partitions in the order of the request.

@@ -35,7 +35,6 @@ use machine::{DiskError, Ticket};
 
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::LogError;
-use crate::metadata_cache::MetadataCache;
 
 pub use isr::{IsrProposal, IsrUpdateResult};
 pub use leader_and_isr::{LeaderAndIsrPartition, PartitionCommand};
@@ -74,11 +73,6 @@ pub enum InternalSender {
     Groups = 0,
     Transactions = 1,
     Markers = 2,
-}
-
-/// The other parts of the broker that a [`ReplicaManager`] uses while it handles an input.
-pub struct ReplicaDependencies<'a> {
-    pub metadata: &'a MetadataCache,
 }
 
 /// An output of a [`ReplicaManager`] for the broker.

@@ -35,13 +35,12 @@ use super::partition::{IsrUpdateStep, Partition, PartitionView};
 use super::purgatory::{BlockedRequests, Purgatory};
 use super::replica_fetcher::FetcherContext;
 use super::replica_fetcher_manager::ReplicaFetcherManager;
-use super::{
-    BlockedOn, ReplicaDependencies, ReplicaEvent, RequestError, RequestId, report_rejection,
-};
+use super::{BlockedOn, ReplicaEvent, RequestError, RequestId, report_rejection};
 use crate::config::{KafkaConfig, TopicConfig};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{AppendOrigin, LogError, LogEvent, LogManager};
 use crate::mechanism::InjectedDefect;
+use crate::metadata_cache::MetadataCache;
 use crate::topic_names;
 
 /// A partition that is blocked for less than this is not reported.
@@ -90,18 +89,17 @@ enum BlockedRequest {
 /// What the replica manager can use while it handles an input.
 struct RequestContext<'a, 'c> {
     cx: &'a mut BrokerContext<'c>,
-    dependencies: ReplicaDependencies<'a>,
+    metadata: &'a MetadataCache,
     events: &'a mut Vec<ReplicaEvent>,
 }
 
 impl<'a, 'c> RequestContext<'a, 'c> {
     fn new(
-        dependencies: &'a mut ReplicaDependencies<'_>,
+        metadata: &'a MetadataCache,
         cx: &'a mut BrokerContext<'c>,
         events: &'a mut Vec<ReplicaEvent>,
     ) -> Self {
-        let ReplicaDependencies { metadata } = dependencies;
-        Self { cx, dependencies: ReplicaDependencies { metadata }, events }
+        Self { cx, metadata, events }
     }
 
     fn respond(&mut self, id: RequestId, response: impl Into<Response>) {
@@ -188,11 +186,11 @@ impl ReplicaManager {
     pub fn handle(
         &mut self,
         input: &Input,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         match input {
             Input::Opened { conn, .. }
             | Input::Received { conn, .. }
@@ -213,11 +211,11 @@ impl ReplicaManager {
         id: RequestId,
         request: &ProduceRequest,
         _version: i16,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         self.append_records(DelayedProduce::new(id, request), ctx);
         self.complete_delayed_requests(ctx);
     }
@@ -227,11 +225,11 @@ impl ReplicaManager {
         id: RequestId,
         request: &FetchRequest,
         version: i16,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         let mut aborted = Vec::new();
         let session = self.fetch_sessions.find_or_create(
             request,
@@ -258,11 +256,11 @@ impl ReplicaManager {
         id: RequestId,
         request: m::ListOffsetsRequest,
         version: i16,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         let query = OffsetQuery::ListOffsets(request);
         self.look_up_offsets(OffsetLookup { id, version, query }, ctx);
     }
@@ -272,11 +270,11 @@ impl ReplicaManager {
         id: RequestId,
         request: m::OffsetForLeaderEpochRequest,
         version: i16,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         let query = OffsetQuery::OffsetForLeaderEpoch(request);
         self.look_up_offsets(OffsetLookup { id, version, query }, ctx);
     }
@@ -285,11 +283,11 @@ impl ReplicaManager {
         &mut self,
         id: RequestId,
         request: &m::DeleteRecordsRequest,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         let delayed = DelayedDeleteRecords::new(id, request, ctx.cx.now(), |topic, number, to| {
             if topic_names::is_internal(topic) {
                 return Err(error::INVALID_TOPIC_EXCEPTION);
@@ -361,11 +359,11 @@ impl ReplicaManager {
         request: m::LeaderAndIsrRequest,
         version: i16,
         topic_config: &dyn Fn(&str) -> TopicConfig,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         self.control_requests.push_back(ControlRequest::leader_and_isr(
             id,
             request,
@@ -381,11 +379,11 @@ impl ReplicaManager {
         id: RequestId,
         request: m::StopReplicaRequest,
         _version: i16,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         self.control_requests.push_back(ControlRequest::stop_replica(id, request));
         self.process_control_requests(ctx);
         self.complete_delayed_requests(ctx);
@@ -409,11 +407,11 @@ impl ReplicaManager {
     pub fn apply_delta(
         &mut self,
         commands: Vec<(TopicPartition, PartitionCommand)>,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         self.control_requests.push_back(ControlRequest::from_commands(commands));
         self.process_control_requests(ctx);
         self.complete_delayed_requests(ctx);
@@ -444,11 +442,11 @@ impl ReplicaManager {
         &mut self,
         proposal: &IsrProposal,
         result: IsrUpdateResult,
-        dependencies: &mut ReplicaDependencies<'_>,
+        metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
-        let ctx = &mut RequestContext::new(dependencies, cx, events);
+        let ctx = &mut RequestContext::new(metadata, cx, events);
         if let Some(index) = self.proposer(proposal)
             && let Some(partition) = self.partitions.get_mut(index)
         {
@@ -653,7 +651,7 @@ impl ReplicaManager {
         LocalReplicas {
             partitions: &self.partitions,
             log_manager: &self.log_manager,
-            metadata: ctx.dependencies.metadata,
+            metadata: ctx.metadata,
             log_dir_offline: self.log_dir_offline,
         }
     }
@@ -717,7 +715,7 @@ impl ReplicaManager {
         if topic_names::is_internal(topic) && !is_internal {
             return Err(error::INVALID_TOPIC_EXCEPTION.into());
         }
-        if ctx.dependencies.metadata.partition_metadata(topic, number).is_none() {
+        if ctx.metadata.partition_metadata(topic, number).is_none() {
             return Err(error::UNKNOWN_TOPIC_OR_PARTITION.into());
         }
         let index = self.partitions.index_of(topic, number);
@@ -934,12 +932,8 @@ impl ReplicaManager {
             partition.set_sent_high_watermark(replica, result.high_watermark);
             if result.keep_queued
                 && !fetch.expanded_partitions.contains(&index)
-                && let Some(step) = partition.maybe_expand_isr(
-                    replica,
-                    high_watermark,
-                    ctx.dependencies.metadata,
-                    ctx.cx,
-                )
+                && let Some(step) =
+                    partition.maybe_expand_isr(replica, high_watermark, ctx.metadata, ctx.cx)
             {
                 fetch.expanded_partitions.push(index);
                 self.continue_isr_update(index, Some(step), ctx);
@@ -1027,7 +1021,7 @@ impl ReplicaManager {
     ) -> bool {
         let Some(partition) = self.partitions.get(index) else { return false };
         let log = self.log_manager.log_mut(partition.log);
-        let has_moved = partition.maybe_increment_leader_hw(log, ctx.dependencies.metadata, ctx.cx);
+        let has_moved = partition.maybe_increment_leader_hw(log, ctx.metadata, ctx.cx);
         if has_moved {
             self.partition_changed(index, PartitionChange::HighWatermark);
             self.complete_committed_produces(index, ctx);
@@ -1236,7 +1230,7 @@ impl ReplicaManager {
         let log = self.log_manager.log_mut(partition.log);
         if partition.has_defect(InjectedDefect::Kafka1647)
             && partition.leader_epoch() == LeaderEpoch::UNKNOWN
-            && !ctx.dependencies.metadata.is_alive(leader)
+            && !ctx.metadata.is_alive(leader)
         {
             log.update_high_watermark(log.log_start_offset());
         }
@@ -1247,14 +1241,14 @@ impl ReplicaManager {
             // The leader may be the only replica in the ISR.
             self.maybe_increment_leader_hw(index, ctx);
             self.complete_committed_produces(index, ctx);
-        } else if (!decision.needs_live_leader || ctx.dependencies.metadata.is_alive(leader))
+        } else if (!decision.needs_live_leader || ctx.metadata.is_alive(leader))
             && partition.make_follower(decision, log, ctx.cx)
         {
             self.fetcher_manager.remove_fetcher_for_partition(index);
             self.fail_delayed_produces(index, ctx);
             self.partition_changed(index, PartitionChange::Role);
             let listener = &self.config.inter_broker_listener;
-            let address = ctx.dependencies.metadata.broker_address(leader, listener);
+            let address = ctx.metadata.broker_address(leader, listener);
             if let Some(address) = address.filter(|_| !self.shutting_down) {
                 self.with_fetchers(ctx, |fetchers, fx| {
                     fetchers.add_fetcher_for_partition(leader, &address, index, fx);

@@ -5,9 +5,7 @@ use broker::event::{BrokerContext, BrokerEvent};
 use broker::log::Log;
 use broker::mechanism::Mechanisms;
 use broker::metadata_cache::{MetadataCache, PartitionMetadata};
-use broker::replica::{
-    IsrUpdateResult, ReplicaDependencies, ReplicaEvent, ReplicaManager, RequestId,
-};
+use broker::replica::{IsrUpdateResult, ReplicaEvent, ReplicaManager, RequestId};
 use broker::zk::{KafkaZkClient, ZkError, ZkIsrManager};
 use bytes::Bytes;
 use kafka_wire::api_versions::Preset;
@@ -128,18 +126,22 @@ impl BrokerHarness {
         let start = self.environment.transcript.len();
         self.pending.insert(id.0, false);
         let config = self.config.topic_defaults.clone();
-        self.call(|manager, lent, cx, events| match request {
-            Request::Produce(body) => manager.produce(id, &body, version, lent, cx, events),
-            Request::Fetch(body) => manager.fetch(id, &body, version, lent, cx, events),
-            Request::ListOffsets(body) => manager.list_offsets(id, body, version, lent, cx, events),
+        self.call(|manager, metadata, cx, events| match request {
+            Request::Produce(body) => manager.produce(id, &body, version, metadata, cx, events),
+            Request::Fetch(body) => manager.fetch(id, &body, version, metadata, cx, events),
+            Request::ListOffsets(body) => {
+                manager.list_offsets(id, body, version, metadata, cx, events)
+            }
             Request::OffsetForLeaderEpoch(body) => {
-                manager.offsets_for_leader_epoch(id, body, version, lent, cx, events);
+                manager.offsets_for_leader_epoch(id, body, version, metadata, cx, events);
             }
             Request::LeaderAndIsr(body) => {
                 let topic_config = |_: &str| config.clone();
-                manager.leader_and_isr(id, body, version, &topic_config, lent, cx, events);
+                manager.leader_and_isr(id, body, version, &topic_config, metadata, cx, events);
             }
-            Request::StopReplica(body) => manager.stop_replica(id, body, version, lent, cx, events),
+            Request::StopReplica(body) => {
+                manager.stop_replica(id, body, version, metadata, cx, events)
+            }
             other => panic!("{:?} is not for a replica manager", other.api()),
         });
         self.environment.transcript[start..].to_owned()
@@ -158,8 +160,8 @@ impl BrokerHarness {
             self.isr_manager.handle_reply(number, reply, &self.manager, &mut self.zk_client, cx)
         });
         let Some((proposal, result)) = completed else { return };
-        self.call(|manager, lent, cx, events| {
-            manager.complete_isr_update(&proposal, result, lent, cx, events)
+        self.call(|manager, metadata, cx, events| {
+            manager.complete_isr_update(&proposal, result, metadata, cx, events)
         });
         if matches!(result, IsrUpdateResult::Committed { .. }) {
             self.environment.log("  notifies the controller");
@@ -176,7 +178,7 @@ impl BrokerHarness {
     }
 
     pub fn input(&mut self, input: &Input) {
-        self.call(|manager, lent, cx, events| manager.handle(input, lent, cx, events));
+        self.call(|manager, metadata, cx, events| manager.handle(input, metadata, cx, events));
     }
 
     pub fn advance(&mut self, span: Duration) {
@@ -224,15 +226,16 @@ impl BrokerHarness {
         &mut self,
         call: impl FnOnce(
             &mut ReplicaManager,
-            &mut ReplicaDependencies<'_>,
+            &MetadataCache,
             &mut BrokerContext<'_>,
             &mut Vec<ReplicaEvent>,
         ),
     ) {
         let mut replica_events = Vec::new();
-        let lent = &mut ReplicaDependencies { metadata: &self.metadata };
+        let metadata = &self.metadata;
         let manager = &mut self.manager;
-        let ((), events) = self.environment.call(|cx| call(manager, lent, cx, &mut replica_events));
+        let ((), events) =
+            self.environment.call(|cx| call(manager, metadata, cx, &mut replica_events));
         for event in events {
             self.zk_requests += u64::from(matches!(event, BrokerEvent::IsrUpdateRequested { .. }));
             if !matches!(event, BrokerEvent::Checkpointed { .. }) {

@@ -12,7 +12,7 @@ use crate::config::{Endpoint, KafkaConfig, TOPIC_KEYS, TopicConfig};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::{KafkaBroker, become_leader_time};
 use crate::metadata_cache::{MetadataCache, PartitionMetadata};
-use crate::replica::{LeaderAndIsrPartition, PartitionCommand, ReplicaDependencies};
+use crate::replica::{LeaderAndIsrPartition, PartitionCommand};
 
 #[derive(Default)]
 pub struct BrokerMetadataPublisher {
@@ -156,8 +156,8 @@ impl BrokerMetadataPublisher {
                 commands.push((name, PartitionCommand::StopReplica { delete: false }));
             }
         }
-        let lent = &mut ReplicaDependencies { metadata: &broker.metadata_cache };
-        broker.replica_manager.apply_delta(commands, lent, cx, &mut broker.replica_events);
+        let metadata = &broker.metadata_cache;
+        broker.replica_manager.apply_delta(commands, metadata, cx, &mut broker.replica_events);
         true
     }
 }

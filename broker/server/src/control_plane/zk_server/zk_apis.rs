@@ -18,7 +18,7 @@ use crate::controller::{
 };
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::become_leader_time;
-use crate::replica::{ReplicaDependencies, RequestId};
+use crate::replica::RequestId;
 use crate::socket_server::IncomingRequest;
 
 impl ZkServer {
@@ -28,8 +28,8 @@ impl ZkServer {
             Request::StopReplica(body) => {
                 let (replicas, events) =
                     (&mut self.broker.replica_manager, &mut self.broker.replica_events);
-                let lent = &mut ReplicaDependencies { metadata: &self.broker.metadata_cache };
-                replicas.stop_replica(id, body, version, lent, cx, events);
+                let metadata = &self.broker.metadata_cache;
+                replicas.stop_replica(id, body, version, metadata, cx, events);
             }
             Request::LeaderAndIsr(body) => {
                 let topics = leader_and_isr_topics(&body);
@@ -134,10 +134,10 @@ impl ZkServer {
         let is_due = |(at, ..): &mut (Instant, _, _, _)| *at <= now;
         while let Some((_, id, body, version)) = self.leader_and_isr_requests.pop_front_if(is_due) {
             let config = |topic: &str| self.config_manager.topic_config(topic);
-            let dependencies = &mut ReplicaDependencies { metadata: &self.broker.metadata_cache };
+            let metadata = &self.broker.metadata_cache;
             let (replicas, events) =
                 (&mut self.broker.replica_manager, &mut self.broker.replica_events);
-            replicas.leader_and_isr(id, body, version, &config, dependencies, cx, events);
+            replicas.leader_and_isr(id, body, version, &config, metadata, cx, events);
         }
     }
 
