@@ -119,6 +119,24 @@ fn crates_depend_only_on_those_below() {
     assert_none("dependencies that point up", wrong);
 }
 
+/// A broker has one replication and one set of coordinators. Only its control plane, and the config
+/// that chooses it, know whether the cluster has ZooKeeper or KRaft.
+#[test]
+fn only_the_control_plane_knows_who_coordinates() {
+    let mut found = mentions(
+        "broker/server/src",
+        &[".roles", "ProcessRoles", "is_kraft", "zookeeper_connect."],
+    );
+    found.retain(|place| !place.contains("/control_plane/") && !place.contains("/config/"));
+    let shared =
+        ["kafka_broker", "kafka_server", "metadata_cache", "replica", "log", "coordinator"];
+    let sides =
+        mentions("broker/server/src", &["kraft", "Raft", "zookeeper::", "zk::", "ZkServer"]);
+    let is_shared = |place: &String| shared.iter().any(|it| place.contains(&format!("/src/{it}")));
+    found.extend(sides.into_iter().filter(is_shared));
+    assert_none("code outside the control plane that depends on one of its sides", found);
+}
+
 /// The source of every module of a crate, by module path: `["log", "log_segment"]`.
 type Modules = BTreeMap<Vec<String>, String>;
 

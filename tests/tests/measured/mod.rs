@@ -13,6 +13,7 @@
 //! | a full disk leaves an empty log, and the server never starts again | `disk-full-on-one-server` |
 
 mod consumer_groups;
+mod kafka_3_9_brokers;
 mod leader_failure;
 mod leadership_moves;
 mod log_files;

@@ -64,10 +64,11 @@ fn described(preset: Preset) -> String {
         leader: Some(BrokerId(replicas[0])),
         replicas: replicas.map(BrokerId).to_vec(),
         isr: replicas.map(BrokerId).to_vec(),
+        ..PartitionDescription::default()
     };
     let partitions =
         vec![partition(0, [2, 3, 1]), partition(1, [3, 1, 2]), partition(2, [1, 2, 3])];
-    let topic = TopicDescription { topic: "first-test".into(), configs: Vec::new(), partitions };
+    let topic = TopicDescription { topic: "first-test".into(), partitions, ..Default::default() };
     describe::topics(preset, &[topic])
 }
 

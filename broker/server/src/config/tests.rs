@@ -38,6 +38,38 @@ fn error(text: &str) -> String {
     read(Preset::V2_5, text).expect_err("the config is invalid")
 }
 
+#[test]
+fn kraft_nodes_refuse_what_kafka_refuses() {
+    let combined = "process.roles=broker,controller\nlisteners=PLAINTEXT://a:1,CONTROLLER://a:2\n\
+                    controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@a:2";
+    let (config, _) = read(Preset::V4_1, combined).expect("the config is valid");
+    assert_eq!(config.advertised_listeners, [endpoint("PLAINTEXT", "a", 1)]);
+    assert_eq!(config.raft_config().advertised_address.as_deref(), Some("a:2"));
+    let voters = vec![(BrokerId(1), "a:2".to_owned())];
+    assert_eq!(config.quorum, kraft::raft::QuorumConfig { voters, ..Default::default() });
+    for (line, message) in [
+        ("process.roles=", "Missing required configuration \"process.roles\""),
+        ("process.roles=broker", "the node id 1 must not be included in the set of voters"),
+        ("process.roles=controller", "must only contain KRaft controller listeners"),
+        ("node.id=2", "You must set `node.id` to the same value as `broker.id`"),
+        ("controller.quorum.voters=2@a:2", "the node id 1 must be included in the set of voters"),
+        ("controller.quorum.voters=a:2", "in the form `{id}@{host}:{port}`"),
+        ("controller.quorum.voters=", "must contain a parseable set of controllers"),
+        ("listeners=PLAINTEXT://a:1", "must contain at least one value appearing in"),
+        ("listeners=CONTROLLER://a:2", "at least one broker advertised listener"),
+        ("listener.security.protocol.map=PLAINTEXT:PLAINTEXT", "No security protocol defined"),
+    ] {
+        let error = read(Preset::V4_1, &format!("{combined}\n{line}")).expect_err(line);
+        assert!(error.contains(message), "{line}: {error}");
+    }
+}
+
+#[test]
+fn a_key_that_a_version_has_removed_has_no_effect() {
+    let port = |preset| read(preset, "port=9").expect("it is valid").0.listeners[0].port;
+    assert_eq!([Preset::V2_8, Preset::V3_9].map(port), [9, 9092]);
+}
+
 fn endpoint(name: &str, host: &str, port: u16) -> Endpoint {
     Endpoint { name: name.into(), host: host.into(), port }
 }

@@ -2,6 +2,7 @@
 //! controller, and the admin APIs.
 
 mod admin;
+mod control_planes;
 mod controller;
 mod groups;
 mod harness;

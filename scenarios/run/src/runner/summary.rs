@@ -174,10 +174,12 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
 
 /// Formats the topics like `kafka-topics --describe`.
 pub fn describe_topics(deployment: &Deployment) -> String {
-    let topics = deployment.global_state.kafka.describe_topics().into_iter();
+    let kafka = &deployment.global_state.kafka;
+    let topics = kafka.describe_topics().into_iter();
     let described: Vec<_> = topics
         .map(|topic| TopicDescription {
-            topic: topic.name,
+            topic: topic.name.clone(),
+            id: kafka.metadata.topics.get(&*topic.name).map(|it| it.id).unwrap_or_default(),
             configs: topic.config.into_iter().collect(),
             partitions: topic
                 .partitions
@@ -187,6 +189,13 @@ pub fn describe_topics(deployment: &Deployment) -> String {
                     leader: Some(one.leader),
                     replicas: one.replicas,
                     isr: one.isr,
+                    reassignment: None,
+                    elr: kafka
+                        .metadata
+                        .topics
+                        .get(&*topic.name)
+                        .and_then(|it| it.partition(one.number))
+                        .map(|it| (it.elr.clone(), it.last_known_elr.clone())),
                 })
                 .collect(),
         })
