@@ -162,6 +162,7 @@ fn add_controllers(
         let id = broker.id().unwrap_or(-1).to_string();
         broker.properties.retain(|line| !is_only_for_zookeeper(&line.key));
         (broker.has_generated_id, broker.zookeeper_wait_ms) = (false, None);
+        broker.preset = Platform::KRAFT.version;
         set(broker, "node.id", &id);
         set(broker, "process.roles", if index < combined { "broker,controller" } else { "broker" });
         if index < combined {
@@ -193,7 +194,6 @@ fn add_controllers(
     let addresses: Vec<_> = all.iter().map(|(_, address, _)| address.as_str()).collect();
     let entries: Vec<_> = all.iter().map(|(id, address, _)| format!("{id}@{address}")).collect();
     for (index, node) in cluster.controllers.iter_mut().chain(&mut cluster.brokers).enumerate() {
-        node.preset = Platform::KRAFT.version;
         set(node, "controller.listener.names", "CONTROLLER");
         if layout.is_dynamic {
             set(node, "controller.quorum.bootstrap.servers", &addresses.join(","));

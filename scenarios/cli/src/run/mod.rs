@@ -101,7 +101,7 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     if !failed.is_empty() {
         return Err(failed.into_iter().flat_map(errors).collect());
     }
-    if !args.quiet && platforms.len() == 1 {
+    if !args.quiet && !args.chaos && platforms.len() == 1 {
         let warnings = scenarios.iter().flat_map(|one| one.script.lint(&one.cluster));
         args.format.print(&warnings.collect::<Vec<_>>());
     }

@@ -574,7 +574,7 @@ impl StoryRecorder {
         let partitions = self.story.partitions.iter_mut().zip(&state.kafka.partitions);
         for (number, (known, partition)) in partitions.enumerate() {
             for replica in &mut known.replicas {
-                let seen = &partition.replicas[replica.broker];
+                let Some(seen) = partition.replicas.get(replica.broker) else { continue };
                 replica.log_end.set(sample, seen.log.end().0);
                 replica.high_watermark.set(sample, seen.high_watermark.0);
                 let acknowledged = self.acknowledged.get(&(number, replica.broker));
