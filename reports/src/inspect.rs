@@ -21,6 +21,8 @@ pub struct Inspection {
     /// A summary in sentences; the most important one comes first.
     pub summary: Vec<String>,
     pub ensembles: Vec<Ensemble>,
+    /// The nodes with KRaft's controller role.
+    pub controllers: Vec<KRaftController>,
     /// In file order.
     pub brokers: Vec<Broker>,
     /// For each broker, the brokers that it reaches at their advertised addresses.
@@ -77,6 +79,34 @@ pub enum ServerState {
     Exited,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct KRaftController {
+    pub name: String,
+    pub version: String,
+    /// `node.id`
+    pub id: Option<i32>,
+    /// Whether it runs in combined mode.
+    pub is_broker: bool,
+    pub state: ControllerState,
+    pub epoch: Option<i32>,
+    /// The address of its controller listener.
+    pub address: Option<String>,
+}
+
+/// The state of a KRaft controller at the end of the simulation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ControllerState {
+    /// The active controller.
+    Leader,
+    Follower,
+    /// It follows the leader, and is not a voter.
+    Observer,
+    /// Unattached, prospective, candidate or resigned.
+    Leaderless,
+    Exited,
+}
+
 /// A Kafka cluster, as registered in ZooKeeper.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct KafkaCluster {
@@ -105,7 +135,7 @@ pub struct Broker {
     pub state: String,
     /// The number of the ensemble that holds its session.
     pub ensemble: Option<usize>,
-    /// The server that holds its session.
+    /// The ZooKeeper server or the KRaft controller that holds its session.
     pub session: Option<String>,
     pub listeners: Vec<String>,
     pub advertised_listeners: Vec<String>,

@@ -88,8 +88,9 @@ def faults(binary):
             assert wait([sending], timeout=1).not_done, f"{fault % node} has no effect"
             cluster.ctl(f"{end}/{node}")
             acknowledged += sending.result()
-        slow = ["slow-disk/kafka-1/20ms", "slow-disk/zk.leader/20ms"]
-        for fault in [*slow, "restart/kafka-1", "expire-session/controller", "restart/zk.leader"]:
+        leader, broker = ("controller", "kafka-2") if cluster.kraft else ("zk.leader", "controller")
+        slow = ["slow-disk/kafka-1/20ms", f"slow-disk/{leader}/20ms"]
+        for fault in [*slow, "restart/kafka-1", f"expire-session/{broker}", f"restart/{leader}"]:
             retrying(lambda: cluster.ctl(fault))
             acknowledged += produce()
             cluster.ctl("wait")
@@ -106,22 +107,29 @@ def smallest_cluster(binary):
             wait_for("the records", lambda: member.values == values)
 
 
+def create_with_zookeeper(zk):
+    # With `--zookeeper`, the tool writes and reads znodes itself (AdminZkClient).
+    zk.start()
+    brokers = [int(name) for name in zk.get_children("/brokers/ids")]
+    replicas = {number: brokers[number:] + brokers[:number] for number in range(3)}
+    zk.create("/config/topics/old", b'{"version":1,"config":{}}')
+    assignment = json.dumps({"version": 1, "partitions": replicas})
+    zk.create("/brokers/topics/old", assignment.encode())
+    state, _ = retrying(lambda: zk.get("/brokers/topics/old/partitions/2/state"))
+    assert json.loads(state)["leader"] == brokers[2]
+    zk.stop()
+
+
 def console_tools(binary):
     """the calls of `kafka-topics --create` and `--describe`, console producer and consumer"""
     with Cluster(binary) as cluster:
-        java, zk = Java(cluster.bootstrap), KazooClient(cluster.connect)
+        java = Java(cluster.bootstrap)
         java.call("create", "single", 1, 1)
         java.call("create", "replicated", 1, 3)
-        # With `--zookeeper`, the tool writes and reads znodes itself (AdminZkClient).
-        zk.start()
-        brokers = [int(name) for name in zk.get_children("/brokers/ids")]
-        replicas = {number: brokers[number:] + brokers[:number] for number in range(3)}
-        zk.create("/config/topics/old", b'{"version":1,"config":{}}')
-        assignment = json.dumps({"version": 1, "partitions": replicas})
-        zk.create("/brokers/topics/old", assignment.encode())
-        state, _ = retrying(lambda: zk.get("/brokers/topics/old/partitions/2/state"))
-        assert json.loads(state)["leader"] == brokers[2]
-        zk.stop()
+        if cluster.kraft:
+            java.call("create", "old", 3, 3)
+        else:
+            create_with_zookeeper(KazooClient(cluster.connect))
         for topic, in_sync in {"single": ["1"], "replicated": ["3"], "old": ["3"] * 3}.items():
             assert retrying(lambda: java.call("describe", topic)) == in_sync
             early, late = new_values(), new_values()

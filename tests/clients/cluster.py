@@ -35,8 +35,12 @@ def control(url, command):
 
 
 class Cluster:
+    kraft = False
+
     def __init__(self, binary, *options, prefix=()):
         self.binary, self.folder = binary, tempfile.TemporaryDirectory()
+        if self.kraft:
+            options = ["--kraft", *(one.replace("zookeepers", "controllers") for one in options)]
         self.command = [*prefix, binary, "up", "--data", self.folder.name, *options]
         self.start()
 
@@ -45,7 +49,7 @@ class Cluster:
         printed = {}
         for line in self.process.stdout:
             if line == "ready\n":
-                self.url, self.connect = printed.get("control"), printed["connect"]
+                self.url, self.connect = printed.get("control"), printed.get("connect")
                 self.bootstrap = printed.get("bootstrap")
                 return
             name, value, *_ = line.split()

@@ -89,8 +89,8 @@ class Flows:
                 time.sleep(0.3)
                 (node,) = self.cluster.ctl(f"kill/{victim}")
                 time.sleep(0.5)
-                if expires:
-                    # Instead of the session timeout of 18 s.
+                if expires and node.startswith("kafka-"):
+                    # Instead of the session timeout of 18 s, or of 9 s with KRaft.
                     self.cluster.ctl(f"expire-session/{node}")
                 return node
             finally:

@@ -34,7 +34,8 @@ CLIENTS = {
     "aiokafka": Aiokafka,
     "kafkajs": Kafkajs,
 }
-JOBS = [*CLIENTS, *checks.JOBS, "kazoo"]
+JOBS = [*CLIENTS, *checks.JOBS, "kazoo", "kraft"]
+KRAFT_JOBS = [*CLIENTS, "restarts", "cluster"]
 FLOWS = [flow + suffix for suffix in ("", "-killed") for flow in Flows.TITLES]
 # A job continues with what has failed on a new cluster, except after a `Violation`.
 ATTEMPTS = 3
@@ -75,6 +76,16 @@ def run_client(job, binary):
             run_test(job, name, getattr(Flows(cluster, driver, name, bool(killed)), flow))
 
 
+def run_kraft(binary):
+    """A sample of `--kraft`: each client has one flow in which a node is killed."""
+    Cluster.kraft = True
+    flows = ["admin", "transactions", "codecs", "idempotence", "group", "acks_all"]
+    with Cluster(binary, *(f"--topic={flow}:3" for flow in flows)) as cluster:
+        for (name, client), flow in zip(CLIENTS.items(), flows):
+            test = getattr(Flows(cluster, client(cluster.bootstrap), flow, True), flow)
+            run_test("kraft", name, test)
+
+
 def run_kazoo(binary):
     tests = Path(kazoo.__file__).with_name("tests")
     with Cluster(binary, "--brokers", "0") as cluster:
@@ -85,10 +96,10 @@ def run_kazoo(binary):
         subprocess.run(command, cwd=tests, env=variables, check=True)
 
 
-def run_job(job, binary, folder):
+def run_job(job, binary, folder, kraft):
     """In a process group of its own, so that all its clusters and clients can be ended."""
     os.setsid()
-    tempfile.tempdir = folder
+    tempfile.tempdir, Cluster.kraft = folder, kraft
     sys.stdout = sys.stderr = (LOGS / f"{job}.log").open("a", buffering=1)
     for descriptor in (1, 2):
         os.dup2(sys.stdout.fileno(), descriptor)
@@ -97,6 +108,8 @@ def run_job(job, binary, folder):
             run_client(job, binary)
         elif job == "kazoo":
             run_kazoo(binary)
+        elif job == "kraft":
+            run_kraft(binary)
         for check in checks.JOBS.get(job, []):
             run_test(job, check.__name__, lambda: check(binary))
     except Exception as error:
@@ -118,7 +131,7 @@ def run_jobs(jobs, binary, folder):
 
     def start(job, attempt):
         outcomes_file(job).touch()
-        process = multiprocessing.Process(target=run_job, args=(job, binary, folder))
+        process = multiprocessing.Process(target=run_job, args=(job, binary, folder, Cluster.kraft))
         process.start()
         running[job] = process, attempt
 
@@ -159,15 +172,19 @@ def results():
         lack = CLIENTS[job].lacks.get(flow)
         return outcome(job, flow + suffix) + (f" ({lack})" if lack else "")
 
-    text = "# Real clients against `rehearsal up`\n\n"
-    text += "Written by `tests/clients/run --write`; [README.md](README.md) explains the rows.\n"
+    mode = " --kraft" if Cluster.kraft else ""
+    text = f"# Real clients against `rehearsal up{mode}`\n\n"
+    text += f"Written by `tests/clients/run{mode} --write`; "
+    text += "[README.md](README.md) explains the rows.\n"
     for suffix, head in {"": "healthy cluster", "-killed": "a broker is killed"}.items():
         cells = lambda flow: [cell(job, flow, suffix) for job in CLIENTS]
         rows = [[title, *cells(flow)] for flow, title in Flows.TITLES.items()]
         text += "\n" + table([head, *CLIENTS], rows)
-    jobs = checks.JOBS.items()
+    jobs = [(job, tests) for job, tests in checks.JOBS.items() if outcomes_file(job).exists()]
     rows = [[one.__doc__, outcome(job, one.__name__)] for job, tests in jobs for one in tests]
     text += "\n" + table(["the cluster itself", "result"], rows)
+    if Cluster.kraft:
+        return text
     tests = outcomes("kazoo")
     misses = [[f"`{name}`", why] for name, why in sorted(tests.items()) if why != "passed"]
     text += f"\n## kazoo's own tests: {len(tests) - len(misses)} of {len(tests)} passed\n\n"
@@ -177,24 +194,27 @@ def results():
 def main():
     parser = argparse.ArgumentParser(prog="tests/clients/run", description=__doc__)
     parser.add_argument("binary", nargs="?", type=Path, default=DEFAULT_BINARY)
+    parser.add_argument("--kraft", action="store_true", help="test `rehearsal up --kraft`")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--only", action="append", choices=JOBS, help="run this job; repeatable")
     choice.add_argument("--write", action="store_true", help="write RESULTS.md")
     args = parser.parse_args()
+    Cluster.kraft = args.kraft
+    jobs, name = (KRAFT_JOBS, "RESULTS-KRAFT.md") if args.kraft else (JOBS, "RESULTS.md")
     if not args.binary.is_file():
         parser.error(f"there is no {args.binary}: run `cargo build --release`")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     shutil.rmtree(LOGS, ignore_errors=True)
     LOGS.mkdir()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-        has_passed = run_jobs(args.only or JOBS, args.binary.resolve(), folder)
+        has_passed = run_jobs(args.only or jobs, args.binary.resolve(), folder)
     if args.only:
         return has_passed
-    file, found = HERE / "RESULTS.md", results()
+    file, found = HERE / name, results()
     if args.write:
         file.write_text(found)
     lines = [text.splitlines(keepends=True) for text in (file.read_text(), found)]
-    sys.stdout.writelines(difflib.unified_diff(*lines, "RESULTS.md", "this run"))
+    sys.stdout.writelines(difflib.unified_diff(*lines, name, "this run"))
     return has_passed and file.read_text() == found
 
 

@@ -2,8 +2,8 @@
 //! request, the origin of every setting.
 
 use crate::inspect::{
-    Broker, Ensemble, ExitedNode, Finding, IgnoredSetting, Inspection, Modelled, Route, Setting,
-    SettingValue, SettingsGroup, Severity,
+    Broker, Ensemble, ExitedNode, Finding, IgnoredSetting, Inspection, KRaftController, Modelled,
+    Route, Setting, SettingValue, SettingsGroup, Severity,
 };
 use crate::origin::{Location, Origin};
 use crate::style::{Paint, Style, escape_control_chars, format_seconds, pad_to, pluralize};
@@ -34,7 +34,9 @@ pub fn render(inspection: &Inspection, detail: SettingsDetail, style: &Style) ->
     page.paragraphs("  ", &inspection.summary);
     page.zookeeper(&inspection.ensembles);
     page.registered_brokers(&inspection.ensembles);
-    page.brokers(&inspection.brokers);
+    page.controllers(&inspection.controllers);
+    let session = if inspection.ensembles.is_empty() { "controller" } else { "ZooKeeper" };
+    page.brokers(&inspection.brokers, session);
     page.broker_routes(&inspection.broker_routes);
     page.client_routes(&inspection.client_routes);
     page.exits(&inspection.exits);
@@ -149,6 +151,9 @@ impl InspectionReport<'_> {
     }
 
     fn zookeeper(&mut self, ensembles: &[Ensemble]) {
+        if ensembles.is_empty() {
+            return;
+        }
         let is_split = ensembles.len() > 1;
         self.heading("ZooKeeper", "");
         let rows = ensembles.iter().flat_map(|ensemble| {
@@ -201,7 +206,28 @@ impl InspectionReport<'_> {
         }
     }
 
-    fn brokers(&mut self, brokers: &[Broker]) {
+    fn controllers(&mut self, controllers: &[KRaftController]) {
+        if controllers.is_empty() {
+            return;
+        }
+        self.heading("Controllers", "");
+        let rows = controllers.iter().map(|one| {
+            [
+                one.name.clone(),
+                one.version.clone(),
+                or_dash(one.id.map(|id| id.to_string())),
+                if one.is_broker { "combined" } else { "dedicated" }.to_owned(),
+                format!("{:?}", one.state).to_lowercase(),
+                or_dash(one.epoch.map(|epoch| epoch.to_string())),
+                or_dash(one.address.clone()),
+            ]
+        });
+        let columns = ["controller", "version", "id", "mode", "state", "epoch", "address"];
+        self.table(columns.map(|column| (column, true)), rows.collect());
+    }
+
+    /// `session` names what holds the sessions of brokers.
+    fn brokers(&mut self, brokers: &[Broker], session: &str) {
         let Some(first) = brokers.first() else { return };
         let has_versions = brokers.iter().any(|broker| broker.version != first.version);
         let alive = "alive: the brokers that it believes to be alive".to_owned();
@@ -218,7 +244,7 @@ impl InspectionReport<'_> {
                 describe_ids(&broker.alive_brokers),
             ]
         });
-        let columns = ["broker", "version", "id", "state", "ZooKeeper", "listens at", "alive"];
+        let columns = ["broker", "version", "id", "state", session, "listens at", "alive"];
         let rows = rows.collect();
         self.table(columns.map(|column| (column, has_versions || column != "version")), rows);
     }

@@ -35,7 +35,7 @@ use terminal::{EXIT_CODES, Exit};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Rehearse the failures of a Kafka cluster on ZooKeeper before they happen.
+/// Rehearse the failures of a Kafka cluster before they happen.
 ///
 /// The logic of real servers runs in a simulated world: the same seed always gives the same run,
 /// minutes pass in milliseconds, and every guarantee is checked after every event.

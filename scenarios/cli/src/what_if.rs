@@ -24,6 +24,8 @@ Examples:
       two of three ZooKeepers die
   rehearsal what-if docker-compose.yml --lose \"zk-2, zk-3\" --then \"leader(orders-0)\"
       and then the broker that leads orders-0
+  rehearsal what-if docker-compose.yml --lose controller.followers
+      with KRaft: all controllers but the active one die
   rehearsal what-if docker-compose.yml --lose \"leader(orders-0)\" --acks 1
       a producer that does not wait for the followers
   rehearsal what-if cluster.toml --lose \"any 2 of brokers\" --how power-loss --back 60s
@@ -36,7 +38,7 @@ Examples:
 Nodes are named as in scenarios: names, `zk-*`, `any 2 of zk-*`, `zk.leader`,
 `controller`, `leader(orders-0)`, `isr(orders-0)`, `host(h2)`, `zone(a)`, several
 with commas. `any 1 of hosts` and `any 1 of zones` try each of them.
-Your n-th server is also called `zk-n`, your n-th broker `kafka-n`.";
+Your n-th server is also called `zk-n` or `controller-n`, your n-th broker `kafka-n`.";
 
 /// With more nodes there are so many pairs that each gets fewer runs.
 const FULL_TABLE_NODES_MAX: usize = 8;
@@ -168,12 +170,13 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     }
     let source = what_if::read_source(&args.files, &args.import.options())?;
     let words: Vec<_> = std::env::args().skip(1).map(|word| quote(&mask_text(&word))).collect();
-    let nodes = source.cluster.zookeepers.len() + source.cluster.brokers.len();
+    let nodes = source.cluster.zookeepers.len() + source.cluster.kafka_nodes().count();
     let is_large = args.lose.is_none() && nodes > FULL_TABLE_NODES_MAX;
     let runs = args.runs.unwrap_or(if is_large { 2 } else { 5 });
     let mut lose: Vec<_> = args.lose.iter().chain(&args.then).cloned().collect();
     if lose.is_empty() && args.how == FailureMode::Restart {
-        lose.push("zk.servers, brokers".to_owned());
+        let servers = if source.cluster.is_kraft() { "controllers" } else { "zk.servers" };
+        lose.push(format!("{servers}, brokers"));
     }
     let question = Question {
         lose,

@@ -4,6 +4,7 @@
 //! Created by [`crate::import`] from users' files, or by the scenario language from `[cluster]`.
 
 use broker::config::{self as kafka, ConfigWarning as KafkaWarning, KafkaConfig};
+use broker::mechanism::HighWatermarkUnderMinIsr;
 use kafka_wire::id::BrokerId;
 use kraft::raft::StorageFormat;
 use machine::{Duration, SortedMap};
@@ -174,6 +175,8 @@ pub struct PublishedPort {
     /// The container's host.
     pub host: String,
     pub container_port: u16,
+    /// Whether it is no mapping, but a listener on the loopback of the machine itself.
+    pub is_loopback: bool,
 }
 
 /// A network that a host is on.
@@ -254,6 +257,8 @@ pub struct Broker {
     pub format: StorageFormat,
     /// The simulated version.
     pub preset: kafka_wire::api_versions::Preset,
+    /// Whether it is an earlier release than 3.7, whatever version is simulated for it.
+    pub is_before_3_7: bool,
     /// The reason why the container never starts the broker.
     pub startup_failure: Option<String>,
     /// `None` if the broker runs without Docker.
@@ -273,9 +278,20 @@ impl Broker {
             zookeeper_wait_ms: None,
             format: StorageFormat::default(),
             preset,
+            is_before_3_7: false,
             startup_failure: None,
             container: None,
         }
+    }
+
+    /// The mechanisms of its version. Among the releases that run as 3.9, clients can tell those
+    /// before 3.7 from the others (KAFKA-15583).
+    pub fn mechanisms(&self) -> broker::mechanism::Mechanisms {
+        let mut mechanisms = broker::mechanism::Mechanisms::of(self.preset);
+        if self.is_before_3_7 {
+            mechanisms.high_watermark_under_min_isr = HighWatermarkUnderMinIsr::Advances;
+        }
+        mechanisms
     }
 
     /// `broker.rack`, which often names a zone.

@@ -129,6 +129,7 @@ impl ClusterSection {
         for (index, node) in cluster.brokers.iter_mut().chain(&mut cluster.controllers).enumerate()
         {
             node.preset = version.unwrap_or(node.preset);
+            node.is_before_3_7 &= version.is_none();
             for (key, value) in &self.kafka_config {
                 let key = if is_kraft && key == "broker.id" { "node.id" } else { key };
                 if (index < brokers || !is_key_of_one_node(key))

@@ -82,7 +82,7 @@ pub(crate) struct Host {
     networks: Vec<(u32, Vec<String>)>,
     listeners: Vec<Listener>,
     /// Ports that are forwarded to a port of another host, as by `docker run -p`.
-    port_forwards: Vec<(u16, (u32, u16))>,
+    port_forwards: Vec<(u16, (u32, Interface, u16))>,
 }
 
 /// One direction between two hosts.
@@ -300,7 +300,7 @@ impl Network {
         let (found, interface) = self.resolve_host(host, name)?;
         let mut forwards = self.hosts[found as usize].port_forwards.iter();
         Some(match forwards.find(|(forwarded, _)| *forwarded == port) {
-            Some((_, (to, to_port))) => (*to, self.first_interface(*to), *to_port),
+            Some((_, to)) => *to,
             None => (found, interface, port),
         })
     }
@@ -326,7 +326,12 @@ impl Network {
 
     /// Forwards connections to this port of `host`, by whatever name, to `to_port` of `to`.
     pub(crate) fn forward_port(&mut self, host: u32, port: u16, to: u32, to_port: u16) {
-        self.hosts[host as usize].port_forwards.push((port, (to, to_port)));
+        let interface = self.first_interface(to);
+        self.hosts[host as usize].port_forwards.push((port, (to, interface, to_port)));
+    }
+
+    pub(crate) fn forward_to_loopback(&mut self, host: u32, port: u16, to: u32) {
+        self.hosts[host as usize].port_forwards.push((port, (to, Interface::Loopback, port)));
     }
 
     pub(crate) fn listen(

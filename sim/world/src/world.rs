@@ -69,6 +69,11 @@ impl<M: Machine> World<M> {
         self.state.tcp.network.forward_port(host.0, port, to.0, to_port);
     }
 
+    /// Lets `host` use a port on the loopback of `to`, as if both were one machine.
+    pub fn forward_to_loopback(&mut self, host: HostId, port: u16, to: HostId) {
+        self.state.tcp.network.forward_to_loopback(host.0, port, to.0);
+    }
+
     /// Adds a node without starting it ([`Fault::Boot`]). `make` creates the machine of each
     /// process. The name is the key of the node's randomness, so it should be unique.
     ///

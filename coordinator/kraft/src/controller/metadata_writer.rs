@@ -107,6 +107,8 @@ impl MetadataWriter {
     pub fn check_broker_epoch(&self, broker: BrokerId, epoch: BrokerEpoch) -> Result<(), ApiError> {
         match self.image.brokers.get(&broker) {
             Some(registration) if registration.broker_epoch == epoch => Ok(()),
+            // `rehearsal ctl expire-session` speaks for a broker.
+            Some(_) if self.config.replaces_registration && epoch == BrokerEpoch(-1) => Ok(()),
             _ => Err(error::STALE_BROKER_EPOCH.into()),
         }
     }

@@ -5,7 +5,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use bytes::Bytes;
-use kafka_wire::{Request, Response, decode_response, encode_request};
+use kafka_protocol::messages as m;
+use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use kafka_wire::{Request, Response, decode_response, encode_request, error};
 use zookeeper::error_code;
 use zookeeper::id::{SessionId, Zxid};
 use zookeeper::server::session_tracker::generate_password;
@@ -40,6 +42,39 @@ pub fn ask(broker: SocketAddr, request: impl Into<Request>, version: i16) -> io:
     let mut stream = connect_and_send(broker, &encode_request(&request, version, 1, "rehearsal"))?;
     let invalid = |_| ErrorKind::InvalidData.into();
     decode_response(read_frame(&mut stream)?, request.api(), version).map_err(invalid)
+}
+
+/// What a broker knows about all brokers and topics.
+pub fn metadata(broker: SocketAddr) -> Option<m::MetadataResponse> {
+    match ask(broker, m::MetadataRequest::default().with_topics(None), 1) {
+        Ok(Response::Metadata(metadata)) => Some(metadata),
+        _ => None,
+    }
+}
+
+/// The voters that have all committed metadata, if this controller is the leader.
+pub fn caught_up_voters(controller: SocketAddr) -> Option<Vec<i32>> {
+    let topic = TopicData::default()
+        .with_topic_name(m::TopicName("__cluster_metadata".into()))
+        .with_partitions(vec![PartitionData::default()]);
+    let request = m::DescribeQuorumRequest::default().with_topics(vec![topic]);
+    let Ok(Response::DescribeQuorum(response)) = ask(controller, request, 2) else { return None };
+    let quorum = response.topics.first()?.partitions.first()?;
+    let voters = quorum.current_voters.iter();
+    let voters = voters.filter(|voter| voter.log_end_offset >= quorum.high_watermark);
+    let leads = quorum.error_code == error::NONE && quorum.high_watermark >= 0;
+    leads.then(|| voters.map(|voter| voter.replica_id.0).collect())
+}
+
+/// Sends the active controller a heartbeat in which a broker asks to be fenced. Our controllers
+/// accept it without the broker's epoch (`KafkaConfig::replaces_registration`).
+pub fn fence_broker(controller: SocketAddr, id: i32) -> bool {
+    let request = m::BrokerHeartbeatRequest::default()
+        .with_broker_id(id.into())
+        .with_broker_epoch(-1)
+        .with_want_fence(true);
+    let response = ask(controller, request, 1);
+    matches!(response, Ok(Response::BrokerHeartbeat(it)) if it.error_code == error::NONE)
 }
 
 /// `leader`, `follower`, `standalone` or `read-only`; `None` if the server serves no clients.

@@ -5,6 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use kafka_protocol::messages::TopicName;
 use live::{LiveCluster, LiveHandle, NodeFaults};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -94,6 +95,7 @@ impl ControlInterface {
                 let delay = Duration::from_micros(delay.as_micros());
                 self.change_faults(node, move |faults| faults.disk_delay = delay)
             }
+            ["expire-session", owner] if self.expected.is_kraft => self.fence(owner),
             ["expire-session", owner] => self.expire_session(owner),
             ["wait"] => return self.wait().map(|()| Vec::new()),
             _ => {
@@ -158,7 +160,10 @@ impl ControlInterface {
         for node in &mut nodes {
             if Some(&node.node) == controller.as_ref() {
                 node.role = Some("controller".to_owned());
-            } else if node.is_reachable() && self.expected.servers.contains(&node.address) {
+            } else if !self.expected.is_kraft
+                && node.is_reachable()
+                && self.expected.servers.contains(&node.address)
+            {
                 node.role = client::server_mode(node.address);
             }
         }
@@ -183,23 +188,65 @@ impl ControlInterface {
         leader.ok_or_else(|| conflict("ZooKeeper has no leader that can be reached"))
     }
 
+    fn active_controller(&self) -> Result<LiveNodeStatus, Response> {
+        let mut controllers = self.nodes()?.into_iter().take(self.expected.servers.len());
+        let leader = controllers
+            .find(|one| one.is_reachable() && client::caught_up_voters(one.address).is_some());
+        leader.ok_or_else(|| conflict("there is no active controller that can be reached"))
+    }
+
+    /// The leader of a partition, according to the first broker that knows one.
+    fn leader_in_metadata(&self, topic: &str, partition: &str) -> Result<String, Response> {
+        let brokers = self.nodes()?.into_iter().skip(self.expected.servers.len());
+        let leader = brokers.filter(LiveNodeStatus::is_reachable).find_map(|broker| {
+            let topics = client::metadata(broker.address)?.topics;
+            let is_it = |name: &TopicName| name.as_str() == topic;
+            let topic = topics.iter().find(|one| one.name.as_ref().is_some_and(is_it))?;
+            let found =
+                topic.partitions.iter().find(|one| partition.parse() == Ok(one.partition_index))?;
+            Some(format!("kafka-{}", found.leader_id.0)).filter(|name| self.names.contains(name))
+        });
+        leader.ok_or_else(|| conflict(&format!("there is no leader({topic}-{partition})")))
+    }
+
+    /// A broker that is alive is unfenced by its next heartbeat.
+    fn fence(&self, broker: &str) -> Result<String, Response> {
+        let name = self.resolve(broker)?;
+        let id = name.strip_prefix("kafka-").and_then(|id| id.parse().ok());
+        let id =
+            id.ok_or_else(|| Response::error(400, "name a broker: controllers have no sessions"))?;
+        match client::fence_broker(self.active_controller()?.address, id) {
+            true => Ok(name),
+            false => Err(conflict(&format!("the active controller has not fenced {name}"))),
+        }
+    }
+
     fn ask_zookeeper<R>(&self, ask: impl Fn(SocketAddr) -> io::Result<R>) -> Result<R, Response> {
         let LiveNodeStatus { node, address, .. } = self.zk_leader()?;
         ask(address).map_err(|error| conflict(&format!("{node} does not answer: {error}")))
     }
 
-    /// The name of a node. The roles of brokers are those that ZooKeeper records.
+    /// The name of a node. With ZooKeeper, the roles of brokers are those that it records.
     fn resolve(&self, selector: &str) -> Result<String, Response> {
         let partition = selector.strip_prefix("leader(").and_then(|rest| rest.strip_suffix(')'));
+        let is_kraft = self.expected.is_kraft;
         let (path, key) = match (selector, partition.and_then(|name| name.rsplit_once('-'))) {
             _ if self.names.iter().any(|name| name == selector) => return Ok(selector.to_owned()),
+            ("controller" | "controller.leader" | "zk.leader", _) if is_kraft => {
+                return Ok(self.active_controller()?.node);
+            }
+            (_, Some((topic, partition))) if is_kraft => {
+                return self.leader_in_metadata(topic, partition);
+            }
             ("zk.leader", _) => return Ok(self.zk_leader()?.node),
             ("controller", _) => ("/controller".to_owned(), "brokerid"),
             (_, Some((topic, partition))) => {
                 (format!("/brokers/topics/{topic}/partitions/{partition}/state"), "leader")
             }
             _ => {
-                let known = self.names.join(", ") + ", zk.leader, controller or leader(TOPIC-0)";
+                let known = self.names.join(", ")
+                    + if is_kraft { "" } else { ", zk.leader" }
+                    + ", controller or leader(TOPIC-0)";
                 return Err(Response::error(404, &format!("`{selector}` is no node: use {known}")));
             }
         };

@@ -13,7 +13,7 @@ use crate::terminal::{self, Exit};
 const EXAMPLES: &str = "\
 Examples:
   rehearsal ctl kill controller
-      like kill -9; prints the name of the broker
+      like kill -9; prints the name of the node
   rehearsal ctl expire-session kafka-2
       the others notice at once that it is gone, not after the session timeout
   rehearsal ctl restart kafka-2
@@ -55,7 +55,7 @@ enum CtlVerb {
     SlowDisk,
     /// Ends isolate and slow-disk, for one node or for all
     Heal,
-    /// Ends the ZooKeeper session of a broker, or the one with an id like 0x10a2b0000
+    /// Ends the session of a broker, or the ZooKeeper session with an id like 0x10a2b0000
     ExpireSession,
     /// Waits up to a minute until all nodes serve and all replicas are in sync
     Wait,
@@ -80,9 +80,10 @@ fn execute(args: &CtlArgs) -> Result<Exit, String> {
     }
     let nodes = json.get_mut("nodes").map(Value::take).unwrap_or_default();
     let lines: serde_json::Result<Vec<String>> = match args.verb {
-        CtlVerb::Status => {
-            serde_json::from_value(nodes).map(|nodes: Vec<_>| nodes.iter().map(describe).collect())
-        }
+        CtlVerb::Status => serde_json::from_value(nodes).map(|nodes: Vec<LiveNodeStatus>| {
+            let width = nodes.iter().map(|one| one.node.len()).fold(8, usize::max);
+            nodes.iter().map(|one| describe(one, width)).collect()
+        }),
         _ => serde_json::from_value(nodes),
     };
     for line in lines.map_err(|error| format!("`{url}` has sent another answer: {error}"))? {
@@ -131,7 +132,7 @@ fn send(method: &str, url: &str, path: &str) -> io::Result<(u16, Value)> {
     Ok((status.ok_or(io::ErrorKind::InvalidData)?, serde_json::from_str(body)?))
 }
 
-fn describe(status: &LiveNodeStatus) -> String {
+fn describe(status: &LiveNodeStatus, width: usize) -> String {
     let slow = format!("slow disk ({} ms)", status.disk_delay_ms);
     let facts = [
         Some(if status.running { "up" } else { "down" }),
@@ -141,5 +142,5 @@ fn describe(status: &LiveNodeStatus) -> String {
         (status.disk_delay_ms > 0).then_some(&slow),
     ];
     let facts: Vec<_> = facts.into_iter().flatten().collect();
-    format!("{:<8}  {}  {}", status.node, status.address, facts.join(", "))
+    format!("{:<width$}  {}  {}", status.node, status.address, facts.join(", "))
 }

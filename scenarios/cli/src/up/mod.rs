@@ -31,12 +31,14 @@ use crate::terminal::{self, Exit};
 use crate::{diagnostics, load};
 use control::ControlInterface;
 pub use ctl::{CtlArgs, ctl};
-use ready::{Expected, NewTopic};
+use ready::{Expected, FIRST_CONTROLLER_ID, NewTopic};
 
 const EXAMPLES: &str = "\
 Examples:
   rehearsal up
       three servers and three brokers on free ports, which are printed
+  rehearsal up --kraft
+      three controllers and three brokers of Kafka 4.1, without ZooKeeper
   rehearsal up --brokers 0 --port 2181 --data ./zk
       ZooKeeper alone on ports 2181 to 2183, with files that survive
   rehearsal up --kafka 2.5 --port 2181
@@ -57,12 +59,20 @@ pub struct UpArgs {
     /// Number of ZooKeeper servers; a single one is standalone
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
     zookeepers: u16,
+    /// Use KRaft controllers instead of ZooKeeper
+    #[arg(long, conflicts_with = "zookeepers")]
+    kraft: bool,
+    /// Number of KRaft controllers; implies --kraft [default: 3]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]
+    #[arg(conflicts_with = "zookeepers")]
+    controllers: Option<u16>,
     /// Number of Kafka brokers; 0 for ZooKeeper alone
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(0..=99))]
     brokers: u16,
-    /// The version of Kafka: 2.3, 2.5 or fixed (2.5 with its known defects repaired)
-    #[arg(long, value_name = "VERSION", default_value = "fixed")]
-    kafka: String,
+    /// The version of Kafka: 2.3, 2.5, fixed (2.5 with its known defects repaired), 2.8 or 3.9;
+    /// with KRaft 3.9, 4.0 or 4.1 [default: fixed, or 4.1 with KRaft]
+    #[arg(long, value_name = "VERSION")]
+    kafka: Option<String>,
     /// Where servers and brokers keep their files [default: a new temporary folder]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     data: Option<PathBuf>,
@@ -101,6 +111,9 @@ const RESTARTS_MAX: u32 = 20;
 const PEER_PORTS: [u16; 2] = [2888, 3888];
 const CLIENT_PORT: u16 = 2181;
 const BROKER_PORT: u16 = 9092;
+const CONTROLLER_PORT: u16 = 9093;
+/// Every KRaft cluster has this id, so that it accepts the files of an earlier process.
+const CLUSTER_ID: &str = "cmVoZWFyc2FsLWtyYWZ0IQ";
 
 /// Starts the cluster and runs it until the process receives a signal to stop.
 pub fn up(args: &UpArgs) -> Exit {
@@ -115,17 +128,19 @@ pub fn up(args: &UpArgs) -> Exit {
 }
 
 fn serve(args: &UpArgs) -> Result<Exit, String> {
-    let preset = Preset::from_name(&args.kafka).ok_or_else(|| {
-        let known = Preset::ALL.map(Preset::name).join(", ");
-        format!("version {} of Kafka is not simulated; choose one of {known}", args.kafka)
-    })?;
+    let controllers = args.controllers.or(args.kraft.then_some(3));
+    let is_kraft = controllers.is_some();
+    let preset = preset(args.kafka.as_deref(), is_kraft)?;
     let topics = topics(args)?;
     let folder = data_folder(args.data.as_deref())?;
     let _lock = lock_folder(&folder)?;
+    check_earlier_cluster(&folder, controllers)?;
     if let Some(file) = &args.ready_file {
         ignore_missing(std::fs::remove_file(file)).map_err(|error| cannot_write(file, &error))?;
     }
-    let servers: Vec<_> = (1..=args.zookeepers).map(|number| format!("zk-{number}")).collect();
+    let (prefix, count) =
+        controllers.map_or(("zk", args.zookeepers), |count| ("controller", count));
+    let servers: Vec<_> = (1..=count).map(|number| format!("{prefix}-{number}")).collect();
     let brokers: Vec<_> = (1..=args.brokers).map(|number| format!("kafka-{number}")).collect();
     let mut live = LiveCluster::new(Options::default());
     let signals = |error| format!("cannot receive signals: {error}");
@@ -137,19 +152,14 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
         let data = folder.join(name).join(data);
         text.push_str(&format!("{name}  {address}  {}\n", data.display()));
     };
-    let (mut connect, mut server_addresses) = (Vec::new(), Vec::new());
-    for (name, port) in servers.iter().zip(CLIENT_PORT..) {
-        for port in PEER_PORTS {
-            live.reserve_port(name, port).map_err(|error| format!("no port is free: {error}"))?;
-        }
-        let address = ports.map(&mut live, name, port)?;
-        add_line(name, address, "data");
-        connect.push(format!("{name}:{port}"));
-        server_addresses.push(address);
-    }
-    for (index, address) in server_addresses.iter().enumerate() {
-        let config = server_config(&servers, index, *address)?;
-        start(&mut live, &folder, &servers[index], move || QuorumPeer::new(config.clone()))?;
+    let replicas = args.brokers.clamp(1, 3);
+    let mut shared = shared_settings(replicas);
+    let server_addresses = match is_kraft {
+        true => start_controllers(&mut live, &mut ports, &folder, &servers, &mut shared, preset)?,
+        false => start_zookeepers(&mut live, &mut ports, &folder, &servers, &mut shared)?,
+    };
+    for (name, address) in servers.iter().zip(&server_addresses) {
+        add_line(name, *address, if is_kraft { "kafka" } else { "data" });
     }
     if let Some(first) = args.kafka_port {
         ports.left = Some(first..=u16::MAX);
@@ -169,26 +179,13 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
             live.map_address(&advertised_host, address.port(), local(address));
         }
     }
-    let replicas = args.brokers.min(3);
     for (index, name) in brokers.iter().enumerate() {
         let settings = properties(&[
             ("broker.id", &(index + 1).to_string()),
             ("listeners", &format!("PLAINTEXT://{}", broker_addresses[index])),
             ("advertised.listeners", &format!("PLAINTEXT://{}", bootstrap[index])),
-            ("zookeeper.connect", &connect.join(",")),
-            ("log.dirs", "/kafka"),
-            ("default.replication.factor", &replicas.to_string()),
-            ("offsets.topic.replication.factor", &replicas.to_string()),
-            ("transaction.state.log.replication.factor", &replicas.to_string()),
-            // A cluster of two can lose one.
-            ("transaction.state.log.min.isr", &replicas.div_ceil(2).to_string()),
-            // As in the `server.properties` that Kafka is shipped with: nobody waits for more
-            // members.
-            ("group.initial.rebalance.delay.ms", "0"),
-            // All brokers stop together, so that there is none to take over.
-            ("controlled.shutdown.enable", "false"),
         ]);
-        let config = broker_config(&settings, preset)?;
+        let config = broker_config(&[&shared[..], &settings].concat(), preset)?;
         start(&mut live, &folder, name, move || Broker::new(config.clone()))?;
     }
     terminal::print(&text);
@@ -196,11 +193,13 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
     let connect: Vec<_> = server_addresses.iter().map(advertised).collect();
     let http = HttpServer::bind(0).map_err(|error| format!("no port is free: {error}"))?;
     let _entry = registry::register(&http.url());
-    let mut text = format!("control  {}\nconnect  {}\n", http.url(), connect.join(","));
+    let label = if is_kraft { "controllers" } else { "connect" };
+    let mut text = format!("control  {}\n{label}  {}\n", http.url(), connect.join(","));
     if !brokers.is_empty() {
         text.push_str(&format!("bootstrap  {}\n", bootstrap.join(",")));
     }
     let expected = Expected {
+        is_kraft,
         servers: server_addresses.into_iter().map(local).collect(),
         brokers: broker_addresses.into_iter().map(local).collect(),
         topics,
@@ -244,11 +243,116 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
     }
     // Brokers first: they close their sessions.
     live.stop_all(&brokers, STOP_TIMEOUT);
+    // The active controller would wait for a successor, and all have synced their logs.
+    servers.iter().filter(|_| is_kraft).for_each(|name| drop(live.kill(name)));
     live.stop_all(&servers, STOP_TIMEOUT);
     if !was_asked {
         terminal::print_error("all servers have exited", None);
     }
     Ok(if was_asked { Exit::Pass } else { Exit::Fail })
+}
+
+/// Returns their addresses, and adds what brokers need to `settings`.
+fn start_zookeepers(
+    live: &mut LiveCluster,
+    ports: &mut Ports,
+    folder: &Path,
+    names: &[String],
+    settings: &mut Vec<(String, String)>,
+) -> Result<Vec<SocketAddr>, String> {
+    let (mut connect, mut addresses) = (Vec::new(), Vec::new());
+    for (name, port) in names.iter().zip(CLIENT_PORT..) {
+        for port in PEER_PORTS {
+            live.reserve_port(name, port).map_err(|error| format!("no port is free: {error}"))?;
+        }
+        addresses.push(ports.map(live, name, port)?);
+        connect.push(format!("{name}:{port}"));
+    }
+    for (index, address) in addresses.iter().enumerate() {
+        let config = server_config(names, index, *address)?;
+        start(live, folder, &names[index], move || QuorumPeer::new(config.clone()))?;
+    }
+    settings.push(("zookeeper.connect".to_owned(), connect.join(",")));
+    Ok(addresses)
+}
+
+/// The same for a static quorum of dedicated controllers.
+fn start_controllers(
+    live: &mut LiveCluster,
+    ports: &mut Ports,
+    folder: &Path,
+    names: &[String],
+    settings: &mut Vec<(String, String)>,
+    preset: Preset,
+) -> Result<Vec<SocketAddr>, String> {
+    let addresses = names.iter().map(|name| ports.map(live, name, CONTROLLER_PORT));
+    let addresses = addresses.collect::<Result<Vec<_>, _>>()?;
+    let voters = || (FIRST_CONTROLLER_ID..).zip(&addresses);
+    let list: Vec<_> = voters().map(|(id, address)| format!("{id}@{}", local(*address))).collect();
+    settings.extend(properties(&[
+        ("controller.quorum.voters", &list.join(",")),
+        ("controller.listener.names", "CONTROLLER"),
+    ]));
+    for ((id, address), name) in voters().zip(names) {
+        let own = properties(&[
+            ("process.roles", "controller"),
+            ("node.id", &id.to_string()),
+            ("listeners", &format!("CONTROLLER://{address}")),
+            ("advertised.listeners", &format!("CONTROLLER://{}", local(*address))),
+        ]);
+        let config = broker_config(&[&settings[..], &own].concat(), preset)?;
+        start(live, folder, name, move || Broker::new(config.clone()))?;
+    }
+    settings.extend(properties(&[("process.roles", "broker")]));
+    Ok(addresses)
+}
+
+/// The version of `--kafka`, if it has this mode.
+fn preset(name: Option<&str>, is_kraft: bool) -> Result<Preset, String> {
+    let name = name.unwrap_or(if is_kraft { "4.1" } else { "fixed" });
+    match Preset::from_name(name) {
+        Some(preset) if is_kraft && !preset.supports_kraft() => {
+            Err("KRaft needs --kafka 3.9, 4.0 or 4.1".to_owned())
+        }
+        Some(preset) if !is_kraft && !preset.supports_zookeeper() => {
+            Err(format!("Kafka {name} has no ZooKeeper: add --kraft"))
+        }
+        Some(preset) => Ok(preset),
+        None => {
+            let known = Preset::ALL.map(Preset::name).join(", ");
+            Err(format!("version {name} of Kafka is not simulated; choose one of {known}"))
+        }
+    }
+}
+
+/// Files of an earlier process only fit the same mode, and with KRaft the same voters.
+fn check_earlier_cluster(folder: &Path, controllers: Option<u16>) -> Result<(), String> {
+    let exists = |number: &u16| folder.join(format!("controller-{number}")).is_dir();
+    let advice = match (1..=99).take_while(exists).last() {
+        Some(count) if controllers != Some(count) => format!("start it with --controllers {count}"),
+        None if controllers.is_some() && folder.join("zk-1").is_dir() => {
+            "start it with ZooKeeper".to_owned()
+        }
+        _ => return Ok(()),
+    };
+    Err(format!("`{}` has the files of another cluster: {advice}", folder.display()))
+}
+
+/// The settings of all brokers and controllers.
+fn shared_settings(replicas: u16) -> Vec<(String, String)> {
+    properties(&[
+        ("log.dirs", "/kafka"),
+        ("default.replication.factor", &replicas.to_string()),
+        ("offsets.topic.replication.factor", &replicas.to_string()),
+        ("transaction.state.log.replication.factor", &replicas.to_string()),
+        // A cluster of two can lose one.
+        ("transaction.state.log.min.isr", &replicas.div_ceil(2).to_string()),
+        // As in the `server.properties` that Kafka is shipped with: nobody waits for more
+        // members.
+        ("group.initial.rebalance.delay.ms", "0"),
+        // All brokers stop together, so that there is none to take over.
+        ("controlled.shutdown.enable", "false"),
+    ])
 }
 
 /// The topics of `--topic`, and the others of `--topics-from`.
@@ -417,6 +521,7 @@ fn broker_config(settings: &[(String, String)], preset: Preset) -> Result<KafkaC
         .map_err(|error| error.to_string())?;
     // All brokers of an earlier process ended with it.
     config.replaces_registration = true;
+    CLUSTER_ID.clone_into(&mut config.format.cluster_id);
     Ok(config)
 }
 

@@ -12,15 +12,17 @@ use kafka_wire::{Response, error};
 use machine::SortedMap;
 use zookeeper::id::SessionId;
 
-use super::client::{ANSWER_TIMEOUT, ask, use_and_close_session};
+use super::client::{ANSWER_TIMEOUT, ask, caught_up_voters, metadata, use_and_close_session};
 
 /// The pause between two rounds of questions.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// After this time, the user learns what is missing.
 const REPORT_DELAY: Duration = Duration::from_secs(30);
 
-const METADATA_VERSION: i16 = 1;
-const CREATE_TOPICS_VERSION: i16 = 1;
+const CREATE_TOPICS_VERSION: i16 = 2;
+
+/// The `node.id` of controller-1. Brokers count from 1.
+pub const FIRST_CONTROLLER_ID: i32 = 101;
 
 /// `--topic NAME[:PARTITIONS[:REPLICAS]]`
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +63,8 @@ impl NewTopic {
 /// What has to be there before the cluster is ready.
 #[derive(Clone)]
 pub struct Expected {
+    pub is_kraft: bool,
+    /// ZooKeeper servers or KRaft controllers.
     pub servers: Vec<SocketAddr>,
     /// In the order of their ids, from 1.
     pub brokers: Vec<SocketAddr>,
@@ -101,19 +105,26 @@ impl Expected {
 
     /// Returns the index of the controller, or what is missing.
     fn check_nodes(&self, needs_full_isr: bool) -> Result<Option<usize>, String> {
-        for server in &self.servers {
+        if self.is_kraft {
+            let voters = self.servers.iter().find_map(|controller| caught_up_voters(*controller));
+            if voters.ok_or("there is no active controller")?.len() < self.servers.len() {
+                return Err("a controller has not caught up".to_owned());
+            }
+        }
+        for server in self.servers.iter().filter(|_| !self.is_kraft) {
             use_and_close_session(*server, SessionId::NONE, &[])
                 .map_err(|_| format!("{server} accepts no sessions"))?;
         }
-        let mut controller = None;
+        let (mut controller, mut first_leaders) = (None, None);
         for broker in &self.brokers {
-            let request = m::MetadataRequest::default().with_topics(None);
-            let answer = ask(*broker, request, METADATA_VERSION);
-            let Ok(Response::Metadata(metadata)) = answer else {
-                return Err(format!("{broker} does not answer"));
+            let metadata = metadata(*broker).ok_or_else(|| format!("{broker} does not answer"))?;
+            // The registrations of an earlier process may have other ports.
+            let is_known = |address: &&SocketAddr| {
+                metadata.brokers.iter().any(|known| known.port == i32::from(address.port()))
             };
-            if metadata.brokers.len() != self.brokers.len() {
-                return Err(format!("{broker} knows {} brokers", metadata.brokers.len()));
+            let known = self.brokers.iter().filter(is_known).count();
+            if known != self.brokers.len() || known != metadata.brokers.len() {
+                return Err(format!("{broker} knows {known} brokers"));
             }
             for topic in &metadata.topics {
                 let name = topic.name.as_ref().map_or("a topic", |name| name.as_str());
@@ -125,6 +136,12 @@ impl Expected {
                     return Err(format!("{name} has partitions without leaders"));
                 }
             }
+            // Each broker learns of changes at its own time.
+            let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+            let leaders: Vec<_> = partitions.map(|partition| partition.leader_id).collect();
+            if *first_leaders.get_or_insert_with(|| leaders.clone()) != leaders {
+                return Err("the brokers do not agree on the leaders".to_owned());
+            }
             controller = usize::try_from(metadata.controller_id.0 - 1).ok();
         }
         Ok(controller)
@@ -132,6 +149,10 @@ impl Expected {
 
     /// Returns what is missing.
     fn check(&mut self, report: &impl Fn(&str)) -> Result<(), String> {
+        let known = self.brokers.first().and_then(|broker| metadata(*broker)).unwrap_or_default();
+        for name in known.topics.iter().filter_map(|topic| topic.name.as_ref()) {
+            self.topics.retain(|topic| topic.name != name.as_str());
+        }
         let controller = self.check_nodes(false)?;
         if self.topics.is_empty() {
             return Ok(());
@@ -176,10 +197,10 @@ impl Expected {
                     let why = topic.error_message.as_ref().map(|message| message.as_str());
                     let why = why.map_or_else(|| error::name(code), Into::into);
                     report(&format!("cannot create topic `{}`: {why}", topic.name.as_str()));
+                    self.topics.retain(|other| other.name != topic.name.as_str());
                 }
             }
         }
-        self.topics.clear();
         Ok(())
     }
 }

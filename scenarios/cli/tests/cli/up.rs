@@ -14,9 +14,9 @@ use kafka_wire::{Request, Response, decode_response, encode_request, error};
 use crate::{assert_has, command, run};
 
 /// Starts three brokers and waits until they are ready. Returns the address of one of them.
-fn start(data: &str) -> (Child, String) {
+fn start(servers: &str, data: &str) -> (Child, String) {
     let mut child = Command::new(env!("CARGO_BIN_EXE_rehearsal"))
-        .args(["up", "--zookeepers", "1", "--topic", "orders", "--data", data])
+        .args(["up", servers, "1", "--topic", "orders", "--data", data])
         .env("XDG_CACHE_HOME", data)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -72,16 +72,27 @@ fn produce(leader: &str) -> i64 {
 
 #[test]
 fn starts_again_with_all_records_after_any_end() {
+    assert_records_survive("--zookeepers", "--controllers");
+}
+
+#[test]
+fn kraft_starts_again_with_all_records_after_any_end() {
+    assert_records_survive("--controllers", "--zookeepers");
+}
+
+fn assert_records_survive(servers: &str, other_servers: &str) {
     let folder = tempfile::tempdir().expect("a folder");
     let data = folder.path().display().to_string();
     for (round, signal) in (0..).zip(["-KILL", "-INT", "-KILL", "-KILL", "-TERM", "-KILL"]) {
-        let (mut child, broker) = start(&data);
+        let (mut child, broker) = start(servers, &data);
         assert_eq!(produce(&leader(&broker)), round, "all records before this one are there");
         let id = child.id().to_string();
         let sent = Command::new("kill").args([signal, &id]).status().expect("kill is there");
         assert!(sent.success());
         child.wait().expect("it ends");
     }
+    let output = run(&mut command(&["up", other_servers, "1", "--data", &data]));
+    assert_has(&output.err, &["has the files of another cluster"]);
 }
 
 #[test]
@@ -93,7 +104,7 @@ fn ctl_finds_the_cluster_and_injects_faults() {
         assert_eq!(output.code, Some(code), "{line}: {}", output.err);
         output.out + &output.err
     };
-    let (mut child, broker) = start(&data);
+    let (mut child, broker) = start("--zookeepers", &data);
     assert_eq!(produce(&leader(&broker)), 0);
     let victim = ctl("kill leader(orders-0)", 0).trim().to_owned();
     assert_has(&ctl("wait", 1), &[&victim, "is dead"]);

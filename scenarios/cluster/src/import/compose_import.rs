@@ -209,6 +209,7 @@ pub(super) fn published_ports(
             host_port: port.host_port?,
             host: container.to_owned(),
             container_port: port.container_port,
+            is_loopback: false,
         })
     })
 }

@@ -89,7 +89,7 @@ impl<'h> NameResolver<'h> {
         let is_it = |one: &&PublishedPort| one.host_port == port && one.published_by == by;
         let published = self.published.iter().find(is_it)?;
         let (host, port) = (&published.host, published.container_port);
-        Some(Destination { host, port, is_loopback: false })
+        Some(Destination { host, port, is_loopback: published.is_loopback })
     }
 
     fn follow_port_mapping(&self, place: Destination<'h>) -> Destination<'h> {

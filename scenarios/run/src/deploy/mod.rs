@@ -13,7 +13,7 @@ use broker::mechanism::{InjectedDefect, Mechanisms};
 use broker::topic_names::CONSUMER_OFFSETS;
 use checks::global_state::zk_server::EnsembleConfig;
 use checks::global_state::{CommittedState, GlobalState, ObservedZkClient, ObservedZkServer};
-use cluster::{Cluster, Container, DOCKER_HOST, StartTime, ZooKeeper};
+use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command};
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
@@ -73,8 +73,8 @@ pub struct Deployment {
     pub(crate) kraft_nodes: KRaftNodes,
     /// The settings for the next process of each Kafka client.
     client_configs: SortedMap<NodeId, Rc<RefCell<ClientConfig>>>,
-    /// The published ports of the Docker host, each with the container and the container port.
-    published_ports: Vec<(u16, HostId, u16)>,
+    /// The published ports of the Docker host, each with its container.
+    published_ports: Vec<(PublishedPort, HostId)>,
     client_defects: kafka_client::InjectedDefects,
     /// The Kafka cluster that is observed, and the addresses of brokers in other clusters.
     observed_cluster: Option<ClusterRoot>,
@@ -171,7 +171,7 @@ fn publish_ports(
     world: &mut World<Node>,
     cluster: &Cluster,
     hosts: &SortedMap<&str, HostId>,
-) -> Vec<(u16, HostId, u16)> {
+) -> Vec<(PublishedPort, HostId)> {
     let mut of_docker_host = Vec::new();
     for port in &cluster.published_ports {
         let Some(host) = hosts.get(&*port.host) else { continue };
@@ -179,7 +179,7 @@ fn publish_ports(
             world.forward_port(*machine, port.host_port, *host, port.container_port);
         }
         if port.published_by == DOCKER_HOST {
-            of_docker_host.push((port.host_port, *host, port.container_port));
+            of_docker_host.push((port.clone(), *host));
         }
     }
     of_docker_host
@@ -322,7 +322,7 @@ impl Deployment {
     /// Adds a broker, a dedicated controller, or a node that is both.
     fn add_kafka_node(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) {
         let (name, preset) = (&broker.name, broker.preset);
-        let mechanisms = plan.kafka_mechanisms(Mechanisms::of(preset));
+        let mechanisms = plan.kafka_mechanisms(broker.mechanisms());
         let config = match &broker.startup_failure {
             Some(why) => Err(why.clone()),
             None => broker.config(mechanisms).map_err(|error| error.to_string()),
@@ -582,8 +582,11 @@ impl Deployment {
     fn add_external_host(&mut self, name: &str) -> HostId {
         let networks = self.networks.iter().map(|name| (name.clone(), Vec::new())).collect();
         let host = self.world.add_host(HostSpec { name: name.to_owned(), networks });
-        for (port, to, to_port) in &self.published_ports {
-            self.world.forward_port(host, *port, *to, *to_port);
+        for (port, to) in &self.published_ports {
+            match port.is_loopback {
+                true => self.world.forward_to_loopback(host, port.host_port, *to),
+                false => self.world.forward_port(host, port.host_port, *to, port.container_port),
+            }
         }
         host
     }

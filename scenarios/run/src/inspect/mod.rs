@@ -6,9 +6,11 @@ mod routes;
 
 use cluster::import::join_names;
 use cluster::{Cluster, setting_origins};
-use reports::inspect::{Ensemble, Inspection, KafkaCluster, Route, ServerState};
+use reports::inspect::{
+    ControllerState, Ensemble, Inspection, KRaftController, KafkaCluster, Route, ServerState,
+};
 
-use probe::{ClusterProbe, PROBE_SECONDS};
+use probe::{ClusterProbe, probe_seconds};
 
 /// Inspects a cluster that was imported from these files.
 pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
@@ -17,10 +19,11 @@ pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
     let mut inspection = Inspection {
         files: files.to_vec(),
         seed,
-        seconds: PROBE_SECONDS,
+        seconds: probe_seconds(cluster),
         summary: Vec::new(),
         brokers: probe.brokers(),
         ensembles,
+        controllers: probe.controllers(),
         broker_routes: routes::broker_routes(&probe),
         client_routes: routes::client_routes(&probe),
         cluster_splits: routes::cluster_splits(&probe),
@@ -31,11 +34,15 @@ pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
         ignored_settings: cluster.ignored_settings.clone(),
         remarks: probe.remarks(),
     };
-    inspection.summary.push(describe_zookeeper(&inspection.ensembles));
-    if !inspection.brokers.is_empty() {
-        inspection.summary.push(describe_kafka(&inspection));
-        inspection.summary.extend(describe_routes(&inspection.broker_routes));
+    if cluster.is_kraft() {
+        inspection.summary = describe_kraft(&inspection);
+    } else {
+        inspection.summary.push(describe_zookeeper(&inspection.ensembles));
+        if !inspection.brokers.is_empty() {
+            inspection.summary.push(describe_kafka(&inspection));
+        }
     }
+    inspection.summary.extend(describe_routes(&inspection.broker_routes));
     inspection.summary.extend(describe_cluster_splits(&inspection));
     inspection
 }
@@ -43,6 +50,51 @@ pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
 /// `one broker`, `3 brokers`
 fn count(number: usize, noun: &str) -> String {
     if number == 1 { format!("one {noun}") } else { format!("{number} {noun}s") }
+}
+
+/// Sentences about the controllers, and about the brokers if there are any.
+fn describe_kraft(inspection: &Inspection) -> Vec<String> {
+    let controllers = &inspection.controllers;
+    let names = |states: &[ControllerState]| -> Vec<&str> {
+        let is_in_state = |one: &&KRaftController| states.contains(&one.state);
+        controllers.iter().filter(is_in_state).map(|one| &*one.name).collect()
+    };
+    let list = |label: &str, names: Vec<&str>| match join_names(&names).as_str() {
+        "" => String::new(),
+        names => format!(" {label}: {names}."),
+    };
+    let leaders = names(&[ControllerState::Leader]);
+    let mut quorum = match (&leaders[..], names(&[ControllerState::Follower]).len()) {
+        ([], _) => "KRaft has no quorum: no controller is active.".to_owned(),
+        ([only], 0) => format!("KRaft has one voter, which is the active controller: {only}."),
+        ([leader], followers) => {
+            let voters = followers + 1;
+            format!("KRaft has a quorum of {voters} voters. The active controller is {leader}.")
+        }
+        (several, _) => {
+            let (number, names) = (several.len(), join_names(several));
+            format!("KRaft has {number} separate quorums, with the active controllers {names}.")
+        }
+    };
+    quorum += &list("Only observing", names(&[ControllerState::Observer]));
+    quorum += &list("Not working", names(&[ControllerState::Leaderless, ControllerState::Exited]));
+    let brokers_of = |leader: &&str| -> Vec<String> {
+        let own = inspection.brokers.iter().filter(|one| one.session.as_deref() == Some(leader));
+        own.map(|one| format!("{} (id {})", one.name, one.id.unwrap_or(-1))).collect()
+    };
+    let clusters: Vec<_> = leaders.iter().map(brokers_of).filter(|all| !all.is_empty()).collect();
+    let members = clusters.iter().map(|all| join_names(all)).collect::<Vec<_>>().join("; ");
+    let missing = inspection.brokers.iter().filter(|one| one.session.is_none());
+    let missing = list("Not serving", missing.map(|one| &*one.name).collect());
+    let kafka = match &clusters[..] {
+        [] if inspection.brokers.is_empty() => return vec![quorum],
+        [] => "No broker serves clients: there is no Kafka cluster.".to_owned(),
+        [only] => {
+            format!("Kafka is one cluster of {}: {members}.{missing}", count(only.len(), "broker"))
+        }
+        several => format!("Kafka is {} separate clusters: {members}.{missing}", several.len()),
+    };
+    vec![quorum, kafka]
 }
 
 fn describe_zookeeper(ensembles: &[Ensemble]) -> String {

@@ -9,9 +9,11 @@ use checks::NodeEvent;
 use checks::global_state::{ObservedServerState, ObservedZkServer};
 use cluster::{Cluster, ZooKeeper};
 use kafka_wire::id::BrokerId;
+use kraft::raft::{ElectionState, RaftEvent, RaftRole};
 use machine::{Duration, Machine, SortedMap, SortedSet};
 use reports::inspect::{
-    self, Ensemble, ExitedNode, KafkaCluster, RegisteredBroker, ServerState, ZooKeeperServer,
+    self, ControllerState, Ensemble, ExitedNode, KRaftController, KafkaCluster, RegisteredBroker,
+    ServerState, ZooKeeperServer,
 };
 use reports::run::Run;
 use scenario::cluster_section;
@@ -24,7 +26,9 @@ use crate::deploy::{Deployment, Node, NodeView};
 use crate::runner::{self, RunObserver};
 
 /// Longer than every startup timeout.
-pub(super) const PROBE_SECONDS: u64 = 60;
+pub(super) fn probe_seconds(cluster: &Cluster) -> u64 {
+    if cluster.is_kraft() { 70 } else { 60 }
+}
 
 /// A cluster at the end of its simulation.
 pub(super) struct ClusterProbe<'c> {
@@ -33,11 +37,13 @@ pub(super) struct ClusterProbe<'c> {
     run: Run,
     /// The address of the last ZooKeeper session of each broker.
     sessions: SortedMap<String, Arc<str>>,
+    /// The last state of each KRaft node. The global state only has those of one quorum.
+    elections: SortedMap<String, (ControllerState, ElectionState)>,
 }
 
 impl<'c> ClusterProbe<'c> {
     pub fn run(cluster: &'c Cluster, seed: u64) -> Self {
-        let mut sessions = SortedMap::new();
+        let (mut sessions, mut elections) = (SortedMap::new(), SortedMap::new());
         let mut on_event = |_, node: &str, event: &NodeEvent| {
             if let NodeEvent::Broker(BrokerEvent::Session(ClientCnxnEvent::Connected {
                 server,
@@ -45,6 +51,16 @@ impl<'c> ClusterProbe<'c> {
             })) = event
             {
                 sessions.insert(node.to_owned(), server.clone());
+            } else if let NodeEvent::Broker(BrokerEvent::Raft(event)) = event
+                && let RaftEvent::Transitioned { role, election, is_voter } = event
+            {
+                let state = match role {
+                    RaftRole::Leader => ControllerState::Leader,
+                    RaftRole::Follower if *is_voter => ControllerState::Follower,
+                    RaftRole::Follower => ControllerState::Observer,
+                    _ => ControllerState::Leaderless,
+                };
+                elections.insert(node.to_owned(), (state, ElectionState::clone(election)));
             }
         };
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
@@ -52,9 +68,9 @@ impl<'c> ClusterProbe<'c> {
         // A container that exits stays down, so that the report can say why.
         let mut simulated = cluster.clone();
         simulated.zookeepers.iter_mut().for_each(|server| server.container = None);
-        simulated.brokers.iter_mut().for_each(|broker| broker.container = None);
+        simulated.kafka_nodes_mut().for_each(|broker| broker.container = None);
         let (run, deployment) = runner::run_with_deployment(&plan, &simulated, &mut observer);
-        Self { cluster, deployment, run, sessions }
+        Self { cluster, deployment, run, sessions, elections }
     }
 
     pub fn node(&self, name: &str) -> NodeId {
@@ -96,6 +112,38 @@ impl<'c> ClusterProbe<'c> {
         let node = self.node(broker);
         let address = self.sessions.get(broker).filter(|_| self.deployment.world.is_up(node))?;
         self.server_at(node, address)
+    }
+
+    fn election_of(&self, node: &cluster::Broker) -> Option<&(ControllerState, ElectionState)> {
+        self.elections
+            .get(&node.name)
+            .filter(|_| self.deployment.world.is_up(self.node(&node.name)))
+    }
+
+    /// The KRaft leader that a node follows.
+    pub fn leader_of(&self, node: &cluster::Broker) -> Option<&'c str> {
+        let leader = self.election_of(node)?.1.leader?;
+        let mut clusters = self.cluster.kafka_clusters.iter();
+        let members = clusters.find(|members| members.contains(&node.name));
+        let found = self.cluster.all_controllers().find(|one| {
+            one.id() == Some(leader.0)
+                && matches!(self.election_of(one), Some((ControllerState::Leader, _)))
+                && members.is_none_or(|members| members.contains(&one.name))
+        });
+        found.map(|one| &*one.name)
+    }
+
+    pub fn controllers(&self) -> Vec<KRaftController> {
+        let describe = |one: &cluster::Broker| KRaftController {
+            name: one.name.clone(),
+            version: one.preset.to_string(),
+            id: one.id(),
+            is_broker: one.is_broker(),
+            state: self.election_of(one).map_or(ControllerState::Exited, |(state, _)| *state),
+            epoch: self.election_of(one).map(|(_, election)| election.epoch.0),
+            address: one.controller_address(),
+        };
+        self.cluster.all_controllers().map(describe).collect()
     }
 
     pub fn ensembles(&self) -> Vec<Ensemble> {
@@ -200,6 +248,7 @@ impl<'c> ClusterProbe<'c> {
             Some(view) => view.state,
         };
         let session = self.session_of(&broker.name);
+        let leader = self.leader_of(broker).filter(|_| matches!(state, "serving" | "controller"));
         let config = broker.config(Mechanisms::of(broker.preset)).ok().map(|(config, _)| config);
         let config = config.filter(|_| broker.startup_failure.is_none());
         let (id, [listeners, advertised_listeners]) = match config {
@@ -217,7 +266,7 @@ impl<'c> ClusterProbe<'c> {
             id,
             state: state.to_owned(),
             ensemble: session.map(|server| self.ensemble_of(server)),
-            session: session.map(|server| server.name.clone()),
+            session: session.map(|server| &*server.name).or(leader).map(str::to_owned),
             listeners,
             advertised_listeners,
             alive_brokers: alive.unwrap_or_default(),
@@ -226,7 +275,7 @@ impl<'c> ClusterProbe<'c> {
 
     pub fn exits(&self) -> Vec<ExitedNode> {
         let servers = self.cluster.zookeepers.iter().map(|server| &server.name);
-        let names = servers.chain(self.cluster.brokers.iter().map(|broker| &broker.name));
+        let names = servers.chain(self.cluster.kafka_nodes().map(|broker| &broker.name));
         let exits = names.filter_map(|name| {
             let (code, reason) = self.deployment.world.exit_of(self.node(name))?;
             // The exit is the last entry of a node in the timeline.
@@ -259,7 +308,9 @@ fn client_address(server: &ZooKeeper) -> Option<String> {
 
 /// The plan: one minute without clients and failures.
 fn idle_plan(cluster: &Cluster, seed: u64) -> Plan {
-    let servers: Vec<String> = cluster.zookeepers.iter().map(|one| one.name.clone()).collect();
+    let servers = cluster.zookeepers.iter().map(|one| one.name.clone());
+    let servers: Vec<String> =
+        servers.chain(cluster.all_controllers().map(|one| one.name.clone())).collect();
     let brokers: Vec<String> = cluster.brokers.iter().map(|one| one.name.clone()).collect();
     let names = servers.iter().chain(&brokers);
     let hosts = names.map(|name| (name.clone(), vec![name.clone()])).collect();
@@ -267,7 +318,7 @@ fn idle_plan(cluster: &Cluster, seed: u64) -> Plan {
         scenario: "inspection".to_owned(),
         about: String::new(),
         seed,
-        duration: Duration::from_secs(PROBE_SECONDS),
+        duration: Duration::from_secs(probe_seconds(cluster)),
         servers,
         brokers,
         topics: Vec::new(),

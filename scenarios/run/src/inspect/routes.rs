@@ -56,7 +56,8 @@ fn is_loopback(name: &str) -> bool {
 pub(super) fn broker_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
     let running = running_brokers(probe);
     let cluster_of = |one: &RunningBroker<'_>| {
-        (probe.session_of(one.name()).map(|server| probe.ensemble_of(server)), one.chroot())
+        let ensemble = probe.session_of(one.name()).map(|server| probe.ensemble_of(server));
+        (ensemble, one.chroot(), probe.leader_of(one.broker))
     };
     let clusters: Vec<_> = running.iter().map(cluster_of).collect();
     let mut routes = Vec::new();
@@ -153,25 +154,25 @@ fn broker_at_published_port(
 ) -> Result<String, String> {
     let is_container = probe.cluster.hosts.iter().any(|host| {
         let mut aliases = host.networks.iter().flat_map(|network| &network.aliases);
-        host.name != DOCKER_HOST && aliases.any(|alias| alias == name)
+        let runs_container = running.iter().any(|one| one.broker.container.is_some());
+        runs_container && host.name != DOCKER_HOST && aliases.any(|alias| alias == name)
     });
     if is_container {
         return Err("the name only resolves in containers".to_owned());
     }
-    let listener_on = |host: &str, port: u16| {
-        let accepts = |bound: &Endpoint| {
-            bound.port == port && (host == DOCKER_HOST || !is_loopback(&bound.host))
-        };
+    let listener_on = |host: &str, port: u16, is_local: bool| {
+        let accepts =
+            |bound: &Endpoint| bound.port == port && (is_local || !is_loopback(&bound.host));
         let mut there = running.iter().filter(|one| one.broker.host == host);
         there.find(|one| one.config.listeners.iter().any(accepts)).map(|one| one.name().to_owned())
     };
-    if let Some(found) = listener_on(DOCKER_HOST, port) {
+    if let Some(found) = listener_on(DOCKER_HOST, port, true) {
         return Ok(found);
     }
     let Some(to) = ports_of_docker_host(probe).find(|published| published.host_port == port) else {
         return Err(format!("port {port} is not published"));
     };
-    listener_on(&to.host, to.container_port)
+    listener_on(&to.host, to.container_port, to.is_loopback)
         .ok_or_else(|| format!("no listener at {}:{}", to.host, to.container_port))
 }
 

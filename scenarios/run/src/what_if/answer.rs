@@ -3,7 +3,7 @@
 
 use broker::event::StateChangeReason;
 use broker::mechanism::Mechanisms;
-use cluster::Cluster;
+use cluster::{Cluster, Severity};
 use machine::{SortedMap, SortedSet};
 use reports::run::Verdict;
 use scenario::client::Acks;
@@ -107,7 +107,8 @@ impl Answer {
             interruptions::find_interruptions(acks, experiment, runs);
         let victims = victims(experiment, runs);
         let lost_broker = cluster.brokers.iter().any(|broker| victims.contains(&broker.name));
-        let lost_server = cluster.zookeepers.iter().any(|server| victims.contains(&server.name));
+        let lost_server = cluster.zookeepers.iter().any(|server| victims.contains(&server.name))
+            || cluster.controllers.iter().any(|one| victims.contains(&one.name));
         let records = RecordCounts::new(runs, acks != Acks::All && lost_broker);
         add_silent_causes(runs, records.is_at_risk, lost_server, &mut causes);
         let mut known = SortedSet::new();
@@ -279,12 +280,20 @@ pub(super) fn file_errors(cluster: &Cluster) -> Option<String> {
     (!rules.is_empty()).then(|| format!("the files have errors ({rules}); correct them first"))
 }
 
+/// A warning if the cluster is being migrated to KRaft.
+pub(super) fn migration_warning(cluster: &Cluster) -> Option<String> {
+    let mut warnings = cluster.findings.iter().filter(|one| one.severity == Severity::Warning);
+    warnings.find(|one| one.rule == "F04").map(|one| one.message.clone())
+}
+
 /// A warning if consumer groups may stop while only `brokers_up` brokers are up. A coordinator
 /// appends commits and assignments with acks=all (`GroupMetadataManager.appendForGroup`).
 pub(super) fn group_warning(cluster: &Cluster, brokers_up: usize) -> Option<String> {
     let mut configs = cluster.brokers.iter().map(|one| one.config(Mechanisms::of(one.preset)));
     let (config, _) = configs.find_map(Result::ok)?;
     let factor = config.group.offsets_topic_replication_factor as usize;
+    let deciding = cause::deciding_node(MIN_IN_SYNC, cluster)?;
+    let config = deciding.config(deciding.mechanisms()).map_or(config, |(config, _)| config);
     let min = config.topic_defaults.min_insync_replicas as usize;
     let down = factor.checked_sub(min)? + 1;
     (brokers_up > 0 && brokers_up + down <= cluster.brokers.len()).then(|| {
@@ -304,8 +313,13 @@ fn find_warnings(
     cluster: &Cluster,
 ) -> Vec<String> {
     let mut warnings = Vec::from_iter(file_errors(cluster));
+    warnings.extend(migration_warning(cluster));
     if let Some((check, message)) = runs.iter().flat_map(|run| &run.violations).next() {
         warnings.push(format!("check {check} failed: {message}"));
+    }
+    if experiment.returns_after.is_some() || experiment.is_restart() {
+        let starts_once = cluster.findings.iter().filter(|finding| finding.rule == "K32");
+        warnings.extend(starts_once.map(|finding| finding.message.clone()));
     }
     // A container may start later, by its restart policy.
     let refused = runs.iter().flat_map(|run| {
@@ -367,7 +381,8 @@ fn find_warnings(
     }
     let needed = zookeeper::quorum::majority_of(state.voters);
     if state.quorum && state.voters > needed && state.servers_up.len() == needed {
-        warnings.push("one more ZooKeeper lost, and there is no quorum".to_owned());
+        let server = if cluster.is_kraft() { "controller" } else { "ZooKeeper" };
+        warnings.push(format!("one more {server} lost, and there is no quorum"));
     }
     warnings
 }
@@ -377,7 +392,13 @@ fn count(number: usize, what: &str) -> String {
 }
 
 fn describe_cluster(cluster: &Cluster) -> String {
-    let servers = count(cluster.zookeepers.len(), "ZooKeeper");
+    let controllers = count(cluster.all_controllers().count(), "controller");
+    let servers = match cluster.brokers.iter().filter(|one| one.is_controller()).count() {
+        _ if !cluster.is_kraft() => count(cluster.zookeepers.len(), "ZooKeeper"),
+        0 => controllers,
+        _ if cluster.controllers.is_empty() => format!("{controllers} in combined mode"),
+        combined => format!("{controllers} ({combined} in combined mode)"),
+    };
     let Some(broker) = cluster.brokers.first() else { return servers };
     let version = match broker.preset.name() {
         "fixed" => String::new(),

@@ -1,9 +1,10 @@
 //! Determines from the events of a run why clients were interrupted, and which setting decided it.
 
+use broker::config::broker_key_default;
 use broker::event::StateChangeReason;
-use broker::mechanism::Mechanisms;
 use cluster::{Broker, Cluster, Origin, Property, ZooKeeper};
 use kafka_client::event::RequestFailure;
+use kafka_wire::api_versions::Preset;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant};
 use serde::Serialize;
@@ -26,7 +27,7 @@ const NOTIFIED_ELECTION_MAX: Duration = Duration::from_secs(5);
 /// Why clients were interrupted, or why they were not.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum InterruptionCause {
-    /// The ensemble has no quorum.
+    /// ZooKeeper or the controllers have no quorum.
     NoQuorum,
     NoBroker,
     /// The broker with the only replica is down.
@@ -37,6 +38,10 @@ pub enum InterruptionCause {
     UncleanElection,
     /// Fewer replicas are in sync than `min.insync.replicas`. The field is the size of the ISR.
     NotEnoughReplicas(usize),
+    /// The high watermark stands still with so few replicas in sync (KAFKA-15583).
+    NothingCommitted(usize),
+    /// The KRaft voters had to notice that their leader is gone, and elect another one.
+    ControllerElection,
     /// The session of this broker had to expire first.
     SessionTimeout(String),
     /// A replica that stopped fetching had to be removed from the ISR first.
@@ -89,7 +94,9 @@ pub fn causes_at_partition(
     let lacks_replicas = NOT_ENOUGH_REPLICAS.iter().any(has_failed);
     let changes: &[IsrChange] = measurement.isr_changes.get(partition).map_or(&[], Vec::as_slice);
     let in_sync = changes.iter().filter(|change| within(change.at)).map(|change| change.isr.len());
+    let needed = measurement.isr_needed_to_commit.get(&*partition.topic).copied().unwrap_or(0);
     let in_sync = in_sync.min().unwrap_or_default();
+    let in_sync_at_end = end.isr.get(partition).map_or(0, Vec::len);
     let Some(_) = to else {
         let refused = refused_by_former_session(measurement);
         let has_leader = end.leaders.get(partition).is_some_and(Option::is_some);
@@ -98,6 +105,7 @@ pub fn causes_at_partition(
             _ if end.brokers_up.is_empty() => Cause::NoBroker,
             _ if lacks_replicas && has_leader => Cause::NotEnoughReplicas(in_sync),
             _ if !end.quorum => Cause::NoQuorum,
+            _ if has_leader && in_sync_at_end < needed => Cause::NothingCommitted(in_sync_at_end),
             _ if has_leader => Cause::ReplicaLag,
             Some(leader) => Cause::SessionTimeout(leader.clone()),
             None if end.replicas.get(partition).is_some_and(|all| all.len() == 1) => {
@@ -106,12 +114,11 @@ pub fn causes_at_partition(
             None => Cause::NoInSyncReplica,
         }];
     };
-    let mut causes = Vec::new();
-    if is_zookeeper_unavailable(measurement, from, until) {
-        causes.push(Cause::NoQuorum);
-    }
+    let mut causes = Vec::from_iter(quorum_cause(measurement, from, until));
     if lacks_replicas {
         causes.push(Cause::NotEnoughReplicas(in_sync));
+    } else if (1..needed).contains(&in_sync) {
+        causes.push(Cause::NothingCommitted(in_sync));
     }
     if has_failed(&RequestFailure::TimedOut) {
         causes.push(Cause::RequestTimeout);
@@ -127,7 +134,7 @@ pub fn causes_at_partition(
             Some(reason) => {
                 let mut expired = measurement.expired_sessions.iter();
                 let expired = expired.rfind(|(when, ..)| within(*when) && when <= at);
-                causes.extend(expired.map(|(_, owner, _)| Cause::SessionTimeout(owner.clone())));
+                causes.extend(expired.map(|(_, owner)| Cause::SessionTimeout(owner.clone())));
                 if *reason == StateChangeReason::Unclean {
                     causes.push(Cause::UncleanElection);
                 }
@@ -193,15 +200,22 @@ pub fn causes_of_admin_wait(
             _ => Vec::new(),
         };
     };
-    // Without a controller, commands wait until its session has expired.
+    // Commands wait for the broker that is named as the controller, until its session has expired.
     let mut expired = measurement.expired_sessions.iter();
     let expired = expired.rfind(|(when, ..)| from <= *when && *when <= to);
     let mut causes: Vec<_> =
-        expired.map(|(_, owner, _)| Cause::SessionTimeout(owner.clone())).into_iter().collect();
-    if is_zookeeper_unavailable(measurement, from, to) {
-        causes.push(Cause::NoQuorum);
-    }
+        expired.map(|(_, owner)| Cause::SessionTimeout(owner.clone())).into_iter().collect();
+    causes.extend(quorum_cause(measurement, from, to));
     causes
+}
+
+/// Why nothing could be decided during a part of this time.
+fn quorum_cause(measurement: &Measurement, from: Instant, to: Instant) -> Option<Cause> {
+    match measurement.activations.iter().rfind(|(at, _)| from <= *at && *at <= to) {
+        Some(_) if measurement.has_lost_majority => Some(Cause::NoQuorum),
+        Some((_, was_handed_over)) => (!was_handed_over).then_some(Cause::ControllerElection),
+        None => is_zookeeper_unavailable(measurement, from, to).then_some(Cause::NoQuorum),
+    }
 }
 
 /// Whether ZooKeeper clients were interrupted for more than half of this time.
@@ -222,6 +236,7 @@ pub fn deciding_setting(
     cluster: &Cluster,
 ) -> Option<DecidingSetting> {
     let topic_setting = |key| topic_setting(key, topic?, cluster);
+    let controller = cluster.all_controllers().next();
     let fact = |text: &str| (text.to_owned(), None);
     let decided = |(setting, origin): SettingWithOrigin, effect: &str| {
         Some(DecidingSetting { setting, origin, effect: effect.to_owned() })
@@ -250,6 +265,19 @@ pub fn deciding_setting(
         Cause::NotEnoughReplicas(left) => {
             let effect = format!("{left} in sync: writes with acks=all get NOT_ENOUGH_REPLICAS");
             decided(topic_setting(MIN_IN_SYNC)?, &effect)
+        }
+        Cause::NothingCommitted(left) => {
+            let effect = format!("{left} in sync: since Kafka 3.7, consumers get no new records");
+            decided(topic_setting(MIN_IN_SYNC)?, &effect)
+        }
+        Cause::ControllerElection => {
+            let effect = "voters wait this long for the active controller; then they elect another \
+                          one, which gives every broker a new session";
+            decided(broker_setting("controller.quorum.fetch.timeout.ms", controller?)?, effect)
+        }
+        Cause::SessionTimeout(_) if let Some(controller) = controller => {
+            let effect = "the controller fences a broker this long after its last heartbeat";
+            decided(broker_setting("broker.session.timeout.ms", controller)?, effect)
         }
         Cause::SessionTimeout(owner) => session_timeout_setting(owner, measurement, cluster),
         Cause::ReplicaLag => {
@@ -302,9 +330,18 @@ fn quorum_setting(measurement: &Measurement, cluster: &Cluster) -> DecidingSetti
     let voters = end.voters.max(1);
     let mut lines = cluster.zookeepers.iter().flat_map(|server| &server.properties);
     let origin = lines.find(|line| line.key.starts_with("server.")).map(|line| line.origin.clone());
+    let (setting, origin, noun) = match cluster.kafka_nodes().find(|one| one.is_kraft()) {
+        Some(node) => match node.property("controller.quorum.voters") {
+            Some(line) => (line.key.clone(), Some(line.origin.clone()), "controllers"),
+            None => ("the voters of the dynamic quorum".to_owned(), None, "controllers"),
+        },
+        None => (format!("server.1 to server.{voters}"), origin, "ZooKeepers"),
+    };
     let nothing = "nothing is decided or changed";
     if voters == 1 {
-        let setting = "one standalone ZooKeeper".to_owned();
+        let setting =
+            if cluster.is_kraft() { "a single voter" } else { "one standalone ZooKeeper" }
+                .to_owned();
         return DecidingSetting { setting, origin, effect: format!("without it {nothing}") };
     }
     let left = match end.servers_up.as_slice() {
@@ -318,8 +355,8 @@ fn quorum_setting(measurement: &Measurement, cluster: &Cluster) -> DecidingSetti
         (false, _) => format!(", {left}: {nothing}"),
     };
     let majority = zookeeper::quorum::majority_of(voters);
-    let effect = format!("{majority} of {voters} ZooKeepers are a quorum{consequence}");
-    DecidingSetting { setting: format!("server.1 to server.{voters}"), origin, effect }
+    let effect = format!("{majority} of {voters} {noun} are a quorum{consequence}");
+    DecidingSetting { setting, origin, effect }
 }
 
 /// How long it takes to detect a dead broker: the session timeout that it requests, within the
@@ -364,8 +401,16 @@ fn topic_setting(
             let origin = Origin::Derived(format!("topic {}", topic.name));
             Some((format!("{key}={value}"), Some(origin)))
         }
-        None => broker_setting(key, cluster.brokers.first()?),
+        None => broker_setting(key, deciding_node(key, cluster)?),
     }
+}
+
+/// The node whose default for all topics counts. A KRaft controller elects leaders by its own
+/// settings, and since 4.1 its `min.insync.replicas` holds for the cluster (KIP-966).
+pub fn deciding_node<'c>(key: &str, cluster: &'c Cluster) -> Option<&'c Broker> {
+    let mut controllers = cluster.all_controllers();
+    let controller = controllers.find(|one| key != MIN_IN_SYNC || one.preset >= Preset::V4_1);
+    controller.or(cluster.brokers.first())
 }
 
 /// A broker setting from its `server.properties`, or the default of its version.
@@ -373,16 +418,7 @@ fn broker_setting(key: &str, broker: &Broker) -> Option<SettingWithOrigin> {
     if let Some(line) = line(key, &broker.properties) {
         return Some((format!("{key}={}", line.value), Some(line.origin.clone())));
     }
-    let (config, _) = broker.config(Mechanisms::of(broker.preset)).ok()?;
-    let value = match key {
-        "zookeeper.session.timeout.ms" => config.zookeeper_session_timeout.as_millis().to_string(),
-        "replica.lag.time.max.ms" => config.replica_lag_max.as_millis().to_string(),
-        MIN_IN_SYNC => config.topic_defaults.min_insync_replicas.to_string(),
-        "unclean.leader.election.enable" => {
-            config.topic_defaults.unclean_leader_election.to_string()
-        }
-        _ => return None,
-    };
+    let value = broker_key_default(key, broker.preset)?;
     let software = match broker.preset.name() {
         "fixed" => "Kafka".to_owned(),
         version => format!("Kafka {version}"),

@@ -46,9 +46,10 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
             entries.push(finally(&format!("offline-partitions = {offline}")));
         }
     }
+    let quorum = if experiment.is_kraft() { "controller.quorum" } else { "zk.quorum" };
     match common(runs, |run| run.final_state.quorum) {
-        Some(true) => entries.push(finally("zk.quorum")),
-        Some(false) => entries.push(finally("not zk.quorum")),
+        Some(true) => entries.push(finally(quorum)),
+        Some(false) => entries.push(finally(&format!("not {quorum}"))),
         None => {}
     }
     Expected { about: String::new(), entries, exits }
@@ -67,8 +68,10 @@ fn expected_outages(
     experiment: &Experiment,
     runs: &[Measurement],
 ) -> Vec<ExpectEntry> {
-    let session = &experiment.session;
-    let mut operations = vec![format!("session({session})"), format!("write({session})")];
+    let mut operations = Vec::new();
+    if let Some(session) = &experiment.session {
+        operations.extend([format!("session({session})"), format!("write({session})")]);
+    }
     for tested in &experiment.topics {
         operations.push(format!("produce({})", tested.producer));
         operations.push(format!("consume({})", tested.consumer));

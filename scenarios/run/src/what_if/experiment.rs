@@ -42,6 +42,8 @@ pub struct Experiment {
     pub first_loss_at: Duration,
     /// Contains at least one loss.
     pub losses: Vec<PlannedLoss>,
+    /// Whether nodes shut down by themselves.
+    pub is_polite: bool,
     pub returns_after: Option<Duration>,
     /// The id of the step that brings the nodes back.
     pub return_step: String,
@@ -49,8 +51,8 @@ pub struct Experiment {
     /// How long to observe after the last event.
     pub observed_for: Duration,
     pub duration: Duration,
-    /// A ZooKeeper client that writes.
-    pub session: String,
+    /// A ZooKeeper client that writes; `None` with KRaft.
+    pub session: Option<String>,
 }
 
 /// A topic, and the names of its clients. They differ from the names of all nodes.
@@ -106,8 +108,13 @@ impl Experiment {
         is_late: bool,
     ) -> Result<Self, ScenarioError> {
         if question.lose.iter().all(|selector| selector.trim().is_empty()) {
-            let help = "name nodes, as in --lose \"zk-2, zk-3\" or --lose \"leader(orders-0)\"";
+            let help =
+                "name nodes, as in --lose \"kafka-2, kafka-3\" or --lose \"leader(orders-0)\"";
             return Err(ScenarioError::new("", "no node is lost", help));
+        }
+        if cluster.is_kraft() && cluster.brokers.is_empty() {
+            let message = "there are only controllers, and the question is what clients notice";
+            return Err(ScenarioError::new("", message, "give the files of the brokers too"));
         }
         let free = |name: &str, number| free_name(&numbered(name, number), cluster);
         let topic = |(number, (topic, is_added)): (u64, (Topic, bool))| TestTopic {
@@ -171,12 +178,13 @@ impl Experiment {
             topics,
             first_loss_at,
             losses,
+            is_polite: matches!(question.how, FailureMode::Stop | FailureMode::Restart),
             returns_after,
             return_step,
             admin_steps,
             observed_for,
             duration: first_loss_at + LOSS_WINDOW + end + observed_for,
-            session,
+            session: (!cluster.is_kraft()).then_some(session),
         })
     }
 
@@ -184,6 +192,10 @@ impl Experiment {
     pub fn anchor_steps(&self) -> impl Iterator<Item = &str> {
         let losses = self.losses.iter().map(|loss| loss.id.as_str());
         losses.chain(self.returns_after.map(|_| self.return_step.as_str()))
+    }
+
+    pub fn is_kraft(&self) -> bool {
+        self.session.is_none()
     }
 
     /// Whether nodes are restarted one after another.
@@ -206,7 +218,7 @@ fn check_no_client_lost(
     };
     words.find(is_client).map_or(Ok(()), |word| {
         let message = format!("`{word}` is a client, and the question is what clients notice");
-        Err(ScenarioError::new("", message, "lose brokers or ZooKeepers"))
+        Err(ScenarioError::new("", message, "lose nodes of the cluster"))
     })
 }
 
@@ -218,7 +230,7 @@ fn numbered(name: &str, number: u64) -> String {
 fn free_name(name: &str, cluster: &Cluster) -> String {
     let is_taken = |name: &str| {
         cluster.zookeepers.iter().any(|one| one.name == name)
-            || cluster.brokers.iter().any(|one| one.name == name)
+            || cluster.kafka_nodes().any(|one| one.name == name)
             || cluster.hosts.iter().any(|one| one.name == name)
             || cluster.topics.iter().any(|one| one.name == name)
     };
@@ -229,13 +241,16 @@ fn free_name(name: &str, cluster: &Cluster) -> String {
 /// expire and for unresponsive replicas to leave the ISR, given the settings of the brokers that
 /// start.
 fn observation_times(cluster: &Cluster) -> (Duration, Duration) {
-    let brokers = cluster.brokers.iter().filter(|broker| broker.startup_failure.is_none());
+    let brokers = cluster.kafka_nodes().filter(|broker| broker.startup_failure.is_none());
     let config = |broker: &Broker| broker.config(Mechanisms::of(broker.preset)).ok();
     let configs: Vec<_> = brokers.filter_map(config).collect();
     let seconds = |of: fn(&KafkaConfig) -> Duration| {
         configs.iter().map(|(config, _)| of(config).as_micros() / 1_000_000).max().unwrap_or(0)
     };
-    let session = seconds(|config| config.zookeeper_session_timeout);
+    let session = seconds(|config| match config.roles {
+        Some(_) => config.broker_session_timeout + config.quorum.fetch_timeout,
+        None => config.zookeeper_session_timeout,
+    });
     let lag = seconds(|config| config.replica_lag_max);
     let (min, max) = OBSERVATION_SECONDS;
     let gap = (session + session / 2).max(25).next_multiple_of(5).min(max);

@@ -126,7 +126,9 @@ impl Operation {
         let mut all: Vec<_> =
             on_topics(ClientWork::Produce).chain(on_topics(ClientWork::Consume)).collect();
         all.extend(topics().next().map(|_| Self { work: ClientWork::Admin, topic: None }));
-        all.push(Self { work: ClientWork::Session, topic: None });
+        all.extend(
+            experiment.session.iter().map(|_| Self { work: ClientWork::Session, topic: None }),
+        );
         all
     }
 
@@ -136,7 +138,11 @@ impl Operation {
         let client = match (self.work, self.topic) {
             (ClientWork::Produce, Some(topic)) => &experiment.topics[topic].producer,
             (ClientWork::Consume, Some(topic)) => &experiment.topics[topic].consumer,
-            (ClientWork::Session, _) => &experiment.session,
+            (ClientWork::Session, _) if let Some(session) = &experiment.session => session,
+            // Without a controller, no broker ever serves.
+            _ if experiment.is_kraft() => {
+                return runs.iter().all(|run| !run.activations.is_empty());
+            }
             _ => return true,
         };
         runs.iter().all(|run| run.started_clients.contains(client))
@@ -357,8 +363,8 @@ fn interruptions_of_run(
                 let causes = cause::causes_at_partition(run, partition, wait.0, wait.1);
                 add(operation, Some(partition.clone()), wait, causes, None);
             }
-        } else if operation.work == ClientWork::Session {
-            let writes = format!("write({})", experiment.session);
+        } else if let (ClientWork::Session, Some(session)) = (operation.work, &experiment.session) {
+            let writes = format!("write({session})");
             for outage in run.outages.iter().filter(|one| one.operation == writes) {
                 let from = Instant::from_micros(outage.from).max(run.first_loss_at);
                 let to = outage.to.map(Instant::from_micros);
@@ -370,8 +376,8 @@ fn interruptions_of_run(
         }
     }
     for (wait, error) in waits_of_admin_commands(experiment, run) {
-        if is_long(wait) {
-            let operation = Operation { work: ClientWork::Admin, topic: None };
+        let operation = Operation { work: ClientWork::Admin, topic: None };
+        if is_long(wait) && operation.had_started(experiment, runs) {
             let causes = cause::causes_of_admin_wait(run, wait.0, wait.1);
             add(operation, None, wait, causes, error);
         }
@@ -386,7 +392,7 @@ fn waits_of_admin_commands(
     run: &Measurement,
 ) -> Vec<(Wait, Option<String>)> {
     let mut waits = Vec::new();
-    // A live broker becomes the controller as long as ZooKeeper has a quorum.
+    // There is a controller as long as there is a quorum.
     let works_at_end = run.final_state.quorum && !run.final_state.brokers_up.is_empty();
     for admin in &experiment.admin_steps {
         let Some((from, _)) = run.steps.get(&admin.id) else { continue };

@@ -1,16 +1,21 @@
 //! Measures one run of an experiment from the events of all nodes and the final global state.
 
 use broker::event::{BrokerEvent, StateChangeReason};
+use broker::mechanism::HighWatermarkUnderMinIsr;
 use checks::NodeEvent;
 use checks::global_state::kafka::{KafkaState, ObservedKafkaClient};
+use cluster::Cluster;
 use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
 use kafka_wire::id::{BrokerId, TopicPartition};
+use kraft::controller::ControllerEvent;
+use kraft::raft::{RaftEvent, RaftRole};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use reports::run::{Outage, Run};
 use scenario::plan::{Plan, Trigger};
 use sim::world::NodeId;
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 use zookeeper::id::SessionId;
+use zookeeper::quorum::majority_of;
 
 use super::experiment::Experiment;
 use crate::deploy::Deployment;
@@ -51,8 +56,14 @@ pub struct Measurement {
     pub given_up: u64,
     pub outages: Vec<Outage>,
     pub isr_changes: SortedMap<TopicPartition, Vec<IsrChange>>,
-    /// Expired broker sessions: the time, the broker and the session timeout in ms.
-    pub expired_sessions: Vec<(Instant, String, u64)>,
+    /// Expired broker sessions: the time and the broker.
+    pub expired_sessions: Vec<(Instant, String)>,
+    /// When a KRaft controller became active, and whether the one before it had handed over.
+    pub activations: Vec<(Instant, bool)>,
+    /// Whether the losses left no majority of the KRaft voters, even if they came back.
+    pub has_lost_majority: bool,
+    /// The size of the ISR below which nothing is committed, by topic (KAFKA-15583).
+    pub isr_needed_to_commit: SortedMap<String, usize>,
     /// The negotiated session timeout of each broker, in ms.
     pub session_timeouts: SortedMap<String, u64>,
     /// The results of admin commands by step id, each with its end.
@@ -78,9 +89,10 @@ pub struct IsrChange {
 #[derive(Clone, Debug, Default)]
 pub struct FinalState {
     pub at: Instant,
-    /// Whether the ensemble used by the brokers has a leader with a quorum.
+    /// Whether the ensemble used by the brokers, or their controllers, have a leader with a quorum.
     pub quorum: bool,
     pub voters: usize,
+    /// ZooKeeper servers or KRaft voters.
     pub servers_up: Vec<String>,
     /// More than one if the servers are not configured as one ensemble.
     pub ensembles: usize,
@@ -88,17 +100,22 @@ pub struct FinalState {
     pub brokers_up: Vec<String>,
     /// The leader of each partition, if it is running.
     pub leaders: SortedMap<TopicPartition, Option<String>>,
-    /// Leaders that are not running but still registered in ZooKeeper.
+    /// Leaders that are not running but still registered and unfenced.
     pub dead_leaders: SortedMap<TopicPartition, String>,
     pub isr: SortedMap<TopicPartition, Vec<String>>,
     pub replicas: SortedMap<TopicPartition, Vec<String>>,
-    /// The number of partitions, of all topics, whose leader is not registered in ZooKeeper.
+    /// The number of partitions, of all topics, whose leader is not registered.
     pub offline_partitions: usize,
 }
 
 /// Records the measurements during a run.
 pub struct MeasurementRecorder<'e> {
     experiment: &'e Experiment,
+    cluster: &'e Cluster,
+    /// Whether the last active controller has resigned for a shutdown.
+    has_resigned: bool,
+    /// Whether brokers commit nothing with fewer than `min.insync.replicas` in sync.
+    needs_min_isr: bool,
     measurement: Measurement,
     session_owners: SortedMap<SessionId, String>,
     /// The brokers that became the leader of a partition, each with the time.
@@ -106,7 +123,7 @@ pub struct MeasurementRecorder<'e> {
 }
 
 impl<'e> MeasurementRecorder<'e> {
-    pub fn new(experiment: &'e Experiment, plan: &Plan) -> Self {
+    pub fn new(experiment: &'e Experiment, plan: &Plan, cluster: &'e Cluster) -> Self {
         let first = plan.steps.iter().find(|step| step.id == experiment.losses[0].id);
         let first_loss_at = match first.map(|step| &step.trigger) {
             Some(Trigger::At(at)) => *at,
@@ -114,7 +131,19 @@ impl<'e> MeasurementRecorder<'e> {
         };
         let measurement = Measurement { seed: plan.seed, first_loss_at, ..Measurement::default() };
         let (session_owners, leaders) = Default::default();
-        Self { experiment, measurement, session_owners, leaders }
+        let needs_min_isr = cluster.brokers.iter().any(|one| {
+            plan.kafka_mechanisms(one.mechanisms()).high_watermark_under_min_isr
+                == HighWatermarkUnderMinIsr::Stays
+        });
+        Self {
+            experiment,
+            cluster,
+            has_resigned: false,
+            needs_min_isr,
+            measurement,
+            session_owners,
+            leaders,
+        }
     }
 
     pub fn record(&mut self, at: Instant, node: &str, event: &NodeEvent) {
@@ -124,11 +153,9 @@ impl<'e> MeasurementRecorder<'e> {
             NodeEvent::ZooKeeperClient(ClientCnxnEvent::Completed { .. }) => {
                 self.record_success(at, node);
             }
-            NodeEvent::ZooKeeper(QuorumPeerEvent::SessionExpired {
-                session, timeout_ms, ..
-            }) => {
+            NodeEvent::ZooKeeper(QuorumPeerEvent::SessionExpired { session, .. }) => {
                 let owner = self.session_owners.get(session);
-                let expired = owner.map(|owner| (at, owner.clone(), *timeout_ms));
+                let expired = owner.map(|owner| (at, owner.clone()));
                 self.measurement.expired_sessions.extend(expired);
             }
             NodeEvent::ZooKeeper(QuorumPeerEvent::StartupFailed(why)) => {
@@ -169,6 +196,16 @@ impl<'e> MeasurementRecorder<'e> {
                 self.session_owners.insert(*session, broker.to_owned());
                 self.measurement.session_timeouts.insert(broker.to_owned(), *timeout_ms);
             }
+            BrokerEvent::Controller(ControllerEvent::SessionExpired(id)) => {
+                let owner = self.cluster.brokers.iter().find(|one| one.id() == Some(id.0));
+                self.measurement.expired_sessions.extend(owner.map(|one| (at, one.name.clone())));
+            }
+            BrokerEvent::Raft(RaftEvent::Transitioned { role: RaftRole::Resigned, .. }) => {
+                self.has_resigned = self.experiment.is_polite;
+            }
+            BrokerEvent::Controller(ControllerEvent::Activated { .. }) => {
+                self.measurement.activations.push((at, std::mem::take(&mut self.has_resigned)));
+            }
             BrokerEvent::BecameLeader { partition, .. } => {
                 let leaders = self.leaders.entry(partition.clone()).or_default();
                 leaders.push((at, broker.to_owned()));
@@ -199,7 +236,7 @@ impl<'e> MeasurementRecorder<'e> {
 
     /// Adds the final state at the end of the run.
     pub fn finish(self, run: &Run, deployment: &Deployment) -> Measurement {
-        let Self { experiment, mut measurement, leaders, .. } = self;
+        let Self { experiment, mut measurement, leaders, needs_min_isr, .. } = self;
         let (kafka, now) = (&deployment.global_state.kafka, deployment.world.now());
         let kafka_clients = run.clients.iter().filter(|one| one.operation.starts_with("produce("));
         (measurement.acknowledged, measurement.given_up) =
@@ -216,7 +253,18 @@ impl<'e> MeasurementRecorder<'e> {
             .map(|step| (step.id.clone(), (Instant::from_micros(step.at), step.nodes.clone())));
         measurement.steps = steps.collect();
         measurement.returned_at = measurement.steps.get(&experiment.return_step).map(|(at, _)| *at);
+        let voters = deployment.global_state.raft.voters();
+        let losses = experiment.losses.iter().filter_map(|loss| measurement.steps.get(&loss.id));
+        let victims: SortedSet<_> = losses.flat_map(|(_, nodes)| nodes).collect();
+        let lost = victims.iter().filter(|name| voters.contains(&deployment.nodes[**name])).count();
+        let at_once = if experiment.is_restart() { lost.min(1) } else { lost };
+        measurement.has_lost_majority = voters.len() - at_once < majority_of(voters.len());
         for topic in &experiment.topics {
+            if needs_min_isr {
+                let (name, replicas) = (&topic.topic.name, topic.topic.replication_factor as usize);
+                let needed = kafka.min_insync_replicas(name).min(replicas);
+                measurement.isr_needed_to_commit.insert(name.clone(), needed);
+            }
             let client = |name: &String| kafka.clients.iter().find(|client| client.name == *name);
             let waits = |name| client(name).map(|client| waits_of(client, kafka));
             measurement.produce_waits.extend(waits(&topic.producer).into_iter().flatten());
@@ -247,6 +295,10 @@ impl<'e> MeasurementRecorder<'e> {
         let is_tested =
             |name: &str| experiment.topics.iter().any(|tested| tested.topic.name == name);
         measurement.final_state = FinalState::of(deployment, is_tested);
+        if measurement.returned_at.is_none() && !experiment.is_restart() {
+            // Paused and isolated servers still have their processes.
+            measurement.final_state.servers_up.retain(|name| !victims.contains(name));
+        }
         measurement
     }
 }
@@ -292,7 +344,14 @@ impl FinalState {
         let kafka = &global_state.kafka;
         let name = |node: NodeId| world.name_of(node).to_owned();
         let is_up = |node: &NodeId| world.is_up(*node);
-        let members: Vec<_> = global_state.members(kafka.ensemble).collect();
+        let (leader, voters, servers) = if global_state.ensembles.is_empty() {
+            let voters = global_state.raft.voters();
+            (global_state.raft.leader(&SimWorldQuery(world)), voters.len(), voters)
+        } else {
+            let members = global_state.members(kafka.ensemble).map(|(node, _)| node);
+            let leader = global_state.leader(kafka.ensemble, &SimWorldQuery(world));
+            (leader, global_state.voters(kafka.ensemble).len(), members.collect())
+        };
         let serving = kafka.brokers.iter().filter(|one| is_up(&one.node) && one.is_serving);
         let names: SortedMap<_, _> =
             kafka.brokers.iter().map(|broker| (broker.id, broker.name.clone())).collect();
@@ -301,9 +360,9 @@ impl FinalState {
         };
         let mut state = Self {
             at: world.now(),
-            quorum: global_state.leader(kafka.ensemble, &SimWorldQuery(world)).is_some(),
-            voters: global_state.voters(kafka.ensemble).len(),
-            servers_up: members.iter().map(|(node, _)| *node).filter(is_up).map(name).collect(),
+            quorum: leader.is_some(),
+            voters,
+            servers_up: servers.into_iter().filter(is_up).map(name).collect(),
             ensembles: global_state.ensembles.len(),
             brokers_up: serving.map(|broker| broker.name.clone()).collect(),
             ..Self::default()

@@ -130,7 +130,9 @@ impl QuestionRunner<'_> {
                 let help = "name the nodes, as in --lose brokers or --lose \"kafka-1, kafka-2\"";
                 return Err(ScenarioError::new("--lose", message, help));
             };
-            let in_order = names.servers.iter().chain(&names.brokers);
+            // Nodes in combined mode are in both lists.
+            let servers = names.servers.iter().filter(|node| !names.brokers.contains(node));
+            let in_order = servers.chain(&names.brokers);
             restarted.extend(in_order.filter(|node| nodes.contains(node)).cloned());
         }
         Experiment::new(question, cluster, &restarted, is_late)
@@ -179,7 +181,7 @@ impl QuestionRunner<'_> {
         let text = self.scenario(question, experiment, &Expected::every_loss(experiment));
         let (script, cluster) = self.parse(&text)?;
         let plan = plan::make_plan(&script, &cluster, seed);
-        let mut recorder = MeasurementRecorder::new(experiment, &plan);
+        let mut recorder = MeasurementRecorder::new(experiment, &plan, &cluster);
         let mut on_event = |at, node: &str, event: &_| recorder.record(at, node, event);
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
         let (run, deployment) = runner::run_with_deployment(&plan, &cluster, &mut observer);

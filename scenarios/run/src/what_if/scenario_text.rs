@@ -74,7 +74,9 @@ impl ScenarioText {
         for tested in experiment.topics.iter().filter(|tested| tested.is_added) {
             section.push("topics", topic_table(&tested.topic));
         }
-        for (key, time) in START_TIMES.into_iter().filter(|_| question.nodes_return()) {
+        // Controllers have the default of the language.
+        let start_times = START_TIMES.into_iter().skip(experiment.is_kraft().into());
+        for (key, time) in start_times.filter(|_| question.nodes_return()) {
             if !section.0.iter().any(|(known, _)| known == key) {
                 section.set(key, time);
             }
@@ -151,7 +153,8 @@ fn add_clients(mut scenario: Builder, question: &Question, experiment: &Experime
             .client(client(producer).does(load))
             .client(client(consumer).does(consume(&topic.name).from("beginning")));
     }
-    scenario.client(client(&experiment.session).does(write("/rehearsal").every("200ms")))
+    let Some(session) = &experiment.session else { return scenario };
+    scenario.client(client(session).does(write("/rehearsal").every("200ms")))
 }
 
 fn add_steps(
@@ -186,6 +189,10 @@ fn add_steps(
                 let is_back = "is registered and under-replicated-partitions = 0";
                 step.when(format!("victims({started}) {is_back}")).after("2s")
             }
+            Some((_, started)) if experiment.is_kraft() => {
+                let node = format!("victims({started})");
+                step.when(format!("{node} is following or {node} is leading")).after("2s")
+            }
             Some((_, started)) => step.when(format!("victims({started}) is serving")).after("2s"),
         });
         if let Some(id) = &loss.restart_step {
@@ -199,6 +206,7 @@ fn add_steps(
         let victims = experiment.losses.iter().map(|loss| format!("victims({})", loss.id));
         let nodes = match how {
             // Powering a host on restarts all nodes on it.
+            FailureMode::PowerLoss if experiment.is_kraft() => "controllers, brokers".to_owned(),
             FailureMode::PowerLoss => "zk.servers, brokers".to_owned(),
             _ => victims.collect::<Vec<_>>().join(", "),
         };

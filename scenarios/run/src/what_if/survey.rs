@@ -12,7 +12,7 @@ use reports::style::{Paint, Style};
 use scenario::selector::Selector;
 use serde::Serialize;
 
-use super::answer::{Answer, describe_topics, file_errors, group_warning};
+use super::answer::{Answer, describe_topics, file_errors, group_warning, migration_warning};
 use super::experiment::TestTopic;
 use super::interruptions::{ClientWork, Interruption};
 use super::question::{FailureMode, Question};
@@ -54,7 +54,7 @@ pub struct TopicSurvey {
     pub topics: Vec<String>,
     /// Single nodes, machines and zones first, then pairs.
     pub losses: Vec<LossEffects>,
-    /// The numbers of ZooKeepers and brokers of the cluster.
+    /// The numbers of ZooKeepers or controllers, and of brokers of the cluster.
     #[serde(skip)]
     servers: usize,
     #[serde(skip)]
@@ -170,6 +170,9 @@ struct FailureUnit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum UnitKind {
     ZooKeeper,
+    Controller,
+    /// A broker that is a controller too.
+    Combined,
     Broker,
     /// A machine or a zone.
     Group,
@@ -178,8 +181,12 @@ enum UnitKind {
 impl FailureUnit {
     fn new(name: &str, nodes: Vec<String>, cluster: &Cluster) -> Self {
         let kind = match &nodes[..] {
-            [node] if cluster.brokers.iter().any(|one| one.name == *node) => UnitKind::Broker,
-            [_] => UnitKind::ZooKeeper,
+            [node] => match cluster.kafka_nodes().find(|one| one.name == *node) {
+                Some(one) if !one.is_broker() => UnitKind::Controller,
+                Some(one) if one.is_controller() => UnitKind::Combined,
+                Some(_) => UnitKind::Broker,
+                None => UnitKind::ZooKeeper,
+            },
             _ => UnitKind::Group,
         };
         Self { kind, name: name.to_owned(), nodes }
@@ -191,11 +198,12 @@ impl FailureUnit {
 fn failure_units(cluster: &Cluster, hosts: &[(String, String)]) -> Vec<FailureUnit> {
     let nodes = cluster.zookeepers.iter().map(|one| (&one.name, &one.host));
     let nodes: Vec<_> =
-        nodes.chain(cluster.brokers.iter().map(|one| (&one.name, &one.host))).collect();
+        nodes.chain(cluster.kafka_nodes().map(|one| (&one.name, &one.host))).collect();
     let mut units: Vec<_> = nodes
         .iter()
         .map(|(name, _)| FailureUnit::new(name, vec![(*name).clone()], cluster))
         .collect();
+    units.sort_by_key(|unit| unit.kind);
     let mut groups: SortedMap<String, Vec<String>> = SortedMap::new();
     for (name, nodes) in hosts {
         let nodes = nodes.split(',').map(|node| node.trim().to_owned());
@@ -205,7 +213,7 @@ fn failure_units(cluster: &Cluster, hosts: &[(String, String)]) -> Vec<FailureUn
         let host = cluster.machine_of(host);
         groups.entry(format!("machine {host}")).or_default().push((*name).clone());
     }
-    for broker in &cluster.brokers {
+    for broker in cluster.kafka_nodes() {
         if let Some(rack) = broker.rack() {
             groups.entry(format!("zone {rack}")).or_default().push(broker.name.clone());
         }
@@ -341,10 +349,15 @@ pub fn survey(
     }
     let of_group = |(topics, losses): (Vec<TestTopic>, _)| {
         let topics = describe_topics(&topics);
-        let (servers, brokers) = (source.cluster.zookeepers.len(), source.cluster.brokers.len());
+        let servers = source.cluster.zookeepers.len() + source.cluster.all_controllers().count();
+        let brokers = source.cluster.brokers.len();
         TopicSurvey { topics, losses, servers, brokers }
     };
-    let warnings = [file_errors(&source.cluster), group_warning(&source.cluster, 1)];
+    let warnings = [
+        file_errors(&source.cluster),
+        migration_warning(&source.cluster),
+        group_warning(&source.cluster, 1),
+    ];
     Ok(Survey {
         cluster: answers.first().map(|answer| answer.cluster.clone()).unwrap_or_default(),
         how: question.how,
@@ -527,7 +540,8 @@ impl TopicSurvey {
             all *= combinations(names.len(), count);
             let (total, word) = match kind {
                 UnitKind::ZooKeeper => (self.servers, "ZooKeeper"),
-                UnitKind::Broker => (self.brokers, "broker"),
+                UnitKind::Controller => (self.servers, "controller"),
+                UnitKind::Combined | UnitKind::Broker => (self.brokers, "broker"),
                 UnitKind::Group => self.groups_like(names[0]),
             };
             parts.push(match (count, names.len()) {

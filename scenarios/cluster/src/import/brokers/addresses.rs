@@ -257,10 +257,12 @@ fn report_client_listener(
         let message = format!("clients use the listener {listener}, and do not reach it there");
         (Warning, message, "advertise the listener at an address of its own on every broker")
     } else if let Some(local) = advertised.find(|endpoint| is_loopback(&endpoint.host)) {
-        let message = format!(
-            "{}:{} works for clients on the Docker host, not in other containers",
-            local.host, local.port
-        );
+        let place = if first.broker.is_container {
+            "the Docker host, not in other containers"
+        } else {
+            "its own machine only"
+        };
+        let message = format!("{}:{} works for clients on {place}", local.host, local.port);
         (Information, message, "")
     } else if all.brokers.iter().any(|one| one.config.advertised_listeners.len() > 1) {
         (Information, format!("simulated clients use the listener {listener}"), "")

@@ -17,8 +17,8 @@ use super::connect_string::{
 };
 use super::imported::{ImportedBroker, ImportedZooKeeper, QUORUM_KEYS};
 use super::importer::Importer;
-use super::name_resolution::NameResolver;
-use crate::model::{Broker, DOCKER_HOST, PublishedPort, Topic};
+use super::name_resolution::{NameResolver, is_loopback};
+use crate::model::{DOCKER_HOST, PublishedPort, Topic};
 use namespaces::Namespace;
 
 pub(in crate::import) use settings::check_min_insync_replicas;
@@ -37,22 +37,18 @@ pub(in crate::import) fn referenced_hosts(broker: &ImportedBroker) -> Vec<(&str,
     advertised.chain([host_name]).chain(as_voter).chain(servers).collect()
 }
 
-/// The ports on which a broker listens.
-pub(in crate::import) fn listener_ports(broker: &Broker) -> Vec<u16> {
-    let config = broker.config(Mechanisms::of(broker.preset)).ok();
-    let listeners = config.into_iter().flat_map(|(config, _)| config.listeners);
-    listeners.map(|listener| listener.port).collect()
-}
-
 /// The ports that brokers publish or open on the host itself, where clients can use them.
 pub(in crate::import) fn ports_on_docker_host(brokers: &[ImportedBroker]) -> Vec<PublishedPort> {
     let ports = |one: &ImportedBroker| {
         let host = one.broker.host.clone();
-        listener_ports(&one.broker).into_iter().map(move |port| PublishedPort {
+        let config = one.broker.config(one.broker.mechanisms()).ok();
+        let listeners = config.into_iter().flat_map(|(config, _)| config.listeners);
+        listeners.map(move |listener| PublishedPort {
             published_by: DOCKER_HOST.to_owned(),
-            host_port: port,
+            host_port: listener.port,
             host: host.clone(),
-            container_port: port,
+            container_port: listener.port,
+            is_loopback: is_loopback(&listener.host),
         })
     };
     brokers.iter().filter(|broker| broker.uses_host_network).flat_map(ports).collect()

@@ -219,14 +219,15 @@ impl<'s> KRaftCluster<'s> {
         }
         let (rule, reason) = match self.controller_at(one, address) {
             Ok(found) if found.config.id == *id => return,
-            Ok(found) if found.name() == one.name() => ("K25", "it finds itself there".to_owned()),
             Ok(found) => ("K25", format!("that is {}, with id {}", found.name(), found.config.id)),
             Err(reason) => ("K26", reason),
         };
         let help = match self.controllers().find(|one| one.config.id == *id) {
             Some(voter) => {
-                let (host, port) = (voter.host(), voter.config.controller_listeners[0].port);
-                format!("the voter is {id}@{host}:{port}, if its listener binds all addresses")
+                let (name, port) = (voter.name(), voter.config.controller_listeners[0].port);
+                format!(
+                    "voter {id} is {name}: all nodes must reach its port {port} at this address"
+                )
             }
             None => format!("add a controller with node.id={id}, or remove it from the voters"),
         };
@@ -271,7 +272,8 @@ impl<'s> KRaftCluster<'s> {
         }
         if count % 2 == 0 {
             let message = format!(
-                "{count} voters need {majority} for a quorum: they survive no more failures than {}",
+                "{count} voters need {majority} for a quorum: {} of them may fail, as with {}",
+                count - majority,
                 count - 1
             );
             reading.report(Warning, "K28", location, "", message, "use 3 or 5 voters");

@@ -64,7 +64,15 @@ fn check_keys(reading: &mut Importer<'_>, one: &ImportedBroker) {
         if is_broker_key(key) {
             continue;
         }
-        if let Some(meant) = meant_key(key) {
+        let is_cluster_id = key.ends_with("cluster.id")
+            && one.format.location.is_none()
+            && one.is_container
+            && one.broker.is_kraft();
+        if is_cluster_id {
+            let message = format!("Kafka does not know `{key}`: it does not set the cluster id");
+            let help = "images take it from CLUSTER_ID, and Bitnami's from KAFKA_KRAFT_CLUSTER_ID";
+            reading.report(Warning, "K18", location, one.name(), message, help);
+        } else if let Some(meant) = meant_key(key) {
             let message = format!("Kafka does not know `{key}`: it has no effect");
             let help = format!("did you mean `{meant}`?");
             reading.report(Warning, "K18", location, one.name(), message, help);

@@ -435,6 +435,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         let service = self.service;
         let broker = Broker {
             properties: self.properties,
+            is_before_3_7: !self.version.is_at_least(3, 7),
             zookeeper_wait_ms: self.zookeeper_wait_ms,
             advertises_container_address: self.advertises_container_address,
             startup_failure: service.startup_failure.clone().or(self.exit),

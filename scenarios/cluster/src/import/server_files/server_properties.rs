@@ -92,7 +92,10 @@ impl ServerProperties<'_> {
             label.filter(|_| is_own).map(str::to_owned),
             self.file.folder_name("kafka"),
             is_telling.then_some(stem),
-            id.map(|id| format!("kafka-{id}")),
+            id.map(|id| match self.file.get("process.roles") {
+                Some("controller") => format!("controller-{id}"),
+                _ => format!("kafka-{id}"),
+            }),
         ];
         let names = names.into_iter().flatten().map(|name| sanitize_name(&name));
         let names = names.filter(|name| !name.is_empty());
