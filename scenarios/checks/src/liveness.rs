@@ -138,10 +138,15 @@ impl Check for PartitionLeader {
             if leader.is_some_and(|leader| kafka.broker(leader).is_serving && is_up(leader)) {
                 continue;
             }
+            let mut candidates = partition.isr.iter().chain(&partition.elr);
+            // The time before an unclean election does not count.
+            if candidates.clone().all(|key| stability.broker_stable_for(*key, state).is_none()) {
+                continue;
+            }
             let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
             let applies = kafka.controller().is_none_or(is_stable_or_down)
                 && is_stable_or_down(elected)
-                && partition.isr.iter().chain(&partition.elr).any(|member| is_stable(*member));
+                && candidates.any(|member| is_stable(*member));
             if self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
                 let name = &partition.name;
                 cx.fail(format!(

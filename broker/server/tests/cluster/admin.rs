@@ -36,9 +36,7 @@ fn cluster(preset: Preset) -> Cluster {
     cluster
 }
 
-#[test]
-fn invalid_topics_are_rejected_in_the_words_of_kafka() {
-    let mut cluster = cluster(Preset::V2_3);
+fn create_invalid_topics(cluster: &mut Cluster) -> String {
     let with_config = |key: &str, value: &str| {
         let entry = CreatableTopicConfig::default()
             .with_name(key.to_owned().into())
@@ -58,7 +56,7 @@ fn invalid_topics_are_rejected_in_the_words_of_kafka() {
         create(vec![new_topic("new", 1, 4)]),
         create(vec![new_topic("new", 0, 1)]),
         create(vec![new_topic("new", 1, 0)]),
-        create(vec![new_topic("new", -1, -1)]),
+        create(vec![new_topic("defaults", -1, -1)]),
         create(vec![new_topic("new", i32::MAX, 1)]),
         create(vec![new_topic("", 1, 1)]),
         create(vec![new_topic("..", 1, 1)]),
@@ -76,13 +74,18 @@ fn invalid_topics_are_rejected_in_the_words_of_kafka() {
         create(vec![new_topic("valid", 1, 3)]).with_validate_only(true),
     ];
     let outcomes = requests.map(|request| cluster.outcome(1, request, 3));
-    let outcomes = outcomes.join("\n").replace(&"x".repeat(250), "xxx…");
-    insta::assert_snapshot!(outcomes, @r#"
+    outcomes.join("\n").replace(&"x".repeat(250), "xxx…")
+}
+
+#[test]
+fn invalid_topics_are_rejected_in_the_words_of_kafka() {
+    let mut cluster = cluster(Preset::V2_3);
+    insta::assert_snapshot!(create_invalid_topics(&mut cluster), @r#"
     first-test TOPIC_ALREADY_EXISTS: Topic 'first-test' already exists.
     new INVALID_REPLICATION_FACTOR: Replication factor: 4 larger than available brokers: 3.
     new INVALID_PARTITIONS: Number of partitions must be larger than 0.
     new INVALID_REPLICATION_FACTOR: Replication factor must be larger than 0.
-    new INVALID_PARTITIONS: Number of partitions must be larger than 0.
+    defaults INVALID_PARTITIONS: Number of partitions must be larger than 0.
     new INVALID_PARTITIONS: 2147483647 partitions do not fit into a znode
      INVALID_TOPIC_EXCEPTION: Topic name is illegal, it can't be empty
     .. INVALID_TOPIC_EXCEPTION: Topic name cannot be "." or ".."
@@ -136,20 +139,19 @@ fn a_new_topic_is_reported_when_it_has_leaders() {
     assert_eq!(cluster.outcome(1, create(vec![topic]), 3), "lonely REQUEST_TIMED_OUT");
 }
 
-#[test]
-fn partitions_are_added_where_partition_0_starts() {
-    let mut cluster = cluster(Preset::V2_3);
-    let extend = |topic: &str, count: i32, assignments: Option<&[&[i32]]>| {
-        let assignment = |replicas: &&[i32]| {
-            m::create_partitions_request::CreatePartitionsAssignment::default()
-                .with_broker_ids(ids(replicas))
-        };
-        let topic = m::create_partitions_request::CreatePartitionsTopic::default()
-            .with_name(topic_name(topic))
-            .with_count(count)
-            .with_assignments(assignments.map(|all| all.iter().map(assignment).collect()));
-        m::CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000)
+fn extend(topic: &str, count: i32, assignments: Option<&[&[i32]]>) -> m::CreatePartitionsRequest {
+    let assignment = |replicas: &&[i32]| {
+        m::create_partitions_request::CreatePartitionsAssignment::default()
+            .with_broker_ids(ids(replicas))
     };
+    let topic = m::create_partitions_request::CreatePartitionsTopic::default()
+        .with_name(topic_name(topic))
+        .with_count(count)
+        .with_assignments(assignments.map(|all| all.iter().map(assignment).collect()));
+    m::CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000)
+}
+
+fn create_invalid_partitions(cluster: &mut Cluster) -> String {
     let requests = [
         extend("first-test", 2, None),
         extend("first-test", 3, None),
@@ -160,8 +162,13 @@ fn partitions_are_added_where_partition_0_starts() {
         extend("first-test", 4, Some(&[&[1, 2, 2]])),
         extend("first-test", 4, Some(&[&[1, 2]])),
     ];
-    let outcomes = requests.map(|request| cluster.outcome(1, request, 1));
-    insta::assert_snapshot!(outcomes.join("\n"), @r#"
+    requests.map(|request| cluster.outcome(1, request, 1)).join("\n")
+}
+
+#[test]
+fn partitions_are_added_where_partition_0_starts() {
+    let mut cluster = cluster(Preset::V2_3);
+    insta::assert_snapshot!(create_invalid_partitions(&mut cluster), @r#"
     first-test INVALID_PARTITIONS: Topic currently has 3 partitions, which is higher than the requested 2.
     first-test INVALID_PARTITIONS: Topic already has 3 partitions.
     second-test UNKNOWN_TOPIC_OR_PARTITION: The topic 'second-test' does not exist.
@@ -292,6 +299,43 @@ fn invalid_configs_are_rejected_in_the_words_of_kafka() {
     x INVALID_REQUEST: Unsupported resource type: 9
     "#);
     assert_eq!(cluster.take_writes(), "");
+}
+
+#[test]
+fn a_kraft_controller_rejects_the_same_requests() {
+    let [on_zookeeper, on_kraft] = [Preset::V2_5, Preset::V4_1].map(|preset| {
+        let cluster = &mut cluster(preset);
+        let outcomes = [
+            create_invalid_topics(cluster),
+            create_invalid_partitions(cluster),
+            cluster.outcome(2, alter(2, "other", &[]), 1),
+            cluster.outcome(2, alter(2, "my_topic", &[("min.isr", "2")]), 1),
+            cluster.outcome(2, alter(2, "my_topic", &[("min.insync.replicas", "0")]), 1),
+            cluster.outcome(2, alter(4, "1", &[]), 1),
+            cluster.outcome(1, extend("valid", 2, None), 1),
+            cluster.outcome(1, extend("first-test", 4, None).with_validate_only(true), 1),
+            cluster.outcome(1, extend("first-test", 4, None), 1),
+        ];
+        let lines = outcomes.iter().flat_map(|outcome| outcome.lines());
+        lines.filter_map(|line| Some(line.split(':').next()?.to_owned())).collect::<Vec<_>>()
+    });
+    let different = on_kraft.iter().zip(&on_zookeeper).filter(|(one, other)| one != other);
+    assert_eq!(
+        different.map(|(on_kraft, _)| on_kraft).collect::<Vec<_>>(),
+        ["new POLICY_VIOLATION", "bad/name UNKNOWN_TOPIC_OR_PARTITION", "my_topic INVALID_CONFIG"]
+    );
+}
+
+/// With ZooKeeper, this topic would have more replicas than there are brokers.
+#[test]
+fn a_kraft_controller_gives_replicas_to_fenced_brokers() {
+    let mut cluster = Cluster::start(Preset::V4_1, 3, &[]);
+    cluster.apply(&Fault::Kill { node: cluster.node(3) });
+    assert_eq!(cluster.run(12).outcome(2, create(vec![new_topic("t", 4, 3)]), 7), "t NONE");
+    let all = m::MetadataRequest::default().with_topics(None);
+    let partitions = call!(cluster.run(1), 2, Metadata 8, all).topics.remove(0).partitions;
+    assert!(partitions.iter().all(|it| it.replica_nodes[2].0 == 3 && it.isr_nodes.len() == 2));
+    assert_eq!(partitions.iter().filter(|it| it.leader_id.0 == 1).count(), 2);
 }
 
 #[test]

@@ -162,6 +162,20 @@ pub fn properties(id: usize, more: &[(&str, &str)]) -> Vec<(String, String)> {
     lines.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
 }
 
+/// Broker 1 is also the only controller.
+fn kraft_properties(id: usize) -> Vec<(String, String)> {
+    let mut lines = vec![
+        ("process.roles", "broker"),
+        ("controller.listener.names", "CONTROLLER"),
+        ("controller.quorum.voters", "1@kafka-1:9093"),
+    ];
+    if id == 1 {
+        lines[0].1 = "broker,controller";
+        lines.push(("listeners", "PLAINTEXT://kafka-1:9092,CONTROLLER://kafka-1:9093"));
+    }
+    lines.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+}
+
 impl Cluster {
     /// A cluster of `brokers` brokers of this version, with these additional settings, that has
     /// been running for ten seconds.
@@ -177,7 +191,11 @@ impl Cluster {
     ) -> Self {
         let mut cluster = Self::new();
         for id in 1..=brokers {
-            cluster.add_broker(preset, mechanisms.clone(), &properties(id, settings));
+            let mut properties = properties(id, settings);
+            if !preset.supports_zookeeper() {
+                properties.extend(kraft_properties(id));
+            }
+            cluster.add_broker(preset, mechanisms.clone(), &properties);
             cluster.run(2);
         }
         cluster.run(8);
