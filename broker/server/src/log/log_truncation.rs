@@ -37,6 +37,14 @@ impl Log {
         self.check_disk_result(result)
     }
 
+    /// Forgets an epoch in which this replica has led without appending a record. If it fetched
+    /// with that epoch, its leader would answer for ever that the logs diverge.
+    pub fn remove_empty_epoch(&mut self, cx: &mut BrokerContext<'_>) {
+        if self.leader_epoch_cache.truncate_from_end(self.log_end_offset) {
+            self.write_leader_epochs(cx);
+        }
+    }
+
     /// Removes all records, and continues the log at this offset.
     pub fn truncate_fully_and_start_at(
         &mut self,
