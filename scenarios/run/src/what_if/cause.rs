@@ -123,7 +123,9 @@ pub fn causes_at_partition(
     if has_failed(&RequestFailure::TimedOut) {
         causes.push(Cause::RequestTimeout);
     }
-    if let Some(last) = changes.iter().rposition(|change| within(change.at)) {
+    // With KRaft a leader repeats what the controller has decided, so the last change tells little.
+    let decisive = if measurement.activations.is_empty() { 1 } else { changes.len() };
+    for last in (0..changes.len()).rev().filter(|index| within(changes[*index].at)).take(decisive) {
         let IsrChange { decision, at, isr, .. } = &changes[last];
         match decision {
             Some(

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use cluster::import::{Source, import_sources};
 use machine::Duration;
 use reports::run::Verdict;
 use reports::style::Style;
@@ -433,4 +434,65 @@ fn every_choice_is_tried() {
             assert!(is_it(loss.write, write) && is_it(loss.read, read), "{selector}: {loss:?}");
         }
     }
+}
+
+/// A scenario's `[cluster]` for a folder of `scenarios/clusters`.
+fn example(folder: &str) -> String {
+    let clusters = concat!(env!("CARGO_MANIFEST_DIR"), "/../clusters");
+    format!("[cluster]\nfrom = ['{clusters}/{folder}/docker-compose.yml']\n")
+}
+
+#[test]
+fn kraft_files_of_five_families() {
+    let no_quorum = "interrupted    admin commands: from the loss on (TimeoutException)";
+    let stops = "from the loss on, until somebody repairs it";
+    assert_answer(
+        &example("kraft-apache-dedicated"),
+        lose(&["controller.followers"]),
+        &[
+            "3 controllers, 3 brokers of Kafka 4.1",
+            no_quorum,
+            "keeps working  produce to orders (acks=all); consume orders\n",
+            "controller.quorum.voters (docker-compose.yml:8): 2 of 3 controllers are a quorum",
+        ],
+    );
+    assert_answer(
+        &example("kraft-confluent-combined"),
+        lose(&["controller"]),
+        &[
+            "produce to orders (acks=all): for 1",
+            "decided by     controller.quorum.fetch.timeout.ms=2000",
+            "decided by     broker.session.timeout.ms=9000",
+            "one more controller lost, and there is no quorum",
+        ],
+    );
+    for (folder, node, cause) in [
+        ("kraft-bitnami-two", "kafka-1", "2 of 2 controllers are a quorum, only kafka-0 is left"),
+        ("kraft-debezium-one-voter", "kafka-1", "a single voter"),
+        ("kraft-strimzi-single", "kafka", "brokers=1: none is left"),
+    ] {
+        assert_answer(&example(folder), lose(&[node]), &[stops, no_quorum, cause]);
+    }
+}
+
+#[test]
+fn consumers_stop_below_min_insync_replicas_since_3_7() {
+    assert_answer(
+        &THREE.replace("2.5", "3.9"),
+        Question { acks: Acks::Leader, ..lose(&["kafka-1, kafka-2"]) },
+        &["until somebody repairs it", "since Kafka 3.7, consumers get no new records"],
+    );
+}
+
+#[test]
+fn clients_reach_a_broker_that_only_binds_localhost() {
+    let text = "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=C\n\
+                controller.quorum.voters=1@localhost:9093\n\
+                listeners=PLAINTEXT://localhost:9092,C://localhost:9093\n";
+    let file = Source { name: "server.properties".to_owned(), text: text.to_owned() };
+    let mut source = source_of_toml(&example("kraft-strimzi-single"), "").expect("it can be read");
+    source.cluster = import_sources(&[file]).expect("it can be imported");
+    source.imported = Some(source.cluster.clone());
+    let answer = answer(&lose(&["brokers"]), &source, Path::new(""), "local").expect("an answer");
+    assert!(answer.never_started.is_empty(), "{:?}", answer.never_started);
 }

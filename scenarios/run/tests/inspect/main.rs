@@ -96,6 +96,9 @@ fn whole_reports() {
     assert_snapshot!("ensembles_by_mistake", report("wurstmeister-with-listeners", hidden, 100));
     assert_snapshot!("without_errors", report("wurstmeister-corrected", hidden, 100));
     assert_snapshot!("exits", report("debezium-one-id", hidden, 100));
+    assert_snapshot!("kraft", report("kraft-confluent-combined", hidden, 100));
+    let kraft = report("kraft-apache-dedicated", SettingsDetail::All, 100);
+    assert!(!kraft.to_lowercase().contains("zookeeper"), "{kraft}");
     let narrow = report("wurstmeister-localhost-addresses", hidden, 80);
     assert!(narrow.lines().all(|line| line.chars().count() <= 80), "{narrow}");
     assert_snapshot!("narrow", narrow);
