@@ -234,6 +234,9 @@ impl ZooKeeper {
 /// The key of settings that come from the file `myid` in `dataDir`.
 pub const MYID: &str = "dataDir/myid";
 
+/// The key under which the cluster id of a KRaft node is reported.
+pub(crate) const CLUSTER_ID: &str = "meta.properties/cluster.id";
+
 /// The maximum number of listeners of a simulated broker.
 const LISTENERS_MAX: usize = 8;
 
@@ -255,6 +258,8 @@ pub struct Broker {
     pub zookeeper_wait_ms: Option<u64>,
     /// How a KRaft node formats an empty disk.
     pub format: StorageFormat,
+    /// The cluster id in the files, for reports.
+    pub given_cluster_id: Option<Property>,
     /// The simulated version.
     pub preset: kafka_wire::api_versions::Preset,
     /// Whether it is an earlier release than 3.7, whatever version is simulated for it.
@@ -277,6 +282,7 @@ impl Broker {
             advertises_container_address: false,
             zookeeper_wait_ms: None,
             format: StorageFormat::default(),
+            given_cluster_id: None,
             preset,
             is_before_3_7: false,
             startup_failure: None,

@@ -9,7 +9,7 @@ use zookeeper::config::{ConfigWarningKind, QuorumPeerConfig, ZooCfgSyntax};
 use zookeeper::mechanism::Preset;
 
 use crate::keys::{ConfigKey, DefaultValue, KAFKA_KEYS, VersionGroup, ZOOKEEPER_KEYS};
-use crate::model::{Cluster, MYID, Property};
+use crate::model::{CLUSTER_ID, Cluster, MYID, Property};
 
 /// The settings of all nodes, grouped by software and version: ZooKeeper first.
 pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
@@ -25,7 +25,7 @@ pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
         } else {
             Software::Kafka(broker.preset)
         },
-        properties: broker.properties.iter().collect(),
+        properties: broker.given_cluster_id.iter().chain(&broker.properties).collect(),
     });
     let mut groups: Vec<Vec<NodeSettings<'_>>> = Vec::new();
     for node in servers.chain(brokers) {
@@ -132,6 +132,7 @@ impl Software {
         let fully = (Modelled::Fully, String::new());
         match self {
             Self::ZooKeeper(..) if key == MYID => fully,
+            _ if key == CLUSTER_ID => fully,
             Self::ZooKeeper(preset, syntax) => {
                 let lines = pairs([("dataDir", "/data"), ("clientPort", "2181")]);
                 let (id, mechanisms) = (Some("1"), preset.mechanisms());

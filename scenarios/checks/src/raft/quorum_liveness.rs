@@ -101,6 +101,7 @@ impl Check for VoterCatchUp {
         if let Some(leader) = raft.leader(world).filter(|it| applies && world.is_healthy(*it)) {
             for (node, voter) in raft.controllers() {
                 let lags = (1..raft.high_watermark().0).contains(&voter.log_end.0)
+                    && voter.state.is_some()
                     && !voter.is_timer_stalled
                     && world.is_healthy(node)
                     && world.has_healthy_connection(node, leader)

@@ -11,7 +11,7 @@ use super::ensembles::{check_ensembles, connect_string_of_all};
 use super::imported::{ImportedBroker, ImportedZooKeeper};
 use super::importer::Importer;
 use super::name_resolution::NameResolver;
-use crate::model::{Cluster, DOCKER_HOST, Host, PublishedPort};
+use crate::model::{Broker, Cluster, DOCKER_HOST, Host, PublishedPort};
 
 /// The nodes described by the files.
 #[derive(Default)]
@@ -60,7 +60,10 @@ pub(super) fn build_cluster(
     if has_zookeeper_brokers && !nodes.zookeepers.is_empty() {
         nodes.leave_out(nodes.kraft_names(), "part of another cluster, which `--only` chooses");
     }
-    let all = nodes.brokers.into_iter().map(|one| one.broker);
+    let all = nodes
+        .brokers
+        .into_iter()
+        .map(|one| Broker { given_cluster_id: one.format.cluster_id_setting(), ..one.broker });
     let (brokers, controllers) = all.partition(|one| one.is_broker());
     Cluster {
         hosts: nodes.hosts,

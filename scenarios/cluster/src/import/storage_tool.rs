@@ -3,7 +3,9 @@
 
 use kafka_wire::id::{BrokerId, Uuid};
 use kraft::raft::InitialControllers;
-use reports::origin::Location;
+use reports::origin::{Location, Origin};
+
+use crate::model::{CLUSTER_ID, Property};
 
 /// The arguments of `kafka-storage format`. What the files do not tell is assumed to be right.
 #[derive(Clone, Debug, Default)]
@@ -12,6 +14,14 @@ pub(super) struct FormatArguments {
     pub voters: VotersArgument,
     /// Where the cluster id comes from.
     pub location: Option<Location>,
+}
+
+impl FormatArguments {
+    /// The cluster id as a setting, if it is written in the files.
+    pub fn cluster_id_setting(&self) -> Option<Property> {
+        let ClusterIdArgument::Given(id) = &self.cluster_id else { return None };
+        Some(Property::new(CLUSTER_ID, id, Origin::File(self.location.clone()?)))
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -31,7 +31,11 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
         }
         let losses = LossCause::ALL.into_iter().filter(|(word, cause)| {
             let may_lose = !acks_all && question.followers_behind.is_some();
-            runs.iter().any(|run| run.lost.contains_key(&(name.clone(), *word)))
+            let has_lost =
+                |rule| runs.iter().any(|run| run.lost.contains_key(&(name.clone(), rule)));
+            has_lost(*word)
+                // Consumers may have read what the last replica lost.
+                || *cause == LossCause::LostDiskData && has_lost(LossCause::LastReplica.keyword())
                 || may_lose && *cause == LossCause::AcksOne
         });
         entries.extend(losses.map(|(_, cause)| allowed_loss(name, cause)));

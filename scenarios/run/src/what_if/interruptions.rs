@@ -409,9 +409,10 @@ fn waits_of_admin_commands(
     waits
 }
 
-/// The name of the exception in the first line of a command's output (`TimeoutException`).
+/// The name of Kafka's exception in a command's output (`TimeoutException`).
 fn error_name(output: &str) -> &str {
-    let line = output.lines().next().unwrap_or("no output");
+    let line = output.lines().find(|line| line.contains(".errors."));
+    let line = line.or(output.lines().next()).unwrap_or("no output");
     let error = line.rsplit_once(".errors.").map_or(line, |(_, error)| error);
     error.split_once(": ").map_or(error, |(name, _)| name)
 }

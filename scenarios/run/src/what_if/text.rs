@@ -37,7 +37,10 @@ impl Answer {
     /// The question in words.
     pub fn question_text(&self) -> String {
         let any = |matches: &[String]| match matches {
-            [first @ .., last] if !first.is_empty() => format!("{} or {last}", first.join(", ")),
+            [first @ .., last] if !first.is_empty() => match last.contains(',') {
+                true => matches.join("; or "),
+                false => format!("{} or {last}", first.join(", ")),
+            },
             matches => matches.concat(),
         };
         let who = |loss: &NodeLoss| match any(&loss.matches) {

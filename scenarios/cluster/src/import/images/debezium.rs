@@ -100,6 +100,12 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     let connect = script.variable("ZOOKEEPER_CONNECT");
     if is_kraft {
         connect.into_iter().for_each(|one| script.ignore(one, "it is a KRaft node"));
+        if let (Some(role), Some(line)) =
+            (script.variable("NODE_ROLE"), script.line("process.roles").cloned())
+            && line.origin.location().is_none()
+        {
+            script.set_from(&line.key, &line.value, role);
+        }
         script.format_storage(&["CLUSTER_ID"], ClusterIdArgument::Unknown);
         if script.version.is_at_least(4, 0) && !script.has("controller.quorum.voters") {
             script.format.voters = VotersArgument::Given(InitialControllers::Standalone);

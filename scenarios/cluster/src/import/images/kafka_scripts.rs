@@ -148,7 +148,13 @@ fn write_lines(script: &mut StartScript<'_, '_>, start: &ScriptStart) {
 fn apply_overrides(script: &mut StartScript<'_, '_>, start: &ScriptStart) {
     let service = script.service;
     for (key, value) in &start.overrides {
-        script.set_at(key, value, &start.span);
+        let mut used = start.variables.iter().filter_map(|name| service.variable(name));
+        let span = match (used.find(|one| one.value == *value), used.any(|one| one.value == *value))
+        {
+            (Some(only), false) => &only.span,
+            _ => &start.span,
+        };
+        script.set_at(key, value, span);
     }
     for variable in service.environment.iter().filter(|one| !start.variables.contains(&one.name)) {
         let reason = match is_about_java(&variable.name) {
