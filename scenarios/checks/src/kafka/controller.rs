@@ -79,7 +79,8 @@ impl Check for ControllerEpochs {
                 let elects = was.as_ref().is_none_or(|was| was.leader_epoch < now.leader_epoch);
                 let kafka = &cx.state.kafka;
                 let (epoch, newest) = (now.controller_epoch, kafka.controller_epoch());
-                if elects && epoch < newest {
+                // A new KRaft leader also commits what its predecessor has left uncommitted.
+                if elects && epoch < newest && !kafka.is_kraft() {
                     let name = &kafka.partition(*partition).name;
                     cx.fail(format!(
                         "a controller of epoch {epoch} decides about {name} in epoch {newest}"
