@@ -8,7 +8,7 @@ use machine::{Duration, SortedMap, SortedSet};
 use super::config_type::parse_boolean;
 use super::endpoint::{Endpoint, parse_endpoints, split_list};
 use super::keys;
-use super::topic::{TOPIC_KEYS, TopicConfig, duration_from_millis};
+use super::topic::{LATER_TOPIC_KEYS, TOPIC_KEYS, TopicConfig, duration_from_millis};
 use super::{
     ConfigError, ConfigWarning, GroupConfig, KafkaConfig, ProcessRoles, TransactionConfig,
     has_broker_key,
@@ -342,6 +342,9 @@ impl BrokerProperties {
         for key in TOPIC_KEYS {
             let value = key.broker_key.map(|broker| self.topic_default(broker)).unwrap_or_default();
             config.set(key.name, &value);
+        }
+        if self.preset >= Preset::V3_9 {
+            LATER_TOPIC_KEYS.iter().for_each(|name| config.set(name, ""));
         }
         config
     }

@@ -107,6 +107,20 @@ pub(crate) const TOPIC_KEYS: &[TopicKey] = &[
     key("unclean.leader.election.enable", ConfigType::Boolean, "unclean.leader.election.enable"),
 ];
 
+/// Configs of 3.9 and later that are accepted, but neither have an effect nor are described.
+pub(super) const LATER_TOPIC_KEYS: [&str; 10] = [
+    "compression.gzip.level",
+    "compression.lz4.level",
+    "compression.zstd.level",
+    "local.retention.bytes",
+    "local.retention.ms",
+    "message.timestamp.after.max.ms",
+    "message.timestamp.before.max.ms",
+    "remote.log.copy.disable",
+    "remote.log.delete.on.disable",
+    "remote.storage.enable",
+];
+
 pub(crate) fn topic_key(name: &str) -> Option<&'static TopicKey> {
     TOPIC_KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|index| &TOPIC_KEYS[index])
 }
@@ -119,13 +133,13 @@ impl TopicConfig {
     pub fn with_overrides(&self, overrides: &SortedMap<String, String>) -> Result<Self, String> {
         let mut config = self.clone();
         for name in overrides.keys() {
-            if topic_key(name).is_none() {
+            if topic_key(name).is_none() && !self.verbatim.contains_key(name) {
                 return Err(format!("Unknown topic config name: {name}"));
             }
         }
         for (name, value) in overrides {
             let value = value.trim();
-            let key = topic_key(name).expect("all names were looked up before");
+            let Some(key) = topic_key(name) else { continue };
             key.config_type.check(name, value)?;
             config.set(name, value);
         }

@@ -14,6 +14,11 @@ use crate::kafka_broker::{KafkaBroker, become_leader_time};
 use crate::metadata_cache::{MetadataCache, PartitionMetadata};
 use crate::replica::{LeaderAndIsrPartition, PartitionCommand};
 
+/// How long the loader's thread takes until replicas act on a change of their leader. Request
+/// handlers go on in the meantime. This is an estimate from recordings of 3.9, in which a replaced
+/// leader that woke from a pause accepted records for 100 ms.
+const LEADER_CHANGE_TIME: Duration = Duration::from_millis(50);
+
 #[derive(Default)]
 pub struct BrokerMetadataPublisher {
     /// Changed or deleted partitions that the replicas do not know of yet, and when they will.
@@ -71,7 +76,7 @@ impl BrokerMetadataPublisher {
                 .replica_manager
                 .update_topic_config(name, &topic_config(topic, image, &broker.config));
         }
-        let (mut leaders, mut becomes_leader) = (Vec::new(), false);
+        let (mut leaders, mut becomes_leader, mut time) = (Vec::new(), false, Duration::ZERO);
         for name in delta.partitions {
             let Some(state) = image.partition(&name) else { continue };
             let metadata = PartitionMetadata {
@@ -93,14 +98,17 @@ impl BrokerMetadataPublisher {
                 .entry(name.topic.clone())
                 .or_default()
                 .insert(name.partition, metadata);
+            if old.as_ref().is_some_and(|old| old.leader != state.leader) {
+                time = LEADER_CHANGE_TIME;
+            }
             becomes_leader |= state.leader == broker.config.id
                 && old.is_none_or(|old| old.leader != state.leader);
             leaders.push((name.clone(), state.leader, state.isr[..].into()));
             self.changed.insert(name);
         }
         cx.emit(BrokerEvent::MetadataUpdated(leaders.into()));
-        let time = if becomes_leader { become_leader_time(cx) } else { Duration::ZERO };
-        self.apply_at.get_or_insert(cx.now() + time);
+        let leader_time = if becomes_leader { become_leader_time(cx) } else { Duration::ZERO };
+        self.apply_at.get_or_insert(cx.now() + time + leader_time);
     }
 
     /// Deletes, leads and follows the changed partitions (`ReplicaManager.applyDelta`). Returns
