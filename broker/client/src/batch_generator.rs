@@ -42,7 +42,7 @@ impl BatchGenerator {
     }
 
     /// A batch of these groups, with its checksum.
-    pub fn batch(&self, groups: &[RecordGroup]) -> (Bytes, u32) {
+    pub fn batch(&self, groups: &[RecordGroup], crc32c: impl FnOnce(&[u8]) -> u32) -> (Bytes, u32) {
         let first_number = |group: &RecordGroup| group.number.wrapping_mul(u64::from(self.records));
         if let ([group], None) = (groups, self.keys) {
             // Allocators are fastest with powers of two.
@@ -58,7 +58,7 @@ impl BatchGenerator {
                 }
                 increment(&mut number);
             }
-            let crc = record_batch::set_timestamp(&mut batch, group.wall_ms);
+            let crc = record_batch::set_timestamp(&mut batch, group.wall_ms, crc32c);
             return (batch.into(), crc);
         }
         let mut batch = BatchBuilder::with_capacity(self.batch_template.len() * groups.len());
@@ -95,8 +95,11 @@ impl BatchGenerator {
 
 /// The last digits of a number.
 fn digits(mut number: u64) -> [u8; DIGITS] {
-    let mut digits = [0; DIGITS];
+    let mut digits = [b'0'; DIGITS];
     for digit in digits.iter_mut().rev() {
+        if number == 0 {
+            break;
+        }
         *digit = b'0' + (number % 10) as u8;
         number /= 10;
     }

@@ -618,7 +618,7 @@ impl Consumer {
             if last < before {
                 continue;
             }
-            if !header.is_valid_for(&bytes) || last < base {
+            if !header.is_valid_with(&bytes, |bytes| cx.crc32c(bytes)) || last < base {
                 corrupt = Some(base);
                 break;
             }

@@ -300,7 +300,8 @@ impl Producer {
         if batch.groups.is_empty() {
             return;
         }
-        (batch.bytes, batch.crc) = self.batch_generator.batch(&batch.groups);
+        (batch.bytes, batch.crc) =
+            self.batch_generator.batch(&batch.groups, |bytes| cx.crc32c(bytes));
         batch.records = self.config.records_per_batch.max(1) * batch.groups.len() as u32;
         batch.groups = Partitions::new();
         if let Some(manager) = &mut self.transaction_manager {

@@ -96,7 +96,13 @@ impl RecordBatchHeader {
     /// Whether the length and the checksum of the batch with this header are correct.
     #[inline]
     pub fn is_valid_for(&self, batch: &[u8]) -> bool {
-        self.size == batch.len() && self.crc == crc32c::crc32c(&batch[ATTRIBUTES_OFFSET..])
+        self.is_valid_with(batch, crc32c::crc32c)
+    }
+
+    /// The same with [`machine::Context::crc32c`], which is faster for batches that are on their way.
+    #[inline]
+    pub fn is_valid_with(&self, batch: &[u8], crc32c: impl FnOnce(&[u8]) -> u32) -> bool {
+        self.size == batch.len() && self.crc == crc32c(&batch[ATTRIBUTES_OFFSET..])
     }
 
     pub fn producer(&self) -> ProducerIdAndEpoch {
@@ -177,7 +183,7 @@ fn with_producer_state(
     batch[43..51].copy_from_slice(&producer.id.to_be_bytes());
     batch[51..53].copy_from_slice(&producer.epoch.to_be_bytes());
     batch[53..57].copy_from_slice(&base_sequence.to_be_bytes());
-    set_checksum(&mut batch);
+    set_checksum(&mut batch, crc32c::crc32c);
     batch.freeze()
 }
 
@@ -323,21 +329,21 @@ impl BatchBuilder {
         rest.put_i16(-1);
         rest.put_i32(-1);
         rest.put_i32(count);
-        let crc = set_checksum(&mut batch);
+        let crc = set_checksum(&mut batch, crc32c::crc32c);
         (batch.into(), crc)
     }
 }
 
 /// Sets the time of all records (ms since 1970) of a batch in which it is the same. Returns the new
 /// checksum.
-pub fn set_timestamp(batch: &mut [u8], timestamp: i64) -> u32 {
+pub fn set_timestamp(batch: &mut [u8], timestamp: i64, crc32c: impl FnOnce(&[u8]) -> u32) -> u32 {
     batch[27..35].copy_from_slice(&timestamp.to_be_bytes());
     batch[35..43].copy_from_slice(&timestamp.to_be_bytes());
-    set_checksum(batch)
+    set_checksum(batch, crc32c)
 }
 
-fn set_checksum(batch: &mut [u8]) -> u32 {
-    let crc = crc32c::crc32c(&batch[ATTRIBUTES_OFFSET..]);
+fn set_checksum(batch: &mut [u8], crc32c: impl FnOnce(&[u8]) -> u32) -> u32 {
+    let crc = crc32c(&batch[ATTRIBUTES_OFFSET..]);
     batch[17..ATTRIBUTES_OFFSET].copy_from_slice(&crc.to_be_bytes());
     crc
 }
@@ -420,7 +426,7 @@ pub fn with_records(header: &RecordBatchHeader, batch: &[u8], records: &[u8], co
     let length = (batch.len() - LOG_OVERHEAD) as u32;
     batch[8..LOG_OVERHEAD].copy_from_slice(&length.to_be_bytes());
     batch[57..RECORD_BATCH_OVERHEAD].copy_from_slice(&count.to_be_bytes());
-    set_checksum(&mut batch);
+    set_checksum(&mut batch, crc32c::crc32c);
     batch.into()
 }
 

@@ -124,6 +124,18 @@ pub enum HighWatermarkPropagation {
     WithNextData,
 }
 
+/// What a truncation that removes no records does to an epoch that begins at the log end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EmptyEpoch {
+    /// Up to 2.6.0: it stays. A former leader that never appended in its epoch can then ask for the
+    /// end of that epoch for ever, and fetches nothing (KAFKA-10706).
+    Kept,
+    /// It is removed.
+    #[default]
+    Removed,
+}
+
 /// How CreatePartitions replaces the assignment of a topic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -438,6 +450,7 @@ pub struct Mechanisms {
     pub high_watermark_propagation: HighWatermarkPropagation,
     pub high_watermark_under_min_isr: HighWatermarkUnderMinIsr,
     pub partition_increase: PartitionIncrease,
+    pub empty_epoch: EmptyEpoch,
     pub producer_retention: ProducerRetention,
     pub producer_id_allocation: ProducerIdAllocation,
     pub heartbeat_retry: HeartbeatRetry,
@@ -449,6 +462,7 @@ impl Mechanisms {
         let fixed = Self::default();
         let v2_5 = Self {
             isr_write: IsrWrite::Blocking,
+            empty_epoch: EmptyEpoch::Kept,
             broker_epoch: BrokerEpochCheck::RejectsNewer,
             high_watermark_propagation: HighWatermarkPropagation::Immediate,
             partition_increase: PartitionIncrease::Unconditional,

@@ -501,6 +501,7 @@ impl CheckSet {
     }
 
     /// Runs the checks for an event. The global state already includes it.
+    #[inline(always)]
     pub fn on_event(
         &mut self,
         node: NodeId,
@@ -605,6 +606,7 @@ impl CheckSet {
     }
 
     /// Calls these checks and collects their violations.
+    #[inline(always)]
     fn call(
         &mut self,
         wanted: CheckIndexSet,

@@ -12,6 +12,9 @@ pub trait Environment {
     fn wall_time(&self) -> WallTime;
     /// The stream with this key in this process of the node.
     fn rng(&mut self, key: RngKey) -> &mut Rng;
+    fn crc32c(&mut self, bytes: &[u8]) -> u32 {
+        crc32c::crc32c(bytes)
+    }
     fn disk(&mut self) -> &mut dyn Disk;
     fn listen(&mut self, listener: &'static str, address: &str) -> Result<(), ListenError>;
     fn close_listener(&mut self, listener: &'static str);
@@ -62,6 +65,12 @@ impl<'a, E> Context<'a, E> {
     /// no other.
     pub fn rng(&mut self, purpose: &'static str) -> &mut Rng {
         self.environment.rng(RngKey { component: self.component, purpose })
+    }
+
+    /// The CRC-32C of these bytes. In a simulation, the producer, the replicas and the consumer of
+    /// a batch ask one after the other, and it is computed once.
+    pub fn crc32c(&mut self, bytes: &[u8]) -> u32 {
+        self.environment.crc32c(bytes)
     }
 
     /// The node's files.

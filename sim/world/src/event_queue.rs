@@ -79,6 +79,7 @@ impl Queue {
     }
 
     /// Schedules `event` for `at` (µs of world time).
+    #[inline]
     pub(crate) fn push(&mut self, at: u64, event: QueuedEvent) {
         self.sequence += 1;
         let key = (at, self.sequence);
@@ -86,7 +87,7 @@ impl Queue {
             self.spill();
         }
         if self.soon.first().is_none_or(|((last, _), _)| *last <= at) {
-            return self.later.push(Reverse((key, event)));
+            return self.push_later(key, event);
         }
         // The new event has the highest sequence, so comparing the times is enough.
         let mut place = self.soon.len();
@@ -114,6 +115,11 @@ impl Queue {
         let ((at, _), event) = self.soon.pop_if(|((at, _), _)| *at <= limit)?;
         self.now = at;
         Some(event)
+    }
+
+    #[inline(never)]
+    fn push_later(&mut self, key: EventKey, event: QueuedEvent) {
+        self.later.push(Reverse((key, event)));
     }
 
     #[cold]

@@ -78,6 +78,8 @@ struct Listener {
 pub(crate) struct Host {
     pub(crate) name: Arc<str>,
     pub(crate) powered: bool,
+    /// The link to each host.
+    links: Vec<Link>,
     /// The host's networks, with its aliases on each.
     networks: Vec<(u32, Vec<String>)>,
     listeners: Vec<Listener>,
@@ -165,17 +167,7 @@ pub(crate) struct Network {
     pub(crate) link_speed: u64,
     pub(crate) hosts: Vec<Host>,
     network_names: Vec<String>,
-    /// Ordered so that adding a host does not move existing links: see [`link_index`].
-    links: Vec<Link>,
     loopback_name: Arc<str>,
-}
-
-/// The index of the link `from -> to`: adding host `n` appends the links between it and hosts up to
-/// `n`.
-#[inline]
-fn link_index(from: u32, to: u32) -> usize {
-    let (from, to) = (from as usize, to as usize);
-    if from >= to { from * from + to } else { to * to + to + 1 + from }
 }
 
 impl Network {
@@ -185,7 +177,6 @@ impl Network {
             link_speed: 0,
             hosts: Vec::new(),
             network_names: Vec::new(),
-            links: Vec::new(),
             loopback_name: "127.0.0.1".into(),
         }
     }
@@ -197,6 +188,7 @@ impl Network {
         self.hosts.push(Host {
             name: spec.name.into(),
             powered: true,
+            links: Vec::new(),
             networks,
             listeners: Vec::new(),
             port_forwards: Vec::new(),
@@ -215,13 +207,17 @@ impl Network {
     }
 
     fn add_link(&mut self, from: u32, to: u32) {
-        assert_eq!(link_index(from, to), self.links.len(), "links are added in their order");
+        assert_eq!(
+            to as usize,
+            self.hosts[from as usize].links.len(),
+            "links are added in their order"
+        );
         let (latency_min, latency_max) = if from == to { (20, 60) } else { (250, 750) };
         let name = |host: u32| &self.hosts[host as usize].name;
         let name = format!("{} > {}", name(from), name(to));
         let rng = |purpose| Rng::for_key(self.seed, &name, 0, RngKey { component: 0, purpose });
         let mut split_rng = rng("splits");
-        self.links.push(Link {
+        let link = Link {
             latency_min,
             latency_max,
             is_cut: false,
@@ -233,25 +229,26 @@ impl Network {
             until_split: split_rng.between(SPLIT_INTERVAL / 4, SPLIT_INTERVAL),
             split_rng,
             fault_rng: Box::new(rng("mishaps")),
-        });
+        };
+        self.hosts[from as usize].links.push(link);
     }
 
     #[inline]
     pub(crate) fn link(&mut self, from: u32, to: u32) -> &mut Link {
-        &mut self.links[link_index(from, to)]
+        &mut self.hosts[from as usize].links[to as usize]
     }
 
     /// Whether a packet from `from` arrives at `to` now, if `from` has power.
     #[inline]
     pub(crate) fn can_deliver(&self, from: u32, to: u32) -> bool {
-        !self.links[link_index(from, to)].is_cut && self.hosts[to as usize].powered
+        !self.hosts[from as usize].links[to as usize].is_cut && self.hosts[to as usize].powered
     }
 
     /// Whether the next packet arrives unchanged, and its acknowledgement too.
     #[inline(always)]
     pub(crate) fn is_undisturbed(&self, from: u32, to: u32) -> bool {
         self.can_deliver(from, to)
-            && !self.links[link_index(from, to)].corrupt_next
+            && !self.hosts[from as usize].links[to as usize].corrupt_next
             && self.can_deliver(to, from)
     }
 
@@ -262,7 +259,7 @@ impl Network {
 
     /// Whether latency, loss and bandwidth of a link are good. It may still be cut.
     pub(crate) fn is_healthy(&self, from: u32, to: u32) -> bool {
-        let link = &self.links[link_index(from, to)];
+        let link = &self.hosts[from as usize].links[to as usize];
         let is_wide = link.bytes_per_second == 0 || link.bytes_per_second >= 1_000_000;
         link.latency_max <= 500_000 && link.loss_per_million <= 1_000 && is_wide
     }
@@ -273,7 +270,11 @@ impl Network {
             // The loopback interface cannot be cut.
             Fault::Cut { from, to } => self.link(from.0, to.0).is_cut = from != to,
             Fault::Heal { from, to } => self.link(from.0, to.0).is_cut = false,
-            Fault::HealAll => self.links.iter_mut().for_each(|link| link.is_cut = false),
+            Fault::HealAll => self
+                .hosts
+                .iter_mut()
+                .flat_map(|host| &mut host.links)
+                .for_each(|link| link.is_cut = false),
             Fault::Latency { from, to, low, high } => {
                 let (low, high) = (low.as_micros(), high.as_micros());
                 let link = self.link(from.0, to.0);

@@ -73,6 +73,15 @@ impl Environment for NodeContext<'_> {
         self.node_mut().rng(seed, key)
     }
 
+    fn crc32c(&mut self, bytes: &[u8]) -> u32 {
+        let (last, crc) = &mut self.state.last_checksum;
+        if last != bytes {
+            bytes.clone_into(last);
+            *crc = crc32c::crc32c(bytes);
+        }
+        *crc
+    }
+
     fn disk(&mut self) -> &mut dyn Disk {
         self
     }

@@ -248,7 +248,7 @@ impl Tcp {
     /// The socket of a connection that the machine knows and has not closed.
     #[inline]
     pub(crate) fn socket_of(&self, node: u32, conn: Conn) -> Option<SocketId> {
-        let place = usize::try_from(conn.0.checked_sub(1)?).ok()?;
+        let place = usize::try_from(conn.0.wrapping_sub(1)).ok()?;
         self.conns[node as usize].get(place).copied().filter(|id| *id != NO_SOCKET)
     }
 

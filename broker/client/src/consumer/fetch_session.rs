@@ -3,7 +3,7 @@
 
 use kafka_protocol::messages::TopicName;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
-use kafka_wire::id::{LeaderEpoch, Offset};
+use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
 use kafka_wire::{Partitions, error};
 use machine::{SortedMap, SortedSet};
 
@@ -81,7 +81,8 @@ impl FetchSessionHandler {
                 fetch_offset: offset,
                 log_start_offset: Offset::UNKNOWN,
                 max_bytes: PARTITION_BYTES_MAX,
-                ..FetchPartition::default()
+                last_fetched_epoch: LeaderEpoch::UNKNOWN,
+                topic_id: Uuid::ZERO,
             });
         }
         self.changed.clear();
@@ -96,7 +97,8 @@ impl FetchSessionHandler {
             session_epoch: self.epoch,
             partitions,
             forgotten_topics: forgotten.into_iter().collect(),
-            ..FetchRequest::default()
+            replica_id: BrokerId::NONE,
+            replica_epoch: BrokerEpoch::UNKNOWN,
         }
     }
 

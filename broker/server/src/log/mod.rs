@@ -362,7 +362,7 @@ impl Log {
         }
         if header.base_offset != Offset::ZERO
             || header.validation_error().is_some() && origin == AppendOrigin::Client
-            || !header.is_valid_for(records)
+            || !header.is_valid_with(records, |bytes| cx.crc32c(bytes))
         {
             return Err(LogError::Corrupt);
         }
@@ -431,7 +431,9 @@ impl Log {
                 return Err(LogError::TooLarge);
             }
             let batch = &records[at..at + header.size];
-            if header.last_offset_delta < 0 || !header.is_valid_for(batch) {
+            if header.last_offset_delta < 0
+                || !header.is_valid_with(batch, |bytes| cx.crc32c(bytes))
+            {
                 self.report_corruption(header.base_offset, cx);
                 return Err(LogError::Corrupt);
             }

@@ -29,7 +29,7 @@ use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{AppendOrigin, Log, LogAppendInfo, LogError, LogId};
 use crate::mechanism::{
-    FetchFencing, HighWatermarkUnderMinIsr, InjectedDefect, IsrExpand, IsrWrite,
+    EmptyEpoch, FetchFencing, HighWatermarkUnderMinIsr, InjectedDefect, IsrExpand, IsrWrite,
 };
 use crate::metadata_cache::MetadataCache;
 
@@ -519,6 +519,9 @@ impl Partition {
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), DiskError> {
         let before = log.high_watermark();
+        if to == log.log_end_offset() && self.config.mechanisms.empty_epoch == EmptyEpoch::Removed {
+            log.remove_empty_epoch(cx);
+        }
         let result = if to < log.log_start_offset() || to > log.log_end_offset() {
             log.truncate_fully_and_start_at(to, cx)
         } else {

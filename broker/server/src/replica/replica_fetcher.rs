@@ -698,9 +698,6 @@ impl ReplicaFetcher {
         let is_skipped = to <= log.log_end_offset()
             && self.config.mechanisms.has_defect(InjectedDefect::NeverTruncates);
         let result = if is_skipped { Ok(()) } else { partition.truncate_to(to, log, fx.cx) };
-        if self.truncates_on_fetch && result.is_ok() {
-            log.remove_empty_epoch(fx.cx);
-        }
         self.fetch_from_log_end(index, log);
         match result {
             Ok(()) => {}

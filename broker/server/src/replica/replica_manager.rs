@@ -168,7 +168,7 @@ impl ReplicaManager {
     }
 
     /// When it needs the next input.
-    #[inline]
+    #[inline(always)]
     pub fn wake_at(&self) -> Option<Instant> {
         Instant::earliest([
             self.log_manager.wake_at(),

@@ -219,7 +219,7 @@ impl Check for JoiningReplicas {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn missing_records(
     member: BrokerKey,
     at: ReplicaKey,

@@ -224,7 +224,7 @@ fn transactional_clients(rng: &mut Rng, topic: &str) -> [Client; 2] {
     let producer = produce(topic)
         .rate("3/s")
         .transactional(true)
-        .commit_after(format!("{}ms", rng.between(100, 2_000)))
+        .commit_after(format!("{}ms", rng.between(100, 600)))
         .transaction_timeout(format!("{}s", rng.between(4, 20)))
         .abort_every(rng.between(2, 10) as u32);
     let consumer = consume(topic).isolation_level("read_committed");

@@ -82,7 +82,8 @@ pub fn run_with_deployment(
     let (plan, observer) = (Arc::new(plan.clone()), std::mem::take(observer));
     let mut runner = Runner::new(plan, cluster, observer);
     runner.boot_servers();
-    while runner.step(runner.end_time()) == StepOutcome::Progressed {}
+    let end = runner.end_time();
+    while runner.step(end) == StepOutcome::Progressed {}
     runner.finish()
 }
 

@@ -1,6 +1,7 @@
 //! Names of files and directories: as the page cache has them, as the device has them, and the
 //! operations between the two.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -69,12 +70,17 @@ impl DirectoryView {
     }
 }
 
+const RECENT_FILES: usize = 6;
+
 #[derive(Default)]
 pub(super) struct Directory {
     cached: DirectoryView,
     /// The files of `cached` again, hashed for lookups: comparing thousands of long paths with a
     /// common prefix would cost more than the disk call itself. Its order is never used.
     index: HashTable<(Arc<str>, FileId)>,
+    /// The last files that were found, with the address at which the caller keeps the path. Like a
+    /// file descriptor it saves the lookup; the name is still compared.
+    recent: RefCell<Vec<(usize, Arc<str>, FileId)>>,
     durable: DirectoryView,
     pending_ops: VecDeque<(u64, DirectoryOp)>,
 }
@@ -85,13 +91,29 @@ fn hash(path: &str) -> u64 {
 }
 
 impl Directory {
+    #[inline]
     pub(super) fn find(&self, path: &str) -> Option<FileId> {
-        let found = self.index.find(hash(path), |(name, _)| **name == *path);
-        found.map(|(_, file)| *file)
+        let recent = self.recent.borrow();
+        if let Some((_, name, file)) = recent.iter().find(|(at, ..)| *at == path.as_ptr().addr())
+            && **name == *path
+        {
+            return Some(*file);
+        }
+        drop(recent);
+        self.find_in_index(path)
+    }
+
+    fn find_in_index(&self, path: &str) -> Option<FileId> {
+        let (name, file) = self.index.find(hash(path), |(name, _)| **name == *path)?;
+        let mut recent = self.recent.borrow_mut();
+        recent.truncate(RECENT_FILES - 1);
+        recent.insert(0, (path.as_ptr().addr(), Arc::clone(name), *file));
+        Some(*file)
     }
 
     /// Updates one name in the index.
     fn update_index(&mut self, path: &Arc<str>) {
+        self.recent.get_mut().clear();
         let hash_of = |(name, _): &(Arc<str>, FileId)| hash(name);
         let known = self.index.entry(hash(path), |(name, _)| name == path, hash_of);
         match (known, self.cached.files.get(path)) {
@@ -216,6 +238,7 @@ impl Directory {
         }
         self.cached = self.durable.clone();
         self.index.clear();
+        self.recent.get_mut().clear();
         for path in self.cached.files.keys().cloned().collect::<Vec<_>>() {
             self.update_index(&path);
         }

@@ -161,7 +161,12 @@ impl Batches {
         if offset >= self.end {
             return None;
         }
-        self.batches.get(self.index_of(offset)).filter(|batch| batch.base_offset <= offset)
+        if let Some(last) = self.batches.last()
+            && (last.base_offset..last.next_offset()).contains(&offset)
+        {
+            return Some(last);
+        }
+        self.batches.get(self.search(offset)).filter(|batch| batch.base_offset <= offset)
     }
 
     /// Whether the log contains these records, with any epoch.

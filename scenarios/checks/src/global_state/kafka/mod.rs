@@ -269,7 +269,7 @@ impl KafkaState {
     }
 
     /// The key of a partition. New partitions are added.
-    #[inline]
+    #[inline(always)]
     fn key_or_insert(&mut self, name: &TopicPartition) -> PartitionKey {
         if let Some((last, key)) = &self.last_lookup
             && last.partition == name.partition
