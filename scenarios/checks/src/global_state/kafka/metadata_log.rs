@@ -82,6 +82,10 @@ impl KafkaState {
                 match MetadataRecord::decode(value) {
                     Ok(MetadataRecord::NoOp(_)) | Err(_) => {}
                     Ok(record) => {
+                        // One batch may have several decisions about the same partition.
+                        if self.changes_again(&record, &delta) {
+                            self.apply_delta(&std::mem::take(&mut delta), Offset(offset));
+                        }
                         self.metadata.replay(&record, &mut delta);
                         self.changes
                             .push(StateChange::RecordCommitted(Offset(offset), record.into()));
@@ -89,6 +93,20 @@ impl KafkaState {
                 }
             }
             self.apply_delta(&delta, batch.last_offset);
+        }
+    }
+
+    fn changes_again(&self, record: &MetadataRecord, delta: &MetadataDelta) -> bool {
+        match record {
+            MetadataRecord::PartitionChange(change) => {
+                self.metadata.topic_name(change.topic_id).is_some_and(|topic| {
+                    delta
+                        .partitions
+                        .contains(&TopicPartition::new(topic.clone(), change.partition_id))
+                })
+            }
+            MetadataRecord::Config(_) => !delta.partitions.is_empty(),
+            _ => false,
         }
     }
 

@@ -120,7 +120,7 @@ pub struct KafkaState {
     pub manually_assigned_topics: SortedSet<Arc<str>>,
     /// Whether the scenario creates `__consumer_offsets` itself.
     pub has_manual_offsets_topic: bool,
-    /// Whether ZooKeeper may have lost committed data, so that its state is not reliable.
+    /// Whether ZooKeeper or the controllers may have lost committed data.
     pub may_have_lost_zk_data: bool,
     /// The changes made by the last event.
     pub changes: Vec<StateChange>,
