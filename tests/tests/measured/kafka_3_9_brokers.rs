@@ -12,7 +12,7 @@ use super::measured_run::{MeasuredRun, is_near, seeds};
 
 /// Lets `fault` happen to broker 1. Returns each of the values of all runs, the smallest first.
 fn measure<const N: usize>(
-    (quorum, seconds): (&str, u32),
+    (quorum, seconds, other_step): (&str, u32, &str),
     fault: &str,
     values: fn(&MeasuredRun) -> [u64; N],
 ) -> [Vec<u64>; N] {
@@ -30,7 +30,7 @@ brokers       = 3
 kafka-version = "3.9"
 topics = [{{ name = "all", replicas = [[1, 2, 3]] }}, {{ name = "one", replicas = [[1, 2, 3]] }}]
 [timeline]
-steps = [{{ id = "fault", at = "10s..16s", nodes = "kafka-1", {fault} }}]
+steps = [{{ id = "fault", at = "10s..16s", nodes = "kafka-1", {fault} }}, {other_step}]
 [expect]
 outage = [
   {{ operation = "produce(safe)", may-begin = "9s..end", ends = "<= end" }},
@@ -79,7 +79,7 @@ fn assert_like(values: &[u64], [least_ms, median_ms, most_ms]: [u64; 3]) {
 
 #[test]
 fn a_killed_leader_is_fenced_when_its_session_ends() {
-    let [fenced, learned, all, one] = measure(("controllers", 34), r#"do = "kill""#, |run| {
+    let [fenced, learned, all, one] = measure(("controllers", 34, ""), r#"do = "kill""#, |run| {
         let (fenced, leads) = (fenced_after(run), time_of!(run, BrokerEvent::BecameLeader { .. }));
         [fenced, leads - fenced, silence(run, "safe"), silence(run, "fast")]
     });
@@ -94,13 +94,14 @@ fn a_killed_leader_is_fenced_when_its_session_ends() {
 
 #[test]
 fn a_leader_that_stops_politely_costs_a_second() {
-    let [leads, all, one, done] = measure(("controllers", 25), r#"do = "stop""#, |run| {
+    let [leads, all, one, done] = measure(("controllers", 25, ""), r#"do = "stop""#, |run| {
         let leads = time_of!(run, BrokerEvent::BecameLeader { .. });
         let done = time_of!(run, BrokerEvent::ControlledShutdownDone { .. });
         [leads, silence(run, "safe"), silence(run, "fast"), done]
     });
-    assert_like(&leads, [0, 580, 580]);
-    assert_like(&all, [0, 930, 930]);
+    // 0.58 s. It depends on the records of an idle controller, which come every 0.5 s.
+    assert!(is_near(leads[leads.len() - 1], 580), "{leads:?}");
+    assert_like(&all, [930; 3]);
     assert!(one[one.len() / 2] < 300_000, "{one:?}");
     // It may need another heartbeat, as it waits for those of the other brokers.
     assert_like(&done, [2_284, 2_284, 4_284]);
@@ -110,7 +111,7 @@ fn a_leader_that_stops_politely_costs_a_second() {
 #[test]
 fn a_paused_leader_keeps_its_clients_and_loses_their_queue() {
     let [fenced, all, one, lost] =
-        measure(("controllers", 44), r#"do = "pause", for = "20s""#, |run| {
+        measure(("controllers", 44, ""), r#"do = "pause", for = "20s""#, |run| {
             let lost = run.run.losses.iter().map(|loss| loss.records).sum();
             [fenced_after(run), silence(run, "safe"), silence(run, "fast"), lost]
         });
@@ -122,7 +123,7 @@ fn a_paused_leader_keeps_its_clients_and_loses_their_queue() {
 
 #[test]
 fn a_restart_inside_the_old_session_is_refused_less_and_less_often() {
-    let pauses: [_; 4] = measure(("controllers", 34), r#"do = "kill", for = "100ms""#, |run| {
+    let pauses: [_; 4] = measure(("controllers", 34, ""), r#"do = "kill", for = "100ms""#, |run| {
         assert!(time_of!(run, BrokerEvent::Registered { .. }) > fenced_after(run));
         let refusals = run.brokers.since(0).filter_map(|(at, _, event)| match event {
             BrokerEvent::RegistrationFailed {
@@ -138,12 +139,17 @@ fn a_restart_inside_the_old_session_is_refused_less_and_less_often() {
     }
 }
 
-/// The session of 18 s ended after 18.9 and 19.2 s.
+/// The session of 18 s ended after 18.9 and 19.2 s, so ZooKeeper had just heard from the broker.
+/// Here a change of a config sees to that. An idle broker pings every 6 s, and its session can end
+/// that much earlier.
 #[test]
-fn a_killed_leader_costs_twenty_seconds_with_zookeeper() {
-    let [all, one] = measure(("zookeeper", 46), r#"do = "kill""#, |run| {
-        [silence(run, "safe"), silence(run, "fast")]
-    });
+fn a_killed_leader_costs_up_to_twenty_one_seconds_with_zookeeper() {
+    let contact = "{ at = 'fault - 300ms', do = 'alter-config', topic = 'all', \
+                   config = { 'retention.ms' = -1 } }";
+    let silences = |run: &MeasuredRun| [silence(run, "safe"), silence(run, "fast")];
+    let [all, one] = measure(("zookeeper", 46, contact), r#"do = "kill""#, silences);
     assert_like(&all, [20_750, 21_070, 21_390]);
     assert_like(&one, [20_540, 20_880, 21_220]);
+    let [idle, _] = measure(("zookeeper", 46, ""), r#"do = "kill""#, silences);
+    assert!(idle[0] > 12_000_000 && is_near(idle[idle.len() - 1], 21_070), "{idle:?}");
 }

@@ -74,6 +74,8 @@ pub fn process_alter_partition(
                     controller.context.put_leadership(&name, state, version);
                     written.push(name);
                 }
+                // Kafka does not read the znode, although the conflict may be with an earlier
+                // attempt of this very write.
                 Err(_) => result.error_code = error::INVALID_UPDATE_VERSION,
             }
         }
