@@ -608,25 +608,29 @@ impl Consumer {
         let before = position.offset;
         let mut drops_batch = self.injected_defects.drops_batch_after_error
             && self.assigned.get(&partition).is_some_and(|assigned| assigned.has_failed);
-        let (batches, mut corrupt) = match record_batch::split_batches(&data.records) {
-            Ok(batches) => (batches, None),
-            Err(_) => (Vec::new(), Some(before)),
-        };
+        let (mut rest, mut corrupt) = (&data.records[..], None);
         let mut aborted = AbortedTransactions::of(data);
-        for (header, bytes) in batches {
+        while rest.len() >= record_batch::RECORD_BATCH_OVERHEAD {
+            let Ok(header) = record_batch::RecordBatchHeader::read(rest) else {
+                corrupt = Some(position.offset);
+                break;
+            };
+            // The last batch of a response may be incomplete.
+            let Some(bytes) = rest.split_off(..header.size) else { break };
             let (base, last) = (header.base_offset, header.last_offset());
             if last < before {
                 continue;
             }
-            if !header.is_valid_with(&bytes, |bytes| cx.crc32c(bytes)) || last < base {
+            if !header.is_valid_with(bytes, |bytes| cx.crc32c(bytes)) || last < base {
                 corrupt = Some(base);
                 break;
             }
-            let is_hidden = aborted.hides(&header, &bytes);
+            let is_hidden = aborted.hides(&header, bytes);
             if !std::mem::take(&mut drops_batch) {
                 let (partition, crc) = (self.partition(partition), header.crc);
                 if !is_hidden && let Some(pipeline) = &mut self.pipeline {
-                    let records = record_batch::read_records(&bytes).unwrap_or_default();
+                    let records = record_batch::read_records(&data.records.slice_ref(bytes))
+                        .unwrap_or_default();
                     let offsets = records.iter().map(|(offset, _)| *offset);
                     pipeline.consumed(&partition, offsets.filter(|offset| *offset >= before));
                 }

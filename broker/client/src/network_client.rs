@@ -203,7 +203,9 @@ impl<T> NetworkClient<T> {
         let Some(connection) = self.connections.get_mut(&node) else { return correlation_id };
         let Some(conn) = connection.conn() else { return correlation_id };
         self.next_correlation_id = correlation_id.wrapping_add(1);
-        let common = version.or_else(|| connection.api_versions.get(&api).copied());
+        // Produce and Fetch come first.
+        let agreed = connection.api_versions.iter().find(|(known, _)| **known == api);
+        let common = version.or(agreed.map(|(_, version)| *version));
         let version = common.unwrap_or_else(|| self.versions.latest(api));
         let client_id = &self.config.client_id;
         cx.send_with(conn, |to| {

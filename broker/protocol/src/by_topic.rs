@@ -185,7 +185,9 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
             }
             self.skip_tags()?;
         }
-        partitions.truncate(len);
+        if len < partitions.len() {
+            partitions.truncate(len);
+        }
         Some(())
     }
 }

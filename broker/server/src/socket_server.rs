@@ -260,6 +260,7 @@ impl SocketServer {
     }
 
     /// The next queued request, if there is a free handler.
+    #[inline(always)]
     pub fn next_request(&mut self, cx: &mut BrokerContext<'_>) -> Option<IncomingRequest> {
         while self.free_handlers > 0 {
             let QueuedRequest { conn, version, correlation_id, client_id, body } =

@@ -10,7 +10,7 @@ pub struct Arena(BytesMut);
 
 impl Arena {
     /// A copy of these bytes.
-    #[inline]
+    #[inline(always)]
     pub fn copy(&mut self, bytes: &[u8]) -> Bytes {
         if self.0.capacity() < bytes.len() {
             self.0 = BytesMut::with_capacity(bytes.len().max(BLOCK_BYTES));

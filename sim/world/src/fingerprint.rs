@@ -8,8 +8,6 @@ use crate::fault::{ClockFault, DiskFault, Fault};
 
 /// Longer byte strings are hashed separately first, which avoids copying them.
 const INLINE_BYTES_MAX: usize = 512;
-/// The beginning of a long payload, in which its headers are.
-const HEAD_BYTES: usize = 96;
 /// A longer buffer is folded into the hash. Many steps at once cost less than each by itself.
 const BUFFER_BYTES_MAX: usize = 16 * 1024;
 
@@ -18,9 +16,9 @@ const BUFFER_BYTES_MAX: usize = 16 * 1024;
 pub(crate) struct Fingerprint {
     hash: u64,
     buffer: Vec<u8>,
-    /// The last long payload without its head, and the hash of that. A batch is sent and written
-    /// several times in a row behind different headers, and comparing takes a fifth of the time.
-    last_tail: (Vec<u8>, u64),
+    /// The last bytes whose checksum a machine has asked for, and that checksum. A batch is
+    /// verified, sent and written several times in a row, and comparing is faster than hashing.
+    last_batch: (Vec<u8>, u32),
 }
 
 impl Fingerprint {
@@ -46,32 +44,37 @@ impl Fingerprint {
         self.buffer.push(tag);
     }
 
+    /// The CRC-32C of a batch. Adds nothing.
+    pub(crate) fn crc32c(&mut self, bytes: &[u8]) -> u32 {
+        let (last, crc) = &mut self.last_batch;
+        if last != bytes {
+            bytes.clone_into(last);
+            *crc = crc32c::crc32c(bytes);
+        }
+        *crc
+    }
+
     /// Adds bytes that are sent or written, and a number that says where.
     #[inline(always)]
     pub(crate) fn payload(&mut self, place: u64, mut bytes: &[u8]) {
         self.pair(place, bytes.len() as u64);
         if bytes.len() > INLINE_BYTES_MAX {
-            bytes = self.add_tail(bytes);
+            let hash;
+            (bytes, hash) = self.split_off_hash(bytes);
+            self.number(hash);
         }
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// Adds the hash of most of these bytes, and returns those before them.
-    fn add_tail<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
-        // Newer versions of messages end in a few more zeros. The length accounts for them.
-        let end = bytes.last_chunk().map_or(1, |end| u64::from_be_bytes(*end));
-        let bytes = &bytes[..bytes.len() - end.trailing_zeros() as usize / 8];
-        let (last, hash) = &mut self.last_tail;
-        let head = bytes.strip_suffix(&last[..]).filter(|head| head.len() <= 2 * HEAD_BYTES);
-        let head = head.unwrap_or_else(|| {
-            let (head, tail) = bytes.split_at(HEAD_BYTES);
-            tail.clone_into(last);
-            *hash = XxHash3_64::oneshot(tail);
-            head
-        });
-        let hash = *hash;
-        self.pair(hash, head.len() as u64);
-        head
+    /// The headers before the last batch with its checksum, or else a hash of all bytes.
+    fn split_off_hash<'a>(&self, bytes: &'a [u8]) -> (&'a [u8], u64) {
+        let (batch, crc) = (&self.last_batch.0[..], self.last_batch.1);
+        // Newer messages end in three empty lists of tagged fields.
+        let headers = bytes.strip_suffix(batch);
+        match headers.or_else(|| bytes.strip_suffix(&[0; 3])?.strip_suffix(batch)) {
+            Some(headers) if headers.len() <= INLINE_BYTES_MAX => (headers, crc.into()),
+            _ => (&[], XxHash3_64::oneshot(bytes)),
+        }
     }
 
     /// Adds a text and its length.

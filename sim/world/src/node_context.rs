@@ -74,12 +74,7 @@ impl Environment for NodeContext<'_> {
     }
 
     fn crc32c(&mut self, bytes: &[u8]) -> u32 {
-        let (last, crc) = &mut self.state.last_checksum;
-        if last != bytes {
-            bytes.clone_into(last);
-            *crc = crc32c::crc32c(bytes);
-        }
-        *crc
+        self.state.fingerprint.crc32c(bytes)
     }
 
     fn disk(&mut self) -> &mut dyn Disk {

@@ -26,8 +26,6 @@ pub(crate) struct WorldState {
     /// Where machines write a message, and where it is kept while it travels.
     pub(crate) send_buffer: Vec<u8>,
     pub(crate) messages: Arena,
-    /// The last bytes whose CRC-32C was computed, and the result.
-    pub(crate) last_checksum: (Vec<u8>, u32),
     /// The outputs of the current step so far.
     pub(crate) outputs: Vec<Output>,
     /// Whether steps show inputs and outputs; if not, only an exit that was the last output.
@@ -50,7 +48,6 @@ impl WorldState {
             fingerprint,
             send_buffer: Vec::new(),
             messages: Arena::default(),
-            last_checksum: (Vec::new(), 0),
             outputs: Vec::new(),
             records_io: true,
         }

@@ -66,16 +66,16 @@ pub(super) fn max_timestamp_and_offset(
     if header.is_compressed() {
         return Some((header.max_timestamp, header.last_offset()));
     }
-    let mut largest = (i64::MIN, header.base_offset);
+    let mut largest = (i64::MIN, 0);
     let mut records = &batch[RECORD_BATCH_OVERHEAD..];
     for expected in 0..i64::from(header.record_count) {
         let (delta, _) = read_deltas(&mut records).filter(|(_, offset)| *offset == expected)?;
         let timestamp = header.first_timestamp.checked_add(delta)?;
-        let offset = header.base_offset.0.checked_add(expected)?;
         if timestamp > largest.0 {
-            largest = (timestamp, Offset(offset));
+            largest = (timestamp, expected);
         }
     }
+    let largest = (largest.0, Offset(header.base_offset.0.checked_add(largest.1)?));
     (records.is_empty() || header.record_count <= 0).then_some(largest)
 }
 

@@ -10,7 +10,7 @@
 use bytes::Bytes;
 use kafka_wire::fetch::{FetchRequest, FetchResponse, PartitionData};
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
-use kafka_wire::{Partitions, error, record_batch};
+use kafka_wire::{error, record_batch};
 use machine::{DiskError, Duration, WallTime};
 
 use super::fetch_session::{CachedPartition, FetchSession};
@@ -53,11 +53,19 @@ pub(super) struct DelayedFetch {
 /// The result of reading the partitions of a fetch.
 #[derive(Debug, Default)]
 pub(super) struct LogReadResults {
-    pub partitions: Partitions<LogReadResult>,
+    pub partitions: Vec<LogReadResult>,
     total_bytes: usize,
     /// The request can be completed, however few records there are.
     respond_immediately: bool,
     pub disk_error: Option<DiskError>,
+}
+
+impl LogReadResults {
+    /// Keeps the memory for the next fetch.
+    pub fn clear(&mut self) {
+        self.partitions.clear();
+        (self.total_bytes, self.respond_immediately, self.disk_error) = (0, false, None);
+    }
 }
 
 #[derive(Debug)]
@@ -73,7 +81,7 @@ pub(super) struct LogReadResult {
     aborted_transactions: Option<Box<[(i64, Offset)]>>,
     log_start_offset: Offset,
     diverging_epoch: Option<Box<(LeaderEpoch, Offset)>>,
-    records: Bytes,
+    records: Option<Bytes>,
     /// The next fetch must read the partition again, because there are more records or an error.
     pub keep_queued: bool,
     /// The follower must receive this high watermark at once.
@@ -81,18 +89,19 @@ pub(super) struct LogReadResult {
 }
 
 impl LogReadResult {
-    fn failed(entry: u32, index: Option<PartitionIndex>, error: i16) -> Self {
+    /// Before the partition is read.
+    fn new(entry: u32, index: Option<PartitionIndex>) -> Self {
         Self {
             entry,
             index,
             is_watched: false,
-            error,
+            error: error::NONE,
             high_watermark: Offset::UNKNOWN,
             last_stable_offset: Offset::UNKNOWN,
             aborted_transactions: None,
             diverging_epoch: None,
             log_start_offset: Offset::UNKNOWN,
-            records: Bytes::new(),
+            records: None,
             keep_queued: true,
             has_new_high_watermark: false,
         }
@@ -106,7 +115,7 @@ impl LogReadResult {
     /// Whether the result contains anything that the client has not received yet.
     fn has_changes(&self, partition: &CachedPartition) -> bool {
         !self.is_valid_position()
-            || !self.records.is_empty()
+            || self.records.is_some()
             || self.high_watermark != partition.sent_high_watermark
             || self.log_start_offset != partition.sent_log_start_offset
     }
@@ -172,34 +181,34 @@ impl DelayedFetch {
             // The first batch of a response may exceed the size limits.
             let limit =
                 (self.max_bytes.saturating_sub(results.total_bytes), results.total_bytes == 0);
-            let mut result =
-                match self.read_partition((entry, index), partition, limit, replicas, cx) {
-                    Ok(result) => result,
-                    Err(RequestError::Blocked(blocked_on)) => return Err(blocked_on),
-                    Err(RequestError::Code(code)) => LogReadResult::failed(entry, index, code),
-                    Err(RequestError::LogDirFailed(error)) => {
-                        results.disk_error = Some(error);
-                        LogReadResult::failed(entry, index, error::KAFKA_STORAGE_ERROR)
-                    }
-                };
+            results.partitions.extend(std::iter::once_with(|| LogReadResult::new(entry, index)));
+            let result = results.partitions.last_mut().expect("it was just added");
+            match self.read_partition(result, partition, limit, replicas, cx) {
+                Ok(()) => {}
+                Err(RequestError::Blocked(blocked_on)) => return Err(blocked_on),
+                Err(RequestError::Code(code)) => result.error = code,
+                Err(RequestError::LogDirFailed(error)) => {
+                    results.disk_error = Some(error);
+                    result.error = error::KAFKA_STORAGE_ERROR;
+                }
+            }
             result.is_watched = index == partition.index;
             results.respond_immediately |=
                 !result.is_valid_position() || result.has_new_high_watermark;
-            results.total_bytes += result.records.len();
-            results.partitions.push(result);
+            results.total_bytes += result.records.as_ref().map_or(0, Bytes::len);
         }
         Ok(())
     }
 
     fn read_partition(
         &self,
-        (entry, index): (u32, Option<PartitionIndex>),
+        result: &mut LogReadResult,
         cached: &CachedPartition,
         (max_bytes, min_one_batch): (usize, bool),
         replicas: LocalReplicas<'_>,
         cx: &mut BrokerContext<'_>,
-    ) -> Result<LogReadResult, RequestError> {
-        let (partition, log) = replicas.find(index, &cached.topic_name, cached.partition)?;
+    ) -> Result<(), RequestError> {
+        let (partition, log) = replicas.find(result.index, &cached.topic_name, cached.partition)?;
         if !log.matches_topic_id(cached.topic_id) {
             return Err(error::INCONSISTENT_TOPIC_ID.into());
         }
@@ -221,44 +230,34 @@ impl DelayedFetch {
         if let Some(diverging) =
             partition.diverging_epoch((cached.last_fetched_epoch, cached.fetch_offset), log)?
         {
-            let diverging_epoch = Some(Box::new(diverging));
-            return Ok(LogReadResult {
-                diverging_epoch,
-                ..LogReadResult::failed(entry, index, error::NONE)
-            });
+            result.diverging_epoch = Some(Box::new(diverging));
+            return Ok(());
         }
         let limit = (max_bytes.min(cached.max_bytes), min_one_batch);
         let reader = (self.replica_id, self.read_committed);
         let records = partition.fetch_records(log, reader, cached.fetch_offset, limit, cx)?;
-        let aborted_transactions = self.read_committed.then(|| {
+        if self.read_committed {
             let batches = records.as_ref().and_then(|it| record_batch::split_batches(it).ok());
             let end = batches.and_then(|batches| Some(batches.last()?.0.next_offset()));
             let end =
                 end.filter(|_| !partition.has_defect(InjectedDefect::ServesAbortedTransactions));
-            end.map(|end| log.aborted_transactions(cached.fetch_offset, end)).unwrap_or_default()
-        });
-        let high_watermark = log.high_watermark();
-        Ok(LogReadResult {
-            entry,
-            index,
-            is_watched: false,
-            error: error::NONE,
-            high_watermark,
-            last_stable_offset: log.last_stable_offset(),
-            diverging_epoch: None,
-            aborted_transactions,
-            log_start_offset: log.log_start_offset(),
-            // Any fetch of a follower outside the ISR may add it to the ISR.
-            keep_queued: records.is_some()
-                || follower.is_some_and(|follower| {
-                    !leader.isr.contains(&follower.id)
-                        && !partition.has_defect(InjectedDefect::ForgetsIdleFollowers)
-                }),
-            has_new_high_watermark: self.high_watermark_propagation
-                == HighWatermarkPropagation::Immediate
-                && follower.is_some_and(|it| it.last_sent_high_watermark < high_watermark),
-            records: records.unwrap_or_default(),
-        })
+            let aborted = end.map(|end| log.aborted_transactions(cached.fetch_offset, end));
+            result.aborted_transactions = Some(aborted.unwrap_or_default());
+        }
+        result.high_watermark = log.high_watermark();
+        result.last_stable_offset = log.last_stable_offset();
+        result.log_start_offset = log.log_start_offset();
+        // Any fetch of a follower outside the ISR may add it to the ISR.
+        result.keep_queued = records.is_some()
+            || follower.is_some_and(|follower| {
+                !leader.isr.contains(&follower.id)
+                    && !partition.has_defect(InjectedDefect::ForgetsIdleFollowers)
+            });
+        result.has_new_high_watermark = self.high_watermark_propagation
+            == HighWatermarkPropagation::Immediate
+            && follower.is_some_and(|it| it.last_sent_high_watermark < result.high_watermark);
+        result.records = records.filter(|records| !records.is_empty());
+        Ok(())
     }
 
     /// Called when the fetch of a follower has committed records after it has read.
@@ -304,7 +303,7 @@ impl DelayedFetch {
         session.clear_queue();
         for is_empty in [true, false] {
             for result in &results.partitions {
-                if result.keep_queued && result.records.is_empty() == is_empty {
+                if result.keep_queued && result.records.is_none() == is_empty {
                     session.enqueue(result.entry);
                 }
             }
@@ -337,7 +336,7 @@ impl DelayedFetch {
                     last_stable_offset: result.last_stable_offset,
                     aborted_transactions: result.aborted_transactions.take(),
                     diverging_epoch: result.diverging_epoch.take(),
-                    records: std::mem::take(&mut result.records),
+                    records: result.records.take().unwrap_or_default(),
                 });
             }
         }

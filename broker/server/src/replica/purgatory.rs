@@ -12,7 +12,8 @@ use super::{BlockedOn, RequestId};
 #[derive(Debug)]
 pub(super) struct Purgatory<K, T> {
     requests: SortedMap<RequestId, DelayedRequest<K, T>>,
-    deadlines: SortedSet<(Instant, RequestId)>,
+    /// No request expires before this time. Most are completed earlier, and that does not move it.
+    next_deadline: Instant,
     watchers: SortedSet<(K, RequestId)>,
 }
 
@@ -25,13 +26,17 @@ struct DelayedRequest<K, T> {
 
 impl<K, T> Default for Purgatory<K, T> {
     fn default() -> Self {
-        Self { requests: SortedMap::new(), deadlines: SortedSet::new(), watchers: SortedSet::new() }
+        Self {
+            requests: SortedMap::new(),
+            next_deadline: Instant::NEVER,
+            watchers: SortedSet::new(),
+        }
     }
 }
 
 impl<K: Ord + Copy, T> Purgatory<K, T> {
     pub fn insert(&mut self, id: RequestId, deadline: Instant, keys: Partitions<K>, request: T) {
-        self.deadlines.insert((deadline, id));
+        self.next_deadline = self.next_deadline.min(deadline);
         self.watchers.extend(keys.iter().map(|key| (*key, id)));
         self.requests.insert(id, DelayedRequest { deadline, keys, request });
     }
@@ -44,14 +49,13 @@ impl<K: Ord + Copy, T> Purgatory<K, T> {
         self.requests.get_mut(&id).map(|delayed| &mut delayed.request)
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn remove(&mut self, id: RequestId) -> Option<T> {
-        let DelayedRequest { deadline, keys, .. } = self.requests.get(&id)?;
-        self.deadlines.remove(&(*deadline, id));
-        for &key in keys {
+        let DelayedRequest { keys, request, .. } = self.requests.remove(&id)?;
+        for &key in &keys {
             self.watchers.remove(&(key, id));
         }
-        self.requests.remove(&id).map(|delayed| delayed.request)
+        Some(request)
     }
 
     /// Removes and returns the first watched key in this range. The request itself is not removed.
@@ -63,14 +67,21 @@ impl<K: Ord + Copy, T> Purgatory<K, T> {
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.deadlines.first().map(|(at, _)| *at)
+        Some(self.next_deadline).filter(|at| *at != Instant::NEVER)
     }
 
     /// Removes and returns the next expired deadline. The request itself is not removed.
     pub fn pop_expired(&mut self, now: Instant) -> Option<RequestId> {
-        let expired = self.deadlines.first().copied().filter(|(at, _)| *at <= now)?;
-        self.deadlines.remove(&expired);
-        Some(expired.1)
+        if now < self.next_deadline {
+            return None;
+        }
+        self.next_deadline = Instant::NEVER;
+        let (id, first) = self.requests.iter_mut().min_by_key(|(_, it)| it.deadline)?;
+        self.next_deadline = first.deadline;
+        (first.deadline <= now).then(|| {
+            first.deadline = Instant::NEVER;
+            *id
+        })
     }
 
     /// Removes and returns all requests.

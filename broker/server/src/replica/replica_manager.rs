@@ -52,6 +52,7 @@ pub struct ReplicaManager {
     partitions: HostedPartitions,
     fetcher_manager: ReplicaFetcherManager,
     fetch_sessions: FetchSessionCache,
+    read_results: Option<Box<LogReadResults>>,
     delayed_produces: Purgatory<ProduceWatchKey, DelayedProduce>,
     /// Without keys, because the fetch sessions watch the partitions.
     delayed_fetches: Purgatory<(), DelayedFetch>,
@@ -123,6 +124,7 @@ impl ReplicaManager {
             partitions: HostedPartitions::default(),
             fetcher_manager: ReplicaFetcherManager::new(Arc::clone(&config)),
             config,
+            read_results: None,
             fetch_sessions: FetchSessionCache::default(),
             delayed_produces: Purgatory::default(),
             delayed_fetches: Purgatory::default(),
@@ -632,7 +634,9 @@ impl ReplicaManager {
                 self.process_control_requests(ctx);
                 self.maybe_shrink_isr(ctx);
             } else if let Some(session) = self.fetch_sessions.next_to_retry() {
-                self.try_complete_fetch(session, ctx);
+                self.with_read_results(|this, results| {
+                    this.try_complete_fetch(session, results, ctx)
+                });
             } else {
                 break;
             }
@@ -836,13 +840,30 @@ impl ReplicaManager {
 /// Fetch requests.
 impl ReplicaManager {
     /// Reads records for a request (`ReplicaManager.fetchMessages`), then responds or delays it.
-    fn fetch_messages(&mut self, mut fetch: DelayedFetch, ctx: &mut RequestContext<'_, '_>) {
+    fn fetch_messages(&mut self, fetch: DelayedFetch, ctx: &mut RequestContext<'_, '_>) {
+        self.with_read_results(|this, results| this.respond_or_delay(fetch, results, ctx));
+    }
+
+    /// Lends empty results, whose memory all fetches share.
+    #[inline(always)]
+    fn with_read_results(&mut self, read: impl FnOnce(&mut Self, &mut LogReadResults)) {
+        let mut results = self.read_results.take().unwrap_or_default();
+        read(self, &mut results);
+        results.clear();
+        self.read_results = Some(results);
+    }
+
+    fn respond_or_delay(
+        &mut self,
+        mut fetch: DelayedFetch,
+        results: &mut LogReadResults,
+        ctx: &mut RequestContext<'_, '_>,
+    ) {
         let session = self.fetch_sessions.get(fetch.session);
         if session.is_none_or(|session| session.epoch != fetch.session_epoch) {
             let code = error::FETCH_SESSION_ID_NOT_FOUND;
             return ctx.respond(fetch.id, failed_fetch(code));
         }
-        let results = &mut LogReadResults::default();
         if let Err(on) = self.read_for_fetch(&mut fetch, results, ctx) {
             return self.blocked_requests.insert(fetch.id, BlockedRequest::Fetch(fetch), on);
         }
@@ -947,11 +968,15 @@ impl ReplicaManager {
     }
 
     /// Completes the delayed fetch of a changed session, if that is possible now.
-    fn try_complete_fetch(&mut self, key: u64, ctx: &mut RequestContext<'_, '_>) {
+    fn try_complete_fetch(
+        &mut self,
+        key: u64,
+        results: &mut LogReadResults,
+        ctx: &mut RequestContext<'_, '_>,
+    ) {
         let Some(session) = self.fetch_sessions.get(key) else { return };
         let Some(id) = session.delayed_fetch else { return };
         let Some(fetch) = self.delayed_fetches.get(id) else { return };
-        let results = &mut LogReadResults::default();
         let read = self.read_from_local_log(fetch, results, ctx);
         let Some(session) = self.fetch_sessions.get_mut(key) else { return };
         match read {

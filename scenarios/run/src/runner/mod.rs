@@ -321,7 +321,7 @@ impl<'w> Runner<'w> {
     }
 
     /// Checks time limits, if one can have passed.
-    #[inline]
+    #[inline(always)]
     fn on_time_advanced(&mut self, now: Instant) {
         if self.checks.is_tick_due(now)
             || self.outages.is_check_due(now)
@@ -332,6 +332,7 @@ impl<'w> Runner<'w> {
         }
     }
 
+    #[inline(never)]
     fn check_time_limits(&mut self, now: Instant) {
         let Deployment { global_state, world, .. } = &self.deployment;
         let failures = self.checks.on_time_advanced(global_state, &SimWorldQuery(world));

@@ -10,6 +10,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 
 use super::compression::{compress, decompress};
+use crate::arena::Arena;
 
 const CHUNK_BYTES: usize = 16 * 1024;
 
@@ -18,7 +19,7 @@ const RECENT_CHUNKS: usize = 1024;
 
 /// How many of the last full chunks are compared with a new one. The replicas of a partition fill
 /// the same chunk within moments.
-const COMPARED_CHUNKS: usize = 64;
+const COMPARED_CHUNKS: usize = 24;
 
 /// A full chunk that several files may have.
 #[derive(Clone)]
@@ -52,9 +53,9 @@ impl SharedChunk {
     }
 }
 
-/// The last full chunks of all disks of a world.
+/// The last full chunks of all disks of a world, and memory for reads of those that are not full.
 #[derive(Clone, Default)]
-pub(crate) struct RecentChunks(Rc<RefCell<VecDeque<SharedChunk>>>);
+pub(crate) struct RecentChunks(Rc<RefCell<VecDeque<SharedChunk>>>, Rc<RefCell<Arena>>);
 
 impl RecentChunks {
     /// Returns a chunk with this content: a recent one, if there is one.
@@ -147,12 +148,7 @@ impl ChunkedBytes {
             (None, _) => Bytes::new(),
             (Some((chunk, only)), None) => match self.full.get(chunk) {
                 Some(full) => full.bytes().slice(only),
-                None => {
-                    // Allocators are fastest with powers of two.
-                    let mut bytes = Vec::with_capacity(only.len().next_power_of_two());
-                    bytes.extend_from_slice(&self.last[only]);
-                    bytes.into()
-                }
+                None => self.recent.1.borrow_mut().copy(&self.last[only]),
             },
             (Some(first), Some(second)) => {
                 let mut bytes = Vec::with_capacity(range.len());
