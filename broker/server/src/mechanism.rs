@@ -319,7 +319,7 @@ pub enum InjectedDefect {
     EmptiesIsr,
     /// A reassignment deletes the old replicas before the new ones are in sync (CT-8).
     CompletesReassignmentEarly,
-    /// One of the brokers is never told of new leaders.
+    /// One of the brokers is never told of new leaders (LV-6 and LV-3).
     MetadataSkipsABroker,
     /// A request to a broker is not repeated after its connection was lost.
     DropsInterruptedControlRequests,
@@ -401,7 +401,7 @@ pub enum InjectedDefect {
     /// ISR for good.
     KeepsIsrChangesFromBrokers,
     /// A controller after the first one does not watch the topics that it finds. Partitions that
-    /// are added to them never get a leader.
+    /// are added to them never get a leader (recovery).
     WatchesOnlyNewTopics,
     /// The controller regards a broker as shutting down even after its restart, and never elects it
     /// again, not even as the last in-sync replica.

@@ -201,14 +201,14 @@ pub enum InjectedDefect {
     AcceptsAnyAckForNewLeader,
     /// A leader never lets a follower truncate its log (as before ZOOKEEPER-1154).
     NeverSendsTrunc,
-    /// A leader that has lost its followers continues to lead.
+    /// A leader that has lost its followers continues to lead (LV-8).
     LeadsWithoutQuorum,
 
     // Broadcast
     /// A leader counts its own log before it is synced.
     LeaderAcksBeforeSync,
     /// Writes are checked against the committed tree only: two conditional updates of the same
-    /// version both succeed.
+    /// version both succeed (ZS-1).
     IgnoresOutstandingChanges,
     /// A follower answers sync without asking the leader.
     FollowerAnswersSync,
@@ -264,7 +264,7 @@ pub enum InjectedDefect {
     InheritedSessionsExpireLate,
     /// A write that reaches the leader after the end of its session is executed.
     AcceptsWritesOfClosedSessions,
-    /// Watches are set again after a reconnect, but do not fire for changes in the meantime.
+    /// Watches are set again after a reconnect, but do not fire for changes in the meantime (ZS-6).
     SetWatchesMissesChanges,
     /// After a reconnect, watches fire although their znodes have not changed.
     SetWatchesFiresAll,
@@ -279,13 +279,13 @@ pub enum InjectedDefect {
     // Sessions, watches and access control
     /// A new leader does not know the sessions of the previous one.
     LeaderForgetsSessions,
-    /// A leader ignores the clients of its followers: their sessions expire.
+    /// A leader ignores the clients of its followers: their sessions expire (ZS-5).
     IgnoresTouchTables,
-    /// A client may continue a session that has been closed.
+    /// A client may continue a session that has been closed (ZS-11).
     RevalidatesClosedSessions,
     /// A server that a client has left may still write for it (as before ZOOKEEPER-417).
     AcceptsMovedSessions,
-    /// When a session ends, those who watch the parents of its ephemerals are not told.
+    /// When a session ends, those who watch the parents of its ephemerals are not told (ZS-6).
     SessionEndFiresNoChildWatch,
     /// The permission to read a znode is enough to write to it.
     ReadersMayWrite,

@@ -10,7 +10,7 @@
 //! Each defect is tried alone: with the seed that caught it last time, which is kept in
 //! `tests/defects.json`, and with the first few seeds. The injected ones that are left are rare, so
 //! they share runs: when such a run fails, they are halved until one fails alone. Seeds that also
-//! fail without a defect do not count.
+//! fail without a defect do not count. If its documentation names checks, one of them must fail.
 //!
 //! It fails if nobody catches a defect, or if a check catches nothing.
 
@@ -42,6 +42,7 @@ const SINGLE_SEEDS: u64 = 5;
 const OWN_CLIENT_SEEDS: u64 = 200;
 /// Enough for the deepest call stack of an unoptimised build.
 const STACK_SIZE: usize = 16 << 20;
+const RECOVERY: &str = "recovery";
 const INJECTED: &str = "injected-defects";
 /// Differences between versions that break no promise.
 const HARMLESS: [&str; 6] = [
@@ -62,6 +63,8 @@ struct Defect {
     word: String,
     /// Whether it is tried on KRaft clusters: it is in their code, or its scenario has one.
     is_on_kraft: bool,
+    /// The checks that guard the promise which it breaks, as its documentation names them.
+    guards: Vec<&'static str>,
 }
 
 /// A seed that catches a defect, and the checks that fail.
@@ -79,12 +82,16 @@ type Detections = BTreeMap<String, Detection>;
 
 impl Defect {
     fn new(table: &'static str, key: String, word: String) -> Self {
-        let defect = Self { table, key, word, is_on_kraft: false };
+        let defect = Self { table, key, word, is_on_kraft: false, guards: Vec::new() };
         let has_controllers = |name: &String| {
             let text = fs::read_to_string(root().join(format!("scenarios/failing/{name}.toml")));
             text.is_ok_and(|text| parse(&text).1.is_kraft())
         };
+        let description = defect.description();
+        let ids = checks::all_checks().into_iter().map(|check| check.id);
+        let ids = ids.filter(|id| description.split([' ', '(', ')', ',', ';']).any(|it| it == *id));
         Self {
+            guards: ids.chain(description.contains("(recovery)").then_some(RECOVERY)).collect(),
             is_on_kraft: table == "kraft-mechanisms"
                 || scripted(&defect).first().is_some_and(has_controllers),
             ..defect
@@ -120,6 +127,14 @@ impl Defect {
     /// Whether a released version had it. Single bugs are named by their tickets.
     fn is_historical(&self) -> bool {
         self.key != INJECTED || self.word.ends_with(|letter: char| letter.is_ascii_digit())
+    }
+
+    /// That the cluster does not recover, or that another check sees a consequence, is not enough.
+    fn is_caught_by(&self, failed: &BTreeSet<String>) -> bool {
+        failed.iter().any(|check| match &self.guards[..] {
+            [] => check != RECOVERY || self.is_historical(),
+            guards => guards.contains(&check.as_str()),
+        })
     }
 
     /// What its documentation says.
@@ -194,7 +209,9 @@ fn run((scenario, cluster): (ScenarioFile, Cluster), seed: u64) -> BTreeSet<Stri
 /// Those of the defects that this seed catches.
 fn detect(seed: u64, defects: &[&Defect]) -> Detections {
     let checks = failed_checks(seed, defects);
-    if checks.is_empty() || !run(draw_without(seed, defects), seed).is_empty() {
+    if !defects.iter().any(|one| one.is_caught_by(&checks))
+        || !run(draw_without(seed, defects), seed).is_empty()
+    {
         return Detections::new();
     }
     isolate(seed, defects, checks)
@@ -202,7 +219,7 @@ fn detect(seed: u64, defects: &[&Defect]) -> Detections {
 
 fn isolate(seed: u64, defects: &[&Defect], checks: BTreeSet<String>) -> Detections {
     match defects {
-        _ if checks.is_empty() => Detections::new(),
+        _ if !defects.iter().any(|one| one.is_caught_by(&checks)) => Detections::new(),
         [only] => [(only.name(), Detection { seed, checks, scenario: None })].into(),
         _ => {
             let halves = defects.chunks(defects.len().div_ceil(2));
@@ -211,9 +228,9 @@ fn isolate(seed: u64, defects: &[&Defect], checks: BTreeSet<String>) -> Detectio
     }
 }
 
-/// Random faults on the cluster and the clients of the defect's own scenario: the default clients
-/// have no groups and no transactions.
-fn detect_with_own_clients(defect: &Defect) -> Option<Detection> {
+/// Random faults on the cluster and the clients of the defect's own scenario, for those that need
+/// special settings.
+fn detect_with_own_clients(defect: &Defect, seeds: RangeInclusive<u64>) -> Option<Detection> {
     let name = scripted(defect).into_iter().next()?;
     let with = fs::read_to_string(root().join(format!("scenarios/failing/{name}.toml"))).ok()?;
     let without = with.replace(&format!("[\"{}\"]", defect.word), "[]");
@@ -222,9 +239,9 @@ fn detect_with_own_clients(defect: &Defect) -> Option<Detection> {
         let drawn = ChaosSource::Scenario(scenario.into(), cluster.into()).draw(seed);
         drawn.map(|drawn| run(drawn, seed)).unwrap_or_default()
     };
-    let mut runs = (1..=OWN_CLIENT_SEEDS).map(|seed| (seed, failed(&with, seed)));
-    let (seed, checks) =
-        runs.find(|(seed, checks)| !checks.is_empty() && failed(&without, *seed).is_empty())?;
+    let mut runs = seeds.map(|seed| (seed, failed(&with, seed)));
+    let (seed, checks) = runs
+        .find(|(seed, checks)| defect.is_caught_by(checks) && failed(&without, *seed).is_empty())?;
     Some(Detection { seed, checks, scenario: Some(name) })
 }
 
@@ -243,18 +260,34 @@ fn search(
             lock().entry(name).or_insert(detection);
         }
     };
+    let disruptive = Mutex::new(Vec::new());
     in_parallel(defects.iter(), |defect| {
-        let last = known.get(&defect.name()).map(|detection| detection.seed);
-        let seeds = last.into_iter().chain(1..=SINGLE_SEEDS);
-        add(seeds
-            .map(|seed| detect(seed, &[defect]))
-            .find(|it| !it.is_empty())
-            .unwrap_or_default());
+        let last = known.get(&defect.name());
+        if let Some(Detection { seed, scenario: Some(_), .. }) = last
+            && let Some(again) = detect_with_own_clients(defect, *seed..=*seed)
+        {
+            return add([(defect.name(), again)].into());
+        }
+        let mut seeds = last.map(|it| it.seed).into_iter().chain(1..=SINGLE_SEEDS);
+        let alone = |seed| Some(detect(seed, &[defect])).filter(|it| !it.is_empty());
+        if let Some(detections) = seeds.find_map(alone) {
+            add(detections);
+        } else if !defect.is_historical()
+            && (1..=SINGLE_SEEDS).any(|seed| !failed_checks(seed, &[defect]).is_empty())
+        {
+            // It fails other checks so often that it would hide the defects that share its runs.
+            disruptive.lock().expect("no worker panics with it").push(*defect);
+            add((SINGLE_SEEDS..=OWN_CLIENT_SEEDS).find_map(alone).unwrap_or_default());
+        }
     });
+    let disruptive = disruptive.into_inner().expect("all workers are done");
     let mut rare = defects.to_vec();
     rare.retain(|one| scripted(one).is_empty() || !(is_quick || one.is_historical()));
     in_parallel(seeds, |seed| {
-        let left = rare.iter().copied().filter(|defect| !lock().contains_key(&defect.name()));
+        let left = rare
+            .iter()
+            .copied()
+            .filter(|defect| !disruptive.contains(defect) && !lock().contains_key(&defect.name()));
         let (injected, mechanisms): (Vec<_>, Vec<_>) = left.partition(|one| one.key == INJECTED);
         let (kraft, others): (Vec<_>, Vec<_>) = injected.into_iter().partition(|it| it.is_on_kraft);
         for group in mechanisms.chunks(1).chain([&others[..], &kraft]).filter(|it| !it.is_empty()) {
@@ -263,7 +296,10 @@ fn search(
     });
     rare.retain(|defect| !lock().contains_key(&defect.name()));
     in_parallel(rare.iter(), |defect| {
-        add(detect_with_own_clients(defect).map(|it| (defect.name(), it)).into_iter().collect());
+        add(detect_with_own_clients(defect, 1..=OWN_CLIENT_SEEDS)
+            .map(|it| (defect.name(), it))
+            .into_iter()
+            .collect());
     });
     found.into_inner().expect("all workers are done")
 }

@@ -75,7 +75,7 @@ pub(super) fn shows_closed_ephemeral(reply: &ClientReply<'_>) -> bool {
 
 /// ZS-5: a session does not expire before its timeout has passed since the leader last heard from
 /// it or was established. Only an established leader or a standalone server expires sessions. A
-/// healthy one does so within a tick.
+/// healthy one does so within a tick, and never to a client that is well connected to any server.
 ///
 /// A session that expires early takes locks away from a healthy client. A wrong clock can affect
 /// all clients at once (ZOOKEEPER-1366). To break it: set the wall clock of a 3.4.6 leader forward.
@@ -84,6 +84,8 @@ pub(super) fn shows_closed_ephemeral(reply: &ClientReply<'_>) -> bool {
 #[derive(Default)]
 pub struct SessionExpiry {
     leaders: SortedMap<NodeId, LeaderSessions>,
+    /// Clients that, like any of the servers, have ever had a fault or a bad connection.
+    disturbed_clients: SortedSet<NodeId>,
 }
 
 struct LeaderSessions {
@@ -93,11 +95,26 @@ struct LeaderSessions {
     last_heard: SortedMap<SessionId, Instant>,
 }
 
+/// Covers the way of a heartbeat over healthy links, and faults between two ticks of the checks.
+const HEARTBEAT_DELAY: Duration = Duration::from_secs(4);
 /// Covers pauses of the leader between two ticks of the checks.
 const EXPIRY_SLACK: Duration = Duration::from_secs(1);
 
 impl Check for SessionExpiry {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        for (node, client) in &cx.state.clients {
+            let involved = || cx.state.servers.keys().chain([node]).copied();
+            let is_well = |one| {
+                cx.world.is_healthy(one)
+                    && involved().all(|other| cx.world.has_healthy_link(one, other))
+            };
+            if client.session != SessionId::NONE
+                && !self.disturbed_clients.contains(node)
+                && !involved().all(is_well)
+            {
+                self.disturbed_clients.insert(*node);
+            }
+        }
         for (node, leader) in &mut self.leaders {
             if !cx.world.is_healthy(*node) || cx.world.clock_error(*node) > Duration::ZERO {
                 leader.disturbed_at = cx.world.clock(*node).unwrap_or(cx.state.now);
@@ -135,6 +152,16 @@ impl Check for SessionExpiry {
                 let Some(leader) = self.leaders.get_mut(&node).filter(|_| leads) else {
                     return cx.fail(format!("{name} expires session {session} but does not lead"));
                 };
+                let mut owners = cx.state.clients.iter().filter(|(_, it)| it.session == *session);
+                if let Some((node, client)) = owners.find(|(_, it)| it.server_node.is_some())
+                    && !self.disturbed_clients.contains(node)
+                    && cx.state.changed_clocks.is_empty()
+                    && Duration::from_millis(timeout_ms)
+                        >= server.ensemble_config.tick_time + HEARTBEAT_DELAY
+                {
+                    let client = &client.name;
+                    cx.fail(format!("{name} expires the session of {client}, which is connected"));
+                }
                 let heard = leader.last_heard.remove(session);
                 let idle = now.duration_since(heard.unwrap_or(leader.leads_since));
                 let limit = Duration::from_millis(timeout_ms) + server.ensemble_config.tick_time;
