@@ -1,5 +1,6 @@
-//! The nine scenarios of Kafka's `RaftEventSimulationTest`, which are in `scenarios/raft-simulation`:
-//! as they are there, and with the failing clocks and disks that Kafka's test leaves out.
+//! The nine scenarios of Kafka's `RaftEventSimulationTest`, which are in
+//! `scenarios/raft-simulation`: as they are there, and with the failing clocks and disks that
+//! Kafka's test leaves out.
 //!
 //! The seed also chooses the version and the numbers of voters and observers. `REHEARSAL_SEEDS`
 //! runs more seeds.

@@ -84,8 +84,8 @@ impl QuorumRequestHeader {
 }
 
 /// The topics and partitions of a message: `__cluster_metadata-0` with the fields `P`, or nothing
-/// after an error. Any other partition makes the message invalid. `BY_ID`: the message has the id of
-/// the topic instead of its name.
+/// after an error. Any other partition makes the message invalid. `BY_ID`: the message has the id
+/// of the topic instead of its name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataPartition<P, const BY_ID: bool = false>(pub Option<P>);
 

@@ -134,7 +134,7 @@ impl LossCause {
             Self::LastReplica => "the only in-sync replica lost data from its disk",
             Self::RetentionOrDeletion => "retention or deletion",
             Self::ExternalDamage => {
-                "a corrupt disk, a duplicate broker id or a ZooKeeper without its data"
+                "a corrupt disk, a duplicate broker id or ZooKeeper or KRaft without its data"
             }
             Self::AcksOne => "the producer did not wait for the followers",
         }

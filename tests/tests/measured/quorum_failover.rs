@@ -30,8 +30,8 @@ fn election(transitions: &[(u64, RaftRole, i32)]) -> (u64, i32) {
     elected.map(|(at, _, epoch)| (*at, *epoch)).expect("a leader is elected")
 }
 
-/// Eight failovers took 2.805, 2.970, 3.026, 3.214, 3.246, 3.295, 3.370 and 4.688 s. Each time, both
-/// survivors became candidates within 72 ms, between 1.54 and 1.92 s after the kill.
+/// Eight failovers took 2.805, 2.970, 3.026, 3.214, 3.246, 3.295, 3.370 and 4.688 s. Each time,
+/// both survivors became candidates within 72 ms, between 1.54 and 1.92 s after the kill.
 #[test]
 fn the_first_vote_after_a_crash_is_split() {
     let failover = |seed| {

@@ -1,9 +1,9 @@
 //! `kafka-metadata-quorum --bootstrap-controller`: `describe --status`, `add-controller` and
 //! `remove-controller`.
 //!
-//! It asks the controllers in turn to describe the quorum, which only the leader does, and sends the
-//! change to that one. The directory id of a voter to remove is taken from the description, as an
-//! operator would. Not simulated: DescribeCluster, and so the line with the cluster id.
+//! It asks the controllers in turn to describe the quorum, which only the leader does, and sends
+//! the change to that one. The directory id of a voter to remove is taken from the description, as
+//! an operator would. Not simulated: DescribeCluster, and so the line with the cluster id.
 
 use bytes::Bytes;
 use kafka_wire::error;

@@ -95,8 +95,8 @@ pub struct StorageFormat {
     /// `--cluster-id`
     pub cluster_id: String,
     pub initial_controllers: InitialControllers,
-    /// Appends a voter set with only this controller to its log, in a new epoch. Apache Kafka has no
-    /// tool for this. It is how other tools recover a quorum whose majority is gone for good.
+    /// Appends a voter set with only this controller to its log, in a new epoch. Apache Kafka has
+    /// no tool for this. It is how other tools recover a quorum whose majority is gone for good.
     pub force_standalone: bool,
 }
 

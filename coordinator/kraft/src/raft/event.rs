@@ -91,7 +91,8 @@ pub enum RaftEvent {
         end: OffsetAndEpoch,
     },
     HighWatermarkMoved(Offset),
-    /// The replica uses other voters. `appended_at`: the offset at which it, the leader, wrote them.
+    /// The replica uses other voters. `appended_at`: the offset at which it, the leader, wrote
+    /// them.
     VotersChanged {
         voters: Box<[ReplicaKey]>,
         appended_at: Option<Offset>,

@@ -1,8 +1,8 @@
 //! The effects of Kafka's Raft thread, in their order.
 //!
 //! That thread blocks while it writes and syncs. Here it changes its memory at once and queues the
-//! rest: a response that is queued after a sync leaves after that sync. It handles no message and no
-//! timer until the queue is empty. Any error of the disk is fatal.
+//! rest: a response that is queued after a sync leaves after that sync. It handles no message and
+//! no timer until the queue is empty. Any error of the disk is fatal.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -35,8 +35,8 @@ use crate::mechanism::{CommitPropagation, InjectedDefect};
 /// How long a voter that shuts down waits for another leader (`KafkaRaftClientDriver`).
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The least and the most time that a JVM needs to hand the quorum over after SIGTERM, in ms. This is
-/// not a rule of Kafka: it was measured on 3.9.0, on a busy machine.
+/// The least and the most time that a JVM needs to hand the quorum over after SIGTERM, in ms. This
+/// is not a rule of Kafka: it was measured on 3.9.0, on a busy machine.
 const HANDOVER_MS: (u64, u64) = (200, 550);
 
 /// How often retention is applied (`RaftMetadataLogCleanerManager`).
@@ -155,7 +155,8 @@ impl KafkaRaftClient {
         }
     }
 
-    /// [`RaftOutput::ShutdownComplete`] follows when another leader is known, or after five seconds.
+    /// [`RaftOutput::ShutdownComplete`] follows when another leader is known, or after five
+    /// seconds.
     pub fn shutdown(&mut self, cx: &mut RaftContext<'_>) {
         let delay_ms = match self.quorum.role() {
             RaftRole::Leader if self.log.voters().nodes().len() > 1 => {

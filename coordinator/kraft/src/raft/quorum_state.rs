@@ -8,9 +8,10 @@
 //!                                                                     Unattached, epoch + 1
 //! ```
 //!
-//! Without pre-vote (3.9) every timeout leads to Candidate, that of a candidate after a backoff.
-//! A higher epoch leads from any state to Follower, or to Unattached if its leader is unknown.
-//! Observers know only these two states.
+//! Without pre-vote (3.9) every timeout leads to Candidate, that of a candidate after a backoff. A
+//! higher epoch leads from any state to Follower, or to Unattached if its leader is unknown.
+//! Observers know only these two states. Not simulated: the backoff that candidates still had in
+//! 4.0.
 //!
 //! As in Kafka, the timer runs on the wall clock: it expires when the clock jumps forward, and
 //! stands still after a jump backward.

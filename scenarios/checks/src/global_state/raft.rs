@@ -1,8 +1,8 @@
-//! The KRaft quorum as its events show it: every replica, all batches that leaders have written, and
-//! which of them are committed.
+//! The KRaft quorum as its events show it: every replica, all batches that leaders have written,
+//! and which of them are committed.
 //!
-//! The batches form a tree, because each epoch continues the log of its leader. The log of a replica
-//! is the path from the root to its last batch, so its end is all that has to be stored.
+//! The batches form a tree, because each epoch continues the log of its leader. The log of a
+//! replica is the path from the root to its last batch, so its end is all that has to be stored.
 
 use std::sync::Arc;
 

@@ -64,8 +64,8 @@ impl RaftCheck for DurableElectionState {
     }
 }
 
-/// RF-9: a leader adds or removes one voter at a time, and only when it has committed the last change
-/// and a record of its own epoch. So the majorities of consecutive sets overlap (KIP-853).
+/// RF-9: a leader adds or removes one voter at a time, and only when it has committed the last
+/// change and a record of its own epoch. So the majorities of consecutive sets overlap (KIP-853).
 ///
 /// To break it: accept a second change while the first one waits.
 #[derive(Default)]
@@ -118,8 +118,8 @@ impl RaftCheck for PreVoteMajority {
     }
 }
 
-/// RF-11: with pre-vote, nobody begins an election if the leader and its fetching followers have been
-/// a majority ever since it asked for pre-votes (StableLeadership, here in every run).
+/// RF-11: with pre-vote, nobody begins an election if the leader and its fetching followers have
+/// been a majority ever since it asked for pre-votes (StableLeadership, here in every run).
 ///
 /// To break it: let followers grant pre-votes.
 pub struct StableLeadership;

@@ -16,8 +16,8 @@ fn election_round(replica: &RaftReplica) -> Duration {
         + config.election_backoff_max
 }
 
-/// RF-12: a leader that no majority can reach resigns (KAFKA-15489). Otherwise brokers on its side of
-/// a network partition never look for its successor.
+/// RF-12: a leader that no majority can reach resigns (KAFKA-15489). Otherwise brokers on its side
+/// of a network partition never look for its successor.
 ///
 /// To break it: leave out check-quorum.
 ///
@@ -71,6 +71,7 @@ impl Check for QuorumProgress {
             && !(raft.has_slow_hardware || raft.has_lost_metadata())
             && running().all(|(a, replica)| {
                 world.is_healthy(a)
+                    && replica.state.is_some()
                     && replica.log_end.0 > 0
                     && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
             })

@@ -75,8 +75,8 @@ impl RaftCheck for MonotonicHighWatermark {
     }
 }
 
-/// RF-6: a follower appends a batch as its leader wrote it, and after the same records (LogMatching).
-/// What it takes for committed is committed (ConsistentCommittedData).
+/// RF-6: a follower appends a batch as its leader wrote it, and after the same records
+/// (LogMatching). What it takes for committed is committed (ConsistentCommittedData).
 ///
 /// To break it: ignore the last epoch in fetches.
 pub struct MetadataLogMatching;
