@@ -1,4 +1,4 @@
-//! The controller of a KRaft process (`ControllerServer`). It serves the controller listeners, hands
+//! The controller of a KRaft process (`ControllerServer`). It serves its own listeners, hands
 //! the requests of the quorum to the Raft client, and runs a [`QuorumController`] while this node
 //! leads the metadata log.
 //!

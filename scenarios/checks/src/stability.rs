@@ -30,7 +30,7 @@ impl StabilityTracker {
             false => state.leader(state.kafka.ensemble, world),
         };
         let connected = leader
-            .filter(|_| !state.kafka.may_have_lost_zk_data)
+            .filter(|_| !state.kafka.may_have_lost_metadata)
             .map_or_else(Vec::new, |leader| healthy_connected_nodes(leader, state, world));
         if leader != self.quorum_leader
             || self.stable_nodes.keys().any(|one| !connected.contains(one))

@@ -1,5 +1,5 @@
 //! The active controller of one epoch (`QuorumController`): its activation, and the tasks that no
-//! request asks for. After each call, its owner appends [`QuorumController::take_batch`] to the log.
+//! request asks for. After each call, its owner appends [`QuorumController::take_batch`].
 
 use bytes::Bytes;
 use machine::{Context, Duration, Instant};

@@ -239,7 +239,7 @@ impl MetadataImage {
         values
     }
 
-    /// Replaces this image by the result of these record values. Everything in it counts as changed.
+    /// Replaces this image by the result of these record values. All of it counts as changed.
     pub fn load_snapshot(
         &mut self,
         values: &[Bytes],

@@ -105,7 +105,7 @@ impl GlobalState {
             Some(new) => self.kafka.metadata_committed(new.batches),
             None => {}
         }
-        self.kafka.may_have_lost_zk_data |= self.raft.has_lost_metadata();
+        self.kafka.may_have_lost_metadata |= self.raft.has_lost_metadata();
     }
 
     #[inline(never)]
@@ -165,7 +165,7 @@ impl GlobalState {
             let ensemble = self.kafka.ensemble;
             let wiped = self.members(ensemble).filter(|(_, one)| one.wipe_count > 0);
             let wiped = wiped.map(|(_, one)| one.sid);
-            self.kafka.may_have_lost_zk_data |= self.voters(ensemble).is_quorum(wiped);
+            self.kafka.may_have_lost_metadata |= self.voters(ensemble).is_quorum(wiped);
         }
         if let Some(server) = self.servers.get_mut(&node) {
             server.has_lost_power |= how == DiskDamage::PowerLoss;

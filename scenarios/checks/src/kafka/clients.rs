@@ -176,7 +176,7 @@ impl Check for ConsumerPositions {
         let (client, partition) = (kafka.client(client), kafka.partition(key));
         let may_have_changed = !partition.loss_events.is_empty()
             || partition.deletions > 0
-            || kafka.may_have_lost_zk_data
+            || kafka.may_have_lost_metadata
             || partition.replicas.iter().any(|replica| replica.lost_range.is_some());
         let is_retained = partition.replicas.iter().all(|replica| replica.log_start < offset);
         if may_have_changed || !is_retained || client.assigned_partitions > 0 {
@@ -229,5 +229,5 @@ impl Check for RepeatableReads {
 fn loss_cause(partition: PartitionKey, last: Offset, kafka: &KafkaState) -> Option<LossCause> {
     let events = kafka.partition(partition).loss_events.iter().rev();
     let cause = events.filter(|one| one.from_offset <= last).map(|one| one.cause).next();
-    cause.or(kafka.may_have_lost_zk_data.then_some(LossCause::ExternalDamage))
+    cause.or(kafka.may_have_lost_metadata.then_some(LossCause::ExternalDamage))
 }

@@ -305,7 +305,7 @@ impl Check for CommittedTruncation {
         }
         let truncated = committed.from_index(committed.index_of(*to)).iter();
         let mut truncated = truncated.take_while(|batch| batch.base_offset < *was);
-        if !kafka.may_have_lost_zk_data && truncated.any(|one| partition.loss_cause(one).is_none())
+        if !kafka.may_have_lost_metadata && truncated.any(|one| partition.loss_cause(one).is_none())
         {
             let who = kafka.describe_replica(*at);
             cx.fail(format!(
@@ -339,14 +339,14 @@ impl Check for MaximalIsr {
         if let Some(last) = self.last_isrs.get(&(at.partition, leader.epoch))
             && let Some(isr) = leader.isr.as_deref()
             && isr != last
-            // A KRaft controller shrinks the ISR without a new epoch, and the leader learns it late.
+            // A KRaft controller shrinks the ISR within an epoch, and the leader learns it late.
             && !(kafka.is_kraft() && last.iter().all(|id| isr.contains(id)))
-            && !kafka.may_have_lost_zk_data
+            && !kafka.may_have_lost_metadata
         {
             let who = kafka.describe_replica(*at);
             cx.fail(format!("{who} was replaced, and uses an ISR that was never stored"));
         }
-        if partition.confirmed_leader != Some(at.broker) || kafka.may_have_lost_zk_data {
+        if partition.confirmed_leader != Some(at.broker) || kafka.may_have_lost_metadata {
             return;
         }
         if let Some(one) = partition.isr.iter().find(|one| !leader.isr_keys.contains(one)) {

@@ -21,7 +21,7 @@ fn intact_partition<'a>(group: &str, kafka: &'a KafkaState) -> Option<&'a Observ
     let is_damaged = losses.any(|loss| loss.partition == partition.name.partition)
         || !partition.loss_events.is_empty()
         || partition.deletions > 0
-        || kafka.may_have_lost_zk_data
+        || kafka.may_have_lost_metadata
         || kafka.brokers.iter().any(|broker| broker.was_disk_corrupted);
     (!is_damaged && is_compacted(kafka)).then_some(partition)
 }

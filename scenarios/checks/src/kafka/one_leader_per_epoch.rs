@@ -203,7 +203,7 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, kafka: &KafkaState) -> Option<
     let partition = kafka.partition(at.partition);
     let leader = partition.replica(at.broker)?;
     let (epoch, newest) = (leader.epoch, partition.state.as_ref()?.leader_epoch);
-    if epoch >= newest || !partition.loss_events.is_empty() || kafka.may_have_lost_zk_data {
+    if epoch >= newest || !partition.loss_events.is_empty() || kafka.may_have_lost_metadata {
         return None;
     }
     let lacks = |member: &&BrokerKey| {

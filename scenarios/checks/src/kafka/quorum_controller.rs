@@ -45,7 +45,8 @@ impl Check for ActiveIsrMembers {
                 && (leader.is_some() || isr.len() > 1)
             {
                 cx.fail(format!(
-                    "broker {id} is fenced or shutting down, but in the ISR of {topic}-{partition_id}"
+                    "broker {id} is fenced or shutting down, but in the ISR of \
+                     {topic}-{partition_id}"
                 ));
             }
         }
@@ -114,7 +115,7 @@ impl Check for BrokerEpochs {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
-            _ if kafka.may_have_lost_zk_data => {}
+            _ if kafka.may_have_lost_metadata => {}
             StateChange::RecordCommitted(offset, record) => match &**record {
                 MetadataRecord::RegisterBroker(broker) => {
                     let (id, epoch) = (broker.broker_id, broker.broker_epoch);
@@ -218,7 +219,7 @@ impl Check for BootstrapRecords {
         let StateChange::RecordCommitted(offset, record) = change else { return };
         let is_first = !std::mem::replace(&mut self.has_records, true);
         match (is_first, matches!(**record, MetadataRecord::BeginTransaction(_))) {
-            _ if cx.state.kafka.may_have_lost_zk_data => {}
+            _ if cx.state.kafka.may_have_lost_metadata => {}
             (true, false) => cx.fail("the metadata log has no bootstrap records".to_owned()),
             (false, true) => {
                 cx.fail(format!("the bootstrap records are repeated at offset {offset}"))

@@ -11,7 +11,7 @@ use crate::stability::ConditionTimers;
 
 fn fail_unless_data_was_lost(message: String, cx: &mut CheckContext<'_>) {
     let kafka = &cx.state.kafka;
-    let is_intact = !kafka.may_have_lost_zk_data
+    let is_intact = !kafka.may_have_lost_metadata
         && kafka.partitions.iter().all(|partition| partition.loss_events.is_empty())
         && kafka.brokers.iter().all(|broker| !broker.was_disk_corrupted);
     cx.fail(is_intact.then_some(message));

@@ -111,16 +111,18 @@ impl KafkaState {
     }
 
     /// Committed records were lost, and these batches are now the whole log. The step back is not
-    /// a decision of a controller, so checks only see the records that it costs.
+    /// a decision of a controller, so checks only see the records and topics that it costs.
     pub(in crate::global_state) fn metadata_rewritten(&mut self, batches: &[Batch]) {
-        self.may_have_lost_zk_data = true;
+        self.may_have_lost_metadata = true;
         let values: Vec<_> = batches.iter().flat_map(|batch| &batch.records).cloned().collect();
         let mut delta = MetadataDelta::default();
         if self.metadata.load_snapshot(&values, &mut delta).is_ok() {
             self.controller_epoch = batches.last().map(|last| ControllerEpoch(last.epoch.0));
             self.registered_brokers.clear();
             self.apply_delta(&delta, Offset::ZERO);
-            self.changes.retain(|change| matches!(change, StateChange::RecordsLost { .. }));
+            self.changes.retain(|change| {
+                matches!(change, StateChange::RecordsLost { .. } | StateChange::TopicRemoved(_))
+            });
         }
     }
 

@@ -121,7 +121,7 @@ pub struct KafkaState {
     /// Whether the scenario creates `__consumer_offsets` itself.
     pub has_manual_offsets_topic: bool,
     /// Whether ZooKeeper or the controllers may have lost committed data.
-    pub may_have_lost_zk_data: bool,
+    pub may_have_lost_metadata: bool,
     /// The changes made by the last event.
     pub changes: Vec<StateChange>,
     /// `/controller`, with its session.
@@ -671,7 +671,7 @@ impl KafkaState {
         }
         let leader = self.broker(leader).id;
         let has_duplicate_id = self.brokers.iter().filter(|one| one.id == leader).count() > 1;
-        let external = self.may_have_lost_zk_data || has_duplicate_id;
+        let external = self.may_have_lost_metadata || has_duplicate_id;
         let is_flushed = self.flushes_every_batch(&self.partition(key).name.topic);
         let (topic, partition) =
             (&self.partitions[key.index()].name.topic, self.partition(key).name.partition);
