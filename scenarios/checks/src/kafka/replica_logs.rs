@@ -217,6 +217,9 @@ impl Check for Checkpoints {
             }
             let (name, offset) = entry;
             let partition = kafka.find_partition(&name.topic, name.partition);
+            // A KRaft broker may replace a topic by a new one of the same name in one step, while
+            // a checkpoint of the old one is still being written.
+            let partition = partition.filter(|one| one.deletions == 0 || !kafka.is_kraft());
             let Some(replica) = partition.and_then(|one| one.replica(*by)) else { continue };
             let (what, limit) = match kind {
                 CheckpointKind::HighWatermark => ("high watermark", replica.max_high_watermark),
