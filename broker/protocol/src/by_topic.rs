@@ -6,6 +6,8 @@ use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
 use smallvec::SmallVec;
 
+use crate::id::is_same_name;
+
 /// The partitions of a message. Most messages are about one partition, which needs no allocation.
 pub type Partitions<P> = SmallVec<[P; 1]>;
 
@@ -177,7 +179,7 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
                     None => push_default(partitions),
                 };
                 let topic = topic_of(partition);
-                if topic.as_bytes() != name {
+                if !is_same_name(topic.as_bytes(), name) {
                     *topic = TopicName(StrBytes::from_utf8(self.message.slice_ref(name)).ok()?);
                 }
                 read(self, partition)?;

@@ -119,8 +119,10 @@ impl Default for FetchPartition {
 impl FetchRequest {
     #[inline]
     pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
+        // The usual versions get code of their own, without the conditions.
         match version {
-            ..12 => self.read_as::<false>(MessageReader::new(frame, body), version),
+            ..11 => self.read_as::<false>(MessageReader::new(frame, body), version),
+            11 => self.read_as::<false>(MessageReader::new(frame, body), 11),
             12.. => self.read_as::<true>(MessageReader::new(frame, body), 12),
         }
     }
@@ -141,6 +143,7 @@ impl FetchRequest {
             &mut self.partitions,
             16,
             |one| &mut one.topic,
+            #[inline(always)]
             |reader, one| {
                 one.partition = reader.i32()?;
                 one.current_leader_epoch =
@@ -179,11 +182,13 @@ impl FetchRequest {
     #[inline]
     pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
         match version {
-            ..12 => self.write_as::<false>(frame, version),
+            ..11 => self.write_as::<false>(frame, version),
+            11 => self.write_as::<false>(frame, 11),
             12.. => self.write_as::<true>(frame, 12),
         }
     }
 
+    #[inline(always)]
     fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
         put_numbers! { frame;
             self.replica_id.0,
@@ -240,7 +245,8 @@ impl FetchResponse {
     #[inline]
     pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
         match version {
-            ..12 => self.read_as::<false>(MessageReader::new(frame, body), version),
+            ..11 => self.read_as::<false>(MessageReader::new(frame, body), version),
+            11 => self.read_as::<false>(MessageReader::new(frame, body), 11),
             12.. => self.read_as::<true>(MessageReader::new(frame, body), 12),
         }
     }
@@ -261,6 +267,7 @@ impl FetchResponse {
             &mut self.partitions,
             18,
             |one| &mut one.topic,
+            #[inline(always)]
             |reader, one| {
                 (one.partition, one.error_code) = (reader.i32()?, reader.i16()?);
                 one.high_watermark = Offset(reader.i64()?);
@@ -291,11 +298,13 @@ impl FetchResponse {
     #[inline]
     pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
         match version {
-            ..12 => self.write_as::<false>(frame, version),
+            ..11 => self.write_as::<false>(frame, version),
+            11 => self.write_as::<false>(frame, 11),
             12.. => self.write_as::<true>(frame, 12),
         }
     }
 
+    #[inline(always)]
     fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
         if version >= 1 {
             frame.put_i32(0);

@@ -152,6 +152,20 @@ impl TransactionResult {
     }
 }
 
+/// `one == other`, without a call for the short names that most topics have.
+#[inline(always)]
+pub fn is_same_name(one: &[u8], other: &[u8]) -> bool {
+    fn ends<const N: usize>(name: &[u8]) -> Option<([u8; N], [u8; N])> {
+        Some((*name.first_chunk()?, *name.last_chunk()?))
+    }
+    one.len() == other.len()
+        && match one.len() {
+            4..=8 => ends::<4>(one) == ends(other),
+            9..=16 => ends::<8>(one) == ends(other),
+            _ => one == other,
+        }
+}
+
 /// A partition of a topic. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {

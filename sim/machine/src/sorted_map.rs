@@ -236,6 +236,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 
     /// Removes a key and returns its value.
+    #[inline]
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -244,6 +245,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 
     /// Removes a key and returns the stored key with its value.
+    #[inline]
     pub fn remove_entry<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(K, V)>
     where
         K: Borrow<Q>,

@@ -79,7 +79,7 @@ impl Queue {
     }
 
     /// Schedules `event` for `at` (µs of world time).
-    #[inline]
+    #[inline(always)]
     pub(crate) fn push(&mut self, at: u64, event: QueuedEvent) {
         self.sequence += 1;
         let key = (at, self.sequence);

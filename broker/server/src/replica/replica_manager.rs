@@ -608,7 +608,12 @@ impl ReplicaManager {
     fn resume_request(&mut self, request: BlockedRequest, ctx: &mut RequestContext<'_, '_>) {
         match request {
             BlockedRequest::Produce(produce) => self.append_records(produce, ctx),
-            BlockedRequest::Fetch(fetch) => self.fetch_messages(fetch, ctx),
+            BlockedRequest::Fetch(fetch) => match self.fetch_sessions.get(fetch.session) {
+                Some(session) if session.epoch == fetch.session_epoch => {
+                    self.fetch_messages(fetch, ctx)
+                }
+                _ => ctx.respond(fetch.id, failed_fetch(error::FETCH_SESSION_ID_NOT_FOUND)),
+            },
             BlockedRequest::Lookup(lookup) => self.look_up_offsets(lookup, ctx),
         }
     }
@@ -859,11 +864,6 @@ impl ReplicaManager {
         results: &mut LogReadResults,
         ctx: &mut RequestContext<'_, '_>,
     ) {
-        let session = self.fetch_sessions.get(fetch.session);
-        if session.is_none_or(|session| session.epoch != fetch.session_epoch) {
-            let code = error::FETCH_SESSION_ID_NOT_FOUND;
-            return ctx.respond(fetch.id, failed_fetch(code));
-        }
         if let Err(on) = self.read_for_fetch(&mut fetch, results, ctx) {
             return self.blocked_requests.insert(fetch.id, BlockedRequest::Fetch(fetch), on);
         }

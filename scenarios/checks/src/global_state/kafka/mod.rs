@@ -273,7 +273,7 @@ impl KafkaState {
     fn key_or_insert(&mut self, name: &TopicPartition) -> PartitionKey {
         if let Some((last, key)) = &self.last_lookup
             && last.partition == name.partition
-            && (Arc::ptr_eq(&last.topic, &name.topic) || last.topic == name.topic)
+            && kafka_wire::id::is_same_name(last.topic.as_bytes(), name.topic.as_bytes())
         {
             return *key;
         }

@@ -163,6 +163,7 @@ impl ObservedPartition {
     }
 
     /// Whether a broker has all records that `leader` has below `end`.
+    #[inline(always)]
     pub fn has_all_of(&self, broker: BrokerKey, leader: &ObservedReplica, end: Offset) -> bool {
         self.replica(broker).is_some_and(|replica| replica.contains(leader, end))
     }
