@@ -72,6 +72,11 @@ impl PlatformTable {
         }
     }
 
+    /// The value of a measurement in each run of a column that has one. Times are in µs.
+    pub fn values(&self, name: &str, column: usize) -> Option<Vec<u64>> {
+        Some(self.rows.iter().find(|row| row.name == name)?.values(column).collect())
+    }
+
     /// The measurements, each with its name and a cell for each platform.
     pub fn rows(&self) -> Vec<Vec<String>> {
         let shown = self.rows.iter().filter(|row| {
@@ -129,8 +134,12 @@ impl PlatformTable {
 }
 
 impl MeasuredRow {
+    fn values(&self, column: usize) -> impl Iterator<Item = u64> + Clone {
+        self.values.iter().filter(move |(of, _)| *of == column).map(|(_, value)| *value)
+    }
+
     fn cell(&self, column: usize, runs: usize) -> String {
-        let values = self.values.iter().filter(|(of, _)| *of == column).map(|(_, value)| *value);
+        let values = self.values(column);
         let Some((min, max)) = values.clone().min().zip(values.clone().max()) else {
             let is_expected = matches!(self.kind, RowKind::Delay | RowKind::Met);
             return if is_expected { "no" } else { "-" }.to_owned();

@@ -5,6 +5,7 @@ mod determinism;
 mod failing_scenarios;
 mod foreign_zookeeper_client;
 mod measured;
+mod platforms;
 mod raft_simulation;
 mod tidy;
 mod wrong_cluster_files;

@@ -55,9 +55,7 @@ pub fn findings(run: &Run, story: &Story) -> Findings {
         let reasons = run.inconclusive_reasons.join("; ");
         answers.push(("What could not be judged", format!("{reasons}.")));
     }
-    if !run.differences.is_empty() {
-        answers.push((crate::text::DIFFERENCES, format!("{}.", run.differences.join("; "))));
-    }
+
     for loss in run.losses.iter().filter(|loss| loss.records > 0) {
         let (topic, records) = (&loss.topic, group_digits(loss.records));
         let rule = &loss.allowed_by;
@@ -69,6 +67,9 @@ pub fn findings(run: &Run, story: &Story) -> Findings {
     }
     if let Some(outage) = longest {
         answers.extend(explanation(story, outage));
+    }
+    if !run.differences.is_empty() {
+        answers.push((crate::text::DIFFERENCES, format!("{}.", run.differences.join("; "))));
     }
     Findings { headline: sentences.join(" "), answers }
 }

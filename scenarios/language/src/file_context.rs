@@ -211,7 +211,7 @@ impl FileContext {
 }
 
 /// If there are more names, they are not listed in the help.
-const SUGGESTED_NAMES_MAX: usize = 40;
+const SUGGESTED_NAMES_MAX: usize = 50;
 
 /// Adds details to the diagnostic that was just reported.
 pub struct DiagnosticBuilder<'a> {

@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::Value;
 
-use super::{STEADY, assert_has, command, rehearsal};
+use super::{STEADY, assert_has, command, json_lines, rehearsal};
 
 const ENDLESS: &str = "1..1000000000";
 
@@ -160,4 +160,20 @@ fn a_closed_output_ends_it_quietly() {
     drop(out);
     assert_eq!(rest(child.stderr.take().expect("it is piped")), "");
     assert_eq!(child.wait().expect("it ends").code(), Some(141));
+}
+
+#[test]
+fn platforms_are_columns_and_say_why_they_cannot_play() {
+    let both = "--platforms=kafka-3.9-zookeeper,kafka-4.1-kraft";
+    let last_replica = "scenarios/platforms/10-the-last-in-sync-replica-dies.toml";
+    let table = rehearsal(&["run", last_replica, "steady-state", both]);
+    assert_eq!(table.code, Some(0), "{}", table.err);
+    assert_has(&table.out, &["eventually leader(orders-0) is up   no", "kafka-4.1-kraft: not run"]);
+
+    let runs = json_lines(&rehearsal(&["run", last_replica, both, "--json"]).out);
+    assert_eq!(runs[1]["platform"], "kafka-4.1-kraft");
+    assert!(runs[0]["differences"].is_array() && runs[1]["differences"].is_null());
+
+    let unknown = rehearsal(&["run", last_replica, "--platform=kafka-4.1-zookeeper"]);
+    assert_has(&unknown.err, &["the platforms are kafka-2.3-zookeeper"]);
 }

@@ -79,9 +79,14 @@ fn shipped_scenarios_have_no_mistakes_and_plans_can_be_saved() {
 fn every_mark_of_an_event_can_be_expected() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let mut marks = Vec::new();
-    let mut folders = ["broker/server/src", "broker/client/src", "coordinator/zookeeper/src"]
-        .map(|folder| root.join(folder))
-        .to_vec();
+    let mut folders = [
+        "broker/server/src",
+        "broker/client/src",
+        "coordinator/zookeeper/src",
+        "coordinator/kraft/src",
+    ]
+    .map(|folder| root.join(folder))
+    .to_vec();
     while let Some(folder) = folders.pop() {
         for entry in folder.read_dir().expect("the folder is there") {
             let path = entry.expect("its entries can be read").path();

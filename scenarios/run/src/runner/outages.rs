@@ -433,6 +433,10 @@ impl OutageTracker {
                 } else if plan.expectations.are_given {
                     let until = to.map_or("the end".to_owned(), |to| to.to_string());
                     let near = candidates.find(|(_, one)| one.opens_at(*from));
+                    if let Some((index, _)) = near.filter(|_| plan.is_moved) {
+                        // The expected interruption with other times is one difference, not two.
+                        matched[index].push(name.clone());
+                    }
                     let why = match near {
                         Some((_, one)) => format!("expected: {}", one.describe()),
                         None => "not expected by the scenario".to_owned(),
