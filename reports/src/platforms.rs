@@ -141,8 +141,12 @@ impl MeasuredRow {
     fn cell(&self, column: usize, runs: usize) -> String {
         let values = self.values(column);
         let Some((min, max)) = values.clone().min().zip(values.clone().max()) else {
-            let is_expected = matches!(self.kind, RowKind::Delay | RowKind::Met);
-            return if is_expected { "no" } else { "-" }.to_owned();
+            return match self.kind {
+                RowKind::Delay => "not in time",
+                RowKind::Met => "no",
+                RowKind::Time | RowKind::Count => "-",
+            }
+            .to_owned();
         };
         let range = |format: fn(u64) -> String| match (format(min), format(max)) {
             (min, max) if min == max => min,

@@ -40,7 +40,7 @@ const EXPECTED: &str = "\
 11  | finally lost(orders) = 0               | no       no       no       no       yes
 12  | eventually leader(orders-0) is up      | 0-1      0-1      0-1      270-276  230-236
 13a | eventually victims(wiped) is following | 1-6      1-6      1-6      1-6      1-6
-13b | finally not topic(news) exists         | yes      yes      yes      yes      yes
+13b | eventually controller.quorum           | 1-4      1-4      1-4      3-9      3-9
 13c | finally topic(news) exists             | n/a      n/a      n/a      yes      yes
 13c | add exits 0                            | n/a      n/a      n/a      yes      yes
 14a | finally not controller.quorum          | no       no       no       yes      yes

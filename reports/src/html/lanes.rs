@@ -76,6 +76,8 @@ pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     }
     lanes.extend(story.brokers.iter().map(|one| lane("Brokers", &one.name, broker(one, story))));
     let mut partitions: Vec<_> = story.partitions.iter().collect();
+    // The replicas that a deleted topic leaves behind on KRaft have no state to draw.
+    partitions.retain(|one| !story.is_kraft || one.state.last().is_some());
     let more = partitions.len().saturating_sub(PARTITIONS_MAX);
     if more > 0 {
         partitions.sort_by_key(|one| std::cmp::Reverse(one.state.intervals(story.end).count()));

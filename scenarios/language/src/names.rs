@@ -548,7 +548,8 @@ impl NameChecker<'_> {
             let message = "the scenario sets `zookeeper.connect`, which KRaft does not use";
             self.cx.error("E0319", &connect.span, message);
         }
-        if matches!(section.source, ServerSource::Inline { lists, .. } if lists != ServerLists::Correct)
+        if let ServerSource::Inline { lists, .. } = section.source
+            && lists != ServerLists::Correct
         {
             let message = "the scenario is about `server.N` lines, which KRaft does not have";
             self.cx.error("E0319", &self.script.name.span, message);

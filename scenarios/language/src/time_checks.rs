@@ -109,7 +109,8 @@ impl<'s> TimeChecker<'s> {
         if settings.any(|key| voting.iter().any(|prefix| key.starts_with(prefix))) {
             return;
         }
-        if matches!(self.script.cluster_section.source, ServerSource::Controllers { layout, .. } if layout.is_dynamic)
+        if let ServerSource::Controllers { layout, .. } = self.script.cluster_section.source
+            && layout.is_dynamic
         {
             return;
         }

@@ -25,6 +25,7 @@ use std::thread;
 use std::time::Instant;
 
 use cluster::Cluster;
+use rehearsal::Platform;
 use rehearsal::chaos::ChaosSource;
 use rehearsal::runner::{self, RunObserver};
 use rehearsal::testing::parse_seeds;
@@ -110,7 +111,31 @@ impl Defect {
         let all = kafka
             .chain(in_table("zookeeper-mechanisms", zookeeper))
             .chain(in_table("kraft-mechanisms", deviations::<kraft::mechanism::Mechanisms>()));
-        all.filter(|defect| !HARMLESS.contains(&&*defect.name())).collect()
+        all.filter(|defect| {
+            !HARMLESS.contains(&&*defect.name())
+                && (!defect.is_of_later_version() || !scripted(defect).is_empty())
+        })
+        .collect()
+    }
+
+    /// Whether it is how Kafka 3.9 or later works. Sweeps on those platforms test that.
+    fn is_of_later_version(&self) -> bool {
+        let is_in = |all: serde_json::Result<serde_json::Value>| {
+            all.is_ok_and(|all| {
+                [self.key.clone(), self.key.replace('-', "_")]
+                    .iter()
+                    .any(|key| all[key] == *self.word)
+            })
+        };
+        Platform::all().filter(|it| it.is_kraft).any(|Platform { version, .. }| match self.table {
+            "kafka-mechanisms" => {
+                is_in(serde_json::to_value(broker::mechanism::Mechanisms::of(version)))
+            }
+            "kraft-mechanisms" => {
+                is_in(serde_json::to_value(kraft::mechanism::Mechanisms::of(version)))
+            }
+            _ => false,
+        })
     }
 
     /// `kafka-mechanisms.truncation = by-high-watermark`
@@ -181,7 +206,7 @@ fn draw(seed: u64, defects: &[&Defect]) -> (ScenarioFile, Cluster) {
 /// The same scenario without the defects, which all belong to one kind of cluster.
 fn draw_without(seed: u64, defects: &[&Defect]) -> (ScenarioFile, Cluster) {
     let source = match defects[0].is_on_kraft {
-        true => ChaosSource::Platform(rehearsal::Platform::KRAFT),
+        true => ChaosSource::Platform(Platform::KRAFT),
         false => ChaosSource::Default,
     };
     source.draw(seed).expect("the default needs no files")

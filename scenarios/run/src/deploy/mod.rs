@@ -432,7 +432,7 @@ impl Deployment {
         }
     }
 
-    /// Tells the admin tool of a step which voter to add or remove. `None` if that is no controller.
+    /// Tells the admin tool of a step which voter to add or remove. It must be a controller.
     pub(crate) fn choose_voter(&self, tool: NodeId, name: &str) -> Option<()> {
         let node = *self.nodes.get(name)?;
         let (replica, address) = (

@@ -578,7 +578,25 @@ impl KafkaState {
         self.partitions[at.partition.index()].replica_mut(at.broker)
     }
 
+    /// Whether consumers may get records of a former topic with this name. A KRaft broker leads
+    /// until it learns of the deletion.
+    fn may_serve_deleted_topic(&self, key: PartitionKey) -> bool {
+        let (known, mut retired) = (self.partition(key), self.retired_replicas.iter());
+        known.deletions > 0
+            && (known.state.is_none()
+                || retired.any(|(&(broker, of), &partition)| {
+                    let replica = self.replica(ReplicaKey { broker, partition });
+                    of == key && replica.is_some_and(|it| it.role == ReplicaRole::Leading)
+                }))
+    }
+
     fn high_watermark_moved(&mut self, at: ReplicaKey, to: Offset, as_leader: bool) {
+        if as_leader && !self.retired_replicas.is_empty() {
+            // Clients know a retired partition only by its name.
+            let named = self.key_or_insert(&self.partition(at.partition).name.clone());
+            let highest = &mut self.partitions[named.index()].max_high_watermark;
+            *highest = to.max(*highest);
+        }
         let partition = &mut self.partitions[at.partition.index()];
         let replica = partition.replica_mut(at.broker);
         let was = std::mem::replace(&mut replica.high_watermark, to);
@@ -800,8 +818,10 @@ impl KafkaState {
             KafkaClientEvent::Consumed { partition, base, last, crc, records } => {
                 let (partition, base, last) = (self.key_or_insert(partition), *base, *last);
                 let crc = self.partition(partition).original_crc(base, *crc);
-                let differs_at =
-                    self.partitions[partition.index()].record_consumed(base, last, crc);
+                let differs_at = match self.may_serve_deleted_topic(partition) {
+                    true => None,
+                    false => self.partitions[partition.index()].record_consumed(base, last, crc),
+                };
                 let range = (Offset(last.0 + 1 - i64::from(*records)), Offset(last.0 + 1));
                 self.groups.consumed(client, partition, range);
                 let position = self.clients[index].consumed(partition, range, now);
