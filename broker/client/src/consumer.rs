@@ -204,7 +204,11 @@ impl Consumer {
             Some((self.partition(*partition).to_string(), position.offset))
         });
         let output = self.pipeline.as_ref().map(|pipeline| pipeline.producer.view());
-        KafkaClientView { positions: positions.collect(), ..output.unwrap_or_default() }
+        KafkaClientView {
+            positions: positions.collect(),
+            known_brokers: self.client.metadata.brokers().keys().map(|id| id.0).collect(),
+            ..output.unwrap_or_default()
+        }
     }
 
     fn partition(&self, partition: i32) -> TopicPartition {

@@ -237,6 +237,8 @@ pub struct KafkaClientView {
     pub acked: u64,
     /// Positions of a consumer.
     pub positions: SortedMap<String, Offset>,
+    /// The ids of the brokers in its metadata. Bootstrap servers have negative ones.
+    pub known_brokers: Vec<i32>,
 }
 
 impl Client {

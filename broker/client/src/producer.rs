@@ -180,6 +180,7 @@ impl Producer {
             pending_records: self.accumulator.incomplete_groups()
                 * u64::from(self.config.records_per_batch.max(1)),
             acked: self.acked,
+            known_brokers: self.client.metadata.brokers().keys().map(|id| id.0).collect(),
             ..KafkaClientView::default()
         }
     }

@@ -296,8 +296,16 @@ impl OutageTracker {
             {
                 client.operation.succeeded(now, self.current_step);
             }
-            NodeEvent::KafkaClient(KafkaClientEvent::PositionSet { .. }) => {
+            NodeEvent::KafkaClient(KafkaClientEvent::PositionSet { partition, reset, .. }) => {
                 client.operation.has_worked = true;
+                // Nor has a member that is given new partitions without records.
+                let end = state.kafka.log_end(&partition.topic, partition.partition);
+                if !reset
+                    && end.is_some_and(|end| end.0 == 0)
+                    && client.waiting_since(node, state).is_none()
+                {
+                    client.operation.succeeded(now, self.current_step);
+                }
             }
             NodeEvent::KafkaClient(KafkaClientEvent::DeliveryFailed { reason, .. }) => {
                 let known = state.kafka.client_on(node);

@@ -4,18 +4,23 @@
 //! - a partition whose in-sync replicas are all lost stays offline, unless unclean elections are
 //!   enabled;
 //! - producers with acks=all are refused while fewer replicas than `min.insync.replicas` exist;
+//! - a client that knows only lost brokers does not return to its bootstrap servers: before Kafka
+//!   4.0 never, since then after five minutes at the latest (KIP-899, KIP-1102);
 //! - a ZooKeeper server does not start on a log or snapshot with a hole, which a torn write leaves;
 //! - without a majority of the ZooKeeper servers or voters nobody is elected, and Kafka decides
 //!   nothing.
 
-use machine::{Duration, Instant, SortedSet};
+use broker::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use kafka_wire::id::BrokerId;
+use machine::{Duration, Instant, Machine, SortedSet};
 use scenario::action::{ActionKind, DiskAction};
+use scenario::client::ClientWorkload;
 use scenario::cluster_query::{ClusterQuery, KafkaQuery, NodeState};
 use scenario::plan::Plan;
 
 use super::cluster_view::ClusterView;
 use super::outages::OutageTracker;
-use crate::deploy::Deployment;
+use crate::deploy::{Deployment, NodeView};
 
 /// Everything must have worked for this time.
 const STABLE_TIME: Duration = Duration::from_secs(2);
@@ -147,7 +152,7 @@ impl RecoveryStatus {
             status.broken.push("Kafka has no controller".to_owned());
         }
         let limited_topics = status.add_partitions(view, &nodes);
-        status.add_clients(view, outages, &limited_topics);
+        status.add_clients(view, outages, &nodes, &limited_topics);
         status
     }
 
@@ -196,21 +201,46 @@ impl RecoveryStatus {
         &mut self,
         view: &ClusterView<'_>,
         outages: &OutageTracker,
+        nodes: &SortedSet<String>,
         limited_topics: &SortedSet<String>,
     ) {
         for (client, service) in outages.interrupted_now() {
             let work = view.plan.clients.iter().find(|one| one.id == client).map(|one| &one.work);
             let topic = work.and_then(|work| work.topic());
-            let offsets =
-                work.and_then(|work| work.group()).map(|_| broker::topic_names::CONSUMER_OFFSETS);
+            let offsets = work.and_then(|work| work.group()).map(|_| CONSUMER_OFFSETS);
             let written = work.into_iter().flat_map(|work| work.written_topics());
-            if written.chain(topic).chain(offsets).any(|topic| limited_topics.contains(topic)) {
+            // An open transaction holds it up until the coordinator can write the outcome.
+            let reads_committed =
+                matches!(work, Some(ClientWorkload::Consume(it)) if it.read_committed);
+            let transactions = reads_committed.then_some(TRANSACTION_STATE);
+            let mut needed = written.chain(topic).chain(offsets).chain(transactions);
+            if needed.any(|topic| limited_topics.contains(topic)) {
                 self.excused.push(format!("{service} waits for replicas that are lost"));
+            } else if knows_only_lost_brokers(client, view.deployment, nodes) {
+                self.excused.push(format!("{service} knows only brokers that are lost (KIP-899)"));
             } else {
                 self.broken.push(format!("{service} is interrupted"));
             }
         }
     }
+}
+
+fn knows_only_lost_brokers(
+    client: &str,
+    deployment: &Deployment,
+    back: &SortedSet<String>,
+) -> bool {
+    let Deployment { world, nodes, global_state, .. } = deployment;
+    let Some(NodeView::KafkaClient(view)) = world.machine(nodes[client]).map(Machine::view) else {
+        return false;
+    };
+    let is_lost = |id: &i32| {
+        global_state
+            .kafka
+            .node_of(BrokerId(*id))
+            .is_some_and(|node| !back.contains(world.name_of(node)))
+    };
+    !view.known_brokers.is_empty() && view.known_brokers.iter().all(is_lost)
 }
 
 /// Why a ZooKeeper server refuses to start, if it has lost power with a disk that tears writes.
