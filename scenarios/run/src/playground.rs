@@ -113,7 +113,7 @@ impl Playground {
         let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
         let mut run = runner::run(&plan, &self.cluster, &mut observer);
         add_cluster_errors(&mut run, &self.cluster);
-        let file = record::record(script, &run, &self.imported);
+        let file = record::record(script, &self.cluster, &run, &self.imported);
         Ok((run, file))
     }
 

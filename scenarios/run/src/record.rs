@@ -2,16 +2,25 @@
 
 use std::path::PathBuf;
 
+use cluster::Cluster;
 use reports::run::Run;
 use scenario::ScenarioFile;
+use scenario::platform::Platform;
 
 use crate::build::{Builder, toml_string};
 use crate::target_cluster::cluster_files;
 
 /// The file that repeats `run`, a run of `script`. It imports its cluster from the same files, or
 /// from `imported` if the run was on those instead.
-pub fn record(script: &ScenarioFile, run: &Run, imported: &[PathBuf]) -> String {
-    portable(script, imported).with_record(run.seed, &run.fingerprint).to_toml()
+pub fn record(script: &ScenarioFile, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> String {
+    let mut scenario = portable(script, imported);
+    if let Some(platform) = Platform::of(cluster)
+        && script.cluster_section.is_moved_to(cluster)
+    {
+        // The expectations are still those of another platform.
+        scenario.cluster.set("platform", platform.to_string());
+    }
+    scenario.with_record(run.seed, &run.fingerprint).to_toml()
 }
 
 /// The scenario as a file that names the cluster on which it runs, and that can be anywhere.

@@ -131,8 +131,10 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
         let expectations: Vec<_> = sometimes_marks.iter().map(expectation).collect();
         run.expectations.extend(expectations);
     }
-    let record =
-        args.save_plan.is_some().then(|| record::record(script, &run, args.target.files()));
+    let record = args
+        .save_plan
+        .is_some()
+        .then(|| record::record(script, cluster, &run, args.target.files()));
     FinishedRun { run, sometimes_marks, second_fingerprint, record }
 }
 
