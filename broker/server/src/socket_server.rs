@@ -320,6 +320,9 @@ impl SocketServer {
     ) {
         let Some(request) = self.complete_request(id) else { return };
         let ActiveRequest { conn, version, correlation_id, .. } = request;
+        if !self.connections.contains_key(&conn) {
+            return;
+        }
         cx.send_with(conn, |frame| {
             kafka_wire::write_response(frame, response, version, correlation_id)
         });

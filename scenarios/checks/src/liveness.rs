@@ -425,7 +425,9 @@ impl Check for ProduceResponse {
                 let Some((sent, to)) = batch.last_sent else { return false };
                 let Some(leader) = kafka.broker_by_id(to) else { return false };
                 let pair = (index, batch.partition.index(), leader.index());
-                self.healthy_pairs.has_waited(pair, sent, limit, state.now)
+                // What a broker had received before a power loss can only time out.
+                sent >= kafka.broker(leader).registered_at
+                    && self.healthy_pairs.has_waited(pair, sent, limit, state.now)
             });
             if stuck && self.overdue.has_exceeded((index, 0), Duration::ZERO, true, state.now) {
                 cx.fail(format!("{} gets no answer from a healthy leader", client.name));

@@ -102,7 +102,7 @@ pub struct PendingBatch {
     pub(super) attempts: u32,
     pub created_at: Instant,
     pub first_sent_at: Option<Instant>,
-    /// When the batch was last sent, and to which broker.
+    /// When the batch was last sent, and to which broker; `None` while it waits for a retry.
     pub last_sent: Option<(Instant, BrokerId)>,
     /// The number of batches on that broker at the time.
     pub(super) receiver_batches_before: usize,

@@ -781,6 +781,9 @@ impl KafkaState {
                 let partition = self.key_or_insert(partition);
                 self.check_refused_batch(client, partition, *batch, *reason);
                 self.clients[index].last_error = Some(*reason);
+                if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
+                    pending.last_sent = None;
+                }
             }
             KafkaClientEvent::DeliveryFailed { partition, batch, reason } => {
                 let partition = self.key_or_insert(partition);
