@@ -67,5 +67,3 @@ services:
     image: provectuslabs/kafka-ui:latest
     ports:
       - "8080:8080"
-    environment:
-      KAFKA_CLUSTERS_0_BOOTSTRAPSERVERS: kafka1:29092

@@ -24,6 +24,9 @@ const CAUSE_LOOKBACK: Duration = Duration::from_secs(1);
 /// The maximum length of an election if the connections to the old leader were closed.
 const NOTIFIED_ELECTION_MAX: Duration = Duration::from_secs(5);
 
+/// How long an admin command may go on after its obstacle has gone.
+const ADMIN_RETRY_MAX: Duration = Duration::from_secs(2);
+
 /// Why clients were interrupted, or why they were not.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum InterruptionCause {
@@ -57,6 +60,8 @@ pub enum InterruptionCause {
     AcksNotAll,
     /// A client waited for an unresponsive broker until its request timed out.
     RequestTimeout,
+    /// An admin tool, or the broker that forwarded its request, waited for an unresponsive node.
+    SilentNode,
     /// The lost nodes had to come back first.
     AwaitedReturn,
     /// This broker was restarted before its old session had expired, and refused to start.
@@ -207,6 +212,15 @@ pub fn causes_of_admin_wait(
     let expired = expired.rfind(|(when, ..)| from <= *when && *when <= to);
     let mut causes: Vec<_> =
         expired.map(|(_, owner)| Cause::SessionTimeout(owner.clone())).into_iter().collect();
+    if !measurement.activations.is_empty() {
+        // With KRaft, an election or a fencing only explains a wait that ends soon after it.
+        let is_recent = |at: &Instant| *at <= to && to <= *at + ADMIN_RETRY_MAX;
+        causes.retain(|_| expired.is_some_and(|(at, _)| is_recent(at)));
+        let was_elected = measurement.activations.iter().any(|(at, _)| is_recent(at));
+        if causes.is_empty() && !was_elected && measurement.are_losses_silent {
+            causes.push(Cause::SilentNode);
+        }
+    }
     causes.extend(quorum_cause(measurement, from, to));
     causes
 }
@@ -318,6 +332,11 @@ pub fn deciding_setting(
             let session = session_timeout_setting(owner, measurement, cluster)?;
             let effect = "a restarted broker cannot start this long, because of its old session";
             decided((session.setting, session.origin), effect)
+        }
+        Cause::SilentNode => {
+            let effect =
+                "a command that is sent or forwarded to a silent node waits for one of them";
+            decided(fact("the timeouts of connections and requests"), effect)
         }
         Cause::AwaitedReturn => None,
     }

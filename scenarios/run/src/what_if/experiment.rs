@@ -42,8 +42,7 @@ pub struct Experiment {
     pub first_loss_at: Duration,
     /// Contains at least one loss.
     pub losses: Vec<PlannedLoss>,
-    /// Whether nodes shut down by themselves.
-    pub is_polite: bool,
+    pub how: FailureMode,
     pub returns_after: Option<Duration>,
     /// The id of the step that brings the nodes back.
     pub return_step: String,
@@ -178,7 +177,7 @@ impl Experiment {
             topics,
             first_loss_at,
             losses,
-            is_polite: matches!(question.how, FailureMode::Stop | FailureMode::Restart),
+            how: question.how,
             returns_after,
             return_step,
             admin_steps,

@@ -18,6 +18,7 @@ use zookeeper::id::SessionId;
 use zookeeper::quorum::majority_of;
 
 use super::experiment::Experiment;
+use super::question::FailureMode::{Kill, Restart, Stop};
 use crate::deploy::Deployment;
 use crate::runner::SimWorldQuery;
 
@@ -62,6 +63,8 @@ pub struct Measurement {
     pub activations: Vec<(Instant, bool)>,
     /// Whether the losses left no majority of the KRaft voters, even if they came back.
     pub has_lost_majority: bool,
+    /// Whether the lost nodes neither answer nor close their connections.
+    pub are_losses_silent: bool,
     /// The size of the ISR below which nothing is committed, by topic (KAFKA-15583).
     pub isr_needed_to_commit: SortedMap<String, usize>,
     /// The negotiated session timeout of each broker, in ms.
@@ -196,12 +199,15 @@ impl<'e> MeasurementRecorder<'e> {
                 self.session_owners.insert(*session, broker.to_owned());
                 self.measurement.session_timeouts.insert(broker.to_owned(), *timeout_ms);
             }
-            BrokerEvent::Controller(ControllerEvent::SessionExpired(id)) => {
+            BrokerEvent::Controller(ControllerEvent::BrokerFenced {
+                broker: id,
+                is_expired: true,
+            }) => {
                 let owner = self.cluster.brokers.iter().find(|one| one.id() == Some(id.0));
                 self.measurement.expired_sessions.extend(owner.map(|one| (at, one.name.clone())));
             }
             BrokerEvent::Raft(RaftEvent::Transitioned { role: RaftRole::Resigned, .. }) => {
-                self.has_resigned = self.experiment.is_polite;
+                self.has_resigned = matches!(self.experiment.how, Stop | Restart);
             }
             BrokerEvent::Controller(ControllerEvent::Activated { .. }) => {
                 self.measurement.activations.push((at, std::mem::take(&mut self.has_resigned)));
@@ -247,6 +253,7 @@ impl<'e> MeasurementRecorder<'e> {
             run.violations.iter().filter(|one| one.check != "outage" && one.check != "expect");
         measurement.violations =
             failed.map(|one| (one.check.clone(), one.message.clone())).collect();
+        measurement.are_losses_silent = !matches!(experiment.how, Kill | Stop | Restart);
         measurement.outages = run.outages.clone();
         let steps = run.steps.iter();
         let steps = steps

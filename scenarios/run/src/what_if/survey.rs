@@ -422,6 +422,13 @@ fn deciding_settings(
 ) -> SortedMap<ClientWork, Vec<String>> {
     let mut settings: SortedMap<ClientWork, Vec<String>> = SortedMap::new();
     for one in &answer.interruptions {
+        // What only delays an operation is not the reason why it stops.
+        let stops = |other: &Interruption| {
+            (other.work, &other.topics, other.duration_ms) == (one.work, &one.topics, None)
+        };
+        if one.duration_ms.is_some() && answer.interruptions.iter().any(stops) {
+            continue;
+        }
         if one.topics.is_empty() || topic.is_some_and(|topic| one.topics.contains(topic)) {
             settings.entry(one.work).or_default().extend(one.decided_by.iter().cloned());
         }
