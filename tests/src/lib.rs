@@ -46,6 +46,8 @@ pub fn check_named(stem: &str) -> String {
 }
 
 /// Runs a scenario file that contains its own cluster.
+///
+/// A `seed` in the file takes precedence.
 pub fn run_scenario(path: &Path, seed: u64) -> Run {
     let name = path.display().to_string();
     let source = fs::read_to_string(path).expect("a scenario file is text");
@@ -53,7 +55,7 @@ pub fn run_scenario(path: &Path, seed: u64) -> Run {
         panic!("{name} does not parse:\n{}", scenario::render(&problems, false))
     });
     let cluster = scenario.build_cluster(None).expect("it defines its own cluster");
-    let plan = plan::make_plan(&scenario, &cluster, seed);
+    let plan = plan::make_plan(&scenario, &cluster, scenario.seed.unwrap_or(seed));
     runner::run(&plan, &cluster, &mut RunObserver::default())
 }
 

@@ -36,8 +36,8 @@ pub fn decode_request(
     Ok(DecodedRequest { version, correlation_id, client_id, body })
 }
 
-/// Decodes a Produce or Fetch request over an earlier one of the same API, whose memory and names of
-/// topics are used again. Returns its version and its correlation id. With `None`, only
+/// Decodes a Produce or Fetch request over an earlier one of the same API, whose memory and names
+/// of topics are used again. Returns its version and its correlation id. With `None`, only
 /// [`decode_request`] can tell what the frame is.
 pub fn read_request(
     frame: &Bytes,
@@ -113,7 +113,7 @@ pub fn write_request(
     client_id: &str,
 ) {
     let api = body.api();
-    frame.reserve(MESSAGE_OVERHEAD + body.records_len());
+    allocate_if_new(frame, body);
     put_numbers! { frame; 0_i32, api.key(), version, correlation_id }
     if has_client_id(api, version) {
         let length = i16::try_from(client_id.len()).expect("client ids are short");
@@ -139,7 +139,7 @@ pub fn encode_response(body: &Response, version: i16, correlation_id: i32) -> By
 
 /// [`encode_response`] into an empty buffer.
 pub fn write_response(frame: &mut Vec<u8>, body: &Response, version: i16, correlation_id: i32) {
-    frame.reserve(MESSAGE_OVERHEAD + body.records_len());
+    allocate_if_new(frame, body);
     frame.put_i32(0);
     frame.put_i32(correlation_id);
     if has_response_header_tags(body.api(), version) {
@@ -164,6 +164,13 @@ fn has_response_header_tags(api: Api, version: i16) -> bool {
 
 /// Enough for most messages, not counting the records.
 const MESSAGE_OVERHEAD: usize = 240;
+
+#[inline(always)]
+fn allocate_if_new(frame: &mut Vec<u8>, body: &impl Body) {
+    if frame.capacity() == 0 {
+        frame.reserve(MESSAGE_OVERHEAD + body.records_len());
+    }
+}
 
 pub(crate) fn finish_frame(mut frame: Vec<u8>) -> Bytes {
     set_length_prefix(&mut frame);

@@ -344,6 +344,7 @@ macro_rules! own_messages {
                 Ok(message)
             }
 
+            #[inline(always)]
             fn encode(&self, frame: &mut Vec<u8>, version: i16) -> Result<(), Malformed> {
                 self.write(frame, version);
                 Ok(())

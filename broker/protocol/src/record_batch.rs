@@ -99,7 +99,7 @@ impl RecordBatchHeader {
         self.is_valid_with(batch, crc32c::crc32c)
     }
 
-    /// The same with [`machine::Context::crc32c`], which is faster for batches that are on their way.
+    /// The same with [`machine::Context::crc32c`], which is faster for batches on their way.
     #[inline]
     pub fn is_valid_with(&self, batch: &[u8], crc32c: impl FnOnce(&[u8]) -> u32) -> bool {
         self.size == batch.len() && self.crc == crc32c(&batch[ATTRIBUTES_OFFSET..])

@@ -358,9 +358,9 @@ fn in_parallel<T>(items: impl Iterator<Item = T> + Send, work: impl Fn(T) + Sync
 fn scripted(defect: &Defect) -> Vec<String> {
     let uses = |path: &std::path::PathBuf| {
         let text = fs::read_to_string(path).unwrap_or_default();
-        let Defect { key, word, .. } = defect;
+        let Defect { table, key, word, .. } = defect;
         match key == INJECTED {
-            true => text.contains(&format!("\"{word}\"")),
+            true => text.contains(table) && text.contains(&format!("\"{word}\"")),
             false => text.contains(&format!("{key} = \"{word}\"")),
         }
     };

@@ -8,16 +8,18 @@ use kafka_wire::record_batch::{RECORD_BATCH_OVERHEAD, RecordBatchHeader, visit_r
 /// Skips a record, and returns its timestamp delta and its offset delta; `None` if it is malformed.
 #[inline(always)]
 fn read_deltas(records: &mut &[u8]) -> Option<(i64, i64)> {
-    let length = usize::try_from(read_varint(records)?).ok()?;
-    // The first byte contains the attributes.
-    let record = records.split_off(..length)?;
-    if let [_, time, offset, ..] = *record
+    // Most records are shorter than 8 kB, and both deltas are small and not negative.
+    if let [low @ 0x80.., high @ 1..0x80, _, time, offset, ..] = **records
         && (time | offset) & 0x81 == 0
+        && low & 1 == 0
     {
-        // Both are small, and not negative.
+        let length = usize::from(high) << 6 | usize::from(low & 0x7f) >> 1;
+        *records = records.get(2 + length..)?;
         return Some((i64::from(time >> 1), i64::from(offset >> 1)));
     }
-    let mut record = record.get(1..)?;
+    let length = usize::try_from(read_varint(records)?).ok()?;
+    // The first byte contains the attributes.
+    let mut record = records.split_off(..length)?.get(1..)?;
     Some((read_varint(&mut record)?, read_varint(&mut record)?))
 }
 

@@ -12,7 +12,7 @@ use super::isr::{FollowerState, LeaderState};
 pub(super) fn committed_offset(
     leader: &LeaderState,
     log_end: Offset,
-    now: WallTime,
+    now: impl Fn() -> WallTime,
     max_lag: Duration,
     is_eligible: impl Fn(&FollowerState) -> bool,
 ) -> Offset {
@@ -20,7 +20,7 @@ pub(super) fn committed_offset(
     for follower in &leader.followers {
         if follower.log_end_offset < committed
             && (leader.is_in_maximal_isr(follower.id)
-                || !follower.exceeds_max_lag(now, max_lag) && is_eligible(follower))
+                || !follower.exceeds_max_lag(now(), max_lag) && is_eligible(follower))
         {
             committed = follower.log_end_offset;
         }

@@ -480,7 +480,7 @@ impl Partition {
             false => committed_offset(
                 leader,
                 log_end,
-                cx.wall_time(),
+                || cx.wall_time(),
                 self.config.replica_lag_max,
                 |it| self.is_isr_eligible(it, metadata),
             ),

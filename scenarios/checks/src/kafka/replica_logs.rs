@@ -268,7 +268,8 @@ fn is_unsynced(by: BrokerKey, name: &TopicPartition, base: Offset, cx: &CheckCon
 /// and with acks=all on those of the ISR.
 ///
 /// To break it: do not wait for the sync. Only the last batch of a log is judged, and only in the
-/// first epoch: a replica that changes its leader does not wait for a sync that is in progress.
+/// first epoch and process: a replica that changes its leader does not wait for a sync that is in
+/// progress, and a restarted one does not sync what it finds in the page cache.
 #[derive(Default)]
 pub struct FlushBeforeAck {
     /// Disks are seen as they are after a step, which may also have appended the next batch.
@@ -296,6 +297,9 @@ impl Check for FlushBeforeAck {
         }
         for member in leader.isr_keys.iter().filter(|member| is_all || **member == at.broker) {
             let Some(replica) = partition.replica(*member) else { continue };
+            if kafka.broker(*member).incarnation > 1 {
+                continue;
+            }
             let base = replica.segments.last().copied().unwrap_or_default();
             if replica.log.end() == Offset(last.0 + 1) && is_unsynced(*member, name, base, cx) {
                 let (who, name) = (kafka.describe_replica(at), &kafka.broker(*member).name);

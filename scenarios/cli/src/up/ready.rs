@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::{Response, error};
 use machine::SortedMap;
@@ -116,7 +117,7 @@ impl Expected {
                 .map_err(|_| format!("{server} accepts no sessions"))?;
         }
         let (mut controller, mut first_leaders) = (None, None);
-        for broker in &self.brokers {
+        for (id, broker) in (1..).zip(&self.brokers) {
             let metadata = metadata(*broker).ok_or_else(|| format!("{broker} does not answer"))?;
             // The registrations of an earlier process may have other ports.
             let is_known = |address: &&SocketAddr| {
@@ -135,6 +136,9 @@ impl Expected {
                 if topic.partitions.iter().any(|partition| partition.leader_id.0 < 0) {
                     return Err(format!("{name} has partitions without leaders"));
                 }
+            }
+            if !serves_its_partitions(id, *broker, &metadata) {
+                return Err(format!("{broker} does not lead its partitions yet"));
             }
             // Each broker learns of changes at its own time.
             let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
@@ -203,4 +207,28 @@ impl Expected {
         }
         Ok(())
     }
+}
+
+/// A broker names itself as a leader a moment before it acts as one.
+fn serves_its_partitions(id: i32, broker: SocketAddr, metadata: &m::MetadataResponse) -> bool {
+    const EARLIEST: i64 = -2;
+    let topics = metadata.topics.iter().map(|topic| {
+        let own = topic.partitions.iter().filter(|one| one.leader_id.0 == id).map(|one| {
+            ListOffsetsPartition::default()
+                .with_partition_index(one.partition_index)
+                .with_timestamp(EARLIEST)
+        });
+        ListOffsetsTopic::default()
+            .with_name(topic.name.clone().unwrap_or_default())
+            .with_partitions(own.collect())
+    });
+    let request = m::ListOffsetsRequest::default()
+        .with_replica_id(m::BrokerId(-1))
+        .with_topics(topics.collect());
+    let Ok(Response::ListOffsets(answer)) = ask(broker, request, 1) else { return false };
+    answer
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .all(|one| one.error_code == error::NONE)
 }

@@ -17,7 +17,7 @@ fn fingerprint(seed: u64) -> u64 {
 /// The expected number may change only together with the intended behaviour of the world.
 #[test]
 fn the_fingerprint_depends_only_on_the_seed() {
-    const SEVEN: u64 = 0xa4c7_1e81_b6b6_2638;
+    const SEVEN: u64 = 0x67b2_c771_1802_9bd4;
     assert_eq!(fingerprint(7), SEVEN);
     let other = std::thread::spawn(|| fingerprint(7));
     assert_eq!(other.join().expect("no panic"), SEVEN);

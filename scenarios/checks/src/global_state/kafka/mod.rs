@@ -346,6 +346,7 @@ impl KafkaState {
         self.changes.clear();
     }
 
+    #[inline(always)]
     pub(super) fn on_broker_event(&mut self, node: NodeId, event: &BrokerEvent) {
         let NodeRole::Broker(by) = self.role_of(node) else { return };
         let now = self.now;
