@@ -249,3 +249,43 @@ fn unsupported_requests_are_errors_of_their_own() {
     assert!(matches!(head(0, 3), Err(RequestError::Malformed(_))));
     assert!(head(18, 0).is_ok());
 }
+
+proptest::proptest! {
+    #[test]
+    fn nothing_remains_of_a_message_that_another_is_read_over(
+        messages in proptest::collection::vec(
+            (4..=12_i16, proptest::collection::vec(("a{1,9}[ab]a{0,9}", 0..3_i64), 0..3)),
+            1..6,
+        ),
+    ) {
+        let supported = ApiVersionRanges::for_preset(Preset::V3_9);
+        let (mut request, mut response) = (FetchRequest::default().into(), Response::default());
+        for (version, partitions) in messages {
+            let (mut asked, mut answered) = (FetchRequest::default(), FetchResponse::default());
+            for (name, number) in partitions {
+                let (topic, offset) = (m::TopicName(name.into()), Offset(number));
+                asked.forgotten_topics.push((topic.clone(), vec![1]));
+                asked.partitions.push(FetchPartition {
+                    topic: topic.clone(),
+                    log_start_offset: offset,
+                    topic_id: crate::id::Uuid(number as u128),
+                    ..FetchPartition::default()
+                });
+                answered.partitions.push(PartitionData {
+                    topic,
+                    aborted_transactions: (number == 1).then(|| [(7, offset)].into()),
+                    diverging_epoch: (number == 2).then(|| (LeaderEpoch(1), offset).into()),
+                    records: vec![1; number as usize].into(),
+                    ..PartitionData::default()
+                });
+            }
+            let frame = encode_request(asked, version);
+            assert_eq!(crate::read_request(&frame, &supported, &mut request), Some((version, 7)));
+            let fresh = crate::decode_request(frame, &supported).expect("it is valid");
+            assert_eq!(request, fresh.body);
+            let frame = encode_response(answered, version);
+            crate::read_response(&frame, Api::Fetch, version, &mut response).expect("it is valid");
+            assert_eq!(Ok(&response), crate::decode_response(frame, Api::Fetch, version).as_ref());
+        }
+    }
+}

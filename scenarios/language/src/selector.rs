@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! selector = some { "," some }                      A, B      both
-//! some     = [ ("any" N | "all") "of" ] these       any 2 of zk-*   a choice that the seed makes
+//! some     = [ (["any"] N | "all") "of" ] these     any 2 of zk-*   a choice that the seed makes
 //! these    = one { "-" one }                        A - B     those of A that are not in B
 //! one      = name | pattern | clients | brokers
 //!          | zk.servers | zk.leader | zk.followers | zk.looking | zk.serving
@@ -272,7 +272,9 @@ fn parse_choice(lexer: &mut Lexer<'_>) -> Parse<Selector> {
     let is_choice = second == "of" || second.starts_with(|letter: char| letter.is_ascii_digit());
     if is_choice && lexer.take_if("all") {
         lexer.expect("of", CODE)?;
-    } else if is_choice && lexer.take_if("any") {
+    } else if is_choice
+        && (lexer.take_if("any") || second == "of" && lexer.peek().parse::<u32>().is_ok())
+    {
         let count = match lexer.peek() {
             "of" => 1,
             number => {

@@ -35,7 +35,7 @@ struct LessonFile {
     title: Text,
     minutes: u32,
     question: Text,
-    claims: Vec<Claim>,
+    claims: Vec<LessonClaim>,
     reason: Reason,
     switch: Option<Switch>,
     own_cluster: Option<OwnCluster>,
@@ -46,18 +46,18 @@ struct LessonFile {
 
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-struct Claim {
+struct LessonClaim {
     text: Text,
     variant: Option<String>,
     at: String,
-    observe: Observation,
+    observe: ClaimedFact,
     #[serde(skip_serializing)]
     expected: bool,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum Observation {
+enum ClaimedFact {
     /// This operation of a client succeeds: `produce(shop)`.
     Works(String),
     /// This condition of the scenario language is true.
@@ -83,7 +83,7 @@ struct Switch {
     explanation: Text,
     #[serde(skip_serializing)]
     change: toml::Table,
-    claim: Claim,
+    claim: LessonClaim,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -95,7 +95,7 @@ struct OwnCluster {
 
 impl LessonFile {
     /// The claims of the question, then that of the switch without and with its change.
-    fn all_claims(&self) -> impl Iterator<Item = (&Claim, Option<&toml::Table>)> {
+    fn all_claims(&self) -> impl Iterator<Item = (&LessonClaim, Option<&toml::Table>)> {
         let switch = self.switch.iter();
         let switch = switch.flat_map(|one| [(&one.claim, None), (&one.claim, Some(&one.change))]);
         self.claims.iter().map(|claim| (claim, None)).chain(switch)
@@ -216,7 +216,7 @@ impl Lesson {
     }
 }
 
-impl Claim {
+impl LessonClaim {
     /// Returns its time, if the scenario has that time and what is observed.
     fn validate(&self, script: &ScenarioFile) -> Result<Instant, String> {
         let at = what_if::parse_duration(&self.at)?;
@@ -225,10 +225,10 @@ impl Claim {
             clients.map(|one| format!("{}({})", one.work.keyword(), one.id.value)).collect();
         match &self.observe {
             _ if at > script.duration.value => Err(format!("{at} is after the end of the run")),
-            Observation::Works(operation) if !operations.contains(operation) => {
+            ClaimedFact::Works(operation) if !operations.contains(operation) => {
                 Err(format!("no client does `{operation}`; there are: {}", operations.join(", ")))
             }
-            Observation::Check(id) if checks::all_checks().iter().all(|check| check.id != id) => {
+            ClaimedFact::Check(id) if checks::all_checks().iter().all(|check| check.id != id) => {
                 Err(format!("there is no check `{id}`"))
             }
             _ => Ok(Instant::ZERO + at),
@@ -236,7 +236,7 @@ impl Claim {
     }
 
     fn condition(&self, on: &Playground, seed: u64) -> Result<Option<Condition>, ScenarioError> {
-        let Observation::Condition(words) = &self.observe else { return Ok(None) };
+        let ClaimedFact::Condition(words) = &self.observe else { return Ok(None) };
         let script = on.script.with_condition(words, &on.cluster)?;
         let mut expectations = plan::make_plan(&script, &on.cluster, seed).expectations;
         Ok(expectations.finally.pop().map(|stated| stated.condition))
@@ -246,14 +246,14 @@ impl Claim {
     fn decide(&self, run: &Run, outcome: &mut Outcome) -> Result<(), ScenarioError> {
         let story = run.story.as_deref().expect("it was recorded");
         match &self.observe {
-            Observation::Condition(_) => {}
-            Observation::Works(operation) => {
+            ClaimedFact::Condition(_) => {}
+            ClaimedFact::Works(operation) => {
                 let client = story.clients.iter().find(|client| client.operation == *operation);
                 let done = |at| client.map(|client| client.done.at(&story.samples, at));
                 let before = outcome.at.saturating_sub(WORKS_WITHIN.as_micros());
                 outcome.holds = done(outcome.at) > done(before);
             }
-            Observation::Check(id) => {
+            ClaimedFact::Check(id) => {
                 let failure =
                     run.violations.iter().find(|it| it.check == *id && it.at <= outcome.at);
                 outcome.holds = failure.is_none();

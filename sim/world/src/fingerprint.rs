@@ -224,3 +224,25 @@ impl Fingerprint {
         values.into_iter().for_each(|value| self.number(value));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Fingerprint;
+
+    #[test]
+    fn every_byte_counts_in_a_message_with_a_known_batch() {
+        let of = |message: &[u8], verified: &[u8]| {
+            let mut fingerprint = Fingerprint::default();
+            fingerprint.crc32c(&verified[40..640]);
+            fingerprint.payload(1, message);
+            fingerprint.value()
+        };
+        let message = [&[7; 640][..], &[0; 3]].concat();
+        for place in 0..message.len() {
+            let mut other = message.clone();
+            other[place] ^= 1;
+            assert_ne!(of(&other, &message), of(&message, &message));
+            assert_ne!(of(&other, &other), of(&message, &message));
+        }
+    }
+}

@@ -40,8 +40,6 @@ impl NodeContext<'_> {
     fn show(&mut self, output: impl FnOnce() -> Output) {
         if self.state.records_io {
             self.state.outputs.push(output());
-        } else if !self.state.outputs.is_empty() {
-            self.state.outputs.clear();
         }
     }
 

@@ -46,7 +46,7 @@ impl<M: Machine> World<M> {
         Self { state, machines: Vec::new(), factories: Vec::new(), step }
     }
 
-    /// From now on, steps show neither inputs nor outputs, except an exit that was the last output.
+    /// From now on, steps show neither inputs nor outputs, except an exit.
     /// The fingerprint still includes them.
     pub fn record_only_exits(&mut self) {
         self.state.records_io = false;

@@ -28,7 +28,7 @@ pub(crate) struct WorldState {
     pub(crate) messages: Arena,
     /// The outputs of the current step so far.
     pub(crate) outputs: Vec<Output>,
-    /// Whether steps show inputs and outputs; if not, only an exit that was the last output.
+    /// Whether steps show inputs and outputs; if not, only an exit.
     pub(crate) records_io: bool,
 }
 

@@ -40,7 +40,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The number of seeds with which each defect is tried alone.
 const SINGLE_SEEDS: u64 = 5;
 /// The number of seeds for defects that the default clients do not reach.
-const OWN_CLIENT_SEEDS: u64 = 200;
+const OWN_CLIENT_SEEDS: u64 = 2_000;
+/// The number of seeds for defects that cannot share runs.
+const UNSHARED_SEEDS: u64 = 200;
 /// Enough for the deepest call stack of an unoptimised build.
 const STACK_SIZE: usize = 16 << 20;
 const RECOVERY: &str = "recovery";
@@ -302,7 +304,7 @@ fn search(
         {
             // It fails other checks so often that it would hide the defects that share its runs.
             disruptive.lock().expect("no worker panics with it").push(*defect);
-            add((SINGLE_SEEDS..=OWN_CLIENT_SEEDS).find_map(alone).unwrap_or_default());
+            add((SINGLE_SEEDS..=UNSHARED_SEEDS).find_map(alone).unwrap_or_default());
         }
     });
     let disruptive = disruptive.into_inner().expect("all workers are done");

@@ -163,7 +163,7 @@ impl BrokerInfo {
 
     pub fn from_json(json: &[u8]) -> Option<Self> {
         #[derive(Deserialize)]
-        struct Fields {
+        struct ZnodeJson {
             endpoints: Vec<String>,
             #[serde(default)]
             listener_security_protocol_map: SortedMap<String, String>,
@@ -171,7 +171,7 @@ impl BrokerInfo {
             timestamp: String,
             rack: Option<String>,
         }
-        let fields: Fields = parse(json)?;
+        let fields: ZnodeJson = parse(json)?;
         let endpoints = fields.endpoints.iter().map(|text| Endpoint::parse(text));
         Some(Self {
             endpoints: endpoints.collect::<Option<_>>()?,
@@ -244,29 +244,30 @@ pub fn reassigning_topic_json(
 
 pub fn topic_from_json(json: &[u8]) -> Option<SortedMap<i32, Vec<BrokerId>>> {
     #[derive(Deserialize)]
-    struct Fields {
+    struct ZnodeJson {
         partitions: SortedMap<i32, Vec<BrokerId>>,
     }
-    parse(json).map(|Fields { partitions }| partitions)
+    parse(json).map(|ZnodeJson { partitions }| partitions)
 }
 
 /// `ZERO` if the topic has no id.
 pub fn topic_id_from_json(json: &[u8]) -> Uuid {
     #[derive(Deserialize)]
-    struct Fields {
+    struct ZnodeJson {
         topic_id: Uuid,
     }
-    parse(json).map_or(Uuid::ZERO, |Fields { topic_id }| topic_id)
+    parse(json).map_or(Uuid::ZERO, |ZnodeJson { topic_id }| topic_id)
 }
 
 pub fn reassignments_from_json(json: &[u8]) -> Reassignments {
     #[derive(Default, Deserialize)]
     #[serde(default)]
-    struct Fields {
+    struct ZnodeJson {
         adding_replicas: SortedMap<i32, Vec<BrokerId>>,
         removing_replicas: SortedMap<i32, Vec<BrokerId>>,
     }
-    let (fields, mut ongoing) = (parse::<Fields>(json).unwrap_or_default(), Reassignments::new());
+    let (fields, mut ongoing) =
+        (parse::<ZnodeJson>(json).unwrap_or_default(), Reassignments::new());
     for (partition, adding) in fields.adding_replicas {
         ongoing.entry(partition).or_default().adding = adding;
     }
@@ -283,10 +284,10 @@ pub fn controller_json(id: BrokerId, timestamp: i64) -> Vec<u8> {
 
 pub fn controller_from_json(json: &[u8]) -> Option<BrokerId> {
     #[derive(Deserialize)]
-    struct Fields {
+    struct ZnodeJson {
         brokerid: BrokerId,
     }
-    parse(json).map(|Fields { brokerid }| brokerid)
+    parse(json).map(|ZnodeJson { brokerid }| brokerid)
 }
 
 pub fn parse_controller_epoch(text: &[u8]) -> Option<ControllerEpoch> {
@@ -302,10 +303,10 @@ pub fn config_json(config: &SortedMap<String, String>) -> Vec<u8> {
 
 pub fn config_from_json(json: &[u8]) -> Option<SortedMap<String, String>> {
     #[derive(Deserialize)]
-    struct Fields {
+    struct ZnodeJson {
         config: SortedMap<String, String>,
     }
-    parse(json).map(|Fields { config }| config)
+    parse(json).map(|ZnodeJson { config }| config)
 }
 
 /// A `config_change_N`: `{"version":2,"entity_path":"topics/first-test"}`
@@ -317,10 +318,10 @@ pub fn config_change_json(topic: &str) -> Vec<u8> {
 /// The topic in a `config_change_N`; `None` if it is about brokers, clients or users.
 pub fn config_change_from_json(json: &[u8]) -> Option<String> {
     #[derive(Deserialize)]
-    struct Fields {
+    struct ZnodeJson {
         entity_path: String,
     }
-    let Fields { entity_path } = parse(json)?;
+    let ZnodeJson { entity_path } = parse(json)?;
     entity_path.strip_prefix("topics/").map(str::to_owned)
 }
 
@@ -340,10 +341,10 @@ pub fn partitions_from_json(json: &[u8]) -> Option<Vec<TopicPartition>> {
         partition: i32,
     }
     #[derive(Deserialize)]
-    struct Fields {
+    struct ZnodeJson {
         partitions: Vec<Partition>,
     }
-    let Fields { partitions } = parse(json)?;
+    let ZnodeJson { partitions } = parse(json)?;
     let partitions = partitions.into_iter();
     Some(partitions.map(|one| TopicPartition::new(one.topic, one.partition)).collect())
 }
@@ -355,10 +356,10 @@ pub fn cluster_id_json(id: &str) -> Vec<u8> {
 
 pub fn cluster_id_from_json(json: &[u8]) -> Option<String> {
     #[derive(Deserialize)]
-    struct Fields {
+    struct ZnodeJson {
         id: String,
     }
-    parse(json).map(|Fields { id }| id)
+    parse(json).map(|ZnodeJson { id }| id)
 }
 
 /// A cluster id of 16 random bytes, as 22 characters of URL-safe base64.
@@ -392,10 +393,10 @@ pub fn producer_id_block_json(broker: BrokerId, start: i64) -> Vec<u8> {
 /// The start of the block after the latest one.
 pub fn next_producer_id_block_start(json: &[u8]) -> Option<i64> {
     #[derive(Deserialize)]
-    struct Fields {
+    struct ZnodeJson {
         block_end: String,
     }
-    let Fields { block_end } = parse(json)?;
+    let ZnodeJson { block_end } = parse(json)?;
     block_end.parse::<i64>().ok()?.checked_add(1)
 }
 

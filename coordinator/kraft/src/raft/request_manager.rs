@@ -29,7 +29,7 @@ pub struct InboundResponse {
     pub body: Option<FlexibleReader>,
 }
 
-struct Destination {
+struct PeerConnection {
     address: Arc<str>,
     socket: Option<RaftSocket>,
     /// The request whose response still matters.
@@ -49,7 +49,7 @@ struct RaftSocket {
     in_flight: VecDeque<(QuorumRequestHeader, Instant)>,
 }
 
-impl Destination {
+impl PeerConnection {
     fn ready_at(&self) -> Instant {
         self.retry_at.max(self.reconnect_at)
     }
@@ -64,7 +64,7 @@ pub struct RequestManager {
     config: Arc<RaftConfig>,
     client_id: String,
     bootstrap_servers: Vec<Arc<str>>,
-    destinations: Vec<Destination>,
+    destinations: Vec<PeerConnection>,
     last_correlation_id: i32,
     /// Responses that the Raft thread has not seen yet.
     responses: VecDeque<InboundResponse>,
@@ -92,11 +92,11 @@ impl RequestManager {
         self.destinations.iter().position(|to| to.socket.as_ref().is_some_and(|it| it.conn == conn))
     }
 
-    fn destination(&mut self, address: &Arc<str>) -> &mut Destination {
+    fn destination(&mut self, address: &Arc<str>) -> &mut PeerConnection {
         let known = self.destinations.iter().position(|to| to.address == *address);
         let index = known.unwrap_or(self.destinations.len());
         if known.is_none() {
-            self.destinations.push(Destination {
+            self.destinations.push(PeerConnection {
                 address: address.clone(),
                 socket: None,
                 expected: None,

@@ -192,6 +192,8 @@ fn recovery_error(opened: &OpenedReplica) -> Option<String> {
 #[derive(Default)]
 pub struct Checkpoints {
     last: SortedMap<(BrokerKey, CheckpointKind), CheckedCheckpoint>,
+    /// Disks are seen as they are after a step, which may go on to truncate the segment.
+    suspected: Vec<(BrokerKey, Instant, String)>,
 }
 
 #[derive(Default)]
@@ -202,6 +204,9 @@ struct CheckedCheckpoint {
 
 impl Check for Checkpoints {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::Truncated { at, .. } = change {
+            self.suspected.retain(|(by, time, _)| (*by, *time) != (at.broker, cx.state.now));
+        }
         let StateChange::CheckpointWritten { by, kind, offsets } = change else { return };
         let kafka = &cx.state.kafka;
         let topology_version = kafka.topology_version();
@@ -232,9 +237,14 @@ impl Check for Checkpoints {
                     "{who} writes {what} {offset} for {name}, but it is at most {limit}"
                 ));
             } else if *kind == CheckpointKind::RecoveryPoint {
-                cx.fail(unsynced_segment(*by, name, *offset, replica, cx));
+                let message = unsynced_segment(*by, name, *offset, replica, cx);
+                self.suspected.extend(message.map(|message| (*by, cx.state.now, message)));
             }
         }
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        self.suspected.drain(..).for_each(|(.., message)| cx.fail(message));
     }
 }
 
@@ -301,7 +311,10 @@ impl Check for FlushBeforeAck {
                 continue;
             }
             let base = replica.segments.last().copied().unwrap_or_default();
-            if replica.log.end() == Offset(last.0 + 1) && is_unsynced(*member, name, base, cx) {
+            if base <= last
+                && replica.log.end() == Offset(last.0 + 1)
+                && is_unsynced(*member, name, base, cx)
+            {
                 let (who, name) = (kafka.describe_replica(at), &kafka.broker(*member).name);
                 let message = format!("{who} acknowledges {last} before {name} has synced it");
                 self.suspected.push((ReplicaKey { broker: *member, ..at }, cx.state.now, message));

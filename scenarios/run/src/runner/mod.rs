@@ -228,7 +228,7 @@ impl<'w> Runner<'w> {
         let world = &mut self.deployment.world;
         let Some(step) = world.step_until(limit) else { return false };
         let (node, at, panicked) = (step.node, step.at, step.panicked.clone());
-        let exited = matches!(step.outputs.last(), Some(Output::Exited { .. }));
+        let exited = step.outputs.iter().any(|output| matches!(output, Output::Exited { .. }));
         let is_quiet = step.events.is_empty() && panicked.is_none();
         self.log.timeline.add_step(node.0, step.cause);
         if let Some(trace) = &mut self.trace {

@@ -73,7 +73,7 @@ struct Transition {
 struct Reply(RequestId, Response);
 
 /// The partition of a transactional id and its next state, `None` if it stays; or an error code.
-type Decision = Result<(i32, Option<TransactionMetadata>), i16>;
+type TxnTransition = Result<(i32, Option<TransactionMetadata>), i16>;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum PeriodicTask {
@@ -472,7 +472,7 @@ impl TransactionCoordinator {
         (producer_id, epoch): (m::ProducerId, i16),
         metadata: &MetadataCache,
         prepare: impl FnOnce(&TransactionMetadata) -> Result<Option<TransactionMetadata>, i16>,
-    ) -> Decision {
+    ) -> TxnTransition {
         let (partition, owned) = self.find(id, metadata)?;
         let known = owned.transactions.get(id).filter(|it| it.producer.id == producer_id.0);
         let known = known.ok_or(error::INVALID_PRODUCER_ID_MAPPING)?;
@@ -487,7 +487,13 @@ impl TransactionCoordinator {
         Ok((partition, prepare(known)?))
     }
 
-    fn carry_out(&mut self, id: &str, decision: Decision, reply: Reply, cx: &BrokerContext<'_>) {
+    fn carry_out(
+        &mut self,
+        id: &str,
+        decision: TxnTransition,
+        reply: Reply,
+        cx: &BrokerContext<'_>,
+    ) {
         match decision {
             Err(code) => self.respond(reply, code),
             Ok((_, None)) => self.respond(reply, error::NONE),

@@ -32,13 +32,13 @@ struct PendingMarkers {
     producer: ProducerIdAndEpoch,
     marker: EndTransactionMarker,
     /// Those that do not have the marker yet.
-    partitions: SortedMap<TopicPartition, Delivery>,
+    partitions: SortedMap<TopicPartition, MarkerDelivery>,
     /// When they are reported as written, at the earliest.
     complete_at: Instant,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Delivery {
+enum MarkerDelivery {
     Due(Instant),
     InFlight(BrokerId),
 }
@@ -67,7 +67,8 @@ impl TransactionMarkerChannelManager {
         now: Instant,
     ) {
         let complete_at = if partitions.is_empty() { now + BACKOFF } else { now };
-        let partitions = partitions.iter().map(|it| (it.clone(), Delivery::Due(now))).collect();
+        let partitions =
+            partitions.iter().map(|it| (it.clone(), MarkerDelivery::Due(now))).collect();
         self.pending.insert(id, PendingMarkers { producer, marker, partitions, complete_at });
     }
 
@@ -79,14 +80,14 @@ impl TransactionMarkerChannelManager {
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         let mut responses = Vec::new();
         self.channels.handle(input, cx, &mut responses);
-        let retry = Delivery::Due(cx.now() + BACKOFF);
+        let retry = MarkerDelivery::Due(cx.now() + BACKOFF);
         for (broker, _, response) in responses {
             let Response::WriteTxnMarkers(response) = response else { continue };
             self.pending.retain(|_, pending| pending.handle_response(broker, &response, retry));
         }
         // What is left has failed with its connection. The broker may return at another address.
         for delivery in self.pending.values_mut().flat_map(|it| it.partitions.values_mut()) {
-            if let Delivery::InFlight(broker) = *delivery
+            if let MarkerDelivery::InFlight(broker) = *delivery
                 && self.channels.queued(broker).unwrap_or(0) == 0
             {
                 *delivery = retry;
@@ -108,14 +109,14 @@ impl TransactionMarkerChannelManager {
                     return !metadata.topics.contains_key(TRANSACTION_STATE);
                 };
                 let (leader, queued) = (partition.leader, self.channels.queued(partition.leader));
-                if matches!(*delivery, Delivery::Due(at) if at <= now)
+                if matches!(*delivery, MarkerDelivery::Due(at) if at <= now)
                     && queued.unwrap_or(0) == 0
                     && let Some(address) = metadata.broker_address(leader, &self.listener)
                 {
                     if queued.is_none() {
                         self.channels.add_broker(leader, address);
                     }
-                    *delivery = Delivery::InFlight(leader);
+                    *delivery = MarkerDelivery::InFlight(leader);
                     let topic = WritableTxnMarkerTopic::default()
                         .with_name(m::TopicName(name.topic.to_string().into()))
                         .with_partition_indexes(vec![name.partition]);
@@ -157,13 +158,13 @@ impl PendingMarkers {
         &mut self,
         broker: BrokerId,
         response: &m::WriteTxnMarkersResponse,
-        retry: Delivery,
+        retry: MarkerDelivery,
     ) -> bool {
         let results = response.markers.iter().filter(|it| it.producer_id.0 == self.producer.id);
         for topic in results.flat_map(|it| &it.topics) {
             for result in &topic.partitions {
                 let name = TopicPartition::new(&*topic.name.0, result.partition_index);
-                if self.partitions.get(&name) != Some(&Delivery::InFlight(broker)) {
+                if self.partitions.get(&name) != Some(&MarkerDelivery::InFlight(broker)) {
                     continue;
                 }
                 match result.error_code {
