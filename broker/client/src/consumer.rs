@@ -355,7 +355,8 @@ impl Consumer {
         assignment: Vec<(i32, Option<CommittedOffset>)>,
         cx: &mut Cx<'_>,
     ) {
-        for (partition, assigned) in std::mem::take(&mut self.assigned) {
+        let previous = std::mem::take(&mut self.assigned);
+        for (&partition, assigned) in &previous {
             let broker = assigned.session_broker;
             if let Some(session) = broker.and_then(|broker| self.sessions.get_mut(&broker)) {
                 session.remove(partition);
@@ -370,7 +371,10 @@ impl Consumer {
             cx.emit(KafkaClientEvent::PartitionsAssigned { group, generation, partitions });
         }
         for (partition, committed) in assignment {
-            self.assigned.insert(partition, AssignedPartition::NEW);
+            // The next fetch that succeeds must still end the failure, even without records.
+            let has_failed = previous.get(&partition).is_some_and(|it| it.has_failed);
+            self.assigned
+                .insert(partition, AssignedPartition { has_failed, ..AssignedPartition::NEW });
             match committed {
                 Some((offset, epoch)) => {
                     self.set_position(partition, offset, epoch, Some(false), cx);

@@ -9,7 +9,7 @@ use kafka_wire::record_batch::{RECORD_BATCH_OVERHEAD, RecordBatchHeader, visit_r
 #[inline(always)]
 fn read_deltas(records: &mut &[u8]) -> Option<(i64, i64)> {
     // Most records are shorter than 8 kB, and both deltas are small and not negative.
-    if let [low @ 0x80.., high @ 1..0x80, _, time, offset, ..] = **records
+    if let [low @ 0x80..=0xff, high @ 1..0x80, _, time, offset, ..] = **records
         && (time | offset) & 0x81 == 0
         && low & 1 == 0
     {
