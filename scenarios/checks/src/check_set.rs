@@ -221,10 +221,8 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .kafka(affects_replica_lag, ReplicaLag::default()),
         rule("ST-1", "A recovered log has everything that was flushed.")
             .kafka(|it| matches!(it, ReplicaOpened(..)), LogRecovery),
-        rule("ST-2", "Checkpoints are never ahead of the log.").kafka(
-            |it| matches!(it, CheckpointWritten { .. } | Truncated { .. }),
-            Checkpoints::default(),
-        ),
+        rule("ST-2", "Checkpoints are never ahead of the log.")
+            .kafka(|it| matches!(it, CheckpointWritten { .. }), Checkpoints::default()),
         rule("ST-3", "After a restart every high watermark is inside its log.")
             .kafka(|it| matches!(it, ReplicaOpened(..)), RecoveredHighWatermark),
         rule("ST-5", "Consumers never get corrupt batches.")

@@ -192,8 +192,6 @@ fn recovery_error(opened: &OpenedReplica) -> Option<String> {
 #[derive(Default)]
 pub struct Checkpoints {
     last: SortedMap<(BrokerKey, CheckpointKind), CheckedCheckpoint>,
-    /// Disks are seen as they are after a step, which may go on to truncate the segment.
-    suspected: Vec<(BrokerKey, Instant, String)>,
 }
 
 #[derive(Default)]
@@ -204,9 +202,6 @@ struct CheckedCheckpoint {
 
 impl Check for Checkpoints {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        if let StateChange::Truncated { at, .. } = change {
-            self.suspected.retain(|(by, time, _)| (*by, *time) != (at.broker, cx.state.now));
-        }
         let StateChange::CheckpointWritten { by, kind, offsets } = change else { return };
         let kafka = &cx.state.kafka;
         let topology_version = kafka.topology_version();
@@ -237,14 +232,9 @@ impl Check for Checkpoints {
                     "{who} writes {what} {offset} for {name}, but it is at most {limit}"
                 ));
             } else if *kind == CheckpointKind::RecoveryPoint {
-                let message = unsynced_segment(*by, name, *offset, replica, cx);
-                self.suspected.extend(message.map(|message| (*by, cx.state.now, message)));
+                cx.fail(unsynced_segment(*by, name, *offset, replica, cx));
             }
         }
-    }
-
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        self.suspected.drain(..).for_each(|(.., message)| cx.fail(message));
     }
 }
 
@@ -259,7 +249,8 @@ fn unsynced_segment(
     let broker = cx.state.kafka.broker(by);
     let mut complete = replica.segments.windows(2).filter(|pair| pair[1] <= recovery_point);
     let [base, end] = *complete.next_back()? else { return None };
-    is_unsynced(by, name, base, cx).then(|| {
+    // A new log start also moves the recovery point (`Log.updateLogStartOffset`).
+    (end > replica.log_start && is_unsynced(by, name, base, cx)).then(|| {
         let who = &broker.name;
         format!(
             "{who} writes recovery point {recovery_point} for {name}, but {base} to {end} are not \
