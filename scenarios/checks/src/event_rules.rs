@@ -153,7 +153,7 @@ fn broker_rule(event: &BrokerEvent) -> Option<&'static str> {
             "Until ZooKeeper has answered, the leader cannot change the ISR nor commit records."
         }
         BrokerEvent::IsrUpdateRejected { .. } => {
-            "ZooKeeper refuses the update: another broker has changed the partition since."
+            "The update is refused: the partition has been changed since this leader read it."
         }
         BrokerEvent::ProducerFenced { .. } => {
             "A coordinator aborts a transaction in a new epoch, so its producer cannot go on."

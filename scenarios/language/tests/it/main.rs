@@ -105,6 +105,8 @@ fn every_mark_of_an_event_can_be_expected() {
     }
     let mut known = scenario::expect::COVERAGE_MARKS.to_vec();
     marks.sort();
+    // Both kinds of controllers are elected and resign.
+    marks.dedup();
     known.sort_unstable();
     assert_eq!(known, marks);
 }
