@@ -1,10 +1,12 @@
 //! Shared test utilities: running scenario files, and starting ZooKeeper servers on real sockets.
 
 use std::fs;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use live::{LiveCluster, NodeSpec};
 use rehearsal::runner::{self, RunObserver};
+use rehearsal::testing::parse_seeds;
 use reports::run::Run;
 use scenario::plan;
 use zookeeper::config::QuorumPeerConfig;
@@ -24,6 +26,22 @@ pub fn scenarios(folder: &str) -> Vec<PathBuf> {
     let mut files: Vec<_> = paths.filter(is_toml).collect();
     files.sort();
     files
+}
+
+/// The seeds in `REHEARSAL_SEEDS`, or else the few with which `cargo test` stays quick.
+pub fn seeds_or(few: RangeInclusive<u64>) -> RangeInclusive<u64> {
+    let parse = |seeds: String| parse_seeds(&seeds).expect("seeds are written as 1..50");
+    std::env::var("REHEARSAL_SEEDS").map_or(few, parse)
+}
+
+/// Whether more seeds were asked for. Suites that otherwise take a sample then run everything.
+pub fn is_thorough() -> bool {
+    seeds_or(1..=1).count() > 1
+}
+
+/// The scenarios of the library: every tenth, unless the tests are [thorough](is_thorough).
+pub fn library_sample() -> Vec<PathBuf> {
+    scenarios("library").into_iter().step_by(if is_thorough() { 1 } else { 10 }).collect()
 }
 
 /// The name of a file without its extension.
@@ -49,9 +67,13 @@ pub fn check_named(stem: &str) -> String {
 ///
 /// A `seed` in the file takes precedence.
 pub fn run_scenario(path: &Path, seed: u64) -> Run {
-    let name = path.display().to_string();
     let source = fs::read_to_string(path).expect("a scenario file is text");
-    let scenario = scenario::parse(&source, &name).unwrap_or_else(|problems| {
+    run_source(&source, &path.display().to_string(), seed)
+}
+
+/// The same for the text of such a file.
+pub fn run_source(source: &str, name: &str, seed: u64) -> Run {
+    let scenario = scenario::parse(source, name).unwrap_or_else(|problems| {
         panic!("{name} does not parse:\n{}", scenario::render(&problems, false))
     });
     let cluster = scenario.build_cluster(None).expect("it defines its own cluster");

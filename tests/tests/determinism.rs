@@ -3,19 +3,29 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
 
 use reports::run::Verdict;
-use tests::{problems, run_scenario, scenarios, stem};
+use tests::{is_thorough, library_sample, problems, run_scenario, scenarios, stem};
 
 /// Scenarios that are longer than this, in simulated seconds, only run with one seed.
 const LONG: f64 = 300.0;
 
 #[test]
+fn the_library_has_its_recorded_fingerprints() {
+    insta::assert_snapshot!("fingerprints", fingerprints(scenarios("library"), 1..=1));
+}
+
+#[test]
 fn the_same_seed_gives_the_same_run_in_every_thread() {
-    let threads = [std::thread::spawn(fingerprints), std::thread::spawn(fingerprints)];
+    let run = || fingerprints(library_sample(), 2..=if is_thorough() { 3 } else { 2 });
+    let threads = [std::thread::spawn(run), std::thread::spawn(run)];
     let [first, second] = threads.map(|thread| thread.join().expect("it ran"));
     assert_eq!(first, second);
-    insta::assert_snapshot!("fingerprints", first);
+    if is_thorough() {
+        insta::assert_snapshot!("fingerprints_of_more_seeds", first);
+    }
 }
 
 #[test]
@@ -25,11 +35,11 @@ fn different_seeds_give_different_runs() {
     assert_eq!(prints.len(), 10);
 }
 
-fn fingerprints() -> String {
+fn fingerprints(paths: Vec<PathBuf>, seeds: RangeInclusive<u64>) -> String {
     let mut table = String::new();
-    for path in scenarios("library") {
+    for path in paths {
         let (name, mut prints) = (stem(&path), Vec::new());
-        for seed in 1..=3 {
+        for seed in seeds.clone() {
             let run = run_scenario(&path, seed);
             assert_eq!(run.verdict, Verdict::Pass, "{name} seed {seed}: {}", problems(&run));
             prints.push(run.fingerprint);

@@ -4,8 +4,10 @@
 //! To run the library with more seeds: `cargo run --release -- run --seeds 1..50
 //! scenarios/library/*.toml`.
 
+use rehearsal::Scenario;
+use rehearsal::chaos::ChaosSource;
 use reports::run::Verdict;
-use tests::{check_named, problems, run_scenario, scenarios, stem};
+use tests::{check_named, problems, root, run_scenario, scenarios, stem};
 
 #[test]
 fn every_failing_scenario_fails_the_check_it_is_named_after() {
@@ -19,6 +21,18 @@ fn every_failing_scenario_fails_the_check_it_is_named_after() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn random_faults_leave_out_members_that_the_timeline_would_add() {
+    let path = root().join("scenarios/library/more-members-than-partitions.toml");
+    let scenario = Scenario::open(path).expect("it is valid");
+    let cluster = scenario.cluster().expect("it defines its own cluster");
+    let source = ChaosSource::Scenario(scenario.script().clone().into(), cluster.into());
+    for seed in 1..=12 {
+        let (drawn, _) = source.draw(seed).expect("all its nodes exist");
+        assert!(!drawn.source.contains("worker-3"), "{}", drawn.source);
+    }
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Scenarios on other platforms than their own: the whole library, and the comparison in
-//! `scenarios/platforms`. With `INSTA_UPDATE=always`, its README is written anew.
+//! `scenarios/platforms`. `REHEARSAL_SEEDS=1..3 INSTA_UPDATE=always` writes its README anew.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::path::Path;
 use rehearsal::runner::{self, RunObserver};
 use rehearsal::{Run, Scenario, Verdict};
 use reports::platforms::PlatformTable;
-use tests::{problems, root, scenarios, stem};
+use tests::{is_thorough, library_sample, problems, root, scenarios, stem};
 
 const PLATFORMS: [&str; 5] = [
     "kafka-2.3-zookeeper",
@@ -69,7 +69,7 @@ fn run_on(path: &Path, platform: &str, seed: u64) -> Option<Run> {
 #[test]
 fn the_library_plays_on_the_other_kind_of_quorum() {
     let mut played = 0;
-    for path in scenarios("library").iter().filter(|path| !stem(path).contains("reference-load")) {
+    for path in library_sample().iter().filter(|path| !stem(path).contains("reference-load")) {
         let own = Scenario::open(path).and_then(|it| it.cluster()).expect("it is valid");
         let platform = if own.is_kraft() { "kafka-3.9-zookeeper" } else { "kafka-4.1-kraft" };
         let Some(run) = run_on(path, platform, 1) else { continue };
@@ -80,10 +80,15 @@ fn the_library_plays_on_the_other_kind_of_quorum() {
         }
         played += 1;
     }
-    assert!(played >= 80, "only {played} scenarios make sense on both");
+    assert!(
+        played >= if is_thorough() { 80 } else { 5 },
+        "only {played} scenarios make sense on both"
+    );
 }
 
-const SEEDS: usize = 3;
+fn seed_count() -> usize {
+    if is_thorough() { 3 } else { 1 }
+}
 
 fn is_as_expected(expected: &str, values: &[u64]) -> bool {
     let micros = |seconds: &str| (seconds.parse::<f64>().expect("it is a number") * 1e6) as u64;
@@ -93,7 +98,7 @@ fn is_as_expected(expected: &str, values: &[u64]) -> bool {
         ("some", _) => 1..=u64::MAX,
         _ => 0..=0,
     };
-    values.len() == SEEDS && values.iter().all(|value| range.contains(value))
+    values.len() == seed_count() && values.iter().all(|value| range.contains(value))
 }
 
 #[test]
@@ -107,7 +112,7 @@ fn seventeen_failures_end_as_the_rules_of_each_platform_say() {
         let mut table = PlatformTable::default();
         for platform in PLATFORMS {
             table.add_platform(platform.to_owned(), None);
-            for run in (1..=SEEDS as u64).filter_map(|seed| run_on(&path, platform, seed)) {
+            for run in (1..=seed_count() as u64).filter_map(|seed| run_on(&path, platform, seed)) {
                 // In 13b the quorum loses what it had committed.
                 if run.verdict != if number == "13b" { Verdict::Fail } else { Verdict::Pass } {
                     wrong.push(format!("{}: {:?} {}", run.title(), run.verdict, problems(&run)));
@@ -128,9 +133,9 @@ fn seventeen_failures_end_as_the_rules_of_each_platform_say() {
         }
         page += &section(&path, &table);
     }
-    if std::env::var("INSTA_UPDATE").is_ok_and(|when| when == "always") {
+    if is_thorough() && std::env::var("INSTA_UPDATE").is_ok_and(|when| when == "always") {
         fs::write(&readme, &page).expect("the repository can be written");
-    } else if page != committed {
+    } else if is_thorough() && page != committed {
         wrong.push("the README is out of date: run this test with INSTA_UPDATE=always".to_owned());
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));

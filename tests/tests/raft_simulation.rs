@@ -5,9 +5,8 @@
 //! The seed also chooses the version and the numbers of voters and observers. `REHEARSAL_SEEDS`
 //! runs more seeds.
 
-use rehearsal::Scenario;
-use rehearsal::testing::parse_seeds;
-use tests::{scenarios, stem};
+use rehearsal::Verdict;
+use tests::{problems, run_source, scenarios, seeds_or, stem};
 
 /// They overlap with the faults of the scenario, which begin after ten seconds.
 const HARDWARE_FAULTS: &str = r#"steps = [
@@ -24,11 +23,11 @@ const HARDWARE_FAULTS: &str = r#"steps = [
 "#;
 
 fn run_all(adapt: fn(String) -> String) {
-    let (paths, seeds) = (scenarios("raft-simulation"), std::env::var("REHEARSAL_SEEDS"));
+    let paths = scenarios("raft-simulation");
     assert_eq!(paths.len(), 9);
     for path in paths {
         let (name, text) = (stem(&path), std::fs::read_to_string(&path).expect("it is text"));
-        for seed in parse_seeds(seeds.as_deref().unwrap_or("1..6")).expect("a range") {
+        for seed in seeds_or(1..=2) {
             // Leadership is only stable with pre-vote.
             let is_old = seed % 2 == 0 && !name.starts_with("leadership");
             let version = if is_old { "3.9" } else { "4.1" };
@@ -38,7 +37,8 @@ fn run_all(adapt: fn(String) -> String) {
                 format!("[cluster]\nkafka-version = \"{version}\"\nbrokers = {observers}");
             let text = text.replace("controllers = 3", &format!("controllers = {voters}"));
             let text = adapt(text.replace("[cluster]", &cluster));
-            Scenario::parse(&text).expect("it is valid").seeds(seed..=seed).assert_holds();
+            let run = run_source(&text, name, seed);
+            assert_eq!(run.verdict, Verdict::Pass, "{name} seed {seed}: {}", problems(&run));
         }
     }
 }

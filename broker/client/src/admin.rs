@@ -82,6 +82,7 @@ impl AdminTool {
         cx.emit(KafkaClientEvent::AdminCommandStarted {
             id: config.step_id.clone(),
             summary: command::summary(&config.command).into(),
+            command: config.command.clone().into(),
         });
         let mut admin = Self {
             preset: client.preset,

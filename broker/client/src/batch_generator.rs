@@ -1,6 +1,5 @@
 //! The records sent by a producer's application: all have the same length, and no two are equal.
 
-use bytes::Bytes;
 use kafka_wire::record_batch::{self, BatchBuilder, RECORD_BATCH_OVERHEAD};
 
 use crate::record_accumulator::RecordGroup;
@@ -41,8 +40,8 @@ impl BatchGenerator {
         Self { value_template, records, keys, batch_template, value_positions }
     }
 
-    /// A batch of these groups, with its checksum.
-    pub fn batch(&self, groups: &[RecordGroup], crc32c: impl FnOnce(&[u8]) -> u32) -> (Bytes, u32) {
+    /// A batch of these groups, whose checksum is yet to be set.
+    pub fn batch(&self, groups: &[RecordGroup]) -> Vec<u8> {
         let first_number = |group: &RecordGroup| group.number.wrapping_mul(u64::from(self.records));
         if let ([group], None) = (groups, self.keys) {
             // Allocators are fastest with powers of two.
@@ -58,8 +57,8 @@ impl BatchGenerator {
                 }
                 increment(&mut number);
             }
-            let crc = record_batch::set_timestamp(&mut batch, group.wall_ms, crc32c);
-            return (batch.into(), crc);
+            record_batch::set_timestamp(&mut batch, group.wall_ms);
+            return batch;
         }
         let mut batch = BatchBuilder::with_capacity(self.batch_template.len() * groups.len());
         let mut value = self.value_template.clone();
@@ -75,7 +74,7 @@ impl BatchGenerator {
                 increment(&mut number);
             }
         }
-        batch.finish()
+        batch.finish().0.into()
     }
 
     /// The size of a batch with one group.

@@ -550,9 +550,9 @@ impl Consumer {
     }
 
     fn partition_failed(&mut self, partition: i32, reason: RequestFailure, cx: &mut Cx<'_>) {
-        if let Some(assigned) = self.assigned.get_mut(&partition) {
-            assigned.has_failed = true;
-        }
+        // A rebalance may have taken it away while the request was in flight.
+        let Some(assigned) = self.assigned.get_mut(&partition) else { return };
+        assigned.has_failed = true;
         cx.emit(KafkaClientEvent::FetchFailed { partition: self.partition(partition), reason });
     }
 

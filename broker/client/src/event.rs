@@ -7,6 +7,8 @@ use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, Trans
 use machine::{Event, Level};
 use serde::Serialize;
 
+use crate::Command;
+
 /// `batch` is the client's own number of a batch, `crc` the checksum of the batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum KafkaClientEvent {
@@ -59,7 +61,7 @@ pub enum KafkaClientEvent {
     /// A batch has a wrong checksum.
     CorruptBatch { partition: TopicPartition, base: Offset },
     /// An admin tool starts; `id` is the step of the scenario, `summary` its command.
-    AdminCommandStarted { id: Arc<str>, summary: Arc<str> },
+    AdminCommandStarted { id: Arc<str>, summary: Arc<str>, command: Arc<Command> },
     /// The tool has exited.
     AdminCommandFinished { id: Arc<str>, result: AdminCommandResult },
 }

@@ -172,7 +172,7 @@ pub struct AdminConfig {
 
 /// A command of an admin tool with `--bootstrap-server`, or for the quorum with
 /// `--bootstrap-controller`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Command {
     /// `kafka-topics --create`
     CreateTopic {

@@ -159,6 +159,10 @@ impl Metadata {
             (BrokerId(broker.node_id.0), address.into())
         });
         self.brokers = brokers.collect();
+        // Also a leader that is kept for its later epoch needs an address (`Cluster.leaderFor`).
+        for known in self.partitions.values_mut() {
+            known.leader = known.leader.filter(|id| self.brokers.contains_key(id));
+        }
         let controller = BrokerId(response.controller_id.0);
         self.controller = self.brokers.contains_key(&controller).then_some(controller);
         if let Some(wanted) = &self.topic {

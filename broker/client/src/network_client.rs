@@ -101,6 +101,8 @@ struct NodeConnection<T> {
     api_versions: SortedMap<Api, i16>,
     /// Consecutive failures.
     failures: u32,
+    /// Consecutive attempts that did not get as far as an open connection.
+    failed_connect_attempts: u32,
     /// When to give up the connection, because it is not established or its send buffer is full.
     progress_deadline: Instant,
 }
@@ -279,10 +281,15 @@ impl<T> NetworkClient<T> {
     }
 
     /// Requests metadata if that is due and a broker is ready. Call it at the end of every input.
+    #[inline]
     pub fn maybe_update_metadata(&mut self, cx: &mut Cx<'_>) {
-        if self.metadata_request_in_flight || self.metadata.next_update_at() > cx.now() {
-            return;
+        if !self.metadata_request_in_flight && self.metadata.next_update_at() <= cx.now() {
+            self.request_metadata(cx);
         }
+    }
+
+    #[inline(never)]
+    fn request_metadata(&mut self, cx: &mut Cx<'_>) {
         if self.config.preset >= Preset::V4_0 {
             self.maybe_rebootstrap(cx);
         }
@@ -366,6 +373,7 @@ impl<T> NetworkClient<T> {
             reconnect_at: Instant::ZERO,
             api_versions: SortedMap::new(),
             failures: 0,
+            failed_connect_attempts: 0,
             progress_deadline: Instant::NEVER,
         });
         connection.state = ConnectionState::Connecting(conn);
@@ -373,7 +381,8 @@ impl<T> NetworkClient<T> {
         // Older clients leave it to the operating system, which gives up after 127 s.
         if self.config.preset >= Preset::Fixed {
             let jitter = cx.rng("connection set-up timeout").between(800, 1_200);
-            let timeout = SETUP_TIMEOUT.saturating_mul(1 << connection.failures.min(10));
+            let attempts = connection.failed_connect_attempts;
+            let timeout = SETUP_TIMEOUT.saturating_mul(1 << attempts.min(10));
             let timeout = timeout.min(SETUP_TIMEOUT_MAX).saturating_mul(jitter).divided_by(1_000);
             connection.progress_deadline = cx.now() + timeout;
             self.next_timeout_check = self.next_timeout_check.min(connection.progress_deadline);
@@ -479,6 +488,11 @@ impl<T> NetworkClient<T> {
         let jitter = cx.rng("reconnect back-off").between(800, 1_200);
         let connection = self.connection(node);
         let conn = connection.conn();
+        // `ClusterConnectionStates.disconnected`
+        connection.failed_connect_attempts = match connection.state {
+            ConnectionState::Connecting(_) => connection.failed_connect_attempts + 1,
+            _ => 0,
+        };
         connection.state = ConnectionState::Disconnected;
         connection.progress_deadline = Instant::NEVER;
         let backoff = RECONNECT_BACKOFF.saturating_mul(1 << connection.failures.min(10));

@@ -12,6 +12,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
+use kafka_wire::record_batch::set_checksum;
 use kafka_wire::{Partitions, Request, Response, error};
 use machine::{Duration, Input, Instant};
 
@@ -143,8 +144,10 @@ impl Producer {
         }
         self.expire_batches(cx);
         self.maybe_init_producer_id(cx);
-        if self.maybe_bump_epoch(cx) {
-            self.next_drain_at = Instant::ZERO;
+        while let Some(manager) = &mut self.transaction_manager
+            && let Some(partition) = manager.maybe_bump_epoch(&self.accumulator)
+        {
+            self.rewrite_sequences(partition, cx);
         }
         progress
     }
@@ -164,6 +167,9 @@ impl Producer {
             transactions_at = transactions.poll(is_flushed, &mut self.client, cx);
         }
         if self.next_drain_at <= cx.now() {
+            // Metadata goes first (`NetworkClient.isReady`). With acks=0, a former leader closes
+            // the connection at the first batch, and would never answer a request behind it.
+            self.client.maybe_update_metadata(cx);
             self.drain(cx);
         }
         self.client.maybe_update_metadata(cx);
@@ -271,20 +277,16 @@ impl Producer {
         }
     }
 
-    /// After a batch was given up, continues with a new epoch once nothing is in flight. Returns
-    /// whether it did.
-    fn maybe_bump_epoch(&mut self, cx: &mut Cx<'_>) -> bool {
-        let Some(manager) = &mut self.transaction_manager else { return false };
-        if !manager.needs_epoch_bump
-            || (self.accumulator.queued_mut().count() as u64)
-                < self.accumulator.incomplete_batches()
-        {
-            return false;
-        }
-        manager.bump_epoch();
-        for batch in self.accumulator.queued_mut().filter(|batch| batch.groups.is_empty()) {
-            (batch.bytes, batch.crc) =
-                manager.assign_sequence(batch.partition, &batch.bytes, batch.records);
+    /// Gives the closed batches of a partition their sequence numbers in a new epoch.
+    #[cold]
+    fn rewrite_sequences(&mut self, partition: i32, cx: &mut Cx<'_>) {
+        let Some(manager) = &mut self.transaction_manager else { return };
+        self.next_drain_at = Instant::ZERO;
+        for batch in self.accumulator.queued_mut(partition).filter(|it| it.groups.is_empty()) {
+            let mut bytes = batch.bytes.to_vec();
+            manager.assign_sequence(batch.partition, &mut bytes, batch.records);
+            batch.crc = set_checksum(&mut bytes, |bytes| cx.crc32c(bytes));
+            batch.bytes = bytes.into();
             let topic = Arc::clone(&self.config.topic);
             cx.emit(KafkaClientEvent::Produced {
                 partition: TopicPartition { topic, partition: batch.partition },
@@ -293,7 +295,6 @@ impl Producer {
                 crc: batch.crc,
             });
         }
-        true
     }
 
     /// Builds the bytes of a batch, which do not change when it is sent again.
@@ -301,14 +302,15 @@ impl Producer {
         if batch.groups.is_empty() {
             return;
         }
-        (batch.bytes, batch.crc) =
-            self.batch_generator.batch(&batch.groups, |bytes| cx.crc32c(bytes));
+        let mut bytes = self.batch_generator.batch(&batch.groups);
         batch.records = self.config.records_per_batch.max(1) * batch.groups.len() as u32;
         batch.groups = Partitions::new();
         if let Some(manager) = &mut self.transaction_manager {
-            (batch.bytes, batch.crc) =
-                manager.assign_sequence(batch.partition, &batch.bytes, batch.records);
+            manager.maybe_update_epoch(batch, &self.accumulator);
+            manager.assign_sequence(batch.partition, &mut bytes, batch.records);
         }
+        batch.crc = set_checksum(&mut bytes, |bytes| cx.crc32c(bytes));
+        batch.bytes = bytes.into();
         cx.emit(KafkaClientEvent::Produced {
             partition: self.partition(batch.partition),
             batch: batch.number,
@@ -344,12 +346,12 @@ impl Producer {
         reason: RequestFailure,
         cx: &mut Cx<'_>,
     ) {
-        cx.emit(KafkaClientEvent::DeliveryFailed { partition, batch, reason });
+        cx.emit(KafkaClientEvent::DeliveryFailed { partition: partition.clone(), batch, reason });
         if let Some(transactions) = &mut self.transactions {
             transactions
                 .batch_failed(reason == RequestFailure::Error(error::INVALID_PRODUCER_EPOCH), cx);
         } else if let Some(manager) = &mut self.transaction_manager {
-            manager.needs_epoch_bump = true;
+            manager.mark_sequence_unresolved(partition.partition);
         }
     }
 
@@ -357,19 +359,19 @@ impl Producer {
     /// per partition, and further requests while there are more.
     fn drain(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now();
-        if self.transaction_manager.as_ref().is_some_and(|manager| manager.needs_epoch_bump) {
-            self.next_drain_at = Instant::NEVER;
-            return;
-        }
         loop {
             self.next_drain_at = Instant::NEVER;
+            let mut is_request_full = false;
             let mut requests: Partitions<(BrokerId, usize, Partitions<i32>)> = Partitions::new();
             for partition in self.accumulator.partitions() {
                 let Some(ready_at) = self.accumulator.ready_at(partition, &self.client.metadata)
                 else {
                     continue;
                 };
-                if self.transactions.as_ref().is_some_and(|it| !it.contains(partition)) {
+                let manager = self.transaction_manager.as_ref();
+                if manager.is_some_and(|it| it.needs_new_sequences(partition, &self.accumulator))
+                    || self.transactions.as_ref().is_some_and(|it| !it.contains(partition))
+                {
                     continue;
                 }
                 let Some(leader) = self.client.metadata.leader(partition) else {
@@ -387,18 +389,19 @@ impl Producer {
                         *size += bytes;
                         partitions.push(partition);
                     }
-                    Some(_) => {}
+                    Some(_) => is_request_full = true,
                     None => requests.push((leader, bytes, [partition].into())),
                 }
             }
-            let mut sent = false;
+            let (mut sent, mut has_more) = (false, is_request_full);
             for &(leader, _, ref partitions) in &requests {
                 if self.client.is_ready(leader, cx) {
                     self.send(leader, partitions, cx);
                     sent = true;
                 }
+                has_more |= partitions.iter().any(|it| !self.accumulator.is_empty(*it));
             }
-            if !sent {
+            if !sent || !has_more {
                 return;
             }
         }
@@ -474,6 +477,9 @@ impl Producer {
             return;
         }
         self.acked += 1;
+        if let Some(manager) = &mut self.transaction_manager {
+            manager.batch_acknowledged(batch);
+        }
         cx.emit(KafkaClientEvent::Acknowledged {
             partition: self.partition(batch.partition),
             batch: batch.number,
@@ -490,20 +496,26 @@ impl Producer {
         if reason == RequestFailure::Disconnected && self.injected_defects.trusts_lost_connections {
             return self.complete_batch(&batch, Offset::UNKNOWN, cx);
         }
+        let manager = self.transaction_manager.as_ref();
+        let has_gap = manager.is_some_and(|it| it.has_gap(batch.partition));
+        let is_overtaken = !has_gap && manager.is_some_and(|it| it.is_overtaken(&batch));
         let (is_retriable, is_outdated) = match reason {
-            // An earlier batch has failed and will be sent again first.
+            // `TransactionManager.canRetry` only repeats a batch that does not follow the last
+            // acknowledged one: usually an earlier batch has failed and will be sent again first.
             RequestFailure::Error(
                 error::OUT_OF_ORDER_SEQUENCE_NUMBER | error::UNKNOWN_PRODUCER_ID,
-            ) if !self.accumulator.is_oldest(&batch) => (true, false),
+            ) if !self.accumulator.is_oldest(&batch) || is_overtaken => (true, false),
             // Retention has deleted the last batch: begin again with 0 (KAFKA-5793).
             // Later clients do the same if the leader has lost batches (KIP-360).
             RequestFailure::Error(code)
                 if self.transactions.is_none()
                     && (code == error::UNKNOWN_PRODUCER_ID
                         || code == error::OUT_OF_ORDER_SEQUENCE_NUMBER
-                            && self.preset >= Preset::V2_8) =>
+                            && (self.preset >= Preset::V2_8 || has_gap)) =>
             {
-                self.transaction_manager.iter_mut().for_each(|it| it.needs_epoch_bump = true);
+                if let Some(manager) = &mut self.transaction_manager {
+                    manager.request_epoch_bump(batch.partition);
+                }
                 (true, false)
             }
             RequestFailure::Error(code) => {

@@ -189,8 +189,18 @@ impl RecordAccumulator {
     }
 
     /// The batches that are queued, not in flight.
-    pub fn queued_mut(&mut self) -> impl Iterator<Item = &mut ProducerBatch> {
-        self.queues.values_mut().flatten()
+    pub fn queued_mut(&mut self, partition: i32) -> impl Iterator<Item = &mut ProducerBatch> {
+        self.queues.get_mut(&partition).into_iter().flatten()
+    }
+
+    pub fn has_in_flight(&self, partition: i32) -> bool {
+        let incomplete = self.incomplete.values().filter(|batch| batch.partition == partition);
+        incomplete.count() > self.queues.get(&partition).map_or(0, VecDeque::len)
+    }
+
+    /// Whether the first batch of a queue has been sent before.
+    pub fn is_retrying(&self, partition: i32) -> bool {
+        self.queues.get(&partition).and_then(VecDeque::front).is_some_and(|it| it.attempts > 0)
     }
 
     /// Removes the first batch of a queue, to send it.

@@ -126,7 +126,7 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         StrBytes::from_utf8(self.take(length)?).ok().map(TopicName)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn skip_text(&mut self) -> Option<()> {
         let length = length_or_null(self.text_length()?)?;
         self.skip(length)
@@ -152,7 +152,7 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
     }
 
     /// The length of an array, of which every element has at least `min_size` bytes.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn count(&mut self, min_size: usize) -> Option<usize> {
         let count = usize::try_from(self.length()?).ok()?;
         (count <= self.rest.len() / min_size).then_some(count)

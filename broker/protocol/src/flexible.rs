@@ -45,17 +45,16 @@ impl FlexibleReader {
         (length as usize <= self.bytes.len()).then(|| self.bytes.split_to(length as usize))
     }
 
-    /// Calls `read` for each tagged field, with a reader that ends where the field does.
+    /// Calls `read` for each tagged field. `None` if it reads beyond the end of the field.
     pub fn tagged_fields(
         &mut self,
         read: &mut dyn FnMut(u32, &mut Self) -> Option<()>,
     ) -> Option<()> {
         for _ in 0..self.unsigned_varint()? {
             let (tag, size) = (self.unsigned_varint()?, self.unsigned_varint()?);
-            let field = self.take(size)?;
-            let rest = std::mem::replace(&mut self.bytes, field);
+            let after = self.bytes.len().checked_sub(size as usize)?;
             read(tag, self)?;
-            self.bytes = rest;
+            self.bytes.advance(self.bytes.len().checked_sub(after)?);
         }
         Some(())
     }
@@ -82,12 +81,16 @@ pub fn write_tagged_field(
     write: &dyn Fn(&mut Vec<u8>),
 ) {
     out[count_at] += 1;
-    out.push(tag);
+    out.extend_from_slice(&[tag, 0]);
     let start = out.len();
     write(out);
     let size = out.len() - start;
-    write_unsigned_varint(out, size);
-    out[start..].rotate_left(size);
+    out[start - 1] = size as u8;
+    if size >= 0x80 {
+        out[start - 1] |= 0x80;
+        write_unsigned_varint(out, size >> 7);
+        out[start..].rotate_left(size);
+    }
 }
 
 macro_rules! integers {
@@ -146,7 +149,10 @@ impl Flexible for Bytes {
 
 impl Flexible for String {
     fn read(reader: &mut FlexibleReader) -> Option<Self> {
-        Self::from_utf8(Bytes::read(reader)?.to_vec()).ok()
+        let length = reader.compact_length()? as usize;
+        let text = str::from_utf8(reader.bytes.get(..length)?).ok()?.to_owned();
+        reader.bytes.advance(length);
+        Some(text)
     }
 
     fn write(&self, out: &mut Vec<u8>, _: i16) {

@@ -2,7 +2,7 @@
 //! partition.
 use std::sync::Arc;
 
-use crate::id::TopicPartition;
+use crate::id::{TopicPartition, is_same_name};
 use machine::SortedMap;
 
 /// Ordered like [`TopicPartition`].
@@ -20,8 +20,19 @@ impl<T> PartitionMap<T> {
         self.get_by_name(&partition.topic, partition.partition)
     }
 
+    #[inline]
     pub fn get_by_name(&self, topic: &str, partition: i32) -> Option<&T> {
-        self.0.get(topic)?.get(&partition)
+        // Most simulated clusters have one topic, and internal topics are sorted before it.
+        let of_topic = match self.0.last_key_value()? {
+            (last, of_last) if is_same_name(last.as_bytes(), topic.as_bytes()) => of_last,
+            _ => self.search_topic(topic)?,
+        };
+        of_topic.get(&partition)
+    }
+
+    #[inline(never)]
+    fn search_topic(&self, topic: &str) -> Option<&SortedMap<i32, T>> {
+        self.0.get(topic)
     }
 
     /// A [`TopicPartition`] that shares the topic's name with the map.

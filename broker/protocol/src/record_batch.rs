@@ -177,14 +177,28 @@ fn with_producer_state(
     base_sequence: i32,
     attributes: i16,
 ) -> Bytes {
-    assert!(batch.len() >= RECORD_BATCH_OVERHEAD, "the batch must be complete");
-    let mut batch = BytesMut::from(&batch[..]);
+    let mut batch = batch.to_vec();
+    set_producer_state(&mut batch, producer, base_sequence, false);
     batch[ATTRIBUTES_OFFSET + 1] |= attributes as u8;
+    set_checksum(&mut batch, crc32c::crc32c);
+    batch.into()
+}
+
+/// Changes a complete batch in place. [`set_checksum`] must follow.
+#[inline]
+pub fn set_producer_state(
+    batch: &mut [u8],
+    producer: ProducerIdAndEpoch,
+    base_sequence: i32,
+    is_transactional: bool,
+) {
+    assert!(batch.len() >= RECORD_BATCH_OVERHEAD, "the batch must be complete");
+    if is_transactional {
+        batch[ATTRIBUTES_OFFSET + 1] |= TRANSACTIONAL as u8;
+    }
     batch[43..51].copy_from_slice(&producer.id.to_be_bytes());
     batch[51..53].copy_from_slice(&producer.epoch.to_be_bytes());
     batch[53..57].copy_from_slice(&base_sequence.to_be_bytes());
-    set_checksum(&mut batch, crc32c::crc32c);
-    batch.freeze()
 }
 
 /// The record of a control batch, which ends a transaction in one partition.
@@ -334,15 +348,16 @@ impl BatchBuilder {
     }
 }
 
-/// Sets the time of all records (ms since 1970) of a batch in which it is the same. Returns the new
-/// checksum.
-pub fn set_timestamp(batch: &mut [u8], timestamp: i64, crc32c: impl FnOnce(&[u8]) -> u32) -> u32 {
+/// Sets the time of all records (ms since 1970) of a batch in which it is the same.
+/// [`set_checksum`] must follow.
+#[inline]
+pub fn set_timestamp(batch: &mut [u8], timestamp: i64) {
     batch[27..35].copy_from_slice(&timestamp.to_be_bytes());
     batch[35..43].copy_from_slice(&timestamp.to_be_bytes());
-    set_checksum(batch, crc32c)
 }
 
-fn set_checksum(batch: &mut [u8], crc32c: impl FnOnce(&[u8]) -> u32) -> u32 {
+/// Computes, stores and returns the checksum of a complete batch.
+pub fn set_checksum(batch: &mut [u8], crc32c: impl FnOnce(&[u8]) -> u32) -> u32 {
     let crc = crc32c(&batch[ATTRIBUTES_OFFSET..]);
     batch[17..ATTRIBUTES_OFFSET].copy_from_slice(&crc.to_be_bytes());
     crc

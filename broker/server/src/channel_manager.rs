@@ -98,9 +98,7 @@ impl ChannelManager {
             client_id: config.id.to_string(),
             versions: ApiVersionRanges::for_preset(config.preset),
             timeout: config.controller_socket_timeout,
-            repeats_requests: !config
-                .mechanisms
-                .has_defect(InjectedDefect::DropsInterruptedControlRequests),
+            repeats_requests: !config.has_defect(InjectedDefect::DropsInterruptedControlRequests),
             channels: SortedMap::new(),
             conns: SortedMap::new(),
         }

@@ -197,8 +197,15 @@ impl ControllerServer {
             return;
         };
         cx.emit(BrokerEvent::Controller(ControllerEvent::Renounced { epoch }));
-        for (request, _) in uncommitted.into_iter().flat_map(|batch| batch.responses) {
-            self.refuse(&request, cx);
+        for (request, response) in uncommitted.into_iter().flat_map(|batch| batch.responses) {
+            match self
+                .config
+                .kraft_mechanisms
+                .has_defect(InjectedDefect::AcknowledgesWhenRenouncing)
+            {
+                true => self.respond(&request, &response, cx),
+                false => self.refuse(&request, cx),
+            }
         }
     }
 

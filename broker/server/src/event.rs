@@ -13,6 +13,8 @@ use machine::{Context, DiskError, Level};
 use serde::Serialize;
 use zookeeper::event::ClientCnxnEvent;
 
+use crate::config::TopicConfig;
+
 pub use kraft::controller::StateChangeReason;
 
 /// The context of a broker and its components.
@@ -125,6 +127,8 @@ pub enum BrokerEvent {
     },
     /// The leaders and ISRs that the broker tells clients from now on.
     MetadataUpdated(PartitionLeaders),
+    /// The broker no longer tells clients of this topic.
+    TopicUnlisted(Arc<str>),
     /// `reason`: `stale controller epoch`, `stale broker epoch`, …
     ControlRequestRejected {
         controller: BrokerId,
@@ -246,8 +250,14 @@ pub enum BrokerEvent {
         groups: Arc<[LoadedGroup]>,
     },
     Group(Arc<str>, GroupEvent),
+    /// See [`GroupEvent::JoinReceived`].
+    JoinAnswered {
+        request: u64,
+    },
 
     // -- transactions
+    /// The broker takes this id for a new producer.
+    ProducerIdGenerated(i64),
     /// `__transaction_state` cannot be created, so there are no transaction coordinators.
     TooFewBrokersForTransactionTopic {
         alive: u32,
@@ -258,6 +268,7 @@ pub enum BrokerEvent {
         transactional_id: Arc<str>,
         producer: ProducerIdAndEpoch,
         state: TransactionState,
+        partitions: Arc<[TopicPartition]>,
         timeout_ms: i32,
         coordinator_epoch: LeaderEpoch,
         /// Instead, a new coordinator has found it there, committed or not.
@@ -270,7 +281,10 @@ pub enum BrokerEvent {
     /// The coordinator begins to abort a transaction without being asked by its producer.
     ProducerFenced {
         transactional_id: Arc<str>,
-        reason: &'static str,
+        /// The producer epoch of the markers.
+        epoch: i16,
+        /// Otherwise a producer has sent InitProducerId.
+        has_timed_out: bool,
     },
     /// The batch of the last [`Self::Appended`] of a leader belongs to a transaction, or ends it.
     TransactionalAppend {
@@ -282,6 +296,12 @@ pub enum BrokerEvent {
     },
 
     // -- files
+    /// A log was opened with this config, or uses it from now on.
+    LogConfigured {
+        partition: TopicPartition,
+        #[serde(skip)]
+        config: Arc<TopicConfig>,
+    },
     /// The cleaner has compacted segments that end at this offset.
     LogCleaned {
         partition: TopicPartition,
@@ -313,6 +333,10 @@ pub enum BrokerEvent {
 /// What happens to one consumer group on its coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum GroupEvent {
+    /// `request` identifies the JoinGroup request within this process.
+    JoinReceived { request: u64, session_timeout_ms: i32 },
+    /// A heartbeat of this member is answered without an error.
+    HeartbeatAccepted(Arc<str>),
     /// `generation` is the last one.
     RebalanceStarted { generation: i32, reason: &'static str },
     /// A rebalance has ended with these members. They do not have their assignments yet.
@@ -325,6 +349,10 @@ pub enum GroupEvent {
     CommitAccepted { generation: i32, offsets: Arc<[(TopicPartition, Offset)]> },
     /// The offset is stored, and its transaction, if any, is committed.
     OffsetCommitted(TopicPartition, Offset),
+    /// The response to OffsetCommit has no error for this offset.
+    CommitAcknowledged(TopicPartition, Offset),
+    /// The response to OffsetFetch has this offset, `UNKNOWN` for none.
+    OffsetFetched(TopicPartition, Offset),
     /// If they have not expired, they were deleted by request or with their topic.
     OffsetsRemoved { partitions: Arc<[TopicPartition]>, have_expired: bool },
     /// The group is forgotten. A new one of this name begins with generation 1.
@@ -334,6 +362,12 @@ pub enum GroupEvent {
 impl GroupEvent {
     fn describe(&self, group: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::JoinReceived { request, .. } => {
+                write!(f, "receives request {request} to join group {group}")
+            }
+            Self::HeartbeatAccepted(member) => {
+                write!(f, "accepts a heartbeat of {member} in group {group}")
+            }
             Self::RebalanceStarted { generation, reason } => {
                 write!(f, "rebalances group {group} after generation {generation}: {reason}")
             }
@@ -351,6 +385,12 @@ impl GroupEvent {
             }
             Self::OffsetCommitted(partition, offset) => {
                 write!(f, "has stored {partition}:{offset} for group {group}")
+            }
+            Self::CommitAcknowledged(partition, offset) => {
+                write!(f, "acknowledges {partition}:{offset} to group {group}")
+            }
+            Self::OffsetFetched(partition, offset) => {
+                write!(f, "tells group {group} that it has committed {partition}:{offset}")
             }
             Self::OffsetsRemoved { partitions, have_expired } => {
                 let expired = if *have_expired { "expired " } else { "" };
@@ -433,11 +473,15 @@ impl machine::Event for BrokerEvent {
             Self::ControlRequestSent { .. }
             | Self::ControlRequestApplied { .. }
             | Self::MetadataUpdated(_)
+            | Self::TopicUnlisted(_)
+            | Self::LogConfigured { .. }
             | Self::ControlRequestRejected { .. }
             | Self::BecameFollower { .. }
             | Self::ReplicaStopped { .. }
             | Self::Appended { .. }
             | Self::LogCleaned { .. }
+            | Self::JoinAnswered { .. }
+            | Self::ProducerIdGenerated(_)
             | Self::TransactionalAppend { .. }
             | Self::TransactionStateChanged { .. }
             | Self::HighWatermarkUpdated { .. }
@@ -454,6 +498,10 @@ impl machine::Event for BrokerEvent {
             Self::Group(
                 _,
                 GroupEvent::Stable { .. }
+                | GroupEvent::JoinReceived { .. }
+                | GroupEvent::HeartbeatAccepted(_)
+                | GroupEvent::CommitAcknowledged(..)
+                | GroupEvent::OffsetFetched(..)
                 | GroupEvent::CommitAccepted { .. }
                 | GroupEvent::OffsetCommitted(..),
             ) => Level::Debug,
@@ -564,6 +612,8 @@ impl fmt::Display for BrokerEvent {
             Self::ControlRequestApplied { controller, controller_epoch, api, .. } => {
                 write!(f, "applies {api} from controller {controller} (epoch {controller_epoch})")
             }
+            Self::TopicUnlisted(topic) => write!(f, "removes {topic} from its metadata"),
+            Self::LogConfigured { partition, .. } => write!(f, "applies the config of {partition}"),
             Self::MetadataUpdated(all) => write!(f, "has new metadata of {} partitions", all.len()),
             Self::ControlRequestRejected { controller, controller_epoch, reason, api } => write!(
                 f,
@@ -627,6 +677,8 @@ impl fmt::Display for BrokerEvent {
                 write!(f, "loads {} groups from {partition}", groups.len())
             }
             Self::Group(group, event) => event.describe(group, f),
+            Self::JoinAnswered { request } => write!(f, "answers the JoinGroup request {request}"),
+            Self::ProducerIdGenerated(id) => write!(f, "hands out the producer id {id}"),
             Self::TooFewBrokersForTransactionTopic { alive, required } => write!(
                 f,
                 "cannot create __transaction_state: {alive} brokers are alive, and \
@@ -638,7 +690,11 @@ impl fmt::Display for BrokerEvent {
             Self::TransactionalIdExpired { transactional_id } => {
                 write!(f, "forgets the unused transactional id {transactional_id}")
             }
-            Self::ProducerFenced { transactional_id, reason } => {
+            Self::ProducerFenced { transactional_id, has_timed_out, .. } => {
+                let reason = match has_timed_out {
+                    true => "transaction.timeout.ms has passed",
+                    false => "another producer has this transactional.id",
+                };
                 write!(f, "aborts the transaction of {transactional_id}: {reason}")
             }
             Self::TransactionalAppend { partition, base, producer, marker: None, .. } => {

@@ -252,50 +252,54 @@ pub enum InjectedDefect {
     RegistersOnce,
 
     // Replication
-    /// acks=all needs one in-sync replica less than `min.insync.replicas`.
+    /// acks=all needs one in-sync replica less than `min.insync.replicas` (KR-12).
     AcceptsOneReplicaLess,
-    /// A leader uses a smaller ISR before ZooKeeper has stored it.
+    /// A leader uses a smaller ISR before ZooKeeper has stored it (KR-4).
     UsesShrunkIsrAtOnce,
-    /// A new leader treats its whole log as committed.
+    /// A new leader treats its whole log as committed (KR-4).
     NewLeaderCommitsItsLog,
-    /// A follower joins the ISR while it still lacks up to ten committed records.
+    /// A follower joins the ISR while it still lacks up to ten committed records (KR-14).
     AdmitsFollowersEarly,
-    /// A leader remembers the highest offset that a follower ever had, not the latest one.
+    /// A leader remembers the highest offset that a follower ever had, not the latest one (KR-4 and
+    /// KR-14).
     RemembersHighestFetchOffset,
-    /// A follower fetches at once in a new epoch, and truncates only if the leader's log is
-    /// shorter.
+    /// A follower fetches at once in a new epoch, and truncates only if the leader's log is shorter
+    /// (KR-3).
     FetchesWithoutTruncating,
-    /// A follower keeps the first record that differs from the leader's log.
+    /// A follower keeps the first record that differs from the leader's log (KR-3).
     TruncatesOneRecordTooFew,
-    /// A leader answers every question for the end of an epoch with its log end.
+    /// A leader answers every question for the end of an epoch with its log end (KR-3).
     EpochEndIsLogEnd,
-    /// A truncated log keeps the epochs of the removed records.
+    /// A truncated log keeps the epochs of the removed records (KR-7).
     KeepsEpochsOfTruncatedRecords,
-    /// A follower adopts its leader's high watermark, even if its own log is shorter.
+    /// A follower adopts its leader's high watermark, even if its own log is shorter (KR-8).
     FollowerBelievesHighWatermark,
-    /// After a fetch without new records, a leader forgets that this follower may join the ISR.
+    /// After a fetch without new records, a leader forgets that this follower may join the ISR
+    /// (LV-4).
     ForgetsIdleFollowers,
-    /// With `flush.messages`, a follower fetches the next records before the last ones are synced.
+    /// With `flush.messages`, a follower fetches the next records before the last ones are synced
+    /// (ST-9).
     FollowerAcksBeforeFlush,
-    /// Consumers that start at the end start at the log end, not at the high watermark.
+    /// Consumers that start at the end start at the log end, not at the high watermark (CR-1).
     LatestOffsetIsLogEnd,
 
     // Waiting requests
-    /// A produce request for several partitions is answered when the first one is replicated.
+    /// A produce request for several partitions is answered when the first one is replicated
+    /// (KR-13).
     AnswersAfterFirstPartition,
-    /// A produce request that has timed out is answered without an error.
+    /// A produce request that has timed out is answered without an error (KR-13).
     AcknowledgesExpiredProduce,
-    /// A leader that steps down answers its waiting producers without an error.
+    /// A leader that steps down answers its waiting producers without an error (KR-13).
     AcknowledgesWhenSteppingDown,
 
     // Logs
-    /// The recovery point advances when a sync is requested, not when it is complete.
+    /// The recovery point advances when a sync is requested, not when it is complete (ST-2).
     AdvancesRecoveryPointBeforeSync,
-    /// `retention.ms` is read as a thousandth of it.
+    /// `retention.ms` is read as a thousandth of it (ST-8).
     RetentionCountsSeconds,
-    /// Logs of deleted topics remain.
+    /// Logs of deleted topics remain (CT-7).
     KeepsDeletedReplicas,
-    /// A running leader ignores a new value of `min.insync.replicas`.
+    /// A running leader ignores a new value of `min.insync.replicas` (KR-12).
     KeepsOldMinInsyncReplicas,
 
     // Transactions
@@ -313,15 +317,15 @@ pub enum InjectedDefect {
     KeepsTransactionsOpen,
 
     // The controller
-    /// The election of a preferred leader does not begin a new epoch.
+    /// The election of a preferred leader does not begin a new epoch (KR-16).
     PreferredElectionKeepsEpoch,
-    /// The last replica is removed from the ISR when its broker fails.
+    /// The last replica is removed from the ISR when its broker fails (KR-5).
     EmptiesIsr,
     /// A reassignment deletes the old replicas before the new ones are in sync (CT-8).
     CompletesReassignmentEarly,
     /// One of the brokers is never told of new leaders (LV-6 and LV-3).
     MetadataSkipsABroker,
-    /// A request to a broker is not repeated after its connection was lost.
+    /// A request to a broker is not repeated after its connection was lost (LV-3).
     DropsInterruptedControlRequests,
 
     // Bugs of released versions, by ticket (scenarios/failing/HISTORY.md)
@@ -361,55 +365,57 @@ pub enum InjectedDefect {
 
     // Planted by a reader who had not seen the checks
     /// The high watermark passes a lagging follower that is still in the ISR. An in-sync replica
-    /// then lacks committed records.
+    /// then lacks committed records (KR-4).
     CommitsWithoutLaggingFollowers,
     /// `min.insync.replicas` is not checked again when records are committed. acks=all is then
-    /// acknowledged with fewer copies than that.
+    /// acknowledged with fewer copies than that (KR-12).
     ChecksMinIsrOnlyBeforeAppend,
     /// After a conflict, a leader takes whatever it reads back for its own ISR update. A replaced
-    /// leader then commits with an ISR that ZooKeeper does not have.
+    /// leader then commits with an ISR that ZooKeeper does not have (KR-10).
     AdoptsVersionAfterConflict,
     /// A leader writes its ISR without an expected version. A replaced leader then overwrites the
-    /// election of its successor.
+    /// election of its successor (KR-11).
     WritesIsrUnconditionally,
-    /// A follower leaves the ISR after half of the time that `replica.lag.time.max.ms` grants it.
+    /// A follower leaves the ISR after half of the time that `replica.lag.time.max.ms` grants it
+    /// (KR-15).
     ShrinksIsrEarly,
     /// The task that shrinks ISRs runs only once. A follower that is registered but cut off then
-    /// blocks acks=all for longer than `replica.lag.time.max.ms` allows.
+    /// blocks acks=all for longer than `replica.lag.time.max.ms` allows (KR-15).
     ShrinksIsrOnce,
-    /// A leader answers without waiting for the sync that `flush.messages` promises.
+    /// A leader answers without waiting for the sync that `flush.messages` promises (ST-9).
     LeaderAcksBeforeFlush,
     /// The latest offset for clients is the start of the leader's epoch. A consumer that starts at
-    /// the end receives records that were committed long before.
+    /// the end receives records that were committed long before (CR-6).
     LatestOffsetIsEpochStart,
     /// Consumers are told the last offset of an epoch instead of the one after it. They see a
-    /// truncation that never happened, and read a record twice.
+    /// truncation that never happened, and read a record twice (CR-6).
     EpochEndIsLastOffset,
     /// A consumer with an old leader epoch gets OFFSET_OUT_OF_RANGE for a valid offset. It resets
-    /// its position, and skips or repeats records.
+    /// its position, and skips or repeats records (CR-6).
     FencedConsumersAreOutOfRange,
     /// A segment expires with its first record, not its last. Records that are younger than
-    /// `retention.ms` are deleted.
+    /// `retention.ms` are deleted (ST-8).
     RetentionUsesFirstTimestamp,
     /// Recovery reads one byte too few of the last segment, and cuts off a valid batch. A mere
-    /// crash of the process loses a record.
+    /// crash of the process loses a record (ST-1).
     RecoveryDropsLastBatch,
     /// After a leader has failed, all live replicas form the new ISR, even those that lack
-    /// committed records.
+    /// committed records (KR-4).
     ElectionAdmitsLiveReplicas,
     /// The controller does not pass on the ISR changes of leaders. Clients are shown an outdated
-    /// ISR for good.
+    /// ISR for good (LV-6).
     KeepsIsrChangesFromBrokers,
     /// A controller after the first one does not watch the topics that it finds. Partitions that
     /// are added to them never get a leader (recovery).
     WatchesOnlyNewTopics,
     /// The controller regards a broker as shutting down even after its restart, and never elects it
-    /// again, not even as the last in-sync replica.
+    /// again, not even as the last in-sync replica (LV-1).
     RemembersControlledShutdown,
     /// A restarted broker hears only of the partitions that it hosts, and tells clients that the
-    /// other ones do not exist.
+    /// other ones do not exist (LV-6).
     SendsNewBrokersNoMetadata,
-    /// The deletion of a topic does not wait for offline brokers, which keep its records for good.
+    /// The deletion of a topic does not wait for offline brokers, which keep its records for good
+    /// (CT-7).
     DeletesTopicWithoutOfflineReplicas,
 
     // Consumer groups
@@ -429,12 +435,186 @@ pub enum InjectedDefect {
     ExpiresOffsetsInUse,
 
     // Clients
-    /// A producer repeats a failed batch after those that wait behind it.
+    /// A producer repeats a failed batch after those that wait behind it (PR-3).
     ProducerRetriesLast,
-    /// A producer takes a lost connection for an acknowledgement.
+    /// A producer takes a lost connection for an acknowledgement (PR-1).
     ProducerTrustsLostConnections,
-    /// A consumer drops the first batch after an error.
+    /// A consumer drops the first batch after an error (CR-5).
     ConsumerDropsBatchAfterError,
+
+    // Planted by a reader who had not seen the checks: replication and logs
+    /// A repeated batch is acknowledged without waiting until its first copy is committed. With
+    /// acks=all, only the leader may have it (KR-13).
+    AcknowledgesDuplicatesAtOnce,
+    /// acks=all is acknowledged when the high watermark reaches the last record, not when it has
+    /// passed it. That record is not replicated yet (KR-13).
+    AcknowledgesOneOffsetEarly,
+    /// A leader recognises only the last batch of a producer, not the last five. The retry of an
+    /// earlier one is rejected as out of order, although it is in the log (PR-5).
+    DeduplicatesOnlyLastBatch,
+    /// A marker does not raise the epoch of its producer in the log. A fenced producer can still
+    /// append after its transaction was aborted (TX-2).
+    MarkerKeepsProducerEpoch,
+    /// Recovery takes the producers from the last snapshot, without the batches after it. Retries
+    /// are then appended twice, and open or aborted transactions are read as committed (PR-2 and
+    /// CR-4).
+    RecoverySkipsProducerReplay,
+    /// A follower does not index aborted transactions. Once it leads, `read_committed` consumers
+    /// receive their records (CR-4).
+    FollowerSkipsTransactionIndex,
+    /// Aborted transactions are looked up only in the segment that is read. If the marker is in a
+    /// later one, `read_committed` consumers receive aborted records (CR-4).
+    SearchesOneTransactionIndex,
+    /// A fetch also lists the transaction that was aborted just before its offset. The consumer
+    /// never sees that marker, and drops committed records of the same producer (CR-4).
+    ListsAbortBeforeFetchOffset,
+    /// A new coordinator is given its partition only up to the high watermark, which lags after an
+    /// election. Acknowledged offsets and transaction states are lost (GR-1).
+    ReadsInternalTopicsToHighWatermark,
+    /// A follower that learns of an epoch before its leader gives up as if it were fenced. It does
+    /// not replicate until the next epoch (LV-4).
+    DropsPartitionOnUnknownEpoch,
+    /// A leader that stays leader in a new epoch keeps the old version of its state znode. It can
+    /// neither shrink nor expand its ISR any more (LV-4).
+    ReelectedLeaderKeepsZkVersion,
+    /// A new leader does not count its in-sync followers as caught up. One that has not fetched by
+    /// the next check leaves the ISR before `replica.lag.time.max.ms` has passed (KR-15).
+    NewLeaderGrantsNoLagTime,
+    /// A follower that has all records is checked for lag as well. Healthy followers leave the ISR
+    /// when nothing is produced (KR-15).
+    ShrinksIsrOfIdlePartitions,
+    /// A new leader does not shrink its ISR until all members have fetched. One that is cut off
+    /// blocks acks=all for longer than `replica.lag.time.max.ms` allows (KR-15).
+    ShrinksIsrOnlyAfterFirstFetch,
+    /// `min.insync.replicas` also rejects records with acks=0 and acks=1, which need only a leader
+    /// (PR-5).
+    AppliesMinIsrToAllAcks,
+    /// A consumer that is ahead of the lagging high watermark of a new leader gets
+    /// OFFSET_OUT_OF_RANGE for a valid offset. It skips or repeats records (CR-6).
+    OutOfRangeAboveHighWatermark,
+    /// The fetch of a consumer is not answered after `fetch.max.wait.ms`, but only when there are
+    /// records. On an idle partition, requests to a healthy broker time out (CR-7).
+    ForgetsExpiredConsumerFetch,
+    /// StopReplica deletes the log even if it is only to stop fetching. A controlled shutdown
+    /// destroys copies of committed records (ST-10).
+    DeletesStoppedReplicas,
+    /// A follower does not write the epochs of fetched batches to their file. After a clean restart
+    /// its epochs do not match its log, and it truncates committed records (KR-7).
+    FollowerSkipsEpochCheckpoint,
+    /// A segment expires with the one before it. Retention deletes one segment too many, with
+    /// records that are younger than `retention.ms` (ST-8).
+    RetentionChecksPreviousSegment,
+
+    // Planted by a reader who had not seen the checks: the controller
+    /// A new controller does not load the reassignments in progress. They never complete, and their
+    /// partitions keep both the old and the new replicas (AD-2).
+    FailoverForgetsReassignments,
+    /// The controller does not watch the ISR of a partition that it reassigns. The reassignment
+    /// does not complete when the target replicas have caught up (AD-2).
+    ReassignmentMissesIsrChanges,
+    /// Replicas that a reassignment removes are stopped but not deleted. A live broker keeps the
+    /// log of a partition that was moved away from it (AD-3).
+    OnlyStopsRemovedReplicas,
+    /// The cancellation of a reassignment is acknowledged but not carried out. The partition does
+    /// not return to its original replicas (AD-1).
+    IgnoresReassignmentCancellation,
+    /// A reassignment ends with its replicas in the order of their ids. The preferred leader is not
+    /// the one that the operator asked for (CT-6).
+    SortsReassignedReplicas,
+    /// A new controller elects no leaders for the offline partitions that it finds. They stay
+    /// offline despite live in-sync replicas, until a broker comes or goes (LV-1).
+    FailoverSkipsElections,
+    /// A controller resigns neither when its session expires nor when it sees its successor. Two
+    /// brokers then act as the controller (CT-2).
+    StaysControllerAfterExpiry,
+    /// A deletion that waits for an offline broker is not resumed when the broker is back. This
+    /// controller never deletes the topic (AD-2).
+    KeepsTopicsIneligibleForDeletion,
+    /// Brokers get no UpdateMetadata when a topic is deleted. They go on telling clients that it
+    /// exists and has leaders (AD-3).
+    KeepsDeletedTopicsInMetadata,
+    /// A controlled shutdown never moves the last partition that the broker leads. The broker stops
+    /// as its leader, although an in-sync replica could have taken over (AD-5).
+    ControlledShutdownSkipsLastPartition,
+    /// The controller removes a follower from the ISR without a new leader epoch. The leader
+    /// ignores that, waits for the follower, and can no longer change the ISR (KR-16).
+    FollowerRemovalKeepsEpoch,
+    /// Elections use the ISR that the controller has cached, not the one just read. A replica that
+    /// the leader has removed since then counts as in sync, though it lacks committed records (CT-4
+    /// and KR-4).
+    ElectsFromCachedIsr,
+    /// After a preferred election, the previous leader gets no LeaderAndIsr request. It goes on
+    /// accepting records as a leader, and does not follow the new one (LV-3).
+    PreferredElectionSkipsOldLeader,
+    /// A broker does not watch `/config/changes` again in a new session. Topic configs that are
+    /// altered later do not take effect on it (AD-4).
+    LosesConfigWatchWithSession,
+    /// A broker hands out producer ids from zero, not from the start of its first block. Different
+    /// producers get the same id (TX-5).
+    IgnoresProducerIdBlockStart,
+    /// CreatePartitions takes the requested count for the number of the last partition. The topic
+    /// gets one partition more than the operator asked for (AD-1).
+    AddsOnePartitionTooMany,
+
+    // Planted by a reader who had not seen the checks: coordinators
+    /// The offsets topic is written with acks=1. Acknowledged commits are lost with their
+    /// coordinator (GR-1).
+    StoresOffsetsWithoutReplicas,
+    /// A commit whose append has failed is answered without an error. The group resumes before an
+    /// offset that was acknowledged (GR-1).
+    AcknowledgesFailedCommits,
+    /// A member whose session is over is removed without a rebalance. The other members do not take
+    /// over its partitions (GR-6).
+    ExpiresMembersWithoutRebalance,
+    /// A restarted static member does not inherit its assignment. Its partitions have no consumer
+    /// although the group is stable (GR-1).
+    StaticMemberLosesAssignment,
+    /// A member is removed after half of the time that its `session.timeout.ms` grants it (GR-6).
+    ExpiresMembersEarly,
+    /// A group forgets its offsets with its last member, not `offsets.retention.minutes` later. The
+    /// next members repeat or skip records (GR-1).
+    EmptyGroupForgetsOffsets,
+    /// A coordinator that resigns never answers the waiting JoinGroup requests. Their members hang
+    /// instead of looking for the new coordinator (GR-7).
+    ForgetsDelayedJoins,
+    /// A new coordinator assumes that the markers of decided transactions are written. Their
+    /// records stay open, or end with the result of the next transaction (TX-6).
+    CompletesLoadedTransactionsWithoutMarkers,
+    /// A marker that could not be appended is reported as written. The transaction completes
+    /// although it is still open in that partition (TX-6).
+    AcknowledgesFailedMarkers,
+    /// A transaction that has timed out is aborted without a new epoch. Its producer is not fenced,
+    /// and can still write or commit the rest of it (TX-7).
+    TimeoutKeepsProducerEpoch,
+    /// The transaction log is written with acks=1. The next coordinator may lack epochs, partitions
+    /// and decisions that were acknowledged (TX-3).
+    StoresTransactionsWithoutReplicas,
+    /// A transaction inherits the start time of the previous one. It is aborted, and its producer
+    /// fenced, before `transaction.timeout.ms` has passed (TX-7).
+    KeepsTransactionStartTime,
+    /// InitProducerId begins a new epoch without aborting the ongoing transaction. The records of
+    /// the old producer are committed with those of the new one (TX-6).
+    InitSkipsAbort,
+    /// A broker counts producer ids from 0, not from the start of its block. Two producers get the
+    /// same id, and their batches are dropped as duplicates or rejected (TX-5).
+    ProducerIdBlocksStartAtZero,
+
+    // Planted by a reader who had not seen the checks: brokers on KRaft
+    /// A starting broker does not compare its logs with the metadata. It keeps the records of
+    /// topics that were deleted while it was down (CT-7).
+    KeepsStrayLogs,
+    /// Replicas are not told of changes within a leader epoch. A leader misses what the controller
+    /// does to its ISR, and can no longer change it (LV-4).
+    AppliesOnlyNewLeaderEpochs,
+    /// A deleted topic remains in the metadata cache. Clients are told that it exists until the
+    /// broker restarts (AD-3).
+    ListsDeletedTopics,
+    /// A leader takes a rejected AlterPartition for the repetition of a successful one. It commits
+    /// with an ISR that the controller does not have (KR-10).
+    TakesRejectedIsrForCommitted,
+    /// A node that loads a metadata snapshot drops the configs of its topics. It applies the
+    /// defaults for retention and `min.insync.replicas` instead (AD-4).
+    LoadsSnapshotWithoutTopicConfigs,
 }
 
 /// The mechanisms of one broker.

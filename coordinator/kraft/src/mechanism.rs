@@ -128,6 +128,70 @@ pub enum InjectedDefect {
     RepeatsBootstrapRecords,
     /// Silent brokers are not fenced (LV-1 and LV-4).
     NeverFences,
+
+    // Planted by a reader who had not seen the checks: KRaft
+    /// A voter compares only the last epochs of the logs, not their lengths. A candidate that lacks
+    /// committed records can win (RF-3).
+    VotesByLastEpochOnly,
+    /// A voter that has voted for one candidate also grants its vote to the next. An epoch can have
+    /// two leaders (RF-2).
+    GrantsSecondVote,
+    /// A leader flushes only after control records, but counts its own log for the majority. A
+    /// power loss can take committed records (RF-4).
+    LeaderSkipsFlush,
+    /// A broker takes all that it has fetched for committed. It acts on metadata that the next
+    /// leader may discard (RF-6).
+    ObserversApplyUncommitted,
+    /// The fetch of an observer satisfies check-quorum. A leader without a majority does not resign
+    /// while a broker reaches it (RF-12).
+    CheckQuorumCountsObservers,
+    /// A change of the voters is acknowledged when it is appended. The next leader may undo it
+    /// (RF-9).
+    AnswersVoterChangeBeforeCommit,
+    /// A restarted replica ignores the changes of the voters after its latest snapshot. It counts
+    /// majorities among outdated voters (RF-9).
+    RecoversVotersOfSnapshot,
+    /// A truncation leaves the removed batches in the segment file. After a restart they are back,
+    /// and the flushed records behind them are lost (RF-7).
+    TruncatesOnlyInMemory,
+    /// Replay continues one offset too late after a snapshot. If the next batch has a single
+    /// record, the metadata of this node lacks it for good (RF-15).
+    SkipsRecordAfterSnapshot,
+    /// A new leader becomes the active controller before it has applied the records of earlier
+    /// epochs. It decides on outdated metadata (RF-15).
+    ActivatesBeforeReplay,
+    /// The record of a block of producer ids has its start instead of its end. Different producers
+    /// get the same id (TX-5).
+    RepeatsProducerIdBlock,
+    /// A heartbeat renews a session for half of `broker.session.timeout.ms`. Brokers are fenced
+    /// before their time (CT-12).
+    RenewsHalfOfSession,
+    /// A new controller begins a session only with a heartbeat. A broker that has died before is
+    /// not fenced, and its partitions get no new leader (LV-1 and LV-4).
+    TracksOnlyBrokersHeardFrom,
+    /// AlterPartition is accepted with an old partition epoch. A proposal that its leader has given
+    /// up overwrites a later ISR (CT-16).
+    AcceptsStalePartitionEpoch,
+    /// A broker that is fenced or shuts down leaves only the ISRs that it leads. It blocks acks=all
+    /// in the others, and their leaders cannot add replicas (CT-9).
+    KeepsFencedFollowersInIsr,
+    /// A cancelled reassignment keeps the replicas that it has added, instead of restoring the old
+    /// assignment (AD-1).
+    CancellationKeepsAddedReplicas,
+    /// Each change of a partition drops the earlier members of its ELR. A replica with all
+    /// committed records is then not elected (CT-15).
+    ForgetsEarlierElrMembers,
+    /// The last leader is elected after an unclean shutdown, although the ELR still has a replica
+    /// with all committed records (CT-15).
+    PrefersLastLeaderToElr,
+    /// The first ISR of a partition has all its replicas. Fenced brokers are shown as in sync, and
+    /// block acks=all (CT-9).
+    CreatesIsrWithFencedBrokers,
+    /// A new value for a config that the topic already has is acknowledged, but not written (AD-1).
+    WritesOnlyNewConfigKeys,
+    /// A controller that loses the leadership sends its waiting responses instead of
+    /// NOT_CONTROLLER. Acknowledged changes can be lost (CT-13).
+    AcknowledgesWhenRenouncing,
 }
 
 /// The KRaft mechanisms of one controller or broker.
@@ -150,9 +214,9 @@ impl Mechanisms {
             eligible_leader_replicas: EligibleLeaderReplicas::Off,
             ..v4_1.clone()
         };
-        match preset.name() {
-            "4.1" => v4_1,
-            "4.0" => v4_0,
+        match preset {
+            Preset::V4_1 => v4_1,
+            Preset::V4_0 => v4_0,
             _ => Self {
                 pre_vote: PreVote::Off,
                 controller_tasks: ControllerTasks::OnDemand,

@@ -89,7 +89,7 @@ pub enum QuorumPeerEvent {
     /// The leader's tree has replaced that of this server.
     SnapshotInstalled { leader: ServerId, zxid: Zxid, tree_digest: u64 },
     /// The snapshot begun at this zxid is complete.
-    SnapshotTaken { zxid: Zxid },
+    SnapshotTaken { zxid: Zxid, file: Arc<str> },
     /// A disk operation failed.
     DiskFailed(&'static str),
 
@@ -97,6 +97,10 @@ pub enum QuorumPeerEvent {
     SessionCreated { session: SessionId, timeout_ms: u64 },
     /// A session was active, on the leader or on a follower.
     SessionTouched { session: SessionId },
+    /// The leader lets a client continue its session on this server.
+    SessionRevalidated { session: SessionId, server: ServerId },
+    /// The leader refuses a write from this server, because the session has moved to another one.
+    MovedSessionRejected { session: SessionId, server: ServerId },
     /// The leader expires a session that was inactive for this long by the leader's clock.
     SessionExpired { session: SessionId, idle_ms: u64, timeout_ms: u64 },
     /// The server has refused a client whose session has expired.
@@ -196,12 +200,18 @@ impl fmt::Display for QuorumPeerEvent {
             SnapshotInstalled { leader, zxid, .. } => {
                 write!(f, "installs the snapshot of server {leader}, as of {zxid}")
             }
-            SnapshotTaken { zxid } => write!(f, "completes snapshot {zxid}"),
+            SnapshotTaken { zxid, .. } => write!(f, "completes snapshot {zxid}"),
             DiskFailed(operation) => write!(f, "has a disk error while {operation}"),
             SessionCreated { session, timeout_ms } => {
                 write!(f, "opens session {session} with a timeout of {timeout_ms} ms")
             }
             SessionTouched { session } => write!(f, "hears from session {session}"),
+            SessionRevalidated { session, server } => {
+                write!(f, "lets session {session} continue on server {server}")
+            }
+            MovedSessionRejected { session, server } => {
+                write!(f, "refuses a write of session {session}, which has left server {server}")
+            }
             SessionExpired { session, idle_ms, timeout_ms } => {
                 write!(f, "expires session {session}: silent for {idle_ms} ms, ")?;
                 write!(f, "timeout {timeout_ms} ms")

@@ -191,26 +191,27 @@ pub enum InjectedDefect {
     SkipsTransactionInDiff,
 
     // Discovery and synchronisation
-    /// A leader proposes its epoch while `acceptedEpoch` is still being written.
+    /// A leader proposes its epoch while `acceptedEpoch` is still being written (ZB-12).
     ProposesUnwrittenEpoch,
-    /// A follower promises an epoch while `acceptedEpoch` is still being written.
+    /// A follower promises an epoch while `acceptedEpoch` is still being written (ZB-12).
     PromisesUnwrittenEpoch,
-    /// A follower promises the same epoch to a second leader.
+    /// A follower promises the same epoch to a second leader (ZB-12).
     PromisesEpochTwice,
-    /// A follower acknowledges its log before NEWLEADER, and the leader takes one for the other.
+    /// A follower acknowledges its log before NEWLEADER, and the leader takes one for the other
+    /// (ZB-12).
     AcceptsAnyAckForNewLeader,
-    /// A leader never lets a follower truncate its log (as before ZOOKEEPER-1154).
+    /// A leader never lets a follower truncate its log (ZB-6; as before ZOOKEEPER-1154).
     NeverSendsTrunc,
     /// A leader that has lost its followers continues to lead (LV-8).
     LeadsWithoutQuorum,
 
     // Broadcast
-    /// A leader counts its own log before it is synced.
+    /// A leader counts its own log before it is synced (ZB-10).
     LeaderAcksBeforeSync,
     /// Writes are checked against the committed tree only: two conditional updates of the same
     /// version both succeed (ZS-1).
     IgnoresOutstandingChanges,
-    /// A follower answers sync without asking the leader.
+    /// A follower answers sync without asking the leader (ZS-10).
     FollowerAnswersSync,
 
     // Bugs of released versions, by ticket (scenarios/failing/HISTORY.md)
@@ -246,49 +247,119 @@ pub enum InjectedDefect {
 
     // Planted by a reader who had not seen the checks
     /// When a sync ends, a follower also acknowledges what it has logged since the sync began. A
-    /// committed transaction may then be on the disks of less than a quorum.
+    /// committed transaction may then be on the disks of less than a quorum (ZB-10).
     AcksAppendsDuringSync,
-    /// A follower that joins gets no proposals that are still in progress. Its history has a gap.
+    /// A follower that joins gets no proposals that are still in progress. Its history has a gap
+    /// (ZB-1, ZB-6).
     SyncOmitsOutstandingProposals,
     /// A follower does not save the tree that it got with SNAP. After a restart it lacks committed
-    /// transactions.
+    /// transactions (ZB-10).
     KeepsSnapInMemory,
     /// Recovery skips the log that begins before the snapshot, and loses the committed transactions
-    /// at its end.
+    /// at its end (ZB-11).
     ReplaySkipsSpanningLog,
     /// Recovery does not replay createSession. As a leader, this server rejects open sessions and
-    /// never removes their ephemerals.
+    /// never removes their ephemerals (ZS-9).
     ReplayForgetsSessions,
     /// A new leader grants the sessions that it inherits twice their timeout. The ephemerals of a
-    /// dead client outlive the timeout.
+    /// dead client outlive the timeout (ZS-5).
     InheritedSessionsExpireLate,
-    /// A write that reaches the leader after the end of its session is executed.
+    /// A write that reaches the leader after the end of its session is executed (ZS-11).
     AcceptsWritesOfClosedSessions,
     /// Watches are set again after a reconnect, but do not fire for changes in the meantime (ZS-6).
     SetWatchesMissesChanges,
-    /// After a reconnect, watches fire although their znodes have not changed.
+    /// After a reconnect, watches fire although their znodes have not changed (ZS-6).
     SetWatchesFiresAll,
-    /// A check only tests that its znode exists. A multi that must fail takes effect.
+    /// A check only tests that its znode exists. A multi that must fail takes effect (ZS-1).
     CheckIgnoresVersion,
     /// setData also accepts the version before the current one. Two conditional updates of the same
-    /// version both succeed.
+    /// version both succeed (ZS-1).
     AcceptsPreviousVersion,
-    /// The reply to a sequential create lacks the suffix: it names a znode that does not exist.
+    /// The reply to a sequential create lacks the suffix: it names a znode that does not exist
+    /// (ZS-1).
     AnswersRequestedPath,
 
     // Sessions, watches and access control
-    /// A new leader does not know the sessions of the previous one.
+    /// A new leader does not know the sessions of the previous one (ZS-9).
     LeaderForgetsSessions,
     /// A leader ignores the clients of its followers: their sessions expire (ZS-5).
     IgnoresTouchTables,
     /// A client may continue a session that has been closed (ZS-11).
     RevalidatesClosedSessions,
-    /// A server that a client has left may still write for it (as before ZOOKEEPER-417).
+    /// A server that a client has left may still write for it (ZS-11; as before ZOOKEEPER-417).
     AcceptsMovedSessions,
     /// When a session ends, those who watch the parents of its ephemerals are not told (ZS-6).
     SessionEndFiresNoChildWatch,
-    /// The permission to read a znode is enough to write to it.
+    /// The permission to read a znode is enough to write to it (ZS-12).
     ReadersMayWrite,
+
+    // Planted by a reader who had not seen the checks: the whole server
+    /// Only the leader puts the new epoch into its vote. A server that looks for the leader later
+    /// finds no quorum of equal votes, and cannot join (recovery).
+    FollowerKeepsElectionVote,
+    /// A leader counts the quorum of ACKEPOCH again for NEWLEADER. It serves a history that no
+    /// quorum has yet (ZB-12).
+    CountsAckEpochForNewLeader,
+    /// A follower that is behind the leader's committed log gets that log as a DIFF. Its history
+    /// has a gap (ZB-1, ZB-6).
+    SendsDiffInsteadOfSnap,
+    /// A follower truncates its log one transaction too late, and applies a proposal that was never
+    /// committed (ZB-6).
+    TruncKeepsOneTransaction,
+    /// A follower does not sync the snapshot that it takes after SNAP or TRUNC. A power loss
+    /// removes history that it has acknowledged (ZB-10).
+    AcksUnsyncedSnapshot,
+    /// A serving follower has no read timeout. Cut off from its leader, it serves stale data beyond
+    /// syncLimit and takes part in no election (LV-8).
+    FollowsSilentLeader,
+    /// A leader counts a follower's ACK for the next proposal too, which is then committed before a
+    /// quorum has it on disk (ZB-1).
+    AckCoversNextProposal,
+    /// Recovery does not sync the log that it has read. The server votes with, and acknowledges,
+    /// transactions that a power loss can remove (ZB-10).
+    RecoverySkipsLogSync,
+    /// Recovery takes `currentEpoch` for `acceptedEpoch`. The server forgets its promise, and may
+    /// propose or promise the same epoch again (ZB-5).
+    RecoveryForgetsAcceptedEpoch,
+    /// A commit also removes the outstanding changes of later proposals. The next write is checked
+    /// against an old state: a version or a sequence number is given out twice (ZS-1, ZS-7).
+    CommitClearsOutstandingChanges,
+    /// setData with version −1 does not increase the version. A conditional update can overwrite a
+    /// change that its author has not seen (ZS-1).
+    UnconditionalSetKeepsVersion,
+    /// A new znode gets the access control list of its parent instead of the requested one. Anybody
+    /// can write to a read-only znode (ZS-12).
+    CreateInheritsParentAcl,
+    /// Transactions carry the leader's monotonic time. The ctime and mtime of a znode are not the
+    /// time since 1970 (ZS-13).
+    StampsMonotonicTime,
+    /// Replies to reads carry zxid 0, so a client does not know what it has seen. After a
+    /// reconnect, its watches fire for changes that it has already read (ZS-3).
+    ReadRepliesOmitZxid,
+    /// A ping is answered but does not touch its session. The session of an idle, connected client
+    /// expires (ZS-5).
+    PingsDoNotTouchSession,
+    /// A follower reports the same sessions as active in every ping. The session of a dead client,
+    /// and its ephemerals, outlive the timeout (ZS-5).
+    FollowerKeepsTouchTable,
+    /// A session that moves to another server still belongs to the old one. The writes of its
+    /// client are refused as those of a moved session (ZS-14).
+    RevalidationKeepsOwner,
+    /// The connection of an expired session stays open. Its client is not told, still reads, and
+    /// relies on ephemerals that are gone (ZS-11).
+    ExpiryKeepsConnection,
+    /// Of the sessions that expire in the same tick, only the first is closed. The ephemerals of
+    /// the others stay until there is a new leader (ZS-5).
+    ClosesOneSessionPerTick,
+    /// Session ids do not depend on when the server started. After a restart it gives a new client
+    /// the id of an earlier session, which may still be open (ZS-14).
+    ReusesSessionIds,
+    /// exists sets no watch on a znode that does not exist. The client is not told when it is
+    /// created (ZS-6).
+    MissingZnodeGetsNoWatch,
+    /// When a session ends, those who watch its ephemerals are told that the data has changed, and
+    /// not that the znodes are deleted (ZS-6).
+    SessionEndFiresDataChanged,
 }
 
 /// All mechanisms of one version.
@@ -312,6 +383,12 @@ impl Mechanisms {
     /// Whether this defect is enabled.
     pub fn has(&self, defect: InjectedDefect) -> bool {
         self.injected_defects.contains(&defect)
+    }
+
+    /// Whether a server has synced its whole history when it votes or acknowledges NEWLEADER.
+    pub fn syncs_history(&self) -> bool {
+        self.synchronisation == Synchronisation::DiffSync
+            && self.database == DatabaseRetention::Reloaded
     }
 }
 

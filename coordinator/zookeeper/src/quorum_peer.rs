@@ -285,6 +285,9 @@ impl RunningPeer {
     /// ZOOKEEPER-1732).
     fn update_election_vote(&mut self) {
         let serving_epoch = match &self.role {
+            Role::Following(_) if self.server.has(InjectedDefect::FollowerKeepsElectionVote) => {
+                None
+            }
             Role::Following(follower) => follower.serving_epoch(),
             Role::Leading(leader) => leader.serving_epoch(),
             _ => None,

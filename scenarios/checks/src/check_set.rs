@@ -13,6 +13,7 @@ use crate::check::{
 };
 use crate::global_state::kafka::StateChange::{self, *};
 use crate::global_state::{GlobalState, WorldQuery};
+use crate::kafka::admin::*;
 use crate::kafka::clients::*;
 use crate::kafka::committed_records::*;
 use crate::kafka::controller::*;
@@ -60,8 +61,12 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .zookeeper(Syncs::default()),
         rule("ZS-11", "The writes of a session keep their order, and a closed one does nothing.")
             .zookeeper(SessionFencing::default()),
-        rule("ZS-12", "A znode that nobody may write does not change.")
-            .servers(ReadOnlyZnodes::default()),
+        rule("ZS-12", "A znode has the requested permissions, and a read-only one never changes.")
+            .zookeeper(ReadOnlyZnodes::default()),
+        rule("ZS-13", "Znodes carry the time of the leader's wall clock.")
+            .servers(TransactionTimes),
+        rule("ZS-14", "A session has an id of its own, and can move to any server.")
+            .servers(SessionOwnership::default()),
         rule("PR-1", "Acknowledged records are at the offset that the producer was given.")
             .kafka(|it| matches!(it, AckSent { .. } | AckReceived { .. }), AckedOffset),
         rule("PR-2", "The records of an idempotent producer are in the log once and in order.")
@@ -70,6 +75,10 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .kafka(|it| matches!(it, AckReceived { .. }), ProducerOrder),
         rule("PR-4", "Refused batches are not in the log.")
             .kafka(|it| matches!(it, AppendedThoughRefused { .. }), RefusedBatches),
+        rule("PR-5", "Batches are refused only for a reason that applies to them.").kafka(
+            |it| matches!(it, BatchRefused { .. } | ReplicaOpened(..) | Truncated { .. }),
+            RefusalReasons::default(),
+        ),
         rule("CR-1", "Consumers get only records below the high watermark.")
             .kafka(|it| matches!(it, Consumed(_) | PositionSet { .. }), ReadBelowHighWatermark),
         rule("CR-2", "A consumer gets records in the order of their offsets.")
@@ -85,14 +94,30 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
                 |it| matches!(it, PositionSet { .. } | PositionRejected { .. }),
                 ConsumerPositions,
             ),
+        rule("CR-7", "A healthy broker answers a fetch in time, also without records.")
+            .kafka(|it| matches!(it, FetchTimedOut(_)), FetchWait::default()),
         rule("TX-1", "A transaction ends in the same way in all partitions and for its producer.")
             .kafka(|it| matches!(it, TransactionEnded(_)), Atomicity::default()),
-        rule("TX-2", "A fenced producer cannot commit.")
-            .kafka(|it| matches!(it, TransactionEnded(_)), ZombieFencing),
-        rule("TX-3", "The epoch of a transactional id only increases, on every coordinator.")
-            .kafka(|it| matches!(it, ProducerReplaced { .. }), ProducerEpochs),
+        rule("TX-2", "A fenced producer can neither commit nor append.").kafka(
+            |it| matches!(it, TransactionEnded(_) | AppendedThoughFenced { .. }),
+            ZombieFencing,
+        ),
+        rule(
+            "TX-3",
+            "Coordinators keep the state of a transactional id; its epoch only increases.",
+        )
+        .kafka(|it| matches!(it, ProducerReplaced { .. } | RecordsLost { .. }), ProducerEpochs),
         rule("TX-4", "A transaction is completed in time, also if its producer is dead.")
             .timed(TransactionCompletion::default()),
+        rule("TX-5", "No producer id is handed out twice.")
+            .kafka(|it| matches!(it, ProducerIdGenerated { .. }), UniqueProducerIds::default()),
+        rule("TX-6", "A transaction is complete only when all its partitions have their markers.")
+            .kafka(|it| matches!(it, TransactionStored(_)), MarkersBeforeCompletion::default()),
+        rule("TX-7", "A transaction does not time out early, and then its producer is fenced.")
+            .kafka(
+                |it| matches!(it, TransactionStored(_) | ProducerFenced { .. }),
+                CoordinatorAborts::default(),
+            ),
         rule("GR-1", "A group keeps its commits, and a partition has one owner per generation.")
             .kafka(
                 |it| matches!(it, GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. }),
@@ -110,6 +135,13 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             |it| matches!(it, GroupChanged { .. } | GroupsLoaded { .. }),
             OffsetRetention::default(),
         ),
+        rule("GR-6", "A silent member is removed only after its session, and with a rebalance.")
+            .kafka(|it| matches!(it, GroupChanged { .. }), MemberSessions::default()),
+        rule("GR-7", "JoinGroup is answered when the rebalance ends or the coordinator resigns.")
+            .kafka(
+                |it| matches!(it, GroupChanged { .. } | JoinAnswered { .. }),
+                JoinResponses::default(),
+            ),
         rule(
             "ZB-1",
             "Committed transactions are on the disks of a quorum and in every new leader.",
@@ -131,7 +163,7 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
         rule("ZB-9", "Delivered transactions were proposed by a leader with the same content.")
             .servers(Integrity::default()),
         rule("ZB-10", "A server acknowledges transactions only when they are on its disk.")
-            .servers(SyncBeforeAck),
+            .servers(SyncBeforeAck::default()),
         rule("ZB-11", "A restarted server recovers exactly the history it had on disk.")
             .servers(HistoryRecovery::default()),
         rule("ZB-12", "An epoch is promised once, and counts only when it is on disk.")
@@ -152,7 +184,8 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .raft(CommittedMetadataStays),
         rule("RF-8", "A metadata log starts at a snapshot of committed records.")
             .raft(SnapshotAtLogStart::default()),
-        rule("RF-9", "The voters change one at a time.").raft(SingleVoterChanges::default()),
+        rule("RF-9", "The voters change one at a time, and through the log.")
+            .raft(SingleVoterChanges::default()),
         rule("RF-10", "With pre-vote, no election begins without a majority.")
             .raft(PreVoteMajority::default()),
         rule("RF-11", "With pre-vote, a leader stays while a majority fetches from it.")
@@ -163,6 +196,10 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .timed(QuorumProgress::default()),
         rule("RF-14", "A voter that reaches the leader catches up in time.")
             .timed(VoterCatchUp::default()),
+        rule("RF-15", "The metadata of every node is the result of the committed records.").kafka(
+            |it| matches!(it, RecordCommitted(..) | ImageUsed { .. } | ControllerActed { .. }),
+            StateMachineSafety::default(),
+        ),
         rule("KR-1", "A new leader has all records that were acknowledged with acks=all.")
             .kafka(|it| matches!(it, RecordsLost { .. }), LeaderCompleteness::default()),
         rule("KR-2", "Records acknowledged with acks=1 are lost only above the high watermark.")
@@ -219,8 +256,12 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .kafka(|it| matches!(it, IsrExpansionRequested { .. }), JoiningReplicas),
         rule("KR-15", "Followers leave the ISR after `replica.lag.time.max.ms`, not before.")
             .kafka(affects_replica_lag, ReplicaLag::default()),
+        rule("KR-16", "Decisions that a leader must learn of come with a new leader epoch.").kafka(
+            |it| matches!(it, PartitionStateChanged { .. } | IsrShrinkRequested(_)),
+            NewLeaderEpochs::default(),
+        ),
         rule("ST-1", "A recovered log has everything that was flushed.")
-            .kafka(|it| matches!(it, ReplicaOpened(..)), LogRecovery),
+            .kafka(|it| matches!(it, ReplicaOpened(..)), LogRecovery::default()),
         rule("ST-2", "Checkpoints are never ahead of the log.")
             .kafka(|it| matches!(it, CheckpointWritten { .. }), Checkpoints::default()),
         rule("ST-3", "After a restart every high watermark is inside its log.")
@@ -235,6 +276,10 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
         ),
         rule("ST-9", "With a flush after every record, acknowledged records are on disk.")
             .kafka(|it| matches!(it, AckSent { .. } | Appended { .. }), FlushBeforeAck::default()),
+        rule("ST-10", "A broker keeps the logs of the partitions that are assigned to it.").kafka(
+            |it| matches!(it, ReplicaDeleted(_) | ReassignmentStarted { .. }),
+            LogDeletion::default(),
+        ),
         rule("CT-1", "Two controllers never share an epoch.").kafka(
             |it| matches!(it, ControlSent { .. } | ControlApplied(_)),
             OneControllerPerEpoch::default(),
@@ -242,7 +287,7 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
         rule("CT-2", "Each new controller gets a new epoch, and only the newest one decides.")
             .kafka(
                 |it| matches!(it, PartitionStateChanged { .. } | ControllerChanged(_)),
-                ControllerEpochs,
+                ControllerEpochs::default(),
             ),
         rule("CT-3", "A replaced leader commits nothing that the ISR lacks.").kafka(
             |it| matches!(it, RoleChanged(..) | HighWatermarkMoved { as_leader: true, .. }),
@@ -291,6 +336,26 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .kafka(|it| matches!(it, ControllerActed { .. }), CommittedResponses),
         rule("CT-14", "The metadata log begins with the bootstrap records, and has them once.")
             .kafka(|it| matches!(it, RecordCommitted(..)), BootstrapRecords::default()),
+        rule("CT-15", "Replicas stay eligible leaders while nothing can be committed.")
+            .kafka(|it| matches!(it, RecordCommitted(..)), LastingEligibility::default()),
+        rule("CT-16", "The controller accepts no ISR with an outdated partition epoch.")
+            .kafka(|it| matches!(it, ControllerActed { .. }), PartitionEpochFencing),
+        rule("AD-1", "An admin command that succeeds has its effect on the metadata.").kafka(
+            |it| matches!(it, CommandStarted(..) | CommandSucceeded(_)),
+            CommandEffects::default(),
+        ),
+        rule("AD-2", "Reassignments and deletions of topics complete in time.")
+            .timed(OperationCompletion::default()),
+        rule("AD-3", "Brokers drop moved replicas and the metadata of deleted topics in time.")
+            .kafka(affects_cleanup, BrokerCleanup::default()),
+        rule("AD-4", "The config of a topic takes effect on all its replicas in time.").kafka(
+            |it| matches!(it, LogConfigured(..) | ConfigAnnounced),
+            ConfigPropagation::default(),
+        ),
+        rule("AD-5", "A controlled shutdown hands partitions over to in-sync replicas.").kafka(
+            |it| matches!(it, ShutdownBegan(_) | ShutdownAnswered(_)),
+            LeadershipHandover::default(),
+        ),
         rule("LV-0", "A connected quorum of ZooKeeper servers elects a leader in time.")
             .timed(EnsembleLeader::default()),
         rule("LV-1", "A partition with a living in-sync replica gets a leader in time.")
@@ -307,8 +372,8 @@ pub fn all_checks() -> Vec<RegisteredCheck> {
             .kafka(|it| matches!(it, MetadataUpdated(..)), MetadataPropagation::default()),
         rule("LV-7", "Preferred replicas become leaders again in time.")
             .timed(PreferredLeader::default()),
-        rule("LV-8", "A ZooKeeper leader without a quorum gives up its role in time.")
-            .timed(IsolatedLeader::default()),
+        rule("LV-8", "A ZooKeeper server without a quorum gives up its role in time.")
+            .timed(IsolatedServer::default()),
     ]
 }
 
@@ -320,6 +385,18 @@ fn affects_replica_lag(change: &StateChange) -> bool {
             | LeaderIsrChanged(_)
             | IsrExpansionRequested { .. }
             | IsrShrinkRequested(_)
+    )
+}
+
+fn affects_cleanup(change: &StateChange) -> bool {
+    matches!(
+        change,
+        ControlApplied(_)
+            | MetadataUpdated(..)
+            | TopicRemoved(_)
+            | AssignmentChanged { .. }
+            | TopicUnlisted(..)
+            | ReplicaDeleted(_)
     )
 }
 

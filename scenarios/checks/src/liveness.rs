@@ -2,7 +2,7 @@
 //! limit once nothing prevents them. The limits are derived from the configuration of servers and
 //! brokers.
 
-use kafka_wire::id::{BrokerId, Offset};
+use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use sim::world::NodeId;
 
@@ -144,6 +144,12 @@ impl Check for PartitionLeader {
                 continue;
             }
             let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
+            // Nor does the time in which the controller cannot tell the elected broker.
+            let is_cut_off = |key| is_up(key) && stability.broker_stable_for(key, state).is_none();
+            let mut involved = kafka.controller().into_iter().chain([elected]);
+            if involved.any(|id| kafka.broker_by_id(id).is_some_and(is_cut_off)) {
+                continue;
+            }
             let applies = kafka.controller().is_none_or(is_stable_or_down)
                 && is_stable_or_down(elected)
                 && candidates.any(|member| is_stable(*member));
@@ -446,6 +452,7 @@ impl Check for ProduceResponse {
 /// The limit: one interval of the controller's imbalance check without a reassignment, and 15 s.
 #[derive(Default)]
 pub struct PreferredLeader {
+    controller_epoch: ControllerEpoch,
     overdue: ConditionTimers,
 }
 
@@ -456,8 +463,13 @@ impl Check for PreferredLeader {
         let (state, kafka, stability) = (cx.state, &cx.state.kafka, cx.stability);
         let Some(interval) = kafka.limits.rebalance_interval else { return };
         let limit = interval + REBALANCE_SLACK;
-        let controlled = stability.has_stable_controller(limit, state)
-            && kafka.topics.values().all(|topic| topic.reassignments.is_empty());
+        let controlled = stability.has_stable_controller(limit, state);
+        // A new controller has its own schedule, and none rebalances during a reassignment.
+        if self.controller_epoch != kafka.controller_epoch()
+            || kafka.topics.values().any(|topic| !topic.reassignments.is_empty())
+        {
+            *self = Self { controller_epoch: kafka.controller_epoch(), ..Self::default() };
+        }
         for (index, broker) in kafka.brokers.iter().enumerate() {
             let prefers =
                 |one: &&ObservedPartition| one.assigned_replicas.first() == Some(&broker.id);
@@ -484,33 +496,38 @@ impl Check for PreferredLeader {
     }
 }
 
-/// LV-8: a ZooKeeper leader that cannot reach a quorum gives up its role.
+/// LV-8: a ZooKeeper leader that cannot reach a quorum gives up its role, and so does a follower
+/// that cannot hear its leader (`syncLimit`).
 ///
-/// Its clients would read old data for ever. To break it: never count the followers.
+/// Their clients would read old data for ever. To break it: never count the followers.
 ///
 /// The limit: `initLimit` and `syncLimit`, because a follower that is being synchronised counts for
 /// both, two ticks, and half of it again for clocks that run slowly.
 #[derive(Default)]
-pub struct IsolatedLeader {
+pub struct IsolatedServer {
     overdue: ConditionTimers,
 }
 
-impl Check for IsolatedLeader {
+impl Check for IsolatedServer {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let (state, world) = (cx.state, cx.world);
         for (node, server) in &state.servers {
-            let leads =
-                matches!(server.state, ObservedServerState::Leading { established: true, .. });
-            if !leads || !world.is_up(*node) {
-                continue;
-            }
-            let is_connected = |other: NodeId| {
-                other == *node || (world.can_reach(*node, other) && world.can_reach(other, *node))
+            let hears = |other: NodeId| world.is_up(other) && world.can_reach(other, *node);
+            let (is_supported, role, support) = match server.state {
+                ObservedServerState::Leading { established: true, .. } => {
+                    let connected = state.members(server.ensemble).filter(|(other, _)| {
+                        other == node || (hears(*other) && world.can_reach(*node, *other))
+                    });
+                    let connected = connected.map(|(_, one)| one.sid);
+                    (state.voters(server.ensemble).is_quorum(connected), "leads", "quorum")
+                }
+                ObservedServerState::Following { leader, .. } => {
+                    let leader = state.node_by_server_id(server.ensemble, leader);
+                    (leader.is_none_or(hears), "follows", "leader")
+                }
+                _ => continue,
             };
-            let members = state.members(server.ensemble);
-            let connected =
-                members.filter(|(other, _)| world.is_up(*other) && is_connected(*other));
-            if state.voters(server.ensemble).is_quorum(connected.map(|(_, one)| one.sid)) {
+            if is_supported || !world.is_up(*node) {
                 continue;
             }
             let config = &server.ensemble_config;
@@ -519,7 +536,9 @@ impl Check for IsolatedLeader {
             let condition = (node.0 as usize, 0);
             if self.overdue.has_exceeded(condition, limit, world.is_healthy(*node), state.now) {
                 let name = &server.name;
-                cx.fail(format!("{name} still leads, although it has had no quorum for {limit}"));
+                cx.fail(format!(
+                    "{name} still {role}, although it has had no {support} for {limit}"
+                ));
             }
         }
         self.overdue.end_tick(state.now);

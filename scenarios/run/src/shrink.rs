@@ -10,6 +10,7 @@ use reports::sweep::shape;
 use scenario::{ScenarioFile, plan};
 
 use crate::build::{Builder, Table, Value};
+use crate::chaos::LOST;
 use crate::runner::{self, RECOVERY_CHECK, RunObserver};
 use crate::{ScenarioError, TargetCluster};
 
@@ -90,6 +91,10 @@ fn name_steps(steps: &mut [Value]) {
             step.set_first("id", format!("step-{number}"));
         }
     }
+}
+
+fn loses_node(step: &Value) -> bool {
+    matches!(step, Value::Table(step) if step.text("id").is_some_and(|id| id.starts_with(LOST)))
 }
 
 struct Shrinker<'a> {
@@ -185,8 +190,9 @@ impl Shrinker<'_> {
             while from < self.best.steps.len() {
                 let mut candidate = self.best.clone();
                 let to = (from + size).min(candidate.steps.len());
-                candidate.steps.drain(from..to);
-                if !self.try_candidate(candidate) {
+                // `recovers` does not count on a lost node, so it must stay lost.
+                let revives_node = candidate.steps.drain(from..to).any(|step| loses_node(&step));
+                if revives_node && self.check == RECOVERY_CHECK || !self.try_candidate(candidate) {
                     from += size;
                 }
             }
@@ -273,7 +279,8 @@ impl Shrinker<'_> {
             if step.contains("for") {
                 let mut forever = step.clone();
                 forever.remove("for");
-                if self.try_step(index, forever) {
+                // That nothing recovers from a fault without an end would be another story.
+                if self.check != RECOVERY_CHECK && self.try_step(index, forever) {
                     continue;
                 }
                 let lengths = ["100ms", "1s", "2s", "5s", "10s", "20s"].into_iter();

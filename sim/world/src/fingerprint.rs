@@ -16,9 +16,16 @@ const BUFFER_BYTES_MAX: usize = 16 * 1024;
 pub(crate) struct Fingerprint {
     hash: u64,
     buffer: Vec<u8>,
-    /// The last bytes whose checksum a machine has asked for, and that checksum. A batch is
-    /// verified, sent and written several times in a row, and comparing is faster than hashing.
-    last_batch: (Vec<u8>, u32),
+    /// The last bytes whose checksum a machine has asked for, the newest first. A batch is
+    /// verified, sent and written several times in a row, and comparing is faster than hashing. A
+    /// producer that lingers has made the next batch by then.
+    last_batches: [KnownBatch; 3],
+}
+
+#[derive(Default)]
+struct KnownBatch {
+    bytes: Vec<u8>,
+    crc: u32,
 }
 
 impl Fingerprint {
@@ -46,12 +53,14 @@ impl Fingerprint {
 
     /// The CRC-32C of a batch. Adds nothing.
     pub(crate) fn crc32c(&mut self, bytes: &[u8]) -> u32 {
-        let (last, crc) = &mut self.last_batch;
-        if last != bytes {
-            bytes.clone_into(last);
-            *crc = crc32c::crc32c(bytes);
+        if let Some(known) = self.last_batches.iter().find(|known| known.bytes == bytes) {
+            return known.crc;
         }
-        *crc
+        self.last_batches.rotate_right(1);
+        let newest = &mut self.last_batches[0];
+        bytes.clone_into(&mut newest.bytes);
+        newest.crc = crc32c::crc32c(bytes);
+        newest.crc
     }
 
     /// Adds bytes that are sent or written, and a number that says where.
@@ -66,15 +75,18 @@ impl Fingerprint {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The headers before the last batch with its checksum, or else a hash of all bytes.
+    /// The headers before a known batch with its checksum, or else a hash of all bytes.
     fn split_off_hash<'a>(&self, bytes: &'a [u8]) -> (&'a [u8], u64) {
-        let (batch, crc) = (&self.last_batch.0[..], self.last_batch.1);
-        // Newer messages end in three empty lists of tagged fields.
-        let headers = bytes.strip_suffix(batch);
-        match headers.or_else(|| bytes.strip_suffix(&[0; 3])?.strip_suffix(batch)) {
-            Some(headers) if headers.len() <= INLINE_BYTES_MAX => (headers, crc.into()),
-            _ => (&[], XxHash3_64::oneshot(bytes)),
+        for KnownBatch { bytes: batch, crc } in &self.last_batches {
+            // Newer messages end in three empty lists of tagged fields.
+            let before_tags = || bytes.strip_suffix(&[0; 3])?.strip_suffix(&batch[..]);
+            if let Some(headers) = bytes.strip_suffix(&batch[..]).or_else(before_tags)
+                && headers.len() <= INLINE_BYTES_MAX
+            {
+                return (headers, (*crc).into());
+            }
         }
+        (&[], XxHash3_64::oneshot(bytes))
     }
 
     /// Adds a text and its length.

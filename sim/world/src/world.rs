@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
-use machine::{Context, Duration, Input, Instant, Machine, panic_message};
+use machine::{Context, Duration, Input, Instant, Machine, WallTime, panic_message};
 
 use crate::event_queue::NodeInput;
 use crate::node::Node;
@@ -344,6 +344,11 @@ impl<M: Machine> World<M> {
     /// Whether power loss could shorten this file. False if there is no such file.
     pub fn has_unsynced_data(&self, node: NodeId, path: &str) -> bool {
         self.node(node).disk.has_unsynced_data(path)
+    }
+
+    /// A node's wall clock.
+    pub fn wall_time_of(&self, node: NodeId) -> WallTime {
+        self.node(node).clock.wall_time(self.now().as_micros())
     }
 
     /// The difference between a node's wall clock and the true time.

@@ -174,6 +174,9 @@ class Aiokafka(KafkaPython):
                 for records in (await consumer.getmany(timeout_ms=100)).values():
                     member.values += [record.value.decode() for record in records]
                 member.partitions = {one.partition for one in consumer.assignment()}
+            # `stop` repeats its last commit for ever if the coordinator has moved, because a
+            # closing consumer does not look for it (`ensure_coordinator_known`). This commit does.
+            await consumer.commit()
 
     @on_event_loop
     async def admin(self, topic, group):

@@ -39,8 +39,6 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The number of seeds with which each defect is tried alone.
 const SINGLE_SEEDS: u64 = 5;
-/// The number of seeds for defects that the default clients do not reach.
-const OWN_CLIENT_SEEDS: u64 = 2_000;
 /// The number of seeds for defects that cannot share runs.
 const UNSHARED_SEEDS: u64 = 200;
 /// Enough for the deepest call stack of an unoptimised build.
@@ -70,6 +68,14 @@ struct Defect {
     guards: Vec<&'static str>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Author {
+    ReleasedVersion,
+    Maintainer,
+    /// Somebody who had not seen the checks.
+    BlindReader,
+}
+
 /// A seed that catches a defect, and the checks that fail.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Detection {
@@ -96,6 +102,7 @@ impl Defect {
         Self {
             guards: ids.chain(description.contains("(recovery)").then_some(RECOVERY)).collect(),
             is_on_kraft: table == "kraft-mechanisms"
+                || defect.heading().ends_with("on KRaft")
                 || scripted(&defect).first().is_some_and(has_controllers),
             ..defect
         }
@@ -156,6 +163,11 @@ impl Defect {
         self.key != INJECTED || self.word.ends_with(|letter: char| letter.is_ascii_digit())
     }
 
+    /// Whether random faults must find it. For a historical behaviour a scenario is enough.
+    fn needs_seed(&self) -> bool {
+        !self.is_historical() || scripted(self).is_empty()
+    }
+
     /// That the cluster does not recover, or that another check sees a consequence, is not enough.
     fn is_caught_by(&self, failed: &BTreeSet<String>) -> bool {
         failed.iter().any(|check| match &self.guards[..] {
@@ -164,13 +176,39 @@ impl Defect {
         })
     }
 
-    /// What its documentation says.
-    fn description(&self) -> String {
-        let source = match self.table {
+    /// The file that defines it.
+    fn source(&self) -> &'static str {
+        match self.table {
             "kafka-mechanisms" => include_str!("../../../broker/server/src/mechanism.rs"),
             "kraft-mechanisms" => include_str!("../../../coordinator/kraft/src/mechanism.rs"),
             _ => include_str!("../../../coordinator/zookeeper/src/mechanism.rs"),
-        };
+        }
+    }
+
+    fn is_defined_by(&self, line: &str) -> bool {
+        line.trim_end_matches(',').to_lowercase() == self.word.replace('-', "")
+    }
+
+    /// The comment above its group of defects.
+    fn heading(&self) -> &'static str {
+        let lines = self.source().lines().map(str::trim);
+        let before = lines.take_while(|line| !self.is_defined_by(line));
+        before.filter_map(|line| line.strip_prefix("// ")).last().unwrap_or_default()
+    }
+
+    fn author(&self) -> Author {
+        if self.is_historical() {
+            Author::ReleasedVersion
+        } else if self.heading().contains("had not seen the checks") {
+            Author::BlindReader
+        } else {
+            Author::Maintainer
+        }
+    }
+
+    /// What its documentation says.
+    fn description(&self) -> String {
+        let source = self.source();
         let field = format!("pub {}: ", self.key.replace('-', "_"));
         let kind = source.split(&field).nth(1).and_then(|rest| rest.split(',').next());
         let kind =
@@ -180,9 +218,7 @@ impl Defect {
         for line in variants.lines().map(str::trim) {
             match line.strip_prefix("///") {
                 Some(text) => lines.push(text.trim()),
-                None if line.trim_end_matches(',').to_lowercase() == self.word.replace('-', "") => {
-                    return lines.join(" ");
-                }
+                None if self.is_defined_by(line) => return lines.join(" "),
                 None if line.starts_with('#') => {}
                 None => lines.clear(),
             }
@@ -272,13 +308,8 @@ fn detect_with_own_clients(defect: &Defect, seeds: RangeInclusive<u64>) -> Optio
     Some(Detection { seed, checks, scenario: Some(name) })
 }
 
-/// Searches the seeds for all defects. With `is_quick`, it stops at those that a scenario catches.
-fn search(
-    defects: &[&Defect],
-    known: &Detections,
-    seeds: RangeInclusive<u64>,
-    is_quick: bool,
-) -> Detections {
+/// Searches the seeds for all defects.
+fn search(defects: &[&Defect], known: &Detections, seeds: RangeInclusive<u64>) -> Detections {
     let found = Mutex::new(Detections::new());
     let lock = || found.lock().expect("no worker panics with it");
     let add = |new: Detections| {
@@ -309,8 +340,8 @@ fn search(
     });
     let disruptive = disruptive.into_inner().expect("all workers are done");
     let mut rare = defects.to_vec();
-    rare.retain(|one| scripted(one).is_empty() || !(is_quick || one.is_historical()));
-    in_parallel(seeds, |seed| {
+    rare.retain(|one| one.needs_seed());
+    in_parallel(seeds.clone(), |seed| {
         let left = rare
             .iter()
             .copied()
@@ -323,7 +354,7 @@ fn search(
     });
     rare.retain(|defect| !lock().contains_key(&defect.name()));
     in_parallel(rare.iter(), |defect| {
-        add(detect_with_own_clients(defect, 1..=OWN_CLIENT_SEEDS)
+        add(detect_with_own_clients(defect, seeds.clone())
             .map(|it| (defect.name(), it))
             .into_iter()
             .collect());
@@ -383,10 +414,16 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
          scenario are tried with five seeds only. All other defects never existed.\n\n\
          Written by `cargo run --release --bin defects`.\n",
     );
-    for (title, is_historical) in [("Historical behaviours", true), ("Injected defects", false)] {
-        let _ = write!(text, "\n## {title}\n\n| defect | seed | checks | scenarios |\n");
+    for (title, author) in [
+        ("historical behaviours", Author::ReleasedVersion),
+        ("defects by the authors of the checks", Author::Maintainer),
+        ("defects by readers who had not seen the checks", Author::BlindReader),
+    ] {
+        let defects: Vec<_> = defects.iter().filter(|defect| defect.author() == author).collect();
+        let count = defects.len();
+        let _ = write!(text, "\n## {count} {title}\n\n| defect | seed | checks | scenarios |\n");
         text.push_str("|---|---|---|---|\n");
-        for defect in defects.iter().filter(|defect| defect.is_historical() == is_historical) {
+        for defect in defects {
             let (name, why) = (defect.name(), defect.description().replace('|', "\\|"));
             let caught = table.get(&name).cloned().map_or("none |".to_owned(), |detection| {
                 let clients =
@@ -407,7 +444,7 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
 
 /// What is wrong with the table: defects that nobody catches, and checks that catch nothing.
 fn gaps(defects: &[Defect], table: &Detections) -> Vec<String> {
-    let is_missed = |one: &&Defect| !table.contains_key(&one.name()) && scripted(one).is_empty();
+    let is_missed = |one: &&Defect| !table.contains_key(&one.name()) && one.needs_seed();
     let missed = defects.iter().filter(is_missed);
     let mut gaps: Vec<_> = missed.map(|one| format!("nobody catches {}", one.name())).collect();
     let catching: BTreeSet<_> = table.values().flat_map(|detection| &detection.checks).collect();
@@ -442,7 +479,7 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let is_check = args.iter().any(|arg| arg == "--check");
-    let found = search(&chosen, &table, seeds, is_check);
+    let found = search(&chosen, &table, seeds);
     table.retain(|name, _| !is_chosen(name));
     table.extend(found);
     if !is_check {

@@ -152,4 +152,5 @@ fn a_killed_leader_costs_up_to_twenty_one_seconds_with_zookeeper() {
     assert_like(&one, [20_540, 20_880, 21_220]);
     let [idle, _] = measure(("zookeeper", 46, ""), r#"do = "kill""#, silences);
     assert!(idle[0] > 12_000_000 && is_near(idle[idle.len() - 1], 21_070), "{idle:?}");
+    assert!(is_near(idle[idle.len() / 2], 21_070), "{idle:?}");
 }

@@ -202,6 +202,5 @@ pub fn is_near(micros: u64, measured_ms: u64) -> bool {
 
 /// The seeds with which a recorded value is compared: 1 to 16, or those in `REHEARSAL_SEEDS`.
 pub fn seeds() -> RangeInclusive<u64> {
-    let seeds = std::env::var("REHEARSAL_SEEDS").unwrap_or_else(|_| "1..16".to_owned());
-    rehearsal::testing::parse_seeds(&seeds).expect("REHEARSAL_SEEDS is a range")
+    tests::seeds_or(1..=16)
 }

@@ -42,7 +42,8 @@ pub struct MetadataQuorumCommand {
 impl MetadataQuorumCommand {
     pub fn new(client: &ClientConfig, config: AdminConfig, cx: &mut Cx<'_>) -> Self {
         let (id, summary) = (config.step_id.clone(), command::summary(&config.command).into());
-        cx.emit(KafkaClientEvent::AdminCommandStarted { id, summary });
+        let command = config.command.clone().into();
+        cx.emit(KafkaClientEvent::AdminCommandStarted { id, summary, command });
         Self {
             client_id: client.id.clone(),
             controllers: client.bootstrap.clone(),

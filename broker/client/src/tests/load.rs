@@ -18,7 +18,9 @@ fn batches_are_valid_and_their_values_differ() {
         let generator = BatchGenerator::new(records, bytes, None, "1600000000000000 p1");
         let mut values = SortedSet::new();
         for groups in [&[group(0)][..], &[group(1), group(7)], &[group(99_999)]] {
-            let (batch, crc) = generator.batch(groups, crc32c::crc32c);
+            let mut batch = generator.batch(groups);
+            let crc = record_batch::set_checksum(&mut batch, crc32c::crc32c);
+            let batch = bytes::Bytes::from(batch);
             assert!(record_batch::is_valid(&batch), "{records} records of {bytes} bytes");
             let header = RecordBatchHeader::read(&batch).expect("it is a batch");
             let count = records * groups.len() as u32;
@@ -34,8 +36,7 @@ fn batches_are_valid_and_their_values_differ() {
 
 #[test]
 fn values_begin_with_their_number_and_their_origin() {
-    let (batch, _) =
-        BatchGenerator::new(2, 40, None, "1600000000000000 p1").batch(&[group(21)], crc32c::crc32c);
+    let batch = BatchGenerator::new(2, 40, None, "1600000000000000 p1").batch(&[group(21)]).into();
     let records = record_batch::read_records(&batch).expect("it is not compressed");
     let values = records.iter().map(|(_, record)| record.value.as_deref().unwrap_or_default());
     let expected: [&[u8]; 2] =
@@ -49,6 +50,6 @@ fn groups_of_one_batch_fit_into_its_size() {
     let fit = generator.groups_per_batch(16_384);
     let groups = (0..fit as u64)
         .map(|index| RecordGroup { number: 3 * index, wall_ms: WALL_MS + 15 * index as i64 });
-    let (batch, _) = generator.batch(&groups.collect::<Vec<_>>(), crc32c::crc32c);
+    let batch = generator.batch(&groups.collect::<Vec<_>>());
     assert!((14_000..=16_384).contains(&batch.len()), "{fit} groups, {} bytes", batch.len());
 }

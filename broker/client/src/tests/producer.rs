@@ -61,6 +61,19 @@ fn a_batch_is_sent_again_to_the_new_leader() {
 }
 
 #[test]
+fn metadata_is_requested_before_batches_are_sent() {
+    let mut test = client(producer());
+    let bootstrap = test.introduce(metadata(&[(1, 0)]));
+    let leader = test.welcome();
+    test.harness.closed(bootstrap, CloseReason::Reset);
+    test.harness.closed(leader, CloseReason::Reset);
+    test.harness.advance(Duration::from_secs(1));
+    let leader = test.welcome();
+    let apis: Vec<_> = test.open(leader).iter().map(|request| request.body.api()).collect();
+    assert_eq!(apis, [Api::Metadata, Api::Produce]);
+}
+
+#[test]
 fn metadata_of_an_older_epoch_is_ignored() {
     let mut test = client(producer());
     test.introduce(metadata(&[(1, 5)]));

@@ -36,9 +36,10 @@ pub fn create_partitions(
             let ids = |ids: &[m::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
             let assignments = topic.assignments.as_ref();
             let mechanisms = &context.config.mechanisms;
+            let extra = mechanisms.has_defect(InjectedDefect::AddsOnePartitionTooMany);
             let new = NewPartitions {
                 topic: topic.name.to_string(),
-                total_count: topic.count,
+                total_count: topic.count.saturating_add(extra.into()),
                 assignments: assignments
                     .map(|all| all.iter().map(|one| ids(&one.broker_ids)).collect()),
                 validate_only,

@@ -125,7 +125,7 @@ fn assign_new_topic(
     };
     let mut assigned =
         assign_replicas_to_brokers(brokers, partitions, replication_factor, start, racks)?;
-    if config.mechanisms.has_defect(InjectedDefect::AssignsUnevenly)
+    if config.has_defect(InjectedDefect::AssignsUnevenly)
         && let Some(first) = assigned.get(&0).cloned()
     {
         assigned.values_mut().for_each(|replicas| replicas.clone_from(&first));
@@ -161,7 +161,7 @@ pub fn create_internal_topic(name: &str, context: &mut RequestContext<'_, '_>) -
         set("compression.type", &"producer");
         set("segment.bytes", &group.offsets_topic_segment_bytes);
         let mut required = group.offsets_topic_replication_factor;
-        if context.config.mechanisms.has_defect(InjectedDefect::UnderReplicatesOffsetsTopic) {
+        if context.config.has_defect(InjectedDefect::UnderReplicatesOffsetsTopic) {
             required = required.min(alive.cast_signed());
         }
         let too_few = BrokerEvent::TooFewBrokersForOffsetsTopic { alive, required };

@@ -15,9 +15,8 @@ mod raft_apis;
 use kafka_wire::Malformed;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::{BrokerId, Offset};
-use kraft::mechanism::InjectedDefect;
 use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
-use kraft::raft::{KafkaRaftClient, RaftOutput};
+use kraft::raft::{KafkaRaftClient, RaftEvent, RaftOutput};
 use machine::{DiskError, Input, Instant, Ticket};
 
 use super::ControlPlane;
@@ -27,7 +26,7 @@ use crate::config::{KafkaConfig, ProcessRoles};
 use crate::controller_server::ControllerServer;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::{BrokerOutput, KafkaBroker, bind_failure};
-use crate::mechanism::IsrExpand;
+use crate::mechanism::{InjectedDefect, IsrExpand};
 use broker_lifecycle_manager::{BrokerLifecycleManager, BrokerState};
 use broker_metadata_publisher::BrokerMetadataPublisher;
 use raft_apis::RaftApis;
@@ -104,6 +103,7 @@ impl ControlPlane for KafkaRaftServer {
             }
             BrokerOutput::LogsLoaded => {
                 self.state = ProcessStatus::AwaitingUnfence;
+                self.report_image(cx);
                 self.publisher.publish_all(&self.image, &mut self.broker, cx);
             }
             BrokerOutput::LogsClosed => self.leave_quorum(cx),
@@ -169,7 +169,10 @@ impl ControlPlane for KafkaRaftServer {
 impl KafkaRaftServer {
     pub fn new(config: &KafkaConfig, roles: ProcessRoles) -> Self {
         let config = &mut config.clone();
-        if config.kraft_mechanisms.has_defect(InjectedDefect::AdmitsFencedReplicas) {
+        if config
+            .kraft_mechanisms
+            .has_defect(kraft::mechanism::InjectedDefect::AdmitsFencedReplicas)
+        {
             config.mechanisms.isr_expand = IsrExpand::AtEpochStart;
         }
         Self {
@@ -242,11 +245,21 @@ impl KafkaRaftServer {
             }
             RaftOutput::LoadSnapshot { id, records } => {
                 self.image.load_snapshot(records, delta)?;
+                let mechanisms = &self.broker.config.mechanisms;
+                if mechanisms.has_defect(InjectedDefect::LoadsSnapshotWithoutTopicConfigs) {
+                    self.image.topics.values_mut().for_each(|topic| topic.config.clear());
+                }
                 self.next_offset = id.offset;
             }
-            RaftOutput::SnapshotDue(id) => cx.with_component("raft", BrokerEvent::Raft, |cx| {
-                self.raft.create_snapshot(*id, self.image.snapshot(), cx);
-            }),
+            RaftOutput::SnapshotDue(id) => {
+                self.report_image(cx);
+                cx.with_component("raft", BrokerEvent::Raft, |cx| {
+                    self.raft.create_snapshot(*id, self.image.snapshot(), cx);
+                });
+            }
+            RaftOutput::LeaderChange(change) if change.leader == Some(self.broker.config.id) => {
+                self.report_image(cx);
+            }
             RaftOutput::ShutdownComplete => {
                 if let Some(mut controller) = self.controller.take() {
                     controller.shutdown(cx);
@@ -260,6 +273,11 @@ impl KafkaRaftServer {
             RaftOutput::Response { .. } | RaftOutput::LeaderChange(_) => {}
         }
         Ok(())
+    }
+
+    fn report_image(&self, cx: &mut BrokerContext<'_>) {
+        let (end, checksum) = (self.next_offset, self.image.checksum());
+        cx.emit(BrokerEvent::Raft(RaftEvent::ImageUsed { end, checksum }));
     }
 
     fn start_broker(&mut self, cx: &mut BrokerContext<'_>) {

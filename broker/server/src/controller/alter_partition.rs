@@ -86,10 +86,7 @@ pub fn process_alter_partition(
             controller.awaited_event = None;
             controller.outputs.push(ControllerOutput::Response(id, response.into()));
             if !written.is_empty()
-                && !controller
-                    .config
-                    .mechanisms
-                    .has_defect(InjectedDefect::KeepsIsrChangesFromBrokers)
+                && !controller.config.has_defect(InjectedDefect::KeepsIsrChangesFromBrokers)
             {
                 controller.send_update_metadata(&written, cx);
             }

@@ -116,7 +116,7 @@ fn on_broker_startup(
     request_batch.add_update_metadata(others, [], context);
     controller.send_requests(cx);
     let ControllerState { context, request_batch, config, .. } = controller;
-    let sends_all = !config.mechanisms.has_defect(InjectedDefect::SendsNewBrokersNoMetadata);
+    let sends_all = !config.has_defect(InjectedDefect::SendsNewBrokersNoMetadata);
     let partitions = context.partitions.keys().filter(|_| sends_all);
     request_batch.add_update_metadata(ids.iter().copied(), partitions, context);
     controller.send_requests(cx);
@@ -126,7 +126,10 @@ fn on_broker_startup(
     controller.event.then(|controller, _| trigger_online_partitions(controller, None));
     resume_reassignments(controller, |broker| ids.contains(broker));
     let topics: SortedSet<_> = replicas.into_iter().map(|(_, partition)| partition.topic).collect();
-    if topics.iter().any(|topic| controller.context.is_queued_for_deletion(topic)) {
+    let mechanisms = &controller.config.mechanisms;
+    if topics.iter().any(|topic| controller.context.is_queued_for_deletion(topic))
+        && !mechanisms.has_defect(InjectedDefect::KeepsTopicsIneligibleForDeletion)
+    {
         let ineligible = &mut controller.context.topics_ineligible_for_deletion;
         ineligible.retain(|topic| !topics.contains(topic));
         controller.event.then(resume_deletions);
@@ -141,7 +144,7 @@ fn on_broker_failure(controller: &mut ControllerState, brokers: &SortedSet<Broke
     for id in brokers {
         context.live_brokers.remove(id);
         context.replicas_on_offline_dirs.remove(id);
-        if !controller.config.mechanisms.has_defect(InjectedDefect::RemembersControlledShutdown) {
+        if !controller.config.has_defect(InjectedDefect::RemembersControlledShutdown) {
             context.shutting_down_brokers.remove(id);
         }
     }
@@ -231,6 +234,9 @@ pub fn process_controlled_shutdown(
             let group = if known.state.leader == broker { &mut led } else { &mut followed };
             group.push(name.clone());
         }
+    }
+    if controller.config.has_defect(InjectedDefect::ControlledShutdownSkipsLastPartition) {
+        led.pop();
     }
     move_partitions_online(controller, led, ElectionStrategy::ControlledShutdown);
     controller.event.then(move |controller, cx| {

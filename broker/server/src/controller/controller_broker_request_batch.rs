@@ -138,7 +138,7 @@ impl ControllerBrokerRequestBatch {
         }
 
         let mut brokers = take(&mut self.update_metadata_brokers);
-        if brokers.len() > 1 && config.mechanisms.has_defect(InjectedDefect::MetadataSkipsABroker) {
+        if brokers.len() > 1 && config.has_defect(InjectedDefect::MetadataSkipsABroker) {
             brokers.pop_first();
         }
         let partitions = take(&mut self.update_metadata_partitions);

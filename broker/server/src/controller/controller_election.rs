@@ -36,8 +36,10 @@ const FIRST_REBALANCE: Duration = Duration::from_secs(5);
 pub fn check_controller(controller: &mut ControllerState, elect: bool) {
     let requests = vec![exists(CONTROLLER, true), get_data(CONTROLLER, true)];
     controller.event.request(requests, move |controller, replies, cx| {
+        let mechanisms = &controller.config.mechanisms;
         match controller_id(&replies[1]) {
             Some(id) if id == controller.config.id => {}
+            Some(_) if mechanisms.has_defect(InjectedDefect::StaysControllerAfterExpiry) => {}
             Some(_) => controller.resign("another broker is the controller", cx),
             None => {
                 controller.resign("its znode is gone", cx);
@@ -74,8 +76,7 @@ fn register_controller(
     cx: &mut BrokerContext<'_>,
 ) {
     let config = &controller.config;
-    let counts =
-        last.0 == 0 || !config.mechanisms.has_defect(InjectedDefect::ReusesControllerEpoch);
+    let counts = last.0 == 0 || !config.has_defect(InjectedDefect::ReusesControllerEpoch);
     let epoch = ControllerEpoch(last.0.saturating_add(i32::from(counts)));
     let json = controller_json(config.id, cx.wall_time().as_millis());
     let register = Request::Multi(vec![
@@ -156,7 +157,9 @@ fn on_elected(
         move_replicas_online(controller, &online, cx);
         move_replicas_offline(controller, offline);
     });
-    event.then(|controller, _| trigger_online_partitions(controller, None));
+    if !controller.config.has_defect(InjectedDefect::FailoverSkipsElections) {
+        event.then(|controller, _| trigger_online_partitions(controller, None));
+    }
     event.then(|controller, _| resume_reassignments(controller, |_| true));
     event.then(resume_deletions);
     event.then(|controller, _| process_preferred_replica_election(controller));

@@ -32,6 +32,7 @@ use zookeeper::wire::client::Response as ZkResponse;
 
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
+use crate::mechanism::InjectedDefect;
 use crate::replica::RequestId;
 use crate::zk::{KafkaZkClient, ZkError};
 use controller_state::ControllerState;
@@ -125,7 +126,9 @@ impl Controller {
             self.queue.push_back(ControllerEvent::Expire);
         } else {
             self.cancel_event();
-            self.state.resign("its session has expired", cx);
+            if !self.state.config.has_defect(InjectedDefect::StaysControllerAfterExpiry) {
+                self.state.resign("its session has expired", cx);
+            }
         }
     }
 

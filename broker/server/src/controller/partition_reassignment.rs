@@ -66,7 +66,11 @@ pub fn alter_reassignments(
             let mut result = ReassignablePartitionResponse::default()
                 .with_partition_index(name.partition)
                 .with_error_message(None);
+            let mechanisms = &controller.config.mechanisms;
+            let is_ignored = partition.replicas.is_none()
+                && mechanisms.has_defect(InjectedDefect::IgnoresReassignmentCancellation);
             match validate_target(&controller.context, &name, partition.replicas) {
+                Ok(_) if is_ignored => {}
                 Ok(target) => {
                     accepted.insert(name, (target, response.responses.len(), results.len()));
                 }
@@ -85,7 +89,11 @@ pub fn alter_reassignments(
     }
     controller.event.then(move |controller, _| {
         for (name, (target, topic, partition)) in accepted {
-            if target_replicas(&controller.context, &name) != target {
+            let context = &controller.context;
+            // Without a state znode `updateLeaderEpoch` throws, but the reassignment is stored.
+            let lacks_state = context.partitions_being_reassigned.contains_key(&name)
+                && context.partitions.get(&name).is_some_and(|it| it.leadership.is_none());
+            if lacks_state || target_replicas(context, &name) != target {
                 let result = &mut response.responses[topic].partitions[partition];
                 result.error_code = error::UNKNOWN_SERVER_ERROR;
             }
@@ -216,13 +224,17 @@ pub fn maybe_complete_reassignment(
     let Some(change) = controller.context.partitions_being_reassigned.get(&name).cloned() else {
         return;
     };
-    let watch = get_data(znode::state_path(&name), true);
+    let watches = !controller.config.has_defect(InjectedDefect::ReassignmentMissesIsrChanges);
+    let watch = get_data(znode::state_path(&name), watches);
     controller.event.request(vec![watch], move |controller, replies, _| {
-        let target = target_replicas(&controller.context, &name);
+        let mut target = target_replicas(&controller.context, &name);
+        if controller.config.has_defect(InjectedDefect::SortsReassignedReplicas) {
+            target.sort();
+        }
         let isr = partition_state(&replies[0]).map(|(state, _)| state.isr).unwrap_or_default();
         if without(&target, &isr).is_empty()
             || change == Reassignment::default()
-            || controller.config.mechanisms.has_defect(InjectedDefect::CompletesReassignmentEarly)
+            || controller.config.has_defect(InjectedDefect::CompletesReassignmentEarly)
         {
             complete_reassignment(controller, name, target, change.removing);
         } else {
@@ -253,6 +265,7 @@ fn complete_reassignment(
         store_assignment(controller, name, target, change, |controller, partition, cx| {
             controller.context.partitions_being_reassigned.remove(&partition);
             controller.send_update_metadata(std::slice::from_ref(&partition), cx);
+            controller.context.topics_ineligible_for_deletion.remove(&partition.topic);
             cx.emit(BrokerEvent::ReassignmentCompleted { partition });
             resume_deletions(controller, cx);
         });
@@ -276,7 +289,8 @@ fn delete_replicas(controller: &mut ControllerState, name: TopicPartition, ids: 
         let Some(partition) = controller.context.partitions.get_mut(&name) else { return };
         for id in ids {
             partition.replicas.remove(&id);
-            controller.request_batch.add_stop_replica(id, &name, true);
+            let delete = !controller.config.has_defect(InjectedDefect::OnlyStopsRemovedReplicas);
+            controller.request_batch.add_stop_replica(id, &name, delete);
         }
         controller.send_requests(cx);
         if loses_leader {

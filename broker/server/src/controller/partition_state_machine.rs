@@ -166,7 +166,7 @@ fn write_elected_leaders(
     for (name, state, version) in states {
         let unclean = is_unclean_allowed(&name.topic);
         match elect_leader(controller, &name, &state.isr, strategy, unclean) {
-            Some(result) => {
+            Some(mut result) => {
                 let mut next = result.next_state(&state, controller.context.epoch);
                 let mechanisms = &controller.config.mechanisms;
                 if strategy == ElectionStrategy::Preferred
@@ -178,6 +178,11 @@ fn write_elected_leaders(
                     && mechanisms.has_defect(InjectedDefect::ElectionAdmitsLiveReplicas)
                 {
                     next.isr.clone_from(&result.live_replicas);
+                }
+                if strategy == ElectionStrategy::Preferred
+                    && mechanisms.has_defect(InjectedDefect::PreferredElectionSkipsOldLeader)
+                {
+                    result.live_replicas.retain(|id| *id != state.leader);
                 }
                 let state = next;
                 writes.push(controller.write(set_state(&name, &state, version)));
@@ -218,11 +223,15 @@ fn elect_leader(
     let ControllerState { context, config, .. } = controller;
     let assignment = &context.partitions.get(name)?.assignment;
     let online = |id| context.is_replica_online(id, name);
+    let isr = match &context.partitions.get(name)?.leadership {
+        Some(cached) if config.has_defect(InjectedDefect::ElectsFromCachedIsr) => &cached.state.isr,
+        _ => isr,
+    };
     match strategy {
         ElectionStrategy::Offline { .. } => {
-            if config.mechanisms.has_defect(InjectedDefect::ElectsNoLeader) {
+            if config.has_defect(InjectedDefect::ElectsNoLeader) {
                 None
-            } else if config.mechanisms.has_defect(InjectedDefect::ElectsOutsideIsr) {
+            } else if config.has_defect(InjectedDefect::ElectsOutsideIsr) {
                 leader_election::elect_outside_isr(assignment, isr, online)
             } else {
                 leader_election::elect_for_offline_partition(assignment, isr, unclean, online)

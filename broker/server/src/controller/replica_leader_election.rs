@@ -119,7 +119,7 @@ pub fn rebalance(controller: &mut ControllerState) {
             });
         }
     }
-    if !controller.config.mechanisms.has_defect(InjectedDefect::RebalancesOnce) {
+    if !controller.config.has_defect(InjectedDefect::RebalancesOnce) {
         let interval = controller.config.imbalance_check_interval;
         controller.event.then(move |controller, cx| {
             controller.rebalance_at = Some(cx.now() + interval);

@@ -78,8 +78,14 @@ fn remove_replica_from_isr(
                 continue;
             }
             if let Some(mut without) = remove_from_isr(&state, replica, epoch) {
-                if controller.config.mechanisms.has_defect(InjectedDefect::EmptiesIsr) {
+                if controller.config.has_defect(InjectedDefect::EmptiesIsr) {
                     without.isr.retain(|id| *id != replica);
+                }
+                let mechanisms = &controller.config.mechanisms;
+                if without.leader == state.leader
+                    && mechanisms.has_defect(InjectedDefect::FollowerRemovalKeepsEpoch)
+                {
+                    without.leader_epoch = state.leader_epoch;
                 }
                 writes.push(controller.write(set_state(&name, &without, version)));
                 states.push((name, without));

@@ -44,7 +44,7 @@ pub fn read_partitions(
     then: impl FnOnce(&mut ControllerState, Vec<TopicPartition>) + Send + 'static,
 ) {
     let ControllerState { config, context, .. } = controller;
-    let watch = !config.mechanisms.has_defect(InjectedDefect::WatchesOnlyNewTopics)
+    let watch = !config.has_defect(InjectedDefect::WatchesOnlyNewTopics)
         || context.epoch.0 == 1
         || !context.partitions.is_empty();
     let requests = topics.iter().map(|topic| get_data(topic_path(topic), watch)).collect();
@@ -59,6 +59,9 @@ pub fn read_partitions(
             }
             controller.context.topic_ids.insert(topic.clone(), topic_id_from_json(json));
             let mut ongoing = reassignments_from_json(json);
+            if controller.config.has_defect(InjectedDefect::FailoverForgetsReassignments) {
+                ongoing.clear();
+            }
             let order = partition_iteration_order(topic, &assignment);
             for (number, replicas) in order.iter().filter_map(|id| assignment.get_key_value(id)) {
                 let partition = TopicPartition::new(topic.clone(), *number);

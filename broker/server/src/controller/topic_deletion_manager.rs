@@ -105,7 +105,9 @@ fn start_deletion(
     for partition in &partitions {
         context.put_partition_state(partition, PartitionState::NonExistent);
     }
-    controller.send_update_metadata(&partitions, cx);
+    if !controller.config.has_defect(InjectedDefect::KeepsDeletedTopicsInMetadata) {
+        controller.send_update_metadata(&partitions, cx);
+    }
 
     let context = &controller.context;
     let is_pending = |state| state != ReplicaState::DeletionSuccessful;
@@ -151,7 +153,7 @@ fn complete_deletion(controller: &mut ControllerState, topic: Arc<str>) {
             paths.push(znode::partitions_path(&topic));
         }
         paths.push(root);
-        if !controller.config.mechanisms.has_defect(InjectedDefect::LeavesTopicConfig) {
+        if !controller.config.has_defect(InjectedDefect::LeavesTopicConfig) {
             paths.push(znode::config_path(&topic));
         }
         paths.push(znode::delete_path(&topic));

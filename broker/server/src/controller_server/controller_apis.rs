@@ -72,7 +72,7 @@ impl ControllerApis<'_> {
                 or_error!(AllocateProducerIdsResponse, result)
             }
             Request::AlterPartition(body) => {
-                or_error!(AlterPartitionResponse, self.alter_partition(body))
+                or_error!(AlterPartitionResponse, self.alter_partition(body, cx))
             }
             Request::ElectLeaders(body) => {
                 or_error!(ElectLeadersResponse, self.elect_leaders(body))
@@ -131,6 +131,7 @@ impl ControllerApis<'_> {
     fn alter_partition(
         &mut self,
         body: &m::AlterPartitionRequest,
+        cx: &mut BrokerContext<'_>,
     ) -> Result<m::AlterPartitionResponse, ApiError> {
         use m::alter_partition_response::{PartitionData, TopicData};
         let (metadata, sender) = (self.metadata()?, BrokerId(body.broker_id.0));
@@ -148,12 +149,18 @@ impl ControllerApis<'_> {
                 };
                 let name = TopicPartition::new(topic, request.partition_index);
                 match replication_control::alter_partition(metadata, sender, &name, request) {
-                    Ok(partition) => result
-                        .with_leader_id(body.broker_id)
-                        .with_leader_epoch(partition.leader_epoch.0)
-                        .with_isr(wire_ids(&partition.isr))
-                        .with_leader_recovery_state(partition.leader_recovery_state)
-                        .with_partition_epoch(partition.partition_epoch),
+                    Ok(partition) => {
+                        cx.emit(BrokerEvent::Controller(ControllerEvent::IsrAccepted {
+                            partition: name,
+                            partition_epoch: request.partition_epoch,
+                        }));
+                        result
+                            .with_leader_id(body.broker_id)
+                            .with_leader_epoch(partition.leader_epoch.0)
+                            .with_isr(wire_ids(&partition.isr))
+                            .with_leader_recovery_state(partition.leader_recovery_state)
+                            .with_partition_epoch(partition.partition_epoch)
+                    }
                     Err(error) => result.with_error_code(error.code),
                 }
             });

@@ -174,6 +174,9 @@ impl KafkaBroker {
         for output in outputs {
             match output {
                 GroupOutput::Response(id, response) => {
+                    if let Response::JoinGroup(_) = response {
+                        cx.emit(BrokerEvent::JoinAnswered { request: id.0 });
+                    }
                     self.socket_server.send_response(id, &response, cx);
                 }
                 GroupOutput::Append(id, request) => self.append_internal(id, request, cx),

@@ -11,7 +11,7 @@ use kafka_wire::id::ProducerIdAndEpoch;
 use super::{BrokerOutput, KafkaBroker};
 use crate::coordinator::TransactionCoordinator;
 use crate::event::BrokerContext;
-use crate::mechanism::ProducerIdAllocation;
+use crate::mechanism::{InjectedDefect, ProducerIdAllocation};
 use crate::replica::RequestId;
 
 /// A controller is asked for the next block when only this many ids are left.
@@ -52,6 +52,9 @@ impl KafkaBroker {
             }
         }
         (manager.next_block, manager.is_allocating) = (block, false);
+        if self.config.has_defect(InjectedDefect::ProducerIdBlocksStartAtZero) {
+            manager.next_block = 0..manager.next_block.end - manager.next_block.start;
+        }
         self.assign_producer_ids(cx);
     }
 

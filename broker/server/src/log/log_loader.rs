@@ -40,6 +40,8 @@ pub(super) struct LogCheckpoints {
     pub believes_checkpoint: bool,
     /// InjectedDefect: the last byte of the log is not read.
     pub drops_last_batch: bool,
+    /// InjectedDefect: the batches after the last producer snapshot are not read.
+    pub skips_producer_replay: bool,
 }
 
 pub(super) struct LogLoader {
@@ -347,6 +349,8 @@ impl LogLoader {
         let start = self.segments.front().map_or(Offset::ZERO, |first| first.base_offset);
         let start = start.max(self.checkpoints.log_start_offset);
         let (range, without_producers) = ((start, self.log_end_offset), self.without_producers);
+        let without_producers =
+            if self.checkpoints.skips_producer_replay { Some(start) } else { without_producers };
         let indexed = self.unindexed_markers.unwrap_or(self.log_end_offset);
         let segments = &mut self.segments;
         self.producer_state_manager.load(segments, range, without_producers, indexed, cx)?;

@@ -303,29 +303,40 @@ impl LogManager {
         }
         let created = create_log(format!("{}/{partition}", self.log_dir), partition, config, cx);
         let log = self.check_disk_result(created)?;
-        Ok(self.add_log(log))
+        Ok(self.add_log(log, cx))
     }
 
-    fn add_log(&mut self, mut log: Log) -> LogId {
+    fn add_log(&mut self, mut log: Log, cx: &mut BrokerContext<'_>) -> LogId {
         let id = LogId(self.logs.len());
         log.injected_defects.clone_from(&self.config.mechanisms.injected_defects);
         log.producer_state_manager.ignores_sequences =
-            self.config.mechanisms.has_defect(InjectedDefect::AppendsRepeatedBatches);
+            self.config.has_defect(InjectedDefect::AppendsRepeatedBatches);
+        log.producer_state_manager.retains_one_batch =
+            log.has_defect(InjectedDefect::DeduplicatesOnlyLastBatch);
+        log.producer_state_manager.ignores_marker_epochs =
+            log.has_defect(InjectedDefect::MarkerKeepsProducerEpoch);
         log.producer_state_manager.forgets_deleted =
             self.config.mechanisms.producer_retention == ProducerRetention::UntilDeletion;
         // All partitions of a topic share one allocation of its name.
         log.partition = self.ids.topic_partition(&log.partition.topic, log.partition.partition);
         self.ids.insert(&log.partition, id);
+        cx.emit(log.configured_event());
         self.logs.push(Some(log));
         self.collect_manager_work(id);
         id
     }
 
-    pub fn update_topic_config(&mut self, topic: &str, config: &TopicConfig) {
+    pub fn update_topic_config(
+        &mut self,
+        topic: &str,
+        config: &TopicConfig,
+        cx: &mut BrokerContext<'_>,
+    ) {
         let config = Arc::new(config.clone());
         for id in self.ids.topic_values(topic) {
             if let Some(log) = &mut self.logs[id.0] {
                 log.config = Arc::clone(&config);
+                cx.emit(log.configured_event());
             }
         }
     }
@@ -508,8 +519,7 @@ impl LogManager {
                 });
             }
             BackgroundTask::CleanupLogs => {
-                let uncommitted =
-                    self.config.mechanisms.has_defect(InjectedDefect::DeletesUncommitted);
+                let uncommitted = self.config.has_defect(InjectedDefect::DeletesUncommitted);
                 return self.for_each_log(|log| log.delete_old_segments(uncommitted, cx));
             }
             BackgroundTask::RemoveExpiredProducers => {
@@ -556,7 +566,7 @@ impl LogManager {
     /// Starts replacing a checkpoint. If the previous replacement is still in progress, this one
     /// follows it.
     fn write_checkpoint(&mut self, kind: CheckpointKind, cx: &mut BrokerContext<'_>) {
-        let ahead = self.config.mechanisms.has_defect(InjectedDefect::CheckpointsAhead);
+        let ahead = self.config.has_defect(InjectedDefect::CheckpointsAhead);
         let offset_of = |log: &Log| match kind {
             CheckpointKind::LogStart => {
                 let first = log.segment_base_offsets().next()?;
@@ -772,7 +782,7 @@ impl LogManager {
                         let (log, recovered) = log.into_log(cx);
                         // Add the log at once, because responses to its disk requests may arrive
                         // before the next slice.
-                        self.add_log(log);
+                        self.add_log(log, cx);
                         loader.recovered.push(recovered);
                     }
                 } else if let Some(name) = loader.partition_dirs.pop() {
@@ -857,6 +867,8 @@ impl LogManager {
         let mechanisms = &self.config.mechanisms;
         let checkpoints = LogCheckpoints {
             clean_shutdown: loader.clean_shutdown,
+            skips_producer_replay: mechanisms
+                .has_defect(InjectedDefect::RecoverySkipsProducerReplay),
             drops_last_batch: mechanisms.has_defect(InjectedDefect::RecoveryDropsLastBatch),
             keeps_torn_tail: mechanisms.has_defect(InjectedDefect::KeepsTornTail),
             believes_checkpoint: mechanisms

@@ -204,6 +204,13 @@ impl Log {
         &self.config
     }
 
+    fn configured_event(&self) -> BrokerEvent {
+        BrokerEvent::LogConfigured {
+            partition: self.partition.clone(),
+            config: self.config.clone(),
+        }
+    }
+
     pub fn log_start_offset(&self) -> Offset {
         self.log_start_offset
     }
@@ -496,7 +503,12 @@ impl Log {
             let header = RecordBatchHeader::read(&batches[at..]).expect("all batches are valid");
             let (base, epoch) = (header.base_offset, header.partition_leader_epoch);
             active.remember_batch(base, active.size + at as u64);
-            if let Some(aborted) = self.producer_state_manager.update(&header, &batches[at..]) {
+            if let Some(aborted) = self.producer_state_manager.update(&header, &batches[at..])
+                && (as_leader
+                    || !self
+                        .injected_defects
+                        .contains(&InjectedDefect::FollowerSkipsTransactionIndex))
+            {
                 active.txn_index.push(aborted);
             }
 
@@ -528,7 +540,9 @@ impl Log {
             let written = active.write_indexes(cx);
             self.check_disk_result(written).ok();
         }
-        if epochs_changed {
+        if epochs_changed
+            && (as_leader || !self.has_defect(InjectedDefect::FollowerSkipsEpochCheckpoint))
+        {
             self.write_leader_epochs(cx);
         }
         let unflushed = (self.log_end_offset.0 - self.flush_requested_offset.0) as u64;
@@ -677,6 +691,8 @@ impl Log {
 
     /// The producer ids and first offsets of the aborted transactions that overlap these offsets.
     pub fn aborted_transactions(&self, from: Offset, end: Offset) -> Box<[(i64, Offset)]> {
+        let is_early = self.has_defect(InjectedDefect::ListsAbortBeforeFetchOffset);
+        let from = Offset(from.0 - i64::from(is_early));
         self.collect_aborted_transactions(from, end)
             .iter()
             .map(|it| (it.producer_id, it.first_offset))
@@ -684,7 +700,9 @@ impl Log {
     }
 
     fn collect_aborted_transactions(&self, from: Offset, end: Offset) -> Vec<AbortedTxn> {
-        let later = self.segments.range(self.segment_index_of(from)..).flat_map(|segment| {
+        let only_first = self.has_defect(InjectedDefect::SearchesOneTransactionIndex);
+        let segments = self.segments.range(self.segment_index_of(from)..);
+        let later = segments.take(if only_first { 1 } else { usize::MAX }).flat_map(|segment| {
             let entries = segment.txn_index.entries();
             &entries[entries.partition_point(|it| it.last_offset < from)..]
         });

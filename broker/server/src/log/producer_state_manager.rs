@@ -52,6 +52,10 @@ pub(super) struct ProducerStateManager {
     pub forgets_deleted: bool,
     /// InjectedDefect: no batch is compared with earlier ones.
     pub ignores_sequences: bool,
+    /// InjectedDefect: a marker does not change the epoch of its producer.
+    pub ignores_marker_epochs: bool,
+    /// InjectedDefect: only the last batch of a producer is known.
+    pub retains_one_batch: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,6 +106,8 @@ impl ProducerStateManager {
             snapshots: SortedMap::new(),
             forgets_deleted: false,
             ignores_sequences: false,
+            ignores_marker_epochs: false,
+            retains_one_batch: false,
         }
     }
 
@@ -191,12 +197,12 @@ impl ProducerStateManager {
             current_txn_first_offset: None,
         });
         entry.last_timestamp = header.max_timestamp;
-        if entry.epoch != epoch {
+        if entry.epoch != epoch && !(header.is_control() && self.ignores_marker_epochs) {
             entry.epoch = epoch;
             entry.batches.clear();
         }
         if !header.is_control() {
-            if entry.batches.len() == BATCHES_RETAINED {
+            if entry.batches.len() == BATCHES_RETAINED || self.retains_one_batch {
                 entry.batches.pop_front();
             }
             entry.batches.push_back(BatchMetadata::new(header));

@@ -50,6 +50,9 @@ impl RetentionRule {
             let next = log.segments.get(index + 1);
             let end = next.map_or(log.log_end_offset, |next| next.base_offset);
             let is_empty_active = next.is_none() && segment.size == 0;
+            let is_shifted =
+                index > 0 && log.has_defect(InjectedDefect::RetentionChecksPreviousSegment);
+            let segment = if is_shifted { &log.segments[index - 1] } else { segment };
             if end > committed || is_empty_active || !is_expired(segment, next) {
                 break;
             }

@@ -50,6 +50,7 @@ pub(super) struct ProducePartitionStatus {
     last_offset: Offset,
     log_start_offset: Offset,
     acks_pending: bool,
+    is_duplicate: bool,
 }
 
 impl ProducePartitionStatus {
@@ -63,6 +64,7 @@ impl ProducePartitionStatus {
         self.records = Bytes::new();
         (self.base_offset, self.last_offset) = (info.first_offset, info.last_offset);
         self.log_start_offset = log_start_offset;
+        self.is_duplicate = info.bytes == 0;
     }
 
     /// The high watermark at which the records are committed.
@@ -84,6 +86,7 @@ impl DelayedProduce {
             last_offset: Offset::UNKNOWN,
             log_start_offset: Offset::UNKNOWN,
             acks_pending: false,
+            is_duplicate: false,
         };
         let partitions: Vec<_> = request.partitions.iter().map(status).collect();
         Self {
@@ -118,7 +121,10 @@ impl DelayedProduce {
                 status.error = error::NOT_LEADER_FOR_PARTITION;
                 continue;
             };
-            if log_manager.log(partition.log).high_watermark() >= status.required_offset() {
+            if log_manager.log(partition.log).high_watermark() >= status.required_offset()
+                || status.is_duplicate
+                    && partition.has_defect(InjectedDefect::AcknowledgesDuplicatesAtOnce)
+            {
                 status.error = partition.error_after_commit();
             } else {
                 status.acks_pending = true;

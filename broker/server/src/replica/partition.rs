@@ -127,7 +127,7 @@ impl Partition {
     }
 
     pub fn has_defect(&self, defect: InjectedDefect) -> bool {
-        self.config.mechanisms.has_defect(defect)
+        self.config.has_defect(defect)
     }
 
     /// The leader's state, if this broker is the leader.
@@ -164,7 +164,8 @@ impl Partition {
         let follower = |id: &BrokerId| {
             let known = known.iter().find(|follower| follower.id == *id).cloned();
             let mut follower = known.unwrap_or_else(|| FollowerState::new(*id));
-            let in_sync = decision.isr.contains(id);
+            let in_sync = decision.isr.contains(id)
+                && !(is_new_leader && self.has_defect(InjectedDefect::NewLeaderGrantsNoLagTime));
             follower.reset_last_caught_up_time(epoch_start_offset, now, in_sync, is_new_leader);
             follower
         };
@@ -176,7 +177,11 @@ impl Partition {
             isr_update: None,
             rejected_zk_version: None,
         });
+        let old_zk_version = self.zk_version;
         self.update_epochs(decision);
+        if !is_new_leader && self.has_defect(InjectedDefect::ReelectedLeaderKeepsZkVersion) {
+            self.zk_version = old_zk_version;
+        }
         if self.has_defect(InjectedDefect::NewLeaderCommitsItsLog) {
             log.update_high_watermark(epoch_start_offset);
         }
@@ -298,6 +303,12 @@ impl Partition {
             Role::Leader(_) if acks == -1 && self.is_under_min_isr() => {
                 Err(error::NOT_ENOUGH_REPLICAS)
             }
+            Role::Leader(_)
+                if self.is_under_min_isr()
+                    && mechanisms.has_defect(InjectedDefect::AppliesMinIsrToAllAcks) =>
+            {
+                Err(error::NOT_ENOUGH_REPLICAS)
+            }
             Role::Leader(_) => Ok(()),
             Role::Follower { .. }
                 if mechanisms.has_defect(InjectedDefect::AppendsAfterSteppingDown) =>
@@ -371,6 +382,12 @@ impl Partition {
         } else {
             self.last_fetchable_offset(log, read_committed)
         };
+        if from > end
+            && from > log.high_watermark()
+            && mechanisms.has_defect(InjectedDefect::OutOfRangeAboveHighWatermark)
+        {
+            return Err(LogError::OutOfRange);
+        }
         if from >= end {
             return Ok(None);
         }
@@ -551,8 +568,19 @@ impl Partition {
         let leader = self.leader().filter(|leader| leader.isr_update.is_none())?;
         let divisor = if self.has_defect(InjectedDefect::ShrinksIsrEarly) { 2 } else { 1 };
         let max_lag = self.config.replica_lag_max.divided_by(divisor);
+        let checks_all = self.has_defect(InjectedDefect::ShrinksIsrOfIdlePartitions);
+        let log_end = Offset(log_end.0 + i64::from(checks_all));
         let mut isr = leader.shrunk_isr(log_end, cx.wall_time(), max_lag)?;
         let mechanisms = &self.config.mechanisms;
+        if mechanisms.has_defect(InjectedDefect::ShrinksIsrOnlyAfterFirstFetch)
+            && leader
+                .isr
+                .iter()
+                .filter_map(|id| leader.follower(*id))
+                .any(|it| it.log_end_offset == Offset::UNKNOWN)
+        {
+            return None;
+        }
         if mechanisms.has_defect(InjectedDefect::RemovesLeaderFromIsr) {
             isr.retain(|id| *id != self.config.id);
         }

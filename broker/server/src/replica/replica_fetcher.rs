@@ -159,9 +159,9 @@ impl ReplicaFetcher {
             leader_address: String::new(),
             truncates_on_fetch: config.mechanisms.truncation == Truncation::OnFetch
                 && versions.fetch >= 12
-                && !config.mechanisms.has_defect(InjectedDefect::FetchesWithoutTruncating)
-                && !config.mechanisms.has_defect(InjectedDefect::TruncatesOneRecordTooFew)
-                && !config.mechanisms.has_defect(InjectedDefect::NeverTruncates),
+                && !config.has_defect(InjectedDefect::FetchesWithoutTruncating)
+                && !config.has_defect(InjectedDefect::TruncatesOneRecordTooFew)
+                && !config.has_defect(InjectedDefect::NeverTruncates),
             client_id: format!("broker-{}-fetcher-0", config.id),
             config,
             versions,
@@ -695,8 +695,8 @@ impl ReplicaFetcher {
     ) -> bool {
         let Some(partition) = fx.partitions.get(index) else { return true };
         let log = fx.log_manager.log_mut(partition.log);
-        let is_skipped = to <= log.log_end_offset()
-            && self.config.mechanisms.has_defect(InjectedDefect::NeverTruncates);
+        let is_skipped =
+            to <= log.log_end_offset() && self.config.has_defect(InjectedDefect::NeverTruncates);
         let result = if is_skipped { Ok(()) } else { partition.truncate_to(to, log, fx.cx) };
         self.fetch_from_log_end(index, log);
         match result {
@@ -747,7 +747,7 @@ impl ReplicaFetcher {
             && !fx.log_manager.log(partition.log).config().unclean_leader_election
         {
             fx.cx.exit(1, "Halting because log truncation is not allowed");
-        } else if self.config.mechanisms.has_defect(InjectedDefect::NeverTruncates) {
+        } else if self.config.has_defect(InjectedDefect::NeverTruncates) {
             self.set_phase(index, FetchPhase::Fetching);
             self.delay_partition(index, self.backoff(fx));
         } else {
@@ -896,7 +896,10 @@ impl ReplicaFetcher {
         epoch: LeaderEpoch,
         fx: &FetcherContext<'_, '_>,
     ) {
-        if code == error::FENCED_LEADER_EPOCH && self.phase_in_epoch(index, epoch).is_some() {
+        let is_fenced = code == error::FENCED_LEADER_EPOCH
+            || code == error::UNKNOWN_LEADER_EPOCH
+                && self.config.has_defect(InjectedDefect::DropsPartitionOnUnknownEpoch);
+        if is_fenced && self.phase_in_epoch(index, epoch).is_some() {
             self.remove_partition(index);
         } else {
             self.delay_partition(index, self.backoff(fx));

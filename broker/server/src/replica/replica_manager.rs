@@ -334,6 +334,8 @@ impl ReplicaManager {
         };
         let log = self.log_manager.log(partition.log);
         let (from, end) = (from.max(log.log_start_offset()), log.log_end_offset());
+        let is_short = partition.has_defect(InjectedDefect::ReadsInternalTopicsToHighWatermark);
+        let end = if is_short { log.high_watermark() } else { end };
         log.read(from, end, max_bytes, cx).map(|records| Some((records, end)))
     }
 
@@ -462,8 +464,13 @@ impl ReplicaManager {
         self.complete_delayed_requests(ctx);
     }
 
-    pub fn update_topic_config(&mut self, topic: &str, config: &TopicConfig) {
-        self.log_manager.update_topic_config(topic, config);
+    pub fn update_topic_config(
+        &mut self,
+        topic: &str,
+        config: &TopicConfig,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        self.log_manager.update_topic_config(topic, config, cx);
         for (name, _, command) in self.control_requests.iter_mut().flat_map(|it| &mut it.remaining)
         {
             if let PartitionCommand::LeaderAndIsr(_, queued) = command
@@ -472,7 +479,7 @@ impl ReplicaManager {
                 *queued = Arc::new(config.clone());
             }
         }
-        if self.config.mechanisms.has_defect(InjectedDefect::KeepsOldMinInsyncReplicas) {
+        if self.config.has_defect(InjectedDefect::KeepsOldMinInsyncReplicas) {
             return;
         }
         for index in self.partitions.indexes_of_topic(topic) {
@@ -535,7 +542,11 @@ impl ReplicaManager {
         while let Some(id) = self.delayed_fetches.pop_expired(now) {
             if let Some(fetch) = self.delayed_fetches.get_mut(id) {
                 fetch.timed_out = true;
-                self.fetch_sessions.schedule_retry(fetch.session);
+                if fetch.replica_id.is_some()
+                    || !self.config.has_defect(InjectedDefect::ForgetsExpiredConsumerFetch)
+                {
+                    self.fetch_sessions.schedule_retry(fetch.session);
+                }
             }
         }
         self.maybe_shrink_isr(ctx);
@@ -807,8 +818,7 @@ impl ReplicaManager {
         ctx: &mut RequestContext<'_, '_>,
     ) {
         while let Some((key, id)) = self.delayed_produces.pop_watcher(keys.clone()) {
-            let first =
-                self.config.mechanisms.has_defect(InjectedDefect::AnswersAfterFirstPartition);
+            let first = self.config.has_defect(InjectedDefect::AnswersAfterFirstPartition);
             let produce = self.delayed_produces.get_mut(id);
             if produce.is_some_and(|produce| produce.complete_partition(key, error) || first)
                 && let Some(produce) = self.delayed_produces.remove(id)
@@ -826,6 +836,8 @@ impl ReplicaManager {
     ) {
         let Some(partition) = self.partitions.get(index) else { return };
         let committed = self.log_manager.log(partition.log).high_watermark();
+        let is_early = partition.has_defect(InjectedDefect::AcknowledgesOneOffsetEarly);
+        let committed = Offset(committed.0 + i64::from(is_early));
         let error = partition.error_after_commit();
         self.complete_produces((index, Offset::ZERO)..=(index, committed), error, ctx);
     }
@@ -1070,7 +1082,7 @@ impl ReplicaManager {
                 let due_at = self.next_isr_shrink.filter(|at| *at <= ctx.cx.now());
                 let Some(due_at) = due_at else { return };
                 self.next_isr_shrink = Some(due_at + self.config.replica_lag_max.divided_by(2))
-                    .filter(|_| !self.config.mechanisms.has_defect(InjectedDefect::ShrinksIsrOnce));
+                    .filter(|_| !self.config.has_defect(InjectedDefect::ShrinksIsrOnce));
                 self.isr_shrink_position = Some(PartitionIndex::FIRST);
                 continue;
             };
@@ -1203,7 +1215,9 @@ impl ReplicaManager {
                     self.make_leader_or_follower(index, decision, ctx);
                 }
                 PartitionCommand::StopReplica { delete } => {
-                    self.stop_partition(topic, *number, *delete, ctx)?;
+                    let delete =
+                        *delete || self.config.has_defect(InjectedDefect::DeletesStoppedReplicas);
+                    self.stop_partition(topic, *number, delete, ctx)?;
                 }
             }
             if let Some((topic, number, _)) = request.remaining.pop_front() {
@@ -1305,7 +1319,7 @@ impl ReplicaManager {
         if let Some(index) = index {
             self.fetcher_manager.remove_fetcher_for_partition(index);
         }
-        if delete && !self.config.mechanisms.has_defect(InjectedDefect::KeepsDeletedReplicas) {
+        if delete && !self.config.has_defect(InjectedDefect::KeepsDeletedReplicas) {
             self.log_manager.async_delete(&id, ctx.cx)?;
         }
         if delete && topic_names::is_internal(&id.topic) {

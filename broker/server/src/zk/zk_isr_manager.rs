@@ -50,8 +50,7 @@ impl ZkIsrManager {
         if !zk_client.is_connected() {
             replicas.expect_long_wait(&proposal, cx.now());
         }
-        let is_unconditional =
-            self.config.mechanisms.has_defect(InjectedDefect::WritesIsrUnconditionally);
+        let is_unconditional = self.config.has_defect(InjectedDefect::WritesIsrUnconditionally);
         let version = if is_unconditional { -1 } else { proposal.partition_epoch };
         let request = set_data(
             znode::state_path(&proposal.partition),

@@ -101,7 +101,8 @@ impl LogHarness {
         call: impl FnOnce(&mut LogManager, &mut BrokerContext<'_>) -> R,
     ) -> R {
         let (result, events) = self.environment.call(|cx| call(&mut self.manager, cx));
-        self.events.extend(events);
+        let is_routine = |event: &BrokerEvent| matches!(event, BrokerEvent::LogConfigured { .. });
+        self.events.extend(events.into_iter().filter(|event| !is_routine(event)));
         result
     }
 

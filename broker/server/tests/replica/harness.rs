@@ -238,7 +238,10 @@ impl BrokerHarness {
             self.environment.call(|cx| call(manager, metadata, cx, &mut replica_events));
         for event in events {
             self.zk_requests += u64::from(matches!(event, BrokerEvent::IsrUpdateRequested { .. }));
-            if !matches!(event, BrokerEvent::Checkpointed { .. }) {
+            if !matches!(
+                event,
+                BrokerEvent::Checkpointed { .. } | BrokerEvent::LogConfigured { .. }
+            ) {
                 self.environment.log(&format!("  * {event}"));
             }
         }

@@ -52,7 +52,9 @@ impl ClusterControlManager {
         };
         let mut heartbeats = BrokerHeartbeatManager::default();
         for broker in metadata.image().brokers.values().filter(|broker| !broker.fenced) {
-            heartbeats.touch(broker.broker_id, Offset::UNKNOWN, expires_at);
+            if !metadata.has_defect(InjectedDefect::TracksOnlyBrokersHeardFrom) {
+                heartbeats.touch(broker.broker_id, Offset::UNKNOWN, expires_at);
+            }
         }
         Self { heartbeats }
     }
@@ -125,7 +127,10 @@ impl ClusterControlManager {
         metadata.check_broker_epoch(broker, BrokerEpoch(request.broker_epoch))?;
         let is_caught_up = request.current_metadata_offset >= request.broker_epoch;
         let (current, next) = self.heartbeats.transition(request, is_caught_up, metadata.image());
-        let expires_at = now + metadata.config.session_timeout;
+        let expires_at = match metadata.has_defect(InjectedDefect::RenewsHalfOfSession) {
+            true => now + metadata.config.session_timeout.divided_by(2),
+            false => now + metadata.config.session_timeout,
+        };
         self.heartbeats.touch(broker, Offset(request.current_metadata_offset), expires_at);
         match next {
             _ if next == current => {}
@@ -223,7 +228,10 @@ pub fn allocate_producer_ids(
         (BrokerId(request.broker_id.0), BrokerEpoch(request.broker_epoch));
     metadata.check_broker_epoch(broker_id, broker_epoch)?;
     let first = metadata.image().next_producer_id;
-    let next_producer_id = first + i64::from(PRODUCER_ID_BLOCK_SIZE);
+    let next_producer_id = match metadata.has_defect(InjectedDefect::RepeatsProducerIdBlock) {
+        true => first,
+        false => first + i64::from(PRODUCER_ID_BLOCK_SIZE),
+    };
     let block = ProducerIdsRecord { broker_id, broker_epoch, next_producer_id };
     metadata.write(MetadataRecord::ProducerIds(block));
     Ok(m::AllocateProducerIdsResponse::default()

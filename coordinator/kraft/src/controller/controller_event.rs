@@ -39,6 +39,11 @@ pub enum ControllerEvent {
         partition: TopicPartition,
         elr: Arc<[BrokerId]>,
     },
+    /// The controller accepts an ISR that a leader has derived from this partition epoch.
+    IsrAccepted {
+        partition: TopicPartition,
+        partition_epoch: i32,
+    },
     /// The response to a request is sent, which has written records up to this offset.
     WriteAnswered {
         api: &'static str,
@@ -52,9 +57,10 @@ impl machine::Event for ControllerEvent {
             Self::Activated { .. } | Self::BrokerFenced { .. } | Self::ElrChanged { .. } => {
                 Level::Notice
             }
-            Self::SessionRenewed { .. } | Self::SessionExpired(_) | Self::WriteAnswered { .. } => {
-                Level::Debug
-            }
+            Self::SessionRenewed { .. }
+            | Self::SessionExpired(_)
+            | Self::IsrAccepted { .. }
+            | Self::WriteAnswered { .. } => Level::Debug,
             _ => Level::Info,
         }
     }
@@ -93,6 +99,9 @@ impl fmt::Display for ControllerEvent {
             }
             Self::ElrChanged { partition, elr } => {
                 write!(f, "sets the eligible leader replicas of {partition} to {}", BrokerIds(elr))
+            }
+            Self::IsrAccepted { partition, partition_epoch } => {
+                write!(f, "accepts an ISR for {partition} in partition epoch {partition_epoch}")
             }
             Self::WriteAnswered { api, offset } => {
                 write!(f, "answers {api}, whose records end at offset {offset}")

@@ -97,16 +97,15 @@ impl<'a> PartitionChangeBuilder<'a> {
         has_changed
     }
 
-    /// A reassignment ends when its new replicas are in sync. If it leaves fewer replicas, all of
-    /// those must be (`PartitionReassignmentReplicas.maybeCompleteReassignment`).
+    /// A reassignment ends when all replicas that it leaves are in sync
+    /// (`PartitionReassignmentReplicas.maybeCompleteReassignment`, KAFKA-15665). Releases after
+    /// 4.1.0 ask for less (KAFKA-19975).
     fn complete_reassignment(&mut self) {
         let PartitionRegistration { replicas, isr, adding_replicas, removing_replicas, .. } =
             &mut self.target;
         let (kept, in_sync) =
             (without(replicas, removing_replicas), without(isr, removing_replicas));
-        let shrinks = adding_replicas.len() < removing_replicas.len();
-        let awaited = if shrinks { &kept } else { &*adding_replicas };
-        if !in_sync.is_empty() && without(awaited, &in_sync).is_empty() {
+        if without(&kept, &in_sync).is_empty() {
             (*replicas, *isr) = (kept, in_sync);
             (*adding_replicas, *removing_replicas) = (Vec::new(), Vec::new());
         }
@@ -118,6 +117,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         let Self { metadata, current, target, .. } = self;
         let min_isr = metadata.min_insync_replicas(&self.name.topic).min(current.replicas.len());
         if target.isr.len() < min_isr {
+            if metadata.has_defect(InjectedDefect::ForgetsEarlierElrMembers) {
+                target.elr.clear();
+            }
             target.elr.extend(&current.isr);
             target.elr.sort_unstable();
         } else if !metadata.has_defect(InjectedDefect::KeepsElrWhenIsrRecovers) {
@@ -138,6 +140,12 @@ impl<'a> PartitionChangeBuilder<'a> {
         let acceptable: Vec<_> = in_order.copied().filter(|id| self.is_acceptable(*id)).collect();
         let (allowed, exception) = match (&isr[..], &elr[..]) {
             ([], []) => (last_known_elr, Some(StateChangeReason::LastKnownLeader)),
+            ([], _)
+                if self.metadata.has_defect(InjectedDefect::PrefersLastLeaderToElr)
+                    && !without(last_known_elr, elr).is_empty() =>
+            {
+                (last_known_elr, Some(StateChangeReason::LastKnownLeader))
+            }
             ([], _) => (elr, Some(StateChangeReason::EligibleReplica)),
             _ => (isr, None),
         };

@@ -41,6 +41,9 @@ pub(super) fn update_leaders_and_isrs(
     use BrokerTransition::{Joins, Leaves, RestartsUncleanly};
     let affected = partitions_where(metadata, &|partition| match transition {
         Joins => !partition.leader.is_some(),
+        Leaves(id) if metadata.has_defect(InjectedDefect::KeepsFencedFollowersInIsr) => {
+            partition.leader == id
+        }
         Leaves(id) => partition.isr.contains(&id),
         RestartsUncleanly(id) => partition.isr.contains(&id) || partition.elr.contains(&id),
     });
@@ -84,7 +87,11 @@ pub fn alter_partition<'a>(
         (request.partition_epoch > partition_epoch, error::NOT_CONTROLLER),
         (request.leader_epoch < leader_epoch, error::FENCED_LEADER_EPOCH),
         (sender != partition.leader, error::INVALID_REQUEST),
-        (request.partition_epoch < partition_epoch, error::INVALID_UPDATE_VERSION),
+        (
+            request.partition_epoch < partition_epoch
+                && !metadata.has_defect(InjectedDefect::AcceptsStalePartitionEpoch),
+            error::INVALID_UPDATE_VERSION,
+        ),
         (!is_valid, error::INVALID_REQUEST),
         (
             !are_eligible && !metadata.has_defect(InjectedDefect::AdmitsFencedReplicas),
@@ -169,9 +176,11 @@ pub fn cancel_reassignment(
     if !existing(metadata, name)?.is_reassigning() {
         return Err(error::NO_REASSIGNMENT_IN_PROGRESS.into());
     }
+    let keeps_added = metadata.has_defect(InjectedDefect::CancellationKeepsAddedReplicas);
     let mut builder = PartitionChangeBuilder::new(metadata, name);
     let target = &mut builder.target;
     let added = std::mem::take(&mut target.adding_replicas);
+    let added = if keeps_added { Vec::new() } else { added };
     target.removing_replicas.clear();
     (target.replicas, target.isr) =
         (without(&target.replicas, &added), without(&target.isr, &added));

@@ -239,6 +239,11 @@ impl MetadataImage {
         values
     }
 
+    /// Equal images have equal checksums.
+    pub fn checksum(&self) -> u32 {
+        crc32c::crc32c(&self.snapshot().concat())
+    }
+
     /// Replaces this image by the result of these record values. All of it counts as changed.
     pub fn load_snapshot(
         &mut self,

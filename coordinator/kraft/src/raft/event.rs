@@ -72,6 +72,10 @@ pub enum RaftEvent {
         candidate: BrokerId,
         epoch: LeaderEpoch,
     },
+    VoteGranted {
+        candidate: BrokerId,
+        epoch: LeaderEpoch,
+    },
     /// The leader is about to resign because no majority fetches.
     CheckQuorumFailed,
     /// The wall clock was set back, so the timer expires only after this time; `None` when it runs
@@ -97,6 +101,8 @@ pub enum RaftEvent {
         voters: Box<[ReplicaKey]>,
         appended_at: Option<Offset>,
     },
+    /// The leader tells the operator that a voter was added or removed.
+    VoterChangeAcknowledged,
     /// An operator makes this controller the only voter.
     ForcedStandalone,
     SnapshotCreated(OffsetAndEpoch),
@@ -104,6 +110,12 @@ pub enum RaftEvent {
     SnapshotFetched(OffsetAndEpoch),
     /// The listener begins again with this snapshot.
     SnapshotLoaded(OffsetAndEpoch),
+    /// The listener builds on the image that it has made of the records below `end`: it writes a
+    /// snapshot, activates its controller, or starts its broker.
+    ImageUsed {
+        end: Offset,
+        checksum: u32,
+    },
     LogStartMoved(Offset),
     /// The controller at this address belongs to another cluster.
     InconsistentClusterId(Arc<str>),
@@ -162,6 +174,9 @@ impl fmt::Display for RaftEvent {
             Self::PreVoteGranted { candidate, epoch } => {
                 write!(f, "grants controller {candidate} a pre-vote in epoch {epoch}")
             }
+            Self::VoteGranted { candidate, epoch } => {
+                write!(f, "grants controller {candidate} its vote in epoch {epoch}")
+            }
             Self::CheckQuorumFailed => write!(f, "gets no fetches from a majority of the voters"),
             Self::TimerStalled(Some(time)) => {
                 write!(f, "would miss the quorum only after {time}: its clock was set back")
@@ -181,10 +196,12 @@ impl fmt::Display for RaftEvent {
                     None => write!(f, "knows the voters {ids:?}"),
                 }
             }
+            Self::VoterChangeAcknowledged => write!(f, "acknowledges the change of the voters"),
             Self::ForcedStandalone => write!(f, "is made the only voter by force"),
             Self::SnapshotCreated(id) => write!(f, "writes a metadata snapshot at {id}"),
             Self::SnapshotFetched(id) => write!(f, "has fetched the metadata snapshot at {id}"),
             Self::SnapshotLoaded(id) => write!(f, "loads the metadata snapshot at {id}"),
+            Self::ImageUsed { end, .. } => write!(f, "uses its metadata as of offset {end}"),
             Self::LogStartMoved(offset) => write!(f, "deletes metadata below offset {offset}"),
             Self::InconsistentClusterId(address) => {
                 write!(f, "is refused by {address}: INCONSISTENT_CLUSTER_ID")

@@ -321,11 +321,13 @@ impl KafkaRaftClient {
 
     fn poll_listener(&mut self, now: Instant) {
         if let Some(committed) = self.quorum.high_watermark() {
-            let config = &self.config.quorum;
-            self.listener.update_progress(committed, &self.log, config, now, &mut self.io);
+            self.listener.update_progress(committed, &self.log, &self.config, now, &mut self.io);
         }
         let may_know_leader = match &self.quorum.state {
-            EpochState::Leader(leader) => self.listener.next_offset() > leader.epoch_start_offset(),
+            EpochState::Leader(leader) => {
+                self.listener.next_offset() > leader.epoch_start_offset()
+                    || self.quorum.has_defect(InjectedDefect::ActivatesBeforeReplay)
+            }
             EpochState::Resigned { .. } => false,
             _ => true,
         };
@@ -603,11 +605,22 @@ impl KafkaRaftClient {
         }
         self.validate_voter_key(voter_id, request.voter_directory_id)?;
         let candidate = ReplicaKey { id, directory_id: request.replica_directory_id };
-        let is_granted = self.quorum.can_grant_vote(candidate, end >= self.log.end(), pre_vote);
+        let is_up_to_date = end >= self.log.end()
+            || (end.epoch == self.log.end().epoch
+                && self.quorum.has_defect(InjectedDefect::VotesByLastEpochOnly));
+        let is_granted = self.quorum.can_grant_vote(candidate, is_up_to_date, pre_vote);
         if is_granted && pre_vote {
             self.io.emit(RaftEvent::PreVoteGranted { candidate: id, epoch });
-        } else if is_granted && !self.quorum.has_voted() {
-            self.quorum.transition(RaftTransition::Voted(candidate), &self.log, &mut self.io, cx);
+        } else if is_granted {
+            if !self.quorum.has_voted() {
+                self.quorum.transition(
+                    RaftTransition::Voted(candidate),
+                    &self.log,
+                    &mut self.io,
+                    cx,
+                );
+            }
+            self.io.emit(RaftEvent::VoteGranted { candidate: id, epoch });
         }
         Ok(is_granted)
     }
@@ -783,7 +796,10 @@ impl KafkaRaftClient {
         leader.update_replica(local, self.log.end().offset, self.log.end().offset, now_ms);
         self.update_leader_high_watermark(cx);
         self.complete_parked_fetches(cx);
-        self.log.flush(&mut self.io);
+        if !control_records.is_empty() || !self.quorum.has_defect(InjectedDefect::LeaderSkipsFlush)
+        {
+            self.log.flush(&mut self.io);
+        }
     }
 
     /// Records of earlier epochs are committed only together with one of this epoch. Until then a
@@ -794,7 +810,7 @@ impl KafkaRaftClient {
         if self.quorum.has_defect(InjectedDefect::CommitsWithOldVoters) {
             voters = self.log.voters_before(self.committed_offset()).unwrap_or(voters);
         }
-        let offset = voters.majority_offset(&|voter| leader.replica(voter).log_end_offset);
+        let offset = voters.majority_offset(&|voter| leader.log_end_offset(voter));
         let is_committed = offset > leader.epoch_start_offset()
             || self.quorum.has_defect(InjectedDefect::CommitsOldEpochsByCounting);
         if !is_committed || !self.quorum.advance_high_watermark(offset, &mut self.io) {
@@ -932,7 +948,9 @@ impl KafkaRaftClient {
                     if replica.id.is_some() && replica.id != self.config.node_id {
                         leader.update_replica(replica, offset, self.log.end().offset, wall_ms(cx));
                         self.count_fetch(replica, cx);
-                        self.update_leader_high_watermark(cx);
+                        if Some(offset) > self.quorum.high_watermark() {
+                            self.update_leader_high_watermark(cx);
+                        }
                     }
                 }
             }
@@ -946,8 +964,10 @@ impl KafkaRaftClient {
     }
 
     fn count_fetch(&mut self, replica: ReplicaKey, cx: &RaftContext<'_>) {
+        let is_enough = self.quorum.has_defect(InjectedDefect::CheckQuorumCountsObservers)
+            && !self.log.voters().contains(replica);
         if let EpochState::Leader(leader) = &mut self.quorum.state
-            && leader.count_fetch(replica, self.log.voters())
+            && (leader.count_fetch(replica, self.log.voters()) || is_enough)
         {
             self.quorum.extend_timer(self.config.quorum.check_quorum_timeout(), cx);
         }
@@ -978,7 +998,12 @@ impl KafkaRaftClient {
             if must_flush {
                 self.log.flush(&mut self.io);
             }
-            let committed = result.high_watermark.min(self.log.end().offset);
+            let mut committed = result.high_watermark.min(self.log.end().offset);
+            if !self.config.is_controller
+                && self.quorum.has_defect(InjectedDefect::ObserversApplyUncommitted)
+            {
+                committed = self.log.end().offset;
+            }
             self.quorum.advance_high_watermark(committed, &mut self.io);
         }
         self.quorum.extend_timer(self.config.quorum.fetch_timeout, cx);
@@ -1184,6 +1209,9 @@ impl KafkaRaftClient {
     fn append_voters(&mut self, voters: Vec<VoterNode>, cx: &mut RaftContext<'_>) {
         let record = ControlRecord::voters(&VoterSet::new(voters), &self.config.listener_name);
         self.append_as_leader(&[record], cx);
+        if self.quorum.has_defect(InjectedDefect::AnswersVoterChangeBeforeCommit) {
+            self.complete_voter_change(error::NONE, None);
+        }
     }
 
     /// A leader that has removed itself leads until that is committed.
@@ -1200,6 +1228,9 @@ impl KafkaRaftClient {
 
     fn complete_voter_change(&mut self, error_code: i16, error_message: Option<String>) {
         if let Some(change) = self.voter_change.take() {
+            if error_code == error::NONE {
+                self.io.emit(RaftEvent::VoterChangeAcknowledged);
+            }
             let body = RaftVoterResponse { throttle_time_ms: 0, error_code, error_message };
             self.io.output(response(change.request, &body));
         }

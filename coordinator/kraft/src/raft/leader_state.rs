@@ -116,6 +116,11 @@ impl LeaderState {
         is_majority
     }
 
+    pub fn log_end_offset(&self, key: ReplicaKey) -> Offset {
+        let known = self.replicas.iter().find(|replica| key.matches(replica.key));
+        known.map_or(Offset::UNKNOWN, |replica| replica.state.log_end_offset)
+    }
+
     pub fn replica(&self, key: ReplicaKey) -> QuorumReplica {
         let known = self.replicas.iter().find(|replica| key.matches(replica.key));
         let state = known.map(|replica| replica.state.clone()).unwrap_or_default();
@@ -140,7 +145,7 @@ impl LeaderState {
     pub fn preferred_successors(&self, voters: &VoterSet) -> Vec<ReplicaKey> {
         let mut others: Vec<_> = voters.nodes().iter().map(|voter| voter.key).collect();
         others.retain(|key| key.id != self.local.id);
-        others.sort_unstable_by_key(|key| (-self.replica(*key).log_end_offset.0, key.id));
+        others.sort_unstable_by_key(|key| (-self.log_end_offset(*key).0, key.id));
         others
     }
 }

@@ -4,10 +4,11 @@
 use kafka_wire::id::Offset;
 use machine::{Duration, Instant};
 
-use super::config::QuorumConfig;
+use super::config::RaftConfig;
 use super::event::{LeaderAndEpoch, RaftEvent, RaftOutput};
 use super::io_queue::IoQueue;
 use super::metadata_log::MetadataLog;
+use crate::mechanism::InjectedDefect;
 
 #[derive(Default)]
 pub struct ListenerContext {
@@ -27,7 +28,7 @@ impl ListenerContext {
         &mut self,
         high_watermark: Offset,
         log: &MetadataLog,
-        config: &QuorumConfig,
+        config: &RaftConfig,
         now: Instant,
         io: &mut IoQueue,
     ) {
@@ -41,6 +42,9 @@ impl ListenerContext {
             io.emit(RaftEvent::SnapshotLoaded(id));
             io.output(RaftOutput::LoadSnapshot { id, records });
             self.next_offset = id.offset;
+            if config.mechanisms.has_defect(InjectedDefect::SkipsRecordAfterSnapshot) {
+                self.next_offset.0 += 1;
+            }
             (self.bytes_since_snapshot, self.last_snapshot_at) = (0, None);
         }
         let batches = log.batches_from(self.next_offset).iter();
@@ -48,9 +52,9 @@ impl ListenerContext {
             io.output(RaftOutput::Commit(batch.decode()));
             self.next_offset = batch.end().offset;
             self.bytes_since_snapshot += batch.bytes.len() as u64;
-            let interval = config.snapshot_max_interval;
+            let interval = config.quorum.snapshot_max_interval;
             let age = now.duration_since(*self.last_snapshot_at.get_or_insert(now));
-            let is_due = self.bytes_since_snapshot >= config.snapshot_max_bytes
+            let is_due = self.bytes_since_snapshot >= config.quorum.snapshot_max_bytes
                 || (interval != Duration::ZERO && age >= interval);
             if is_due && self.next_offset == high_watermark {
                 io.output(RaftOutput::SnapshotDue(batch.end()));

@@ -110,6 +110,9 @@ impl MetadataLog {
         let first = latest.and_then(|latest| Some((Offset(from.0 - 1), latest.voters.clone()?)));
         let later = self.batches_from(from).iter().filter_map(read_voters);
         self.voter_history = first.into_iter().chain(later).collect();
+        if self.config.mechanisms.has_defect(InjectedDefect::RecoversVotersOfSnapshot) {
+            self.voter_history.truncate(1);
+        }
     }
 
     fn segment_path(&self, base_offset: Offset) -> Arc<str> {
@@ -240,7 +243,9 @@ impl MetadataLog {
                 io.file(&self.dir, FileOperation::SyncDir);
             }
         }
-        if let Some(active) = self.segments.last() {
+        if let Some(active) = self.segments.last()
+            && !self.config.mechanisms.has_defect(InjectedDefect::TruncatesOnlyInMemory)
+        {
             io.file(&active.path, FileOperation::Truncate(active.size));
         }
     }

@@ -302,6 +302,9 @@ impl QuorumState {
             }
             _ if is_pre => is_up_to_date,
             EpochState::Unattached | EpochState::Prospective(_) => match self.election.voted {
+                Some(_) if is_up_to_date && self.has_defect(InjectedDefect::GrantsSecondVote) => {
+                    true
+                }
                 Some(voted) => voted.matches(candidate),
                 None => self.election.leader.is_none() && is_up_to_date,
             },

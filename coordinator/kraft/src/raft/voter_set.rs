@@ -71,8 +71,8 @@ impl VoterSet {
 
     /// The highest offset that a majority has reached.
     pub fn majority_offset(&self, log_end: &dyn Fn(ReplicaKey) -> Offset) -> Offset {
-        let ends = || self.0.iter().map(|voter| log_end(voter.key));
-        let is_reached = |at: &Offset| 2 * ends().filter(|end| end >= at).count() > self.0.len();
-        ends().filter(is_reached).max().unwrap_or(Offset::UNKNOWN)
+        let mut ends: Vec<i64> = self.0.iter().map(|voter| log_end(voter.key).0).collect();
+        ends.sort_unstable();
+        ends.iter().rev().nth(ends.len() / 2).map_or(Offset::UNKNOWN, |end| Offset(*end))
     }
 }

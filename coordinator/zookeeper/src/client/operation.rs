@@ -13,10 +13,11 @@ use crate::wire::client::{CreateFlags, MultiResult, Request, Response};
 /// A request as shown in events; `None` for requests that do not concern a znode's data.
 pub(super) fn operation(request: &Request) -> Option<Operation> {
     Some(match request.clone() {
-        Request::Create { path, data, flags, .. } | Request::Create2 { path, data, flags, .. } => {
+        Request::Create { path, data, acl, flags }
+        | Request::Create2 { path, data, acl, flags } => {
             let CreateFlags { ephemeral, sequential } =
                 CreateFlags::from_wire(flags).unwrap_or_default();
-            Operation::Create { path, data: data_or_empty(&data), ephemeral, sequential }
+            Operation::Create { path, data: data_or_empty(&data), acl, ephemeral, sequential }
         }
         Request::Delete { path, version } => Operation::Delete { path, version },
         Request::SetData { path, data, version } => {

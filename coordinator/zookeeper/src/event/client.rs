@@ -8,13 +8,14 @@ use serde::Serialize;
 
 use crate::error_code;
 use crate::id::{SessionId, Zxid};
+use crate::txn::Acl;
 
 /// One operation as the client requested it. Paths include the chroot; versions are the expected
 /// ones, −1 for any.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Operation {
     /// `create`; the path does not have its sequential suffix yet.
-    Create { path: Arc<str>, data: Arc<[u8]>, ephemeral: bool, sequential: bool },
+    Create { path: Arc<str>, data: Arc<[u8]>, acl: Arc<[Acl]>, ephemeral: bool, sequential: bool },
     /// `delete`
     Delete { path: Arc<str>, version: i32 },
     /// `setData`
@@ -50,7 +51,7 @@ impl fmt::Display for Operation {
             version => format!(" at version {version}"),
         };
         match self {
-            Self::Create { path, data, ephemeral, sequential } => {
+            Self::Create { path, data, ephemeral, sequential, .. } => {
                 let ephemeral = if *ephemeral { " ephemeral" } else { "" };
                 let sequential = if *sequential { " sequential" } else { "" };
                 write!(f, "create{ephemeral}{sequential} {path} {}", excerpt(data))

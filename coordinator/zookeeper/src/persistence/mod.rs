@@ -373,7 +373,8 @@ impl Storage {
             None => {}
             Some(Ok(zxid)) => {
                 self.valid_snapshot = Some(zxid);
-                cx.emit(QuorumPeerEvent::SnapshotTaken { zxid });
+                let file = self.paths.snapshot_path(zxid).into();
+                cx.emit(QuorumPeerEvent::SnapshotTaken { zxid, file });
                 self.events.push_back(StorageEvent::SnapshotTaken { zxid });
             }
             Some(Err(error)) => self.report_error(error, cx),

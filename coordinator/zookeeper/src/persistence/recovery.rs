@@ -154,7 +154,9 @@ impl Recovery {
                 }
                 RecoveryPhase::SyncLog => {
                     self.stage = RecoveryPhase::SyncDirectory;
-                    if let Some(first) = self.last_log.filter(|_| self.force_sync) {
+                    if let Some(first) = self.last_log.filter(|_| self.force_sync)
+                        && !self.mechanisms.has(InjectedDefect::RecoverySkipsLogSync)
+                    {
                         return Err(Pause::sync_file(&self.paths.log_path(first), syncing, cx));
                     }
                     continue;
@@ -276,6 +278,8 @@ impl Recovery {
         let last_zxid = self.last_zxid;
         let accepted = epoch_files::read(&self.paths.accepted_epoch_path(), cx)?;
         let current = self.read_current_epoch(cx)?;
+        let forgets = self.mechanisms.has(InjectedDefect::RecoveryForgetsAcceptedEpoch);
+        let accepted = if forgets { Some(current) } else { accepted };
         let (accepted_epoch, current_epoch) = check_epochs(last_zxid.epoch(), accepted, current)?;
         let snapshot_zxid = self.snapshot_zxid.unwrap_or(Zxid::ZERO);
         cx.emit(QuorumPeerEvent::Recovered {

@@ -150,7 +150,11 @@ impl PrepareContext<'_> {
                 let is_tolerated = self.mechanisms.has(InjectedDefect::AcceptsPreviousVersion)
                     && *version == node.version.wrapping_sub(1);
                 let expected = if is_tolerated { node.version } else { *version };
-                node.version = check_and_inc_version(node.version, expected)?;
+                if expected != -1
+                    || !self.mechanisms.has(InjectedDefect::UnconditionalSetKeepsVersion)
+                {
+                    node.version = check_and_inc_version(node.version, expected)?;
+                }
                 let (path, data, version) = (path.clone(), data.clone(), node.version);
                 self.add_change_record(&path, Some(node));
                 Ok(Txn::SetData { path, data, version })
@@ -192,6 +196,8 @@ impl PrepareContext<'_> {
         let parent_path: Arc<str> = requested[..slash.max(1)].into();
         let mut parent = self.get_record_for_path(&parent_path)?;
         check_acl(&parent.acl, perms::CREATE, self.identities)?;
+        let inherits = self.mechanisms.has(InjectedDefect::CreateInheritsParentAcl);
+        let acl = if inherits { parent.acl.clone() } else { acl };
         let (ephemeral, is_sequential) = mode.ok_or(error_code::BAD_ARGUMENTS)?;
         let suffix = match self.mechanisms.has(InjectedDefect::SequenceCountsChildren) {
             true => i32::try_from(parent.children).unwrap_or(i32::MAX),

@@ -192,6 +192,11 @@ impl ServerCnxnFactory {
         self.cnxns.contains_key(&conn)
     }
 
+    /// For [`InjectedDefect::FollowerKeepsTouchTable`].
+    pub(crate) fn touch_table(&self) -> &SortedMap<SessionId, i32> {
+        &self.touch_table
+    }
+
     /// Sessions that were active since the last call, with their timeouts in ms.
     pub fn take_touch_table(&mut self) -> SortedMap<SessionId, i32> {
         std::mem::take(&mut self.touch_table)
@@ -449,7 +454,11 @@ impl ServerCnxnFactory {
         let (RequestHeader { xid, opcode }, body) =
             RequestHeader::split(body).map_err(|_| "a request header")?;
         let request = Request::decode(opcode, body.clone()).map_err(|_| "a request")?;
-        self.touch_table.insert(session, timeout_ms);
+        if request != Request::Ping
+            || !self.config.mechanisms.has(InjectedDefect::PingsDoNotTouchSession)
+        {
+            self.touch_table.insert(session, timeout_ms);
+        }
         if let Request::Auth { scheme, auth, .. } = &request {
             let credentials = auth.as_deref().unwrap_or_default();
             let identity = acl::authenticate(scheme, credentials, &cnxn.remote_host);
@@ -503,7 +512,9 @@ impl ServerCnxnFactory {
             && let Some(pending) = pending_requests.pop_front()
         {
             let result = self.process_read(conn, &pending.request, db, cx);
-            self.send_response(conn, &pending, db.last_zxid(), result, db, cx);
+            let omits_zxid = self.config.mechanisms.has(InjectedDefect::ReadRepliesOmitZxid);
+            let zxid = if omits_zxid { Zxid::ZERO } else { db.last_zxid() };
+            self.send_response(conn, &pending, zxid, result, db, cx);
             if matches!(pending.request, Request::CloseSession) {
                 self.close_cnxn(conn, db, cx);
             }
@@ -545,6 +556,9 @@ impl ServerCnxnFactory {
         let (session, _) = cnxn.session().expect("requests are read once the session is open");
         let result =
             final_request_processor::process_read(request, session, &cnxn.identities, visible);
+        if result.is_err() && self.config.mechanisms.has(InjectedDefect::MissingZnodeGetsNoWatch) {
+            return result;
+        }
         final_request_processor::update_watches(request, &result, conn, &mut db.tree.watches)?;
         result
     }
@@ -561,7 +575,13 @@ impl ServerCnxnFactory {
         self.stats.proposal_size.add(entry.bytes.len() as u64);
         let is_silent = entry.txn == Txn::CloseSession
             && self.config.mechanisms.has(InjectedDefect::SessionEndFiresNoChildWatch);
-        for (watcher, event) in result.fired {
+        for (watcher, mut event) in result.fired {
+            if event.event_type == EventType::NodeDeleted
+                && entry.txn == Txn::CloseSession
+                && self.config.mechanisms.has(InjectedDefect::SessionEndFiresDataChanged)
+            {
+                event.event_type = EventType::NodeDataChanged;
+            }
             if !is_silent || event.event_type != EventType::NodeChildrenChanged {
                 self.send(watcher, event_frame(event), db, cx);
             }
@@ -617,6 +637,8 @@ impl ServerCnxnFactory {
             && first.request == Request::CloseSession
         {
             cx.send(conn, reply_frame(first.xid, entry.header.zxid, Ok(Response::Empty)));
+        } else if self.config.mechanisms.has(InjectedDefect::ExpiryKeepsConnection) {
+            return;
         }
         self.close_cnxn(conn, db, cx);
     }

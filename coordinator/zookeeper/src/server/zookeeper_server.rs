@@ -20,6 +20,8 @@ pub struct ZooKeeperServer {
 
 impl ZooKeeperServer {
     pub fn new(config: QuorumPeerConfig, wall_ms: i64) -> Self {
+        let wall_ms =
+            if config.mechanisms.has(InjectedDefect::ReusesSessionIds) { 0 } else { wall_ms };
         let first_session = session_tracker::first_session_id(config.id, wall_ms);
         Self {
             voters: config.voters(),

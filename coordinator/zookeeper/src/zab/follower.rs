@@ -334,6 +334,7 @@ impl Follower {
     fn extend_deadline(&mut self, server: &ZooKeeperServer, cx: &Cx) {
         self.deadline = match self.stage {
             Connecting => return,
+            Serving if server.has(InjectedDefect::FollowsSilentLeader) => Instant::NEVER,
             Serving => cx.now() + server.config.sync_timeout(),
             _ => cx.now() + server.config.init_timeout(),
         };
@@ -394,7 +395,10 @@ impl Follower {
             (Synchronising, QuorumPacket::NewLeader { .. }) => self.process_new_leader(server, cx),
             (AwaitingUpToDate, QuorumPacket::UpToDate) => self.process_up_to_date(server, cx),
             (Serving, QuorumPacket::Ping { zxid, .. }) => {
-                let touched = server.cnxn_factory.take_touch_table().into_iter().collect();
+                let touched = match server.has(InjectedDefect::FollowerKeepsTouchTable) {
+                    true => server.cnxn_factory.touch_table().clone().into_iter().collect(),
+                    false => server.cnxn_factory.take_touch_table().into_iter().collect(),
+                };
                 self.send(&QuorumPacket::Ping { zxid, touch_table: Some(touched) }, cx);
             }
             // Not answered during synchronisation (Learner.syncWithLeader).
@@ -471,7 +475,9 @@ impl Follower {
             QuorumPacket::Trunc { zxid } => {
                 self.stage = Truncating;
                 self.truncate_to = zxid;
-                server.db.storage.truncate(zxid, cx);
+                let too_late =
+                    zxid.next().filter(|_| server.has(InjectedDefect::TruncKeepsOneTransaction));
+                server.db.storage.truncate(too_late.unwrap_or(zxid), cx);
             }
             QuorumPacket::Snapshot(tree) => {
                 let (leader, zxid, tree_digest) = (self.leader, tree.last_zxid(), tree.digest());
@@ -511,6 +517,7 @@ impl Follower {
     fn snapshot_or_set_epoch(&mut self, synced: bool, server: &mut ZooKeeperServer, cx: &mut Cx) {
         if self.snapshot_needed {
             self.stage = TakingSnapshot;
+            let synced = synced && !server.has(InjectedDefect::AcksUnsyncedSnapshot);
             server.db.take_snapshot(synced, cx);
         } else {
             self.set_current_epoch(server, cx);

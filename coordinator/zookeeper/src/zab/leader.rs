@@ -187,6 +187,11 @@ impl Leader {
             LeaderStage::Serving => Instant::NEVER,
             _ => cx.now() + server.config.init_timeout(),
         };
+        if stage > LeaderStage::AwaitingAckEpoch
+            && server.has(InjectedDefect::CountsAckEpochForNewLeader)
+        {
+            return;
+        }
         self.quorum_members = SortedSet::from([server.config.id]);
     }
 
@@ -296,6 +301,9 @@ impl Leader {
                 learner.proposal_acked(zxid);
                 if let Some(processor) = &mut self.processor {
                     processor.process_ack(zxid, sid);
+                    if server.has(InjectedDefect::AckCoversNextProposal) {
+                        processor.process_ack(zxid.next().unwrap_or(zxid), sid);
+                    }
                 }
                 self.commit_ready(server, cx);
             }

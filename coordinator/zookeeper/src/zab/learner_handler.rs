@@ -177,7 +177,11 @@ impl LearnerHandler {
         cx: &mut Cx,
     ) {
         let (peer_last, leader_last) = (self.peer_last_zxid, db.last_zxid());
-        let SyncPlan { mode, send_from } = plan_sync(peer_last, leader_last, db.committed_log());
+        let SyncPlan { mut mode, mut send_from } =
+            plan_sync(peer_last, leader_last, db.committed_log());
+        if mode == SyncMode::Snap && config.mechanisms.has(InjectedDefect::SendsDiffInsteadOfSnap) {
+            (mode, send_from) = (SyncMode::Diff, 0);
+        }
         let (name, packet) = match mode {
             SyncMode::Diff => ("DIFF", QuorumPacket::Diff { zxid: leader_last }),
             SyncMode::Trunc(_) if config.mechanisms.has(InjectedDefect::NeverSendsTrunc) => {

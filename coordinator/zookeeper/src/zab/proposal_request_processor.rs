@@ -128,8 +128,11 @@ impl ProposalRequestProcessor {
         let is_open = self.session_tracker.timeout_ms(session).is_some()
             || server.has(InjectedDefect::RevalidatesClosedSessions);
         if is_open {
+            cx.emit(QuorumPeerEvent::SessionRevalidated { session, server: owner });
             self.touch_session(session, server, cx);
-            self.session_tracker.set_owner(session, owner);
+            if !server.has(InjectedDefect::RevalidationKeepsOwner) {
+                self.session_tracker.set_owner(session, owner);
+            }
         }
         is_open
     }
@@ -152,7 +155,10 @@ impl ProposalRequestProcessor {
         let RequestAuthor { session, cxid, identities } = author;
         let used_up = RoleLost("the zxids of this epoch are used up");
         let zxid = self.last_proposed.next().ok_or(used_up)?;
-        let header = TxnHeader { session, cxid, zxid, time_ms: cx.wall_time().as_millis() };
+        let mut header = TxnHeader { session, cxid, zxid, time_ms: cx.wall_time().as_millis() };
+        if server.has(InjectedDefect::StampsMonotonicTime) {
+            header.time_ms = (cx.now().as_micros() / 1_000).cast_signed();
+        }
         let txn = match self.check_and_decode(session, owner, opcode, body, server, cx) {
             Ok(request) => {
                 let (tree, mechanisms) = (server.db.tree(), &server.config.mechanisms);
@@ -178,6 +184,9 @@ impl ProposalRequestProcessor {
             let (session, idle_ms, timeout_ms) =
                 (expired.session, expired.idle_ms, expired.timeout_ms);
             cx.emit(QuorumPeerEvent::SessionExpired { session, idle_ms, timeout_ms });
+            if !proposals.is_empty() && server.has(InjectedDefect::ClosesOneSessionPerTick) {
+                continue;
+            }
             let (opcode, body, owner) = (opcode::CLOSE_SESSION, Bytes::new(), server.config.id);
             let author = RequestAuthor { session, cxid: 0, identities: [].into() };
             proposals.extend(self.submit_request(author, opcode, body, owner, server, cx)?);
@@ -244,6 +253,9 @@ impl ProposalRequestProcessor {
         }
         server.process_txn(&entry, false, cx);
         self.prep_processor.remove_committed(zxid);
+        if server.has(InjectedDefect::CommitClearsOutstandingChanges) {
+            self.prep_processor.remove_committed(self.last_proposed);
+        }
         let syncs = self.pending_syncs.remove(&zxid).unwrap_or_default();
         Some((entry, syncs))
     }
@@ -295,6 +307,10 @@ impl ProposalRequestProcessor {
                 match self.session_tracker.check_session(session, owner) {
                     Err(error_code::SESSION_MOVED)
                         if server.has(InjectedDefect::AcceptsMovedSessions) => {}
+                    Err(code @ error_code::SESSION_MOVED) => {
+                        cx.emit(QuorumPeerEvent::MovedSessionRejected { session, server: owner });
+                        return Err(code);
+                    }
                     Err(error_code::SESSION_EXPIRED)
                         if server.has(InjectedDefect::AcceptsWritesOfClosedSessions) => {}
                     checked => checked?,

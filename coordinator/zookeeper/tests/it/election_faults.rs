@@ -72,6 +72,8 @@ struct Ensemble {
     world: World<Voter>,
     histories: Vec<Zxid>,
     leaders: Leaders,
+    /// Votes have no checksum, so a damaged one can claim any history.
+    has_damaged_votes: bool,
 }
 
 impl Ensemble {
@@ -88,7 +90,7 @@ impl Ensemble {
             });
             world.apply(&Fault::Boot { node });
         }
-        Self { world, histories, leaders }
+        Self { world, histories, leaders, has_damaged_votes: false }
     }
 
     /// Checks that every elected leader has a history at least as late as that of a quorum.
@@ -100,6 +102,7 @@ impl Ensemble {
             for event in &step.events {
                 if let QuorumPeerEvent::Elected { leader, .. } = event
                     && leader.0 == me as u64 + 1
+                    && !self.has_damaged_votes
                 {
                     let votes = self.histories.iter().zip(0..);
                     let not_better = votes.filter(|vote| *vote <= (&self.histories[me], me));
@@ -119,7 +122,7 @@ fn histories() -> impl Strategy<Value = Vec<Zxid>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
     fn connected_servers_elect_the_best_history(seed: u64, histories in histories()) {
@@ -148,11 +151,16 @@ proptest! {
                 3 => vec![Fault::CorruptPacket { from, to }],
                 _ => vec![Fault::HealAll],
             };
+            ensemble.has_damaged_votes |= kind == 3;
             faults.iter().for_each(|fault| ensemble.world.apply(fault));
             ensemble.run(Duration::from_millis(ms));
         }
         ensemble.world.apply(&Fault::HealAll);
         ensemble.run(Duration::from_secs(300));
+        // After a damaged length, `RecvWorker` waits for the rest of that vote without a timeout.
+        if ensemble.has_damaged_votes {
+            return Ok(());
+        }
         let leaders = ensemble.leaders.borrow();
         prop_assert_eq!(leaders.len(), ensemble.histories.len());
         let leader = leaders.values().next();

@@ -108,9 +108,8 @@ impl CommittedState {
     /// The first transaction after `after`, up to `until`, that created, changed or deleted a
     /// znode.
     pub fn first_change(&self, path: &str, after: Zxid, until: Zxid) -> Option<Zxid> {
-        let states = self.znode_versions.get(path)?;
-        let next = states.partition_point(|(changed, _)| *changed <= after);
-        states.get(next).map(|(changed, _)| *changed).filter(|changed| *changed <= until)
+        let next = self.versions_after(path, after).first();
+        next.map(|(changed, _)| *changed).filter(|changed| *changed <= until)
     }
 
     /// The first transaction after `after`, up to `until`, that created or deleted a child of a
@@ -119,6 +118,12 @@ impl CommittedState {
         let changes = self.child_changes.get(path)?;
         let next = changes.partition_point(|changed| *changed <= after);
         changes.get(next).copied().filter(|changed| *changed <= until)
+    }
+
+    /// The versions of a znode after this transaction; `None` for a deletion.
+    pub fn versions_after(&self, path: &str, zxid: Zxid) -> &[(Zxid, Option<ZnodeVersion>)] {
+        let states = self.znode_versions.get(path).map_or(&[][..], Vec::as_slice);
+        &states[states.partition_point(|(changed, _)| *changed <= zxid)..]
     }
 
     /// The sorted names of a znode's children after this transaction.

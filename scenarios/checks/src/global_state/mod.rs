@@ -14,10 +14,10 @@ use std::borrow::Cow;
 
 use broker::event::BrokerEvent;
 use kraft::raft::RaftEvent;
-use machine::{Duration, Instant, SortedMap};
+use machine::{Duration, Instant, SortedMap, SortedSet, WallTime};
 use sim::world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
-use zookeeper::id::ServerId;
+use zookeeper::id::{ServerId, SessionId};
 use zookeeper::quorum::Voters;
 
 use crate::node_event::NodeEvent;
@@ -56,6 +56,10 @@ pub trait WorldQuery {
     fn clock(&self, _node: NodeId) -> Option<Instant> {
         None
     }
+    /// The node's wall clock; `None` if it is unknown.
+    fn wall_time(&self, _node: NodeId) -> Option<WallTime> {
+        None
+    }
     /// The difference between the node's wall clock and the true time.
     fn clock_error(&self, _node: NodeId) -> Duration {
         Duration::ZERO
@@ -71,6 +75,8 @@ pub struct GlobalState {
     pub servers: SortedMap<NodeId, ObservedZkServer>,
     /// ZooKeeper's clients.
     pub clients: SortedMap<NodeId, ObservedZkClient>,
+    /// The ZooKeeper sessions of processes that have ended.
+    pub abandoned_sessions: SortedSet<SessionId>,
     pub ensembles: Vec<CommittedState>,
     pub raft: RaftState,
     pub kafka: KafkaState,
@@ -104,6 +110,9 @@ impl GlobalState {
             Some(log) if log.is_rewritten => self.kafka.metadata_rewritten(log.batches),
             Some(new) => self.kafka.metadata_committed(new.batches),
             None => {}
+        }
+        if let RaftEvent::ImageUsed { end, checksum } = *event {
+            self.kafka.changes.push(kafka::StateChange::ImageUsed { node, end, checksum });
         }
         self.kafka.may_have_lost_metadata |= self.raft.has_lost_metadata();
     }
@@ -150,7 +159,11 @@ impl GlobalState {
             server.state = ObservedServerState::Down;
         }
         if let Some(client) = self.clients.get_mut(&node) {
+            self.abandoned_sessions.insert(client.session);
             client.process_exited();
+        }
+        if let Some(broker) = self.kafka.brokers.iter().find(|broker| broker.node == node) {
+            self.abandoned_sessions.insert(broker.zk_session);
         }
         self.raft.process_exited(node);
         self.kafka.process_exited(node);

@@ -51,6 +51,9 @@ pub struct EnsembleConfig {
     /// In ticks.
     pub init_limit: u64,
     pub sync_limit: u64,
+    /// Whether its version and settings promise that its whole history is on disk when it votes or
+    /// acknowledges NEWLEADER.
+    pub syncs_history: bool,
     /// The other members that actually run at the configured addresses.
     pub peers: SortedSet<NodeId>,
 }
@@ -129,7 +132,9 @@ impl ObservedZkServer {
 
     pub(super) fn disk_wiped(&mut self) {
         let wipe_count = self.wipe_count + 1;
-        *self = Self { wipe_count, ..Self::new(&self.name, self.sid, self.ensemble) };
+        let ensemble_config = std::mem::take(&mut self.ensemble_config);
+        *self =
+            Self { wipe_count, ensemble_config, ..Self::new(&self.name, self.sid, self.ensemble) };
     }
 
     pub(super) fn apply_event(&mut self, event: &QuorumPeerEvent) {
@@ -177,7 +182,7 @@ impl ObservedZkServer {
                 self.truncated_entries.clear();
                 self.history.insert(record.header.zxid, record.digest, None);
             }
-            QuorumPeerEvent::SnapshotTaken { zxid } => {
+            QuorumPeerEvent::SnapshotTaken { zxid, .. } => {
                 self.unsaved_snapshot.take_if(|(installed, _)| *zxid >= *installed);
             }
             QuorumPeerEvent::Truncated { last_kept } => {

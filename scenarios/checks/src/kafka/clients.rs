@@ -1,13 +1,16 @@
 //! Guarantees to producers and consumers: acknowledged records are at the reported offset, and
 //! consumed records do not change.
 
+use kafka_wire::error;
 use kafka_wire::id::Offset;
+use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
 use super::committed_records::PermissibleLosses;
 use crate::check::{Check, CheckContext, PermissibleLoss};
 use crate::global_state::kafka::{
-    ClientBatch, ConsumedBatch, KafkaState, PartitionKey, StateChange,
+    BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, ObservedBroker, PartitionKey,
+    StateChange,
 };
 
 /// PR-1: acknowledged records are at the offset that the producer was given.
@@ -86,8 +89,57 @@ impl Check for RefusedBatches {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::AppendedThoughRefused { batch, error } = change else { return };
         let (who, number, at) = describe(batch, &cx.state.kafka);
-        let error = kafka_wire::error::name(*error);
+        let error = error::name(*error);
         cx.fail(format!("{who} gets {error} for its batch {number}, which is at {at}"));
+    }
+}
+
+/// PR-5: a leader refuses a batch only for a reason that applies to it. `min.insync.replicas` is
+/// for acks=all (`Partition.appendRecordsToLeader`), and the repetition of one of a producer's last
+/// five batches is not out of order (KAFKA-5494).
+///
+/// The producer would give up records, or write them twice. To break it: remember only the last
+/// batch. A snapshot has no more than that, so batches from before a restart or a truncation are
+/// not judged.
+#[derive(Default)]
+pub struct RefusalReasons {
+    /// When each replica may last have read its producers from a snapshot.
+    loaded_at: SortedMap<(PartitionKey, BrokerKey), Instant>,
+}
+
+/// `ProducerStateEntry.NumBatchesToRetain`
+const BATCHES_RETAINED: usize = 5;
+
+impl Check for RefusalReasons {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::ReplicaOpened(at, _) | StateChange::Truncated { at, .. } = change {
+            self.loaded_at.insert((at.partition, at.broker), cx.state.now);
+        }
+        let StateChange::BatchRefused { client, by, batch, error } = change else { return };
+        let kafka = &cx.state.kafka;
+        let (client, Some(replica)) = (kafka.client(*client), kafka.replica(*by)) else { return };
+        let is_remembered = || {
+            let recent =
+                replica.log.len().saturating_sub(BATCHES_RETAINED)..batch.receiver_batches_before;
+            let mut recent = recent.map_while(|index| replica.log.get(index));
+            recent.any(|it| it.crc == batch.crc && it.base_offset >= replica.log_start)
+                && self.loaded_at.get(&(by.partition, by.broker)) < Some(&batch.created_at)
+                // Producers expire by the wall clock.
+                && cx.state.changed_clocks.is_empty()
+        };
+        let although = match *error {
+            error::NOT_ENOUGH_REPLICAS | error::NOT_ENOUGH_REPLICAS_AFTER_APPEND
+                if client.needs_only_leader =>
+            {
+                "it does not ask for acks=all"
+            }
+            error::OUT_OF_ORDER_SEQUENCE_NUMBER if is_remembered() => {
+                "it repeats one of its last five batches"
+            }
+            _ => return,
+        };
+        let (who, error, leader) = (&client.name, error::name(*error), kafka.describe_replica(*by));
+        cx.fail(format!("{who} gets {error} from {leader}, although {although}"));
     }
 }
 
@@ -190,6 +242,52 @@ impl Check for ConsumerPositions {
             // With transactions, the end may be the last stable offset.
             cx.fail(format!("{who} starts at {name}:{offset}, but the end was already {end}"));
         }
+    }
+}
+
+/// CR-7: a healthy broker answers a fetch after `fetch.max.wait.ms`, also if there are no records
+/// (`DelayedFetch`).
+///
+/// Otherwise consumers take an idle broker for a dead one. To break it: leave expired fetches in
+/// the purgatory.
+///
+/// A consumer is watched from its first timeout on. A later one is a violation if the consumer has
+/// read everything, and all brokers had been healthy for a failover when it sent the request.
+#[derive(Default)]
+pub struct FetchWait {
+    /// Since when each watched consumer has been healthy and connected to all brokers.
+    connected_since: SortedMap<ClientKey, Instant>,
+}
+
+/// Shorter timeouts can expire on links that count as healthy.
+const FETCH_TIMEOUT_MIN: Duration = Duration::from_secs(5);
+
+impl Check for FetchWait {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::FetchTimedOut(key) = *change else { return };
+        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let client = kafka.client(key);
+        let (who, timeout) = (&client.name, client.fetch_timeout);
+        let limit = timeout + kafka.limits.max_failover_time();
+        let is_stable = |it: &ObservedBroker| cx.stability.stable_for(it.node, state) > Some(limit);
+        let since = self.connected_since.entry(key).or_insert(state.now);
+        if timeout >= FETCH_TIMEOUT_MIN
+            && state.now.duration_since(*since) > timeout + FETCH_TIMEOUT_MIN
+            && kafka.brokers.iter().all(is_stable)
+            && client.positions().all(|(of, offset)| offset >= kafka.partition(of).committed.end())
+        {
+            *since = state.now;
+            cx.fail(format!("{who} has had no answer from a healthy broker for {timeout}"));
+        }
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let (kafka, world) = (&cx.state.kafka, cx.world);
+        self.connected_since.retain(|client, _| {
+            let node = kafka.client(*client).node;
+            world.is_healthy(node)
+                && kafka.brokers.iter().all(|it| world.has_healthy_connection(node, it.node))
+        });
     }
 }
 

@@ -248,7 +248,8 @@ fn describe_missing_records(
     let partition = kafka.partition(at.partition);
     let (who, name) = (kafka.describe_replica(at), &kafka.broker(member).name);
     let end = partition.replica(member).map_or(Offset::ZERO, |replica| replica.log.end());
-    format!("{who} has high watermark {to}, but the log of {name}, in sync, ends at {end}")
+    let status = if partition.elr.contains(&member) { "an eligible leader" } else { "in sync" };
+    format!("{who} has high watermark {to}, but the log of {name}, {status}, ends at {end}")
 }
 
 /// KR-8: a high watermark never decreases while the leader stays the same, and lies between the

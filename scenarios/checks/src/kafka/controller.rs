@@ -58,9 +58,32 @@ impl Check for OneControllerPerEpoch {
 ///
 /// A controller that was paused while it was replaced still has pending writes when it resumes.
 /// Only the epoch check rejects them (KAFKA-6082). To break it: write without checking the epoch.
-pub struct ControllerEpochs;
+///
+/// It must also resign, at the latest when it has been connected to ZooKeeper for a failover.
+#[derive(Default)]
+pub struct ControllerEpochs {
+    overdue: ConditionTimers,
+}
 
 impl Check for ControllerEpochs {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let (state, kafka) = (cx.state, &cx.state.kafka);
+        for (index, broker) in kafka.brokers.iter().enumerate() {
+            let replaced = broker.controller_epoch.filter(|it| *it < kafka.controller_epoch());
+            let Some(epoch) = replaced.filter(|_| broker.zk_connected_at.is_some()) else {
+                continue;
+            };
+            let (who, limit) = (&broker.name, kafka.limits.max_failover_time());
+            let stable = cx.stability.stable_for(broker.node, state).is_some_and(|it| it > limit);
+            if self.overdue.has_exceeded((index, 0), limit, stable, state.now) {
+                cx.fail(format!(
+                    "{who} was replaced, but still acts as controller of epoch {epoch}"
+                ));
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         match change {
             StateChange::ControllerChanged(ControllerChange { elected, epoch }) => match epoch {
@@ -186,7 +209,7 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
 }
 
 /// CT-6: the number of partitions of a topic never decreases, and existing partitions keep their
-/// replicas unless they are reassigned.
+/// replicas unless they are reassigned. Then they get the requested ones, in that order.
 ///
 /// Keys are mapped to partitions by number, and existing records are not moved. To break it:
 /// replace the whole assignment when partitions are added.

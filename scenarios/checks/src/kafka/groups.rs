@@ -6,18 +6,24 @@ use std::sync::Arc;
 use broker::event::GroupEvent;
 use broker::topic_names::CONSUMER_OFFSETS;
 use kafka_wire::id::{Offset, TopicPartition};
-use machine::{Instant, SortedMap};
+use machine::{Duration, Instant, SortedMap};
+use scenario::expect::LossCause;
 
 use crate::check::{Check, CheckContext};
 use crate::global_state::kafka::{
     BrokerKey, ClientKey, KafkaState, ObservedPartition, PartitionKey, ReplicaRole, StateChange,
 };
+use crate::stability::ConditionTimers;
 
 /// The partition that stores a group, unless it has lost records or may drop them by retention. A
-/// loss is judged by KR-1 and KR-2, and explains whatever the group forgets.
+/// loss is judged by KR-1 and KR-2, and explains whatever the group forgets, unless it is due to an
+/// acks=1 that nobody has configured.
 fn intact_partition<'a>(group: &str, kafka: &'a KafkaState) -> Option<&'a ObservedPartition> {
     let partition = kafka.offsets_partition(group)?;
-    let mut losses = kafka.losses().iter().filter(|loss| *loss.topic == *CONSUMER_OFFSETS);
+    let mut losses = kafka.losses().iter().filter(|loss| {
+        *loss.topic == *CONSUMER_OFFSETS
+            && !(loss.cause == Some(LossCause::AcksOne) && kafka.limits.replicates_commits)
+    });
     let is_damaged = losses.any(|loss| loss.partition == partition.name.partition)
         || !partition.loss_events.is_empty()
         || partition.deletions > 0
@@ -30,8 +36,9 @@ fn is_compacted(kafka: &KafkaState) -> bool {
     kafka.topic_config(CONSUMER_OFFSETS, "cleanup.policy") == Some("compact")
 }
 
-/// GR-1: a new coordinator has all acknowledged commits, and in each generation a partition belongs
-/// to one member.
+/// GR-1: the coordinator has all acknowledged commits, when it loads a group and when it answers
+/// OffsetFetch. In each generation a partition belongs to one member, which keeps it also if it is
+/// static and restarts (KIP-345).
 ///
 /// Otherwise records are processed twice. To break it: load the first commit instead of the last,
 /// or let the ranges of the members overlap.
@@ -56,11 +63,19 @@ impl Check for GroupProgress {
         match change {
             StateChange::GroupChanged { by, group, event } => {
                 let partition = kafka.offsets_partition(group);
-                self.apply(
-                    group,
-                    event,
-                    partition.is_some_and(|it| it.confirmed_leader == Some(*by)),
-                );
+                let is_current = partition.is_some_and(|it| it.confirmed_leader == Some(*by));
+                self.apply(group, event, is_current);
+                if let GroupEvent::OffsetFetched(name, found) = &**event
+                    && let Some(bounds) = self.commits.get(&(group.clone(), name.clone()))
+                    && let Some(lowest) =
+                        bounds.lowest.filter(|lowest| is_current && found < lowest)
+                    && intact_partition(group, kafka).is_some()
+                {
+                    let who = &kafka.broker(*by).name;
+                    cx.fail(format!(
+                        "group {group} has committed {name}:{lowest}, but {who} answers {found}"
+                    ));
+                }
             }
             StateChange::GroupsLoaded { at, groups } => {
                 let loaded = kafka.partition(at.partition);
@@ -81,16 +96,25 @@ impl Check for GroupProgress {
                     }
                 }
             }
-            StateChange::Assigned { client, group, generation, partition } => {
-                let other = self.owners.insert((group.clone(), *generation, *partition), *client);
-                if let Some(other) = other.filter(|other| other != client)
-                    && intact_partition(group, kafka).is_some()
-                {
-                    let [one, other] = [*client, other].map(|it| &kafka.client(it).name);
-                    let name = &kafka.partition(*partition).name;
-                    cx.fail(format!(
-                        "{one} and {other} both get {name} in generation {generation} of {group}"
-                    ));
+            StateChange::Assigned { client, group, generation, partitions }
+                if intact_partition(group, kafka).is_some() =>
+            {
+                let one = &kafka.client(*client).name;
+                let when = format!("in generation {generation} of {group}");
+                for ((id, of, partition), owner) in &self.owners {
+                    let (other, name) =
+                        (&kafka.client(*owner).name, &kafka.partition(*partition).name);
+                    match (owner == client, partitions.contains(partition)) {
+                        _ if (id, of) != (group, generation) => {}
+                        (false, true) => {
+                            cx.fail(format!("{one} and {other} both get {name} {when}"))
+                        }
+                        (true, false) => cx.fail(format!("{one} loses {name} to nobody {when}")),
+                        _ => {}
+                    }
+                }
+                for partition in partitions {
+                    self.owners.insert((group.clone(), *generation, *partition), *client);
                 }
             }
             _ => {}
@@ -110,7 +134,10 @@ impl GroupProgress {
                         (*offset, bounds.lowest.min(Some(*offset)));
                 }
             }
-            GroupEvent::OffsetCommitted(name, offset) if is_current => {
+            GroupEvent::OffsetCommitted(name, offset)
+            | GroupEvent::CommitAcknowledged(name, offset)
+                if is_current =>
+            {
                 if let Some(bounds) = self.commits.get_mut(&(group.clone(), name.clone())) {
                     bounds.lowest = Some(bounds.last_accepted.min(*offset));
                 }
@@ -201,6 +228,9 @@ impl Check for CoordinatorLeads {
             StateChange::RoleChanged(..) | StateChange::ControlApplied(_) => {
                 self.roles_changed_at = now
             }
+            // What it has stored as the leader can be acknowledged later.
+            StateChange::GroupChanged { event, .. }
+                if matches!(**event, GroupEvent::CommitAcknowledged(..)) => {}
             StateChange::GroupChanged { by, group, .. } if now > self.roles_changed_at => {
                 let Some(partition) = kafka.offsets_partition(group) else { return };
                 if partition.replica(*by).is_none_or(|it| it.role != ReplicaRole::Leading) {
@@ -238,5 +268,130 @@ impl Check for OffsetRetention {
             }
             _ => {}
         }
+    }
+}
+
+/// GR-6: a member is removed for its silence only `session.timeout.ms` after its last heartbeat, by
+/// the coordinator's clock, and then the group rebalances (`GroupCoordinator.onExpireHeartbeat`).
+///
+/// To break it: shorten the session, or leave the partitions of the member without a consumer.
+#[derive(Default)]
+pub struct MemberSessions {
+    /// By group: the shortest session that a member has asked for.
+    timeouts: SortedMap<Arc<str>, i32>,
+    groups: SortedMap<(BrokerKey, Arc<str>), CoordinatedGroup>,
+}
+
+#[derive(Default)]
+struct CoordinatedGroup {
+    /// By member.
+    last_heartbeats: SortedMap<Arc<str>, Instant>,
+    is_rebalancing: bool,
+    /// When a member was removed, if no rebalance has followed yet.
+    unbalanced_since: Option<Instant>,
+}
+
+impl Check for MemberSessions {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::GroupChanged { by, group, event } = change else { return };
+        let broker = cx.state.kafka.broker(*by);
+        let clock = cx.world.clock(broker.node).unwrap_or(cx.state.now);
+        let timeout_ms = self.timeouts.entry(group.clone()).or_insert(i32::MAX);
+        let known = self.groups.entry((*by, group.clone())).or_default();
+        match &**event {
+            GroupEvent::JoinReceived { session_timeout_ms, .. } => {
+                *timeout_ms = (*timeout_ms).min(*session_timeout_ms);
+            }
+            GroupEvent::HeartbeatAccepted(member) => {
+                known.last_heartbeats.insert(member.clone(), clock);
+            }
+            GroupEvent::RebalanceStarted { .. } => {
+                (known.is_rebalancing, known.unbalanced_since) = (true, None);
+            }
+            GroupEvent::GenerationStarted { .. } => known.is_rebalancing = false,
+            GroupEvent::MemberExpired(member) => {
+                known.unbalanced_since = (!known.is_rebalancing).then_some(cx.state.now);
+                let Some(heard_at) = known.last_heartbeats.remove(member) else { return };
+                let (who, silence) = (&broker.name, clock.duration_since(heard_at));
+                let timeout = Duration::from_millis(timeout_ms.unsigned_abs().into());
+                if silence < timeout {
+                    cx.fail(format!(
+                        "{who} removes {member} from {group} after {silence} instead of {timeout}"
+                    ));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        for ((by, group), known) in &mut self.groups {
+            if known.unbalanced_since.take_if(|since| *since < cx.state.now).is_some() {
+                let who = &cx.state.kafka.broker(*by).name;
+                cx.fail(format!("{who} has removed a member of {group} without a rebalance"));
+            }
+        }
+    }
+}
+
+/// GR-7: JoinGroup is answered when the next generation starts, or when the coordinator resigns
+/// (`GroupCoordinator.onCompleteJoin` and `onGroupUnloaded`).
+///
+/// Otherwise the member reads nothing for `max.poll.interval.ms`. To break it: drop the waiting
+/// requests with their group.
+#[derive(Default)]
+pub struct JoinResponses {
+    waiting: Vec<WaitingJoin>,
+    overdue: ConditionTimers,
+}
+
+struct WaitingJoin {
+    at: BrokerKey,
+    incarnation: u64,
+    request: u64,
+    group: Arc<str>,
+    has_generation: bool,
+}
+
+impl Check for JoinResponses {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::JoinAnswered { by, request } = *change {
+            self.waiting.retain(|it| (it.at, it.request) != (by, request));
+        }
+        let StateChange::GroupChanged { by, group, event } = change else { return };
+        match **event {
+            GroupEvent::JoinReceived { request, .. } => self.waiting.push(WaitingJoin {
+                at: *by,
+                incarnation: cx.state.kafka.broker(*by).incarnation,
+                request,
+                group: group.clone(),
+                has_generation: false,
+            }),
+            GroupEvent::GenerationStarted { .. } => {
+                for join in &mut self.waiting {
+                    join.has_generation |= join.at == *by && join.group == *group;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let (kafka, now) = (&cx.state.kafka, cx.state.now);
+        for WaitingJoin { at, incarnation, request, group, has_generation } in &self.waiting {
+            let (broker, key) = (kafka.broker(*at), (at.index(), *request as usize));
+            let replica = kafka.offsets_partition(group).and_then(|it| it.replica(*at));
+            if (*has_generation || replica.is_none_or(|it| it.role != ReplicaRole::Leading))
+                && broker.incarnation == *incarnation
+                && cx.world.is_healthy(broker.node)
+                && self.overdue.has_exceeded(key, Duration::from_secs(1), true, now)
+            {
+                let who = &broker.name;
+                cx.fail(format!(
+                    "{who} no longer rebalances {group}, but leaves JoinGroup unanswered"
+                ));
+            }
+        }
+        self.overdue.end_tick(now);
     }
 }

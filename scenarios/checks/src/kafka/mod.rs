@@ -1,6 +1,7 @@
 //! Kafka's guarantees: replication (KR), storage (ST), the controller (CT), producers (PR) and
-//! consumers (CR) with their groups (GR).
+//! consumers (CR) with their groups (GR), and administration (AD).
 
+pub mod admin;
 pub mod clients;
 pub mod committed_records;
 pub mod controller;

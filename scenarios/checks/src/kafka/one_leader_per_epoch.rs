@@ -1,12 +1,12 @@
 //! Two brokers never lead a partition in the same epoch, and leaders come from the ISR.
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset};
-use machine::{Instant, SortedMap};
+use machine::{Instant, SortedMap, SortedSet};
 
 use crate::check::{Check, CheckContext};
 use crate::global_state::kafka::batches::BatchInfo;
 use crate::global_state::kafka::{
-    BrokerKey, ControlRequest, KafkaState, ReplicaKey, ReplicaRole, StateChange,
+    BrokerKey, ControlRequest, KafkaState, PartitionKey, ReplicaKey, ReplicaRole, StateChange,
 };
 
 /// KR-5: a partition's leader is in its stored ISR, which contains only assigned replicas. It is
@@ -163,6 +163,43 @@ impl EpochFencing {
         (outdated && sent > broker.registered_at).then(|| {
             format!("{name} obeys {api} for its registration {broker_epoch}, but now has {current}")
         })
+    }
+}
+
+/// KR-16: another leader comes with a new epoch. With ZooKeeper, so does a smaller ISR that the
+/// leader has not asked for (`LeaderAndIsr.newLeaderAndIsr`).
+///
+/// Brokers ignore a LeaderAndIsr request for an epoch that they know. To break it: keep the epoch
+/// in any decision of the controller.
+#[derive(Default)]
+pub struct NewLeaderEpochs {
+    /// The epochs whose leaders have asked for a smaller ISR.
+    shrinking: SortedSet<(PartitionKey, LeaderEpoch)>,
+}
+
+impl Check for NewLeaderEpochs {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        if let StateChange::IsrShrinkRequested(at) = *change
+            && let Some(leader) = kafka.replica(at)
+        {
+            self.shrinking.insert((at.partition, leader.epoch));
+        }
+        let StateChange::PartitionStateChanged { partition, was: Some(was), now } = change else {
+            return;
+        };
+        let (name, epoch) = (&kafka.partition(*partition).name, now.leader_epoch);
+        if was.leader_epoch != epoch || kafka.may_have_lost_metadata {
+            return;
+        }
+        if was.leader != now.leader {
+            cx.fail(format!("{name} changes its leader within epoch {epoch}"));
+        } else if now.isr.len() < was.isr.len()
+            && !kafka.is_kraft()
+            && !self.shrinking.contains(&(*partition, epoch))
+        {
+            cx.fail(format!("the controller shrinks the ISR of {name} within epoch {epoch}"));
+        }
     }
 }
 

@@ -1,9 +1,11 @@
 //! The decisions of a KRaft controller: about the sessions of brokers, and about who may be in an
 //! ISR or an ELR. CT-9 and CT-10 are invariants of Jack Vanlightly's TLA+ model of KIP-966.
 
-use kafka_wire::id::{BrokerId, Offset, Uuid};
+use kafka_wire::id::{BrokerId, Offset, TopicPartition, Uuid};
 use kraft::controller::{BrokerIds, ControllerEvent};
-use kraft::metadata::{MetadataRecord, PartitionRegistration};
+use kraft::metadata::{
+    MetadataDelta, MetadataImage, MetadataRecord, PartitionChangeRecord, PartitionRegistration,
+};
 use machine::{Instant, SortedMap};
 
 use crate::check::{Check, CheckContext};
@@ -225,6 +227,84 @@ impl Check for BootstrapRecords {
                 cx.fail(format!("the bootstrap records are repeated at offset {offset}"))
             }
             _ => {}
+        }
+    }
+}
+
+/// CT-15: while the ISR is smaller than `min.insync.replicas`, a replica that is in it or in the
+/// ELR stays in one of them. Only its own restart, a reassignment, a change of that setting or an
+/// allowed unclean election ends that (KIP-966).
+///
+/// Nothing is committed in that time, so it may be the last one with all committed records. To
+/// break it: elect the last leader although the ELR is not empty.
+#[derive(Default)]
+pub struct LastingEligibility {
+    /// Follows record by record. The global state already has all records of a commit.
+    image: MetadataImage,
+}
+
+impl LastingEligibility {
+    fn violation(&self, change: &PartitionChangeRecord, kafka: &KafkaState) -> Option<String> {
+        let topic = self.image.topic_name(change.topic_id)?;
+        let name = TopicPartition::new(topic.clone(), change.partition_id);
+        let was = self.image.partition(&name)?;
+        let mut now = was.clone();
+        now.merge(change);
+        let config = |key| self.image.dynamic_config(topic, key);
+        let min_isr = was.replicas.len().min(config("min.insync.replicas")?.parse().ok()?);
+        let may_be_unclean = kafka.allows_unclean_election(topic)
+            || config("unclean.leader.election.enable")
+                .map_or(kafka.limits.unclean_leader_election, |it| it.eq_ignore_ascii_case("true"));
+        if now.isr.len() >= min_isr || (may_be_unclean && now.leader != was.leader) {
+            return None;
+        }
+        // A registration follows the changes that it causes, in the same batch.
+        let registers = |id: BrokerId| {
+            let process =
+                |image: &MetadataImage| image.brokers.get(&id).map(|it| it.incarnation_id);
+            process(&self.image) != process(&kafka.metadata)
+        };
+        let dropped = was.isr.iter().chain(&was.elr).find(|id| {
+            now.replicas.contains(id)
+                && !(now.isr.contains(id) || now.elr.contains(id) || registers(**id))
+        })?;
+        Some(format!("broker {dropped} has all committed records of {name}, but may not lead it"))
+    }
+}
+
+impl Check for LastingEligibility {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::RecordCommitted(_, record) = change else { return };
+        if let MetadataRecord::PartitionChange(change) = &**record
+            && self.image.is_elr_enabled()
+            && !cx.state.kafka.may_have_lost_metadata
+        {
+            cx.fail(self.violation(change, &cx.state.kafka));
+        }
+        self.image.replay(record, &mut MetadataDelta::default());
+    }
+}
+
+/// CT-16: the controller accepts an ISR only from a leader that knows the latest committed state of
+/// the partition (KIP-497).
+///
+/// A leader that has learnt a later state no longer waits for the members of its old proposal. To
+/// break it: compare only the leader epoch.
+pub struct PartitionEpochFencing;
+
+impl Check for PartitionEpochFencing {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::ControllerActed { by, event } = change else { return };
+        let ControllerEvent::IsrAccepted { partition, partition_epoch } = &**event else { return };
+        let kafka = &cx.state.kafka;
+        let controller = &kafka.controllers[*by];
+        // A replaced controller accepts anything that fits its own state, but cannot commit it.
+        if controller.active_epoch == Some(kafka.controller_epoch())
+            && !kafka.may_have_lost_metadata
+            && let Some(latest) = kafka.metadata.partition(partition).map(|it| it.partition_epoch)
+            && *partition_epoch < latest
+        {
+            cx.fail(format!("{} {event}, although that is {latest} by now", controller.name));
         }
     }
 }

@@ -4,11 +4,13 @@ use kafka_wire::id::Offset;
 use machine::{Duration, Instant};
 
 use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{ReplicaKey, StateChange};
+use crate::global_state::kafka::{ObservedReplica, ReplicaKey, StateChange};
 use crate::stability::ConditionTimers;
 
 /// KR-15: a leader asks to remove a follower from the ISR when it has lagged for
-/// `replica.lag.time.max.ms`: not before, and at most half of that time later.
+/// `replica.lag.time.max.ms`: not before, and at most half of that time later. The time starts anew
+/// with each epoch (`Partition.makeLeader`), and a follower that has all records does not lag
+/// (`Partition.isFollowerOutOfSync`).
 ///
 /// A follower that leaves early is a copy less. One that stays blocks acks=all. To break it: use
 /// another limit, or do not repeat the task. Leaders whose clocks were ever wrong are not judged.
@@ -22,10 +24,30 @@ pub struct ReplicaLag {
 struct IsrProgress {
     leader: ReplicaKey,
     last_append_at: Option<Instant>,
-    /// At this time or later, each member of the ISR had the whole log.
+    /// At this time or later, each member of the ISR had the whole log, or counted as having it.
     caught_up_at: Option<Instant>,
     /// The high watermark at the last tick.
     high_watermark: Offset,
+    /// The log end at the last tick at which no member of the ISR was lagging.
+    log_end: Offset,
+}
+
+impl IsrProgress {
+    /// Whether all members of the ISR have confirmed the last append, and were undisturbed since.
+    fn is_fully_replicated(&self, cx: &CheckContext<'_>) -> bool {
+        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let (Some(leader), Some(since)) = (kafka.replica(self.leader), self.last_append_at) else {
+            return false;
+        };
+        let partition = kafka.partition(self.leader.partition);
+        leader.high_watermark == leader.log.end()
+            && leader.isr_keys.iter().all(|member| {
+                partition.replica(*member).is_some_and(|it| it.epoch == leader.epoch)
+                    && kafka.broker(*member).registered_at < since
+                    && cx.stability.broker_stable_for(*member, state)
+                        > Some(state.now.duration_since(since))
+            })
+    }
 }
 
 const SHRINK_SLACK: Duration = Duration::from_secs(2);
@@ -50,7 +72,7 @@ impl Check for ReplicaLag {
                     return;
                 };
                 let previous = progress.last_append_at.replace(now);
-                if leader.high_watermark == batch.base_offset {
+                if leader.high_watermark == batch.base_offset && previous.is_some() {
                     progress.caught_up_at = previous;
                 }
             }
@@ -58,13 +80,24 @@ impl Check for ReplicaLag {
                 self.progress_of(at).take_if(|progress| progress.leader == at);
             }
             StateChange::RoleChanged(leader, _) | StateChange::LeaderIsrChanged(leader) => {
-                let (last_append_at, caught_up_at, high_watermark) = (None, None, Offset::UNKNOWN);
-                *self.progress_of(leader) =
-                    Some(IsrProgress { leader, last_append_at, caught_up_at, high_watermark });
+                let caught_up_at = matches!(change, StateChange::RoleChanged(..)).then_some(now);
+                let (last_append_at, high_watermark) = (None, Offset::UNKNOWN);
+                *self.progress_of(leader) = Some(IsrProgress {
+                    leader,
+                    last_append_at,
+                    caught_up_at,
+                    high_watermark,
+                    log_end: Offset::UNKNOWN,
+                });
             }
             StateChange::IsrExpansionRequested { at, .. } => *self.progress_of(at) = None,
             StateChange::IsrShrinkRequested(at) => {
                 let progress = self.progress_of(at).take_if(|progress| progress.leader == at);
+                if progress.as_ref().is_some_and(|it| it.is_fully_replicated(cx)) {
+                    let who = kafka.describe_replica(at);
+                    return cx
+                        .fail(format!("{who} shrinks its ISR, whose members have all records"));
+                }
                 let Some(since) = progress.and_then(|it| it.caught_up_at) else { return };
                 let (lag, limit) = (now.duration_since(since), kafka.limits.replica_lag_max.0);
                 if lag < limit && !cx.state.changed_clocks.contains(&kafka.broker(at.broker).node) {
@@ -86,14 +119,20 @@ impl Check for ReplicaLag {
             let (partition, broker) = (kafka.partition(at.partition), kafka.broker(at.broker));
             let Some(leader) = partition.replica(at.broker) else { continue };
             let committed = std::mem::replace(&mut progress.high_watermark, leader.high_watermark);
-            if committed != leader.high_watermark || committed >= leader.log.end() {
+            let mut isr = leader.isr_keys.iter().filter_map(|member| partition.replica(*member));
+            // The high watermark of a new leader may be behind all members.
+            let lags = |member: &ObservedReplica| {
+                member.log.end() <= committed
+                    || member.log.end() < progress.log_end && member.lost_range.is_none()
+            };
+            if committed != leader.high_watermark || committed >= leader.log.end() || !isr.any(lags)
+            {
+                progress.log_end = leader.log.end();
                 continue;
             }
-            let mut isr = leader.isr_keys.iter().filter_map(|member| partition.replica(*member));
             // Up to Kafka 2.6, the task waits for ZooKeeper at any partition.
             let mut hosted = kafka.partitions.iter().filter_map(|one| one.replica(at.broker));
             if partition.confirmed_leader == Some(at.broker)
-                && isr.any(|member| member.log.end() <= committed)
                 && cx.world.is_healthy(broker.node)
                 && !broker.is_stopping
                 && !cx.state.changed_clocks.contains(&broker.node)

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use broker::event::CheckpointKind;
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
-use machine::{Instant, SortedMap};
+use machine::{Instant, SortedMap, SortedSet};
 
 use crate::check::{Check, CheckContext};
 use crate::global_state::kafka::{
-    BrokerKey, DiskDamage, KafkaState, ObservedReplica, OpenedReplica, ReplicaKey, ReplicaRole,
-    StateChange,
+    BrokerKey, DiskDamage, KafkaState, ObservedReplica, OpenedReplica, PartitionKey, ReplicaKey,
+    ReplicaRole, StateChange,
 };
 
 /// KR-3: below their high watermarks all replicas hold the same records.
@@ -150,19 +150,30 @@ fn epoch_cache_mismatch(
 ///
 /// A killed process loses nothing, because the page cache remains. To break it: keep a torn batch,
 /// or trust a checkpoint that was ahead of the disk.
-pub struct LogRecovery;
+#[derive(Default)]
+pub struct LogRecovery {
+    /// Recovery points that were beyond their logs, each with the end of that log. A broker leaves
+    /// one behind if it fails between a truncation and the checkpoint.
+    outdated: Vec<(ReplicaKey, Offset, Offset)>,
+}
 
 impl Check for LogRecovery {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::ReplicaOpened(at, opened) = change else { return };
-        if let Some(what) = recovery_error(opened) {
+        let (point, end) = (opened.recovered.recovery_point, opened.recovered.end);
+        let outdated = self.outdated.iter().rfind(|it| (it.0, it.1) == (*at, point));
+        let flushed = outdated.map_or(point, |(.., end)| *end);
+        if end < point {
+            self.outdated.push((*at, point, end));
+        }
+        if let Some(what) = recovery_error(opened, flushed) {
             let who = cx.state.kafka.describe_replica(*at);
             cx.fail(format!("{who} {what}"));
         }
     }
 }
 
-fn recovery_error(opened: &OpenedReplica) -> Option<String> {
+fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<String> {
     let (was, now, most) = (opened.previous_log_end, opened.recovered.end, opened.max_log_end);
     if !opened.was_known || opened.disk_damage > DiskDamage::PowerLoss {
         return None;
@@ -172,7 +183,7 @@ fn recovery_error(opened: &OpenedReplica) -> Option<String> {
         return (now != was)
             .then(|| format!("{how}: its log ended at {was} and now ends at {now}"));
     }
-    let flushed = opened.recovered.recovery_point.min(was);
+    let flushed = flushed.min(was);
     if now > was.max(most) {
         Some(format!("recovers up to {now}, but never had more than {most}"))
     } else if now < flushed {
@@ -352,6 +363,36 @@ impl Check for RecordChecksums {
         if !kafka.brokers.iter().any(|broker| broker.was_disk_corrupted) {
             let (who, name) = (&kafka.client(*client).name, &kafka.partition(*partition).name);
             cx.fail(format!("{who} gets a corrupt batch at {name}:{base}"));
+        }
+    }
+}
+
+/// ST-10: a broker deletes a log only if its topic is deleted or its partition is reassigned
+/// (`ReplicaDeletionStarted` in the `ReplicaStateMachine`).
+///
+/// Otherwise there are fewer copies than the replication factor promises. To break it: delete a
+/// replica that is only to stop. A broker may act on a decision long after it was reversed, so
+/// partitions that were ever deleted or reassigned are not judged.
+#[derive(Default)]
+pub struct LogDeletion {
+    reassigned: SortedSet<PartitionKey>,
+}
+
+impl Check for LogDeletion {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::ReassignmentStarted { at, .. } = change {
+            self.reassigned.insert(*at);
+        }
+        let (kafka, StateChange::ReplicaDeleted(at)) = (&cx.state.kafka, change) else { return };
+        let (partition, broker) = (kafka.partition(at.partition), kafka.broker(at.broker));
+        let (who, name) = (&broker.name, &partition.name);
+        if partition.assigned_replicas.contains(&broker.id)
+            && partition.deletions == 0
+            && !kafka.topics_to_be_deleted.contains(&name.topic)
+            && !self.reassigned.contains(&at.partition)
+            && !kafka.may_have_lost_metadata
+        {
+            cx.fail(format!("{who} deletes its log of {name}, which is still assigned to it"));
         }
     }
 }

@@ -1,12 +1,19 @@
 //! Guarantees of transactions (KIP-98). They rest on the logs, so they are not judged after a loss
 //! of committed records that Kafka's rules allow.
 
+use std::sync::Arc;
+
 use broker::event::TransactionState;
+use broker::topic_names::TRANSACTION_STATE;
+use kafka_wire::id::Offset;
 use kafka_wire::id::TransactionResult::Commit;
-use machine::{Duration, SortedSet};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use scenario::expect::LossCause;
 
 use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{BatchKey, BatchOutcome, KafkaState, StateChange};
+use crate::global_state::kafka::{
+    BatchKey, BatchOutcome, BrokerKey, KafkaState, PartitionKey, StateChange, StoredTransaction,
+};
 use crate::stability::ConditionTimers;
 
 fn fail_unless_data_was_lost(message: String, cx: &mut CheckContext<'_>) {
@@ -81,7 +88,8 @@ impl Check for Atomicity {
     }
 }
 
-/// TX-2: a producer cannot commit once its transactional id has a later epoch.
+/// TX-2: a producer cannot commit once its transactional id has a later epoch, and cannot append to
+/// a partition that has a marker of a later epoch (`ProducerAppendInfo.checkProducerEpoch`).
 ///
 /// This makes it safe to replace a process that only seems to be dead. To break it: let the
 /// coordinator ignore the epoch in EndTxn.
@@ -89,6 +97,19 @@ pub struct ZombieFencing;
 
 impl Check for ZombieFencing {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::AppendedThoughFenced { at, producer, marker } = *change {
+            let kafka = &cx.state.kafka;
+            let may_be_forgotten = kafka.replica(at).is_some_and(|it| it.log_start > Offset::ZERO)
+                || kafka.partition(at.partition).cleaned_before > marker
+                || cx.state.now >= Instant::ZERO + kafka.limits.producer_expiration
+                || !cx.state.changed_clocks.is_empty();
+            if !may_be_forgotten {
+                let who = kafka.describe_replica(at);
+                let message =
+                    format!("{who} accepts {producer}, which is fenced at offset {marker}");
+                fail_unless_data_was_lost(message, cx);
+            }
+        }
         let StateChange::TransactionEnded(index) = *change else { return };
         let known = &cx.state.kafka.transactions.transactions[index];
         if let (Some(later), Some(Commit), true) =
@@ -104,13 +125,23 @@ impl Check for ZombieFencing {
 }
 
 /// TX-3: in `__transaction_state`, a transactional id keeps its producer id and its epoch only
-/// increases, on every coordinator, until the id expires or has used all epochs.
+/// increases, on every coordinator, until the id expires or has used all epochs. No state takes
+/// effect that a clean election can lose (`TransactionLog.EnforcedRequiredAcks`).
 ///
 /// To break it: lose the latest record of an id when a new coordinator loads or compacts the log.
 pub struct ProducerEpochs;
 
 impl Check for ProducerEpochs {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::RecordsLost { index, records } = *change {
+            let loss = &cx.state.kafka.losses()[index];
+            if *loss.topic == *TRANSACTION_STATE && loss.cause == Some(LossCause::AcksOne) {
+                let who = loss.leader;
+                cx.fail(format!(
+                    "broker {who} lacks {records} transaction states that were in effect"
+                ));
+            }
+        }
         let StateChange::ProducerReplaced { id, was, now } = change else { return };
         let is_later =
             if was.id == now.id { now.epoch > was.epoch } else { was.epoch >= i16::MAX - 1 };
@@ -165,5 +196,107 @@ impl Check for TransactionCompletion {
             }
         }
         self.overdue.end_tick(state.now);
+    }
+}
+
+/// TX-5: no producer id is handed out twice (`ProducerIdManager`, KIP-730).
+///
+/// Leaders would drop the batches of one producer as duplicates of the other's. To break it: let
+/// the blocks of two brokers overlap.
+#[derive(Default)]
+pub struct UniqueProducerIds {
+    generated_by: SortedMap<i64, BrokerKey>,
+}
+
+impl Check for UniqueProducerIds {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::ProducerIdGenerated { by, id } = *change else { return };
+        let kafka = &cx.state.kafka;
+        if let Some(first) = self.generated_by.insert(id, by)
+            && !kafka.may_have_lost_metadata
+        {
+            let (who, first) = (&kafka.broker(by).name, &kafka.broker(first).name);
+            cx.fail(format!("{who} hands out the producer id {id}, as {first} did before"));
+        }
+    }
+}
+
+/// TX-6: a coordinator is done with a transaction only when each of its partitions has a marker
+/// below the high watermark (`TransactionMarkerChannelManager`).
+///
+/// Otherwise its records stay open, or get the result of the next transaction. To break it: do not
+/// repeat a marker after an error or a failover, or begin a new epoch without an abort.
+#[derive(Default)]
+pub struct MarkersBeforeCompletion {
+    /// By producer id: the end of the committed records when the partition was added.
+    added_at: SortedMap<(i64, PartitionKey), Offset>,
+}
+
+impl Check for MarkersBeforeCompletion {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::TransactionStored(stored) = change else { return };
+        let (kafka, id, producer) = (&cx.state.kafka, &stored.id, stored.producer.id);
+        let is_replaced = stored.coordinator_epoch < kafka.transactions.ids[id].coordinator_epoch;
+        match stored.state {
+            _ if stored.is_loaded || is_replaced => {}
+            TransactionState::Prepare(_) => {}
+            TransactionState::Ongoing => {
+                for key in &stored.partitions {
+                    let end = kafka.partition(*key).committed.end();
+                    self.added_at.entry((producer, *key)).or_insert(end);
+                }
+            }
+            TransactionState::Empty | TransactionState::Complete(_) => {
+                for ((_, key), from) in self.added_at.extract_if(|(of, _), _| *of == producer) {
+                    let (partition, marker) =
+                        (kafka.partition(key), kafka.transactions.next_marker(producer, key, from));
+                    if marker.is_none_or(|at| at >= partition.max_high_watermark)
+                        && partition.deletions == 0
+                        && !kafka.topics_to_be_deleted.contains(&partition.name.topic)
+                    {
+                        let (who, name) = (&kafka.broker(stored.by).name, &partition.name);
+                        let message =
+                            format!("{who} ends the transaction of {id}, which is open in {name}");
+                        fail_unless_data_was_lost(message, cx);
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// TX-7: a transaction does not time out before `transaction.timeout.ms`, and a coordinator that
+/// aborts one by itself does so in a new epoch (`TransactionMetadata.prepareFenceProducerEpoch`).
+///
+/// To break it: count from an earlier transaction, which fences a healthy producer; or keep the
+/// epoch, so that the producer can commit the rest of its transaction.
+#[derive(Default)]
+pub struct CoordinatorAborts {
+    /// The last state on each coordinator, and a time at which its transaction had not begun.
+    known: SortedMap<(BrokerKey, Arc<str>), (StoredTransaction, Instant)>,
+}
+
+impl Check for CoordinatorAborts {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::TransactionStored(stored) = change {
+            let key = (stored.by, stored.id.clone());
+            let idle_at = match (stored.state, self.known.get(&key)) {
+                (TransactionState::Empty | TransactionState::Complete(_), _) => cx.state.now,
+                (_, Some((_, idle_at))) if !stored.is_loaded => *idle_at,
+                _ => Instant::ZERO,
+            };
+            self.known.insert(key, ((**stored).clone(), idle_at));
+        }
+        let StateChange::ProducerFenced { by, id, epoch, has_timed_out } = change else { return };
+        let Some((stored, idle_at)) = self.known.get(&(*by, id.clone())) else { return };
+        let (who, timeout) = (&cx.state.kafka.broker(*by).name, stored.timeout);
+        let age = cx.state.now.duration_since(*idle_at);
+        if *epoch <= stored.producer.epoch {
+            cx.fail(format!("{who} aborts the transaction of {id} without fencing its producer"));
+        } else if *has_timed_out && age < timeout && cx.state.changed_clocks.is_empty() {
+            cx.fail(format!(
+                "{who} aborts the transaction of {id} within {age}, not after {timeout}"
+            ));
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
 use kraft::mechanism::PreVote;
-use kraft::raft::{RaftEvent, RaftRole};
+use kraft::raft::{OffsetAndEpoch, RaftEvent, RaftRole, ReplicaKey};
 use machine::{SortedMap, SortedSet};
 
 use crate::check::{CheckContext, RaftCheck, RaftReplicaEvent};
@@ -45,8 +45,12 @@ pub struct DurableElectionState;
 
 impl RaftCheck for DurableElectionState {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, _: &CheckContext<'_>) -> Option<String> {
-        let RaftEvent::Transitioned { role, .. } = event.kind else { return None };
-        let RaftReplicaEvent { before, replica, .. } = event;
+        let RaftReplicaEvent { before, replica, kind } = event;
+        if let RaftEvent::VoteGranted { candidate, epoch } = *kind {
+            return ((replica.epoch, replica.voted) != (epoch, Some(candidate)))
+                .then(|| format!("grants {candidate} a vote in epoch {epoch} that is not stored"));
+        }
+        let RaftEvent::Transitioned { role, .. } = kind else { return None };
         // Once the leader of an epoch is known, a vote in it may be dropped.
         let has_found_leader = replica.voted.is_none() && replica.leader != before.leader;
         let stands = matches!(role, RaftRole::Prospective | RaftRole::Candidate);
@@ -66,18 +70,42 @@ impl RaftCheck for DurableElectionState {
 
 /// RF-9: a leader adds or removes one voter at a time, and only when it has committed the last
 /// change and a record of its own epoch. So the majorities of consecutive sets overlap (KIP-853).
+/// It acknowledges a change when that is committed. Every replica uses the last voters in its log.
 ///
 /// To break it: accept a second change while the first one waits.
 #[derive(Default)]
 pub struct SingleVoterChanges {
     last_changes: SortedMap<LeaderEpoch, Offset>,
+    /// The voters of each change, by the end of its batch.
+    written: Vec<(OffsetAndEpoch, Box<[ReplicaKey]>)>,
 }
 
 impl RaftCheck for SingleVoterChanges {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, _: &CheckContext<'_>) -> Option<String> {
-        let RaftEvent::VotersChanged { voters, appended_at } = event.kind else { return None };
-        let (leader, old) = (event.replica, &event.before.voters);
-        let offset = appended_at.filter(|_| leader.leads())?;
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+        let replica = event.replica;
+        match event.kind {
+            RaftEvent::VotersChanged { voters, appended_at: Some(offset) } => {
+                self.written.push((replica.end(), voters.clone()));
+                replica.leads().then(|| self.change_violation(event, *offset))?
+            }
+            RaftEvent::VotersChanged { voters, .. } => {
+                let (raft, log) = (&cx.state.raft, replica.end());
+                let (end, last) = self.written.iter().rfind(|(end, _)| raft.contains(log, *end))?;
+                (voters != last).then(|| format!("does not use the voters in its log at {end}"))
+            }
+            RaftEvent::VoterChangeAcknowledged => {
+                let offset = *self.last_changes.get(&replica.epoch)?;
+                (replica.high_watermark <= Some(offset))
+                    .then(|| format!("acknowledges the uncommitted voters at offset {offset}"))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl SingleVoterChanges {
+    fn change_violation(&mut self, event: RaftReplicaEvent<'_>, offset: Offset) -> Option<String> {
+        let (leader, voters, old) = (event.replica, &event.replica.voters, &event.before.voters);
         let shared = voters.iter().filter(|voter| old.contains(voter)).count();
         if leader.high_watermark <= self.last_changes.insert(leader.epoch, offset) {
             return Some(format!("changes uncommitted voters at offset {offset}"));

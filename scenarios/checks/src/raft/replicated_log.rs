@@ -1,10 +1,13 @@
 //! Checks of the metadata log: what is committed, and that it stays.
 
 use kafka_wire::id::{BrokerId, Offset};
+use kraft::controller::ControllerEvent;
+use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
 use kraft::raft::{RaftEvent, RaftRole};
 use machine::{SortedMap, SortedSet};
 
-use crate::check::{CheckContext, RaftCheck, RaftReplicaEvent};
+use crate::check::{Check, CheckContext, RaftCheck, RaftReplicaEvent};
+use crate::global_state::kafka::StateChange;
 
 /// RF-3: a new leader has all committed records (LeaderCompleteness, Durability).
 ///
@@ -152,6 +155,67 @@ impl RaftCheck for SnapshotAtLogStart {
                 Some(format!("has no snapshot at its log start {start}"))
             }
             _ => None,
+        }
+    }
+}
+
+/// RF-15: the image of a node is the result of all committed records up to its offset, whichever
+/// snapshots it has loaded (State Machine Safety in the Raft paper). That of a new active
+/// controller has all records of earlier epochs (`RaftClient.Listener.handleLeaderChange`).
+///
+/// To break it: skip a record after a snapshot. Images are compared when a node writes a snapshot,
+/// activates its controller, or starts its broker.
+#[derive(Default)]
+pub struct StateMachineSafety {
+    records: Vec<(Offset, MetadataRecord)>,
+    /// The result of the first `replayed` records.
+    image: MetadataImage,
+    replayed: usize,
+    /// The end of the last image that was used. An activation follows it at once.
+    last_end: Offset,
+}
+
+impl StateMachineSafety {
+    fn image_at(&mut self, end: Offset) -> &MetadataImage {
+        let count = self.records.partition_point(|(offset, _)| *offset < end);
+        if count < self.replayed {
+            (self.image, self.replayed) = (MetadataImage::default(), 0);
+        }
+        for (_, record) in &self.records[self.replayed..count] {
+            self.image.replay(record, &mut MetadataDelta::default());
+        }
+        self.replayed = count;
+        &self.image
+    }
+}
+
+impl Check for StateMachineSafety {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let raft = &cx.state.raft;
+        match change {
+            _ if raft.has_lost_metadata() => {}
+            StateChange::RecordCommitted(offset, record) => {
+                self.records.push((*offset, (**record).clone()));
+            }
+            StateChange::ImageUsed { node, end, checksum } => {
+                self.last_end = *end;
+                if let Some(id) = raft.replica(*node).map(|replica| replica.id)
+                    && self.image_at(*end).checksum() != *checksum
+                {
+                    cx.fail(format!("node {id} has other metadata than the log at offset {end}"));
+                }
+            }
+            StateChange::ControllerActed { by, event } => {
+                let ControllerEvent::Activated { epoch } = **event else { return };
+                let (controller, next) = (&cx.state.kafka.controllers[*by], self.last_end);
+                if let Some(replica) = raft.replica(controller.node)
+                    && raft.prefix(replica.end(), Offset(next.0 + 1)).epoch < epoch
+                {
+                    let who = &controller.name;
+                    cx.fail(format!("{who} is active before it has applied offset {next}"));
+                }
+            }
+            _ => {}
         }
     }
 }

@@ -283,6 +283,29 @@ fn acknowledged_records_are_at_the_offset_given() {
 }
 
 #[test]
+fn a_batch_with_new_sequence_numbers_is_still_the_same_batch() {
+    for (was_appended, failures) in [(false, &[][..]), (true, &["PR-2"])] {
+        let mut kafka = CheckHarness::kafka_with_records(0);
+        send(&mut kafka, 1, 7);
+        if was_appended {
+            kafka.replicate(1, &[2, 3], 0, 7);
+        }
+        send(&mut kafka, 1, 8);
+        kafka.replicate(1, &[2, 3], 0, 8);
+        kafka.client_event(KafkaClientEvent::Acknowledged {
+            partition: orders(),
+            batch: 1,
+            base: Offset(was_appended.into()),
+            records: 1,
+            crc: 8,
+            acks: -1,
+            idempotent: true,
+        });
+        kafka.expect(failures);
+    }
+}
+
+#[test]
 fn refused_batches_are_not_in_the_log() {
     const NOT_ENOUGH_REPLICAS: i16 = 19;
     let refuse = |kafka: &mut CheckHarness, reason| {

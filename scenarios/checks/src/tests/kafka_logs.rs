@@ -64,6 +64,7 @@ fn a_new_replica_has_new_limits_for_checkpoints() {
     checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
     kafka.expect(&[]);
     kafka.broker_event(3, BrokerEvent::ReplicaStopped { partition: orders(), deleted: true });
+    kafka.expect(&["ST-10"]);
     kafka.become_follower(3, 1, 0);
     checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
     kafka.expect(&["ST-2"]);

@@ -7,7 +7,7 @@ use sim::world::NodeId;
 use zookeeper::error_code;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
 use zookeeper::id::{Epoch, SessionId, Zxid};
-use zookeeper::txn::{Txn, TxnHeader, TxnLogEntry};
+use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 
 use super::{CheckHarness, create, zk_client};
 
@@ -188,7 +188,8 @@ fn writes_are_ordered_as_they_were_requested() {
 #[test]
 fn an_answer_matches_its_transaction() {
     let (path, data) = ("/n-".into(), Arc::new([]));
-    let operation = Operation::Create { path, data, ephemeral: false, sequential: true };
+    let acl = Acl::open_acl_unsafe();
+    let operation = Operation::Create { path, data, acl, ephemeral: false, sequential: true };
     let mut zk = Clients::new();
     let cases = [
         ("/n-0000000000", "/n-0000000000", &[][..]),

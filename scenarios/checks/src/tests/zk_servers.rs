@@ -127,7 +127,7 @@ fn epochs_are_lost_only_with_the_whole_disk() {
 fn truncated_transactions_do_not_come_back_from_a_snapshot() {
     let mut zk = Ensemble::new([0; 3]);
     zk.log(2, &[z(1, 1), z(1, 2), z(1, 3)]);
-    zk.event(2, QuorumPeerEvent::SnapshotTaken { zxid: z(1, 3) });
+    zk.event(2, QuorumPeerEvent::SnapshotTaken { zxid: z(1, 3), file: "snapshot".into() });
     zk.event(2, QuorumPeerEvent::Truncated { last_kept: z(1, 2) });
     zk.recover(2, z(1, 3), &[], 0, 1);
     zk.expect(&["ZB-11"]);
@@ -156,7 +156,7 @@ fn an_installed_snapshot_counts_once_it_is_on_disk() {
     zk.recover(2, Zxid::ZERO, &[z(1, 1), z(1, 2)], 7, 1);
     zk.expect(&[]);
     zk.event(2, installed);
-    zk.event(2, QuorumPeerEvent::SnapshotTaken { zxid });
+    zk.event(2, QuorumPeerEvent::SnapshotTaken { zxid, file: "snapshot".into() });
     zk.recover(2, Zxid::ZERO, &[z(1, 1), z(1, 2)], 7, 1);
     zk.expect(&["ZB-11"]);
 }
@@ -186,6 +186,7 @@ fn only_serving_servers_must_not_apply_uncommitted_transactions() {
     zk.event(2, QuorumPeerEvent::Proposed(record(z(2, 1))));
     zk.expect(&[]);
     zk.follow(3, 2, 2);
+    zk.expect(&["ZB-6"]);
     zk.deliver(3, z(2, 1), 0);
     zk.expect(&["ZB-6"]);
 }

@@ -9,7 +9,7 @@ use zookeeper::error_code;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
 use zookeeper::id::{SessionId, Zxid};
 use zookeeper::server::acl::perms;
-use zookeeper::txn::{Txn, TxnLogEntry};
+use zookeeper::txn::{Txn, TxnHeader, TxnLogEntry};
 
 use super::session_expiry::shows_closed_ephemeral;
 use super::txn_error;
@@ -169,7 +169,7 @@ fn is_wrong_error(asked: &Operation, code: i32, committed: &CommittedState, zxid
 fn matches_operation(txn: &Txn, asked: &Operation) -> bool {
     match (asked, txn) {
         (
-            Operation::Create { path, data, ephemeral, sequential },
+            Operation::Create { path, data, ephemeral, sequential, .. },
             Txn::Create { path: created, data: written, ephemeral: kind, .. },
         ) => {
             let is_sequence = |text: &str| text.len() >= 10 && text.parse::<i32>().is_ok();
@@ -414,15 +414,30 @@ fn applied_parts(txn: &Txn) -> usize {
     parts.iter().filter(|part| !matches!(part, Txn::Error { .. })).count()
 }
 
-/// ZS-12: the data of a znode that nobody may write never changes.
+/// ZS-12: a znode gets the requested access control list. If nobody may write it, its data never
+/// changes.
 ///
-/// To break it: ask for the wrong permission.
+/// To break it: ask for the wrong permission, or let a znode inherit the list of its parent.
 #[derive(Default)]
 pub struct ReadOnlyZnodes {
     read_only: SortedSet<(usize, Arc<str>)>,
 }
 
 impl Check for ReadOnlyZnodes {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+        if let Operation::Create { acl: requested, .. } = reply.operation
+            && let Some(record) = reply.committed.record(reply.zxid)
+            && let Txn::Create { acl, .. } = &record.txn
+            && !(acl.iter().all(|it| requested.contains(it))
+                && requested.iter().all(|it| acl.contains(it)))
+        {
+            cx.fail(format!(
+                "created with other permissions than requested ({})",
+                reply.describe()
+            ));
+        }
+    }
+
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
         let QuorumPeerEvent::Proposed(record) = event.kind else { return };
         let key = |path: &Arc<str>| (event.server.ensemble, path.clone());
@@ -438,6 +453,29 @@ impl Check for ReadOnlyZnodes {
                 cx.fail(format!("{} changes {path}, which nobody may write", event.server.name));
             }
             _ => {}
+        }
+    }
+}
+
+/// ZS-13: a transaction carries the wall clock of its leader. It becomes the `ctime` or `mtime` of
+/// a znode, in ms since 1970 (Programmer's Guide, "ZooKeeper Stat Structure").
+///
+/// TTL znodes expire by it, and Kafka purges its change notifications by it. To break it: use the
+/// monotonic clock.
+pub struct TransactionTimes;
+
+/// How long a request may take from its timestamp to its proposal.
+const PROPOSAL_DELAY_MS: u64 = 1_000;
+
+impl Check for TransactionTimes {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        if let QuorumPeerEvent::Proposed(record) = event.kind
+            && let Some(now) = cx.world.wall_time(event.node).map(|now| now.as_millis())
+            && now.abs_diff(record.header.time_ms) > PROPOSAL_DELAY_MS
+            && !cx.state.changed_clocks.contains(&event.node)
+        {
+            let (name, TxnHeader { zxid, time_ms, .. }) = (&event.server.name, record.header);
+            cx.fail(format!("{name} gives {zxid} the time {time_ms}, but its clock shows {now}"));
         }
     }
 }

@@ -2,6 +2,8 @@
 //! later leader, and survive restarts. Otherwise a write that was acknowledged to a client could be
 //! lost.
 
+use std::sync::Arc;
+
 use machine::{SortedMap, SortedSet};
 use sim::world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
@@ -145,15 +147,58 @@ impl Check for Integrity {
 /// A commit only requires a quorum of acknowledgements, and must survive a power loss of the whole
 /// data centre. To break it: acknowledge before fsync (`forceSync=no`), or use a disk that ignores
 /// fsync.
-pub struct SyncBeforeAck;
+///
+/// A vote and the acknowledgement of NEWLEADER stand for the whole history. This is only checked
+/// for versions that promise it (ZOOKEEPER-2872, ZOOKEEPER-4646).
+#[derive(Default)]
+pub struct SyncBeforeAck {
+    /// The snapshot that each server has recovered from, and those that it has taken since.
+    snapshots: Vec<(NodeId, Zxid, Option<Arc<str>>)>,
+    /// The last recovered transaction. After a SNAP, the log files up to it may be unknown.
+    recovered: SortedMap<NodeId, Zxid>,
+}
+
+impl SyncBeforeAck {
+    /// The first transaction that is neither in a synced snapshot nor in a synced log.
+    fn first_unsynced(&self, event: ServerEvent<'_>, world: &dyn WorldQuery) -> Option<Zxid> {
+        let ServerEvent { node, server, .. } = event;
+        let is_synced = |file: &Arc<str>| !world.has_unsynced_data(node, file);
+        let own = self.snapshots.iter().filter(|(owner, ..)| *owner == node);
+        let synced = own.filter(|(.., file)| file.as_ref().is_none_or(is_synced));
+        let saved = synced.map(|(_, zxid, _)| *zxid).max().unwrap_or_default();
+        let is_logged = |entry: &TxnEntry| match &entry.log_position {
+            Some((file, _)) => is_synced(file) || is_durable(entry, node, world),
+            None => Some(&entry.zxid) <= self.recovered.get(&node),
+        };
+        Some(server.history.iter().find(|entry| entry.zxid > saved && !is_logged(entry))?.zxid)
+    }
+}
 
 impl Check for SyncBeforeAck {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
         let name = &event.server.name;
-        if let QuorumPeerEvent::NewLeaderAcked { .. } = event.kind
-            && event.server.has_unsaved_snapshot()
-        {
-            cx.fail(format!("{name} acknowledges the tree of its leader without having saved it"));
+        match event.kind {
+            QuorumPeerEvent::Recovered { snapshot, last_zxid, .. } => {
+                self.recovered.insert(event.node, *last_zxid);
+                self.snapshots.retain(|(owner, ..)| *owner != event.node);
+                self.snapshots.push((event.node, *snapshot, None));
+            }
+            QuorumPeerEvent::SnapshotTaken { zxid, file } => {
+                self.snapshots.push((event.node, *zxid, Some(file.clone())));
+            }
+            QuorumPeerEvent::NewLeaderAcked { .. } if event.server.has_unsaved_snapshot() => {
+                cx.fail(format!(
+                    "{name} acknowledges the tree of its leader without having saved it"
+                ));
+            }
+            QuorumPeerEvent::NewLeaderAcked { .. } | QuorumPeerEvent::LookingForLeader { .. } => {
+                if event.server.ensemble_config.syncs_history
+                    && let Some(zxid) = self.first_unsynced(event, cx.world)
+                {
+                    cx.fail(format!("{name} {} before {zxid} is on disk", event.kind));
+                }
+            }
+            _ => {}
         }
         let QuorumPeerEvent::Acknowledged { zxid } = event.kind else { return };
         let Some(entry) = event.server.entry(*zxid) else {

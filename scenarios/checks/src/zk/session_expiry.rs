@@ -5,7 +5,7 @@ use machine::{Duration, Instant, SortedMap, SortedSet};
 use sim::world::NodeId;
 use zookeeper::error_code;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
-use zookeeper::id::{Epoch, SessionId};
+use zookeeper::id::{Epoch, ServerId, SessionId};
 use zookeeper::txn::{Txn, TxnHeader};
 
 use super::total_order::FuzzySnapshot;
@@ -76,6 +76,7 @@ pub(super) fn shows_closed_ephemeral(reply: &ClientReply<'_>) -> bool {
 /// ZS-5: a session does not expire before its timeout has passed since the leader last heard from
 /// it or was established. Only an established leader or a standalone server expires sessions. A
 /// healthy one does so within a tick, and never to a client that is well connected to any server.
+/// It closes every session that expires, and no server keeps that of a dead client alive.
 ///
 /// A session that expires early takes locks away from a healthy client. A wrong clock can affect
 /// all clients at once (ZOOKEEPER-1366). To break it: set the wall clock of a 3.4.6 leader forward.
@@ -93,10 +94,42 @@ struct LeaderSessions {
     /// When it was last paused, or had a slow disk or a wrong clock.
     disturbed_at: Instant,
     last_heard: SortedMap<SessionId, Instant>,
+    /// For how long it has kept hearing from sessions whose processes have ended.
+    heard_after_exit: SortedMap<SessionId, Duration>,
+    /// The sessions that it has expired and must close, and since when.
+    expired: Vec<(SessionId, Instant)>,
+}
+
+impl LeaderSessions {
+    /// Records a heartbeat, and returns whether its client cannot have sent it. The last packets of
+    /// a dead client may arrive at any time, but they do not keep coming.
+    fn is_false_heartbeat(
+        &mut self,
+        session: SessionId,
+        now: Instant,
+        server: &ObservedZkServer,
+        state: &GlobalState,
+    ) -> bool {
+        let before = self.last_heard.insert(session, now).unwrap_or(now);
+        if !state.abandoned_sessions.contains(&session) {
+            return false;
+        }
+        let timeouts_ms = &state.committed_state(server).session_timeouts_ms;
+        let Some(timeout_ms) = timeouts_ms.get(&session) else { return false };
+        let limit = Duration::from_millis(*timeout_ms) + LATE_HEARTBEATS;
+        let heard = self.heard_after_exit.entry(session).or_insert(Duration::ZERO);
+        let is_reported = *heard > limit;
+        *heard = *heard + now.duration_since(before).min(HEARTBEAT_SPAN);
+        *heard > limit && !is_reported
+    }
 }
 
 /// Covers the way of a heartbeat over healthy links, and faults between two ticks of the checks.
 const HEARTBEAT_DELAY: Duration = Duration::from_secs(4);
+/// The longest time that one heartbeat of a dead client counts for.
+const HEARTBEAT_SPAN: Duration = Duration::from_secs(1);
+/// For how much longer than the session timeout such heartbeats may come over slow links.
+const LATE_HEARTBEATS: Duration = Duration::from_secs(10);
 /// Covers pauses of the leader between two ticks of the checks.
 const EXPIRY_SLACK: Duration = Duration::from_secs(1);
 
@@ -115,9 +148,22 @@ impl Check for SessionExpiry {
                 self.disturbed_clients.insert(*node);
             }
         }
+        let state = cx.state;
         for (node, leader) in &mut self.leaders {
             if !cx.world.is_healthy(*node) || cx.world.clock_error(*node) > Duration::ZERO {
                 leader.disturbed_at = cx.world.clock(*node).unwrap_or(cx.state.now);
+            }
+            let is_due = |(_, at): &mut (SessionId, Instant)| *at + EXPIRY_SLACK < state.now;
+            while let Some((session, _)) = leader.expired.pop_if(is_due) {
+                let server = &state.servers[node];
+                if server.is_serving()
+                    && !state.committed_state(server).closing_sessions.contains(&session)
+                {
+                    cx.fail(format!(
+                        "{} does not close the expired session {session}",
+                        server.name
+                    ));
+                }
             }
         }
     }
@@ -131,13 +177,20 @@ impl Check for SessionExpiry {
                     leads_since: now,
                     disturbed_at: now,
                     last_heard: SortedMap::new(),
+                    heard_after_exit: SortedMap::new(),
+                    expired: Vec::new(),
                 };
                 self.leaders.insert(node, sessions);
             }
             QuorumPeerEvent::SessionCreated { session, .. }
             | QuorumPeerEvent::SessionTouched { session } => {
-                if let Some(leader) = self.leaders.get_mut(&node) {
-                    leader.last_heard.insert(*session, now);
+                if let Some(leader) = self.leaders.get_mut(&node)
+                    && leader.is_false_heartbeat(*session, now, server, cx.state)
+                {
+                    let name = &server.name;
+                    cx.fail(format!(
+                        "{name} keeps session {session} alive, but its client is dead"
+                    ));
                 }
             }
             QuorumPeerEvent::SessionExpired { session, timeout_ms, .. } => {
@@ -162,6 +215,7 @@ impl Check for SessionExpiry {
                     let client = &client.name;
                     cx.fail(format!("{name} expires the session of {client}, which is connected"));
                 }
+                leader.expired.push((*session, cx.state.now));
                 let heard = leader.last_heard.remove(session);
                 let idle = now.duration_since(heard.unwrap_or(leader.leads_since));
                 let limit = Duration::from_millis(timeout_ms) + server.ensemble_config.tick_time;
@@ -239,7 +293,8 @@ impl ExpiredReplies {
 }
 
 /// ZS-11: the writes of a session take effect in the order in which its client sent them, and a
-/// closed session can neither write nor be continued.
+/// closed session can neither write nor be continued. A server that has closed it no longer
+/// answers its client.
 ///
 /// A client that has lost its lock must not change anything. To break it: accept a write that an
 /// earlier server of the session forwards late (ZOOKEEPER-417).
@@ -255,6 +310,14 @@ pub struct SessionFencing {
 const CLOSED: i32 = i32::MAX;
 
 impl Check for SessionFencing {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+        if let Some((_, Some(closed))) = reply.committed.sessions.get(&reply.session)
+            && *closed <= reply.zxid
+        {
+            cx.fail(format!("answered in a session closed at {closed} ({})", reply.describe()));
+        }
+    }
+
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
         if let QuorumPeerEvent::StandaloneStarted = event.kind {
             // It has no new epoch, and may have lost its last proposals.
@@ -301,4 +364,39 @@ impl Check for SessionFencing {
 fn has_closed(server: &ObservedZkServer, session: SessionId, state: &GlobalState) -> bool {
     let known = state.committed_state(server).sessions.get(&session);
     known.and_then(|(_, closed)| *closed).is_some_and(|closed| closed <= server.last_processed)
+}
+
+/// ZS-14: a session has an id of its own, and its client can continue it on any server
+/// (Programmer's Guide, "ZooKeeper Sessions"). Only a server that it has left is refused.
+///
+/// Two clients with one id own each other's locks. To break it: begin with the same id after every
+/// restart. Ids come from the wall clock, so they are only checked while no clock was changed.
+#[derive(Default)]
+pub struct SessionOwnership {
+    /// The server on which each leader has last let a session continue.
+    owners: SortedMap<(NodeId, Epoch, SessionId), ServerId>,
+}
+
+impl Check for SessionOwnership {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let name = &event.server.name;
+        let key = |session| (event.node, event.server.current_epoch, session);
+        match *event.kind {
+            QuorumPeerEvent::SessionCreated { session, .. }
+                if cx.state.committed_state(event.server).sessions.contains_key(&session)
+                    && cx.state.changed_clocks.is_empty() =>
+            {
+                cx.fail(format!("{name} opens session {session} for the second time"));
+            }
+            QuorumPeerEvent::SessionRevalidated { session, server } => {
+                self.owners.insert(key(session), server);
+            }
+            QuorumPeerEvent::MovedSessionRejected { session, server }
+                if self.owners.get(&key(session)) == Some(&server) =>
+            {
+                cx.fail(format!("{name} refuses session {session} on its new server {server}"));
+            }
+            _ => {}
+        }
+    }
 }

@@ -127,6 +127,9 @@ impl Check for TotalOrder {
             QuorumPeerEvent::Recovered { last_zxid, .. } => *position = at(*last_zxid),
             QuorumPeerEvent::SnapshotInstalled { zxid, .. } => *position = at(*zxid),
             QuorumPeerEvent::RoleLost(_) => position.may_be_further = true,
+            QuorumPeerEvent::FollowerServing { .. } => {
+                cx.fail(uncommitted_in_tree(event.server, cx.state));
+            }
             QuorumPeerEvent::Applied { record, .. } => {
                 cx.fail(delivery_error(record, *position, event.server, cx.state));
                 *position = at(record.header.zxid);
@@ -134,6 +137,14 @@ impl Check for TotalOrder {
             _ => {}
         }
     }
+}
+
+/// Recovery applies the whole log. Synchronisation must undo what was never committed.
+fn uncommitted_in_tree(follower: &ObservedZkServer, state: &GlobalState) -> Option<String> {
+    let history = follower.history.iter().map(|entry| entry.zxid);
+    let mut applied = history.take_while(|zxid| *zxid <= follower.last_processed);
+    let zxid = applied.find(|zxid| state.committed_state(follower).digest(*zxid).is_none())?;
+    Some(format!("{} serves a tree with {zxid}, which was never committed", follower.name))
 }
 
 fn delivery_error(

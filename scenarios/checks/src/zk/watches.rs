@@ -4,9 +4,10 @@
 //! Clients that cache data rely on this: if a watch is lost, they keep stale data forever. To break
 //! it: drop the watches that a client sets again on its new server.
 //!
-//! There are three conditions. A notification requires a watch. A reply that includes a change must
-//! arrive after the notification of that change. Without any reply, the notification must arrive
-//! within twice the session timeout from a well-connected server that has applied the change.
+//! There are three conditions. A notification requires a watch, and a change of the kind that it
+//! names. A reply that includes a change must arrive after the notification of that change. Without
+//! any reply, the notification must arrive within twice the session timeout from a well-connected
+//! server that has applied the change.
 //!
 //! ZooKeeper does not guarantee, and this check does not require, that a watch on a missing znode
 //! fires if the znode was created and deleted while the client was disconnected.
@@ -70,7 +71,7 @@ impl Check for Watches {
                 if let Some(server) = server.and_then(|server| cx.state.servers.get(&server))
                     && watches.is_unchanged(*event_type, path, cx.state.committed_state(server))
                 {
-                    cx.fail(format!("{path}: notified without a change ({})", event.kind));
+                    cx.fail(format!("{path}: notified without such a change ({})", event.kind));
                 }
                 if !watches.fired(*event_type, path) {
                     let event = event.kind;
@@ -111,18 +112,21 @@ impl SessionWatches {
         }
     }
 
-    /// Whether nothing has happened that explains this notification of new data or children.
+    /// Whether no change of the notified kind has happened since the watch was set.
     fn is_unchanged(&self, event_type: i32, path: &Arc<str>, committed: &CommittedState) -> bool {
         let table = match event_type {
-            3 => WatchTable::Data,
+            1..=3 => WatchTable::Data,
             4 => WatchTable::Children,
             _ => return false,
         };
-        self.pending.get(&(table, path.clone())).is_some_and(|watch| {
-            let (from, to) = (watch.registered_at, committed.last_zxid());
-            let changed = committed.first_change(path, from, to);
-            changed.or(committed.first_child_change(path, from, to)).is_none()
-        })
+        let Some(watch) = self.pending.get(&(table, path.clone())) else { return false };
+        let (from, to) = (watch.registered_at, committed.last_zxid());
+        let versions = committed.versions_after(path, from);
+        match event_type {
+            2 => versions.iter().all(|(_, znode)| znode.is_some()),
+            4 => versions.is_empty() && committed.first_child_change(path, from, to).is_none(),
+            _ => versions.iter().all(|(_, znode)| znode.is_none()),
+        }
     }
 
     /// Removes the watch for this notification. Returns `false` if there is none.

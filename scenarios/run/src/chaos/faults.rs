@@ -6,13 +6,27 @@ use machine::{Duration, Rng, RngKey, SortedSet};
 use scenario::ScenarioNames;
 use scenario::chaos::ChaosFault;
 
-use super::{FIRST_FAULT_AT, Swarm};
+use super::{FIRST_FAULT_AT, LOST, Swarm};
 use crate::build::{
     Step, add_partitions, add_voter, alter_config, bit_rot, clock_drift, clock_jump,
     corrupt_packet, create_topic, cut, delete_topic, elect_leaders, fail_disk, full_disk, isolate,
     kill, latency, loss, lying_fsync, pause, power_loss, reassign_partitions, remove_voter,
     slow_fsync, stall_disk, stop, torn_tail, wipe,
 };
+
+/// The kinds of faults in [`FaultGenerator::maintenance_steps`].
+pub const MAINTENANCE_FAULTS: [ChaosFault; 6] = [
+    ChaosFault::Kill,
+    ChaosFault::Stop,
+    ChaosFault::Isolate,
+    ChaosFault::CreateTopic,
+    ChaosFault::AlterConfig,
+    ChaosFault::ReassignPartitions,
+];
+
+/// What a scenario has to allow for [`FaultGenerator::coordinator_faults`].
+pub const COORDINATOR_FAULTS: [ChaosFault; 4] =
+    [ChaosFault::ClientFailure, ChaosFault::Cut, ChaosFault::Stop, ChaosFault::ElectLeaders];
 
 /// A step of the random timeline, and the keyword of its fault.
 pub struct DrawnFault {
@@ -63,7 +77,7 @@ impl<'a> FaultGenerator<'a> {
             ];
             let (kind, step) = *rng.choose(&losses).expect("there are four");
             broken.push(BrokenNode { node: node.clone(), from: at, to: self.healed_at });
-            let step = step(node).id(format!("lost-{}", number + 1)).at(at.to_string());
+            let step = step(node).id(format!("{LOST}{}", number + 1)).at(at.to_string());
             drawn.push((at, DrawnFault { kind, step }));
         }
         for (number, at) in times.into_iter().enumerate() {
@@ -88,12 +102,36 @@ impl<'a> FaultGenerator<'a> {
             let keyword = keyword.map_or("", |(keyword, _)| keyword);
             drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step })));
         }
+        if self.swarm.splits_successors && lost.is_empty() {
+            drawn.extend(self.successor_faults().into_iter().map(|fault| (FIRST_FAULT_AT, fault)));
+        }
         if self.swarm.hits_controller && lost.is_empty() {
             let steps = self.controller_steps().into_iter();
             drawn.extend(steps.map(|step| (FIRST_FAULT_AT, DrawnFault { kind: "cut", step })));
         }
+        if self.swarm.has_maintenance {
+            for (at, kind, step) in self.maintenance_steps(lost) {
+                drawn.push((at, DrawnFault { kind, step: step.at(at.to_string()) }));
+            }
+        }
+        if let (Some((client, coordinator)), []) = (&self.swarm.client_and_coordinator, lost) {
+            drawn.extend(self.coordinator_faults(client, coordinator));
+        }
         drawn.sort_by_key(|(at, _)| *at);
         drawn.into_iter().map(|(_, fault)| fault).collect()
+    }
+
+    /// Makes a broker the leader of a follower that is registered, but cannot fetch from it.
+    fn successor_faults(&self) -> Vec<DrawnFault> {
+        let mut brokers = self.names.brokers.clone();
+        self.rng(0, "successors").shuffle(&mut brokers);
+        let [stopped, one, other, ..] = &brokers[..] else { return Vec::new() };
+        let lasts = self.healed_at.saturating_sub(FIRST_FAULT_AT);
+        let fault = |kind, step: Step| DrawnFault {
+            kind,
+            step: step.at(FIRST_FAULT_AT.to_string()).lasting(lasts.to_string()),
+        };
+        vec![fault("cut", cut(one, other)), fault("stop", stop(stopped))]
     }
 
     /// Holds up a request of the controller to one broker, and may let another controller take over
@@ -115,6 +153,86 @@ impl<'a> FaultGenerator<'a> {
             steps.push(cut("victims(held-up)", quorum).at(later.to_string()).lasting(rest));
         }
         steps
+    }
+
+    /// Deletes a topic, or moves and configures it, while one of its brokers is away. Otherwise
+    /// such operations are over before a cancellation or a failover can meet them.
+    fn maintenance_steps(&self, lost: &[String]) -> Vec<(Duration, &'static str, Step)> {
+        const TOPIC: &str = "maintained";
+        let mut rng = self.rng(0, "maintenance");
+        let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
+        let brokers = brokers.filter(|broker| broker.preset != Preset::V2_3);
+        let mut brokers: Vec<_> =
+            brokers.filter_map(|it| Some((it.name.as_str(), it.id()?))).collect();
+        rng.shuffle(&mut brokers);
+        let [(victim, away), (_, other), ..] = brokers[..] else { return Vec::new() };
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        let part = |percent: u64| Duration::from_millis((room * percent / 100).max(1));
+        let at = |percent| FIRST_FAULT_AT + part(percent);
+        let create = create_topic(TOPIC).replicas([vec![other], vec![away]]);
+        let (kind, outage) = match rng.random_ratio(1, 2) {
+            true => ("kill", kill(victim)),
+            false => ("isolate", isolate(victim)),
+        };
+        let mut steps = vec![
+            (at(0), "create-topic", create.config("retention.ms", 600_000u32)),
+            (at(5), kind, outage.lasting(part(rng.between(20, 80)).to_string())),
+        ];
+        let meanwhile = at(rng.between(10, 50));
+        if rng.random_ratio(1, 3) {
+            steps.push((meanwhile, "create-topic", delete_topic(TOPIC)));
+            return steps;
+        }
+        let reassign = || reassign_partitions(TOPIC);
+        steps.push((at(6), "reassign-partitions", reassign().replicas([vec![away]])));
+        match rng.below(3) {
+            0 => steps.push((meanwhile, "reassign-partitions", reassign().cancel(true))),
+            // The restart must not bring back a node that is lost.
+            1 if lost.is_empty() => {
+                steps.push((meanwhile, "stop", stop("controller").lasting(part(10).to_string())))
+            }
+            _ => {}
+        }
+        let alter = alter_config(TOPIC).config("retention.ms", 900_000u32);
+        steps.push((at(rng.between(60, 99)), "alter-config", alter));
+        steps
+    }
+
+    /// Interrupts a client, and moves its coordinator away and back in the middle of the rebalance
+    /// or the transaction. A cut from other brokers keeps the coordinator's writes unfinished.
+    fn coordinator_faults(&self, client: &str, coordinator: &str) -> Vec<(Duration, DrawnFault)> {
+        let mut rng = self.rng(0, "coordinator");
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        let [is_cut, is_stopped, is_killed] = [4, 6, 5].map(|it| rng.random_ratio(it, 8));
+        let peers = if rng.random_ratio(1, 2) { "any 1 of brokers" } else { "brokers" };
+        // A whole group expires, or a batch arrives after its transaction has timed out.
+        let unreachable = match rng.random_ratio(1, 2) {
+            true => "brokers".to_owned(),
+            false => format!("brokers - {coordinator}"),
+        };
+        let clients = self.swarm.coordinated_clients.join(", ");
+        let mut percent = |min: u64, max: u64| {
+            Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
+        };
+        let mut faults = Vec::new();
+        let mut add = |kind, step: Step, after: Duration| {
+            let at = FIRST_FAULT_AT + after;
+            faults.push((at, DrawnFault { kind, step: step.at(at.to_string()) }));
+        };
+        if is_cut {
+            let step = cut(coordinator, &format!("{peers} - {coordinator}"));
+            add("cut", step.lasting(percent(30, 80).to_string()), percent(0, 15));
+        }
+        if is_stopped {
+            add("stop", stop(coordinator).lasting(percent(3, 15).to_string()), percent(15, 40));
+            add("elect-leaders", elect_leaders(), percent(50, 70));
+        }
+        let (step, after, lasts) = match is_killed {
+            true => (kill(client), percent(30, 55), percent(1, 20)),
+            false => (cut(&clients, &unreachable), percent(0, 20), percent(30, 80)),
+        };
+        add("client-failure", step.lasting(lasts.to_string()), after);
+        faults
     }
 
     /// The other nodes of the same sort that a correlated fault hits.

@@ -24,7 +24,7 @@ use scenario::{ScenarioFile, ScenarioNames};
 
 use crate::build::{self, Builder, Table, restart};
 use crate::{Platform, ScenarioError, TargetCluster};
-use faults::FaultGenerator;
+use faults::{COORDINATOR_FAULTS, FaultGenerator, MAINTENANCE_FAULTS};
 use workload::default_scenario;
 
 /// When the first fault may happen: clients have started by then.
@@ -38,6 +38,8 @@ const RESTARTS: u32 = 14;
 
 /// The step after which no more faults are injected.
 const HEALED: &str = "healed";
+/// How the names of the steps begin that take a node away for good.
+pub(crate) const LOST: &str = "lost-";
 
 /// What random scenarios are drawn for.
 #[derive(Clone, Debug)]
@@ -149,8 +151,7 @@ fn add_expectations(
     let mut recovery = Table::default();
     recovery.set("within", format!("{RECOVERY_TIME} after {HEALED}"));
     recovery.set("nodes", nodes);
-    // Some runs go on, for the checks that have long time limits.
-    recovery.set("ends-run", !stream(swarm.seed, "goes-on").random_ratio(1, 12));
+    recovery.set("ends-run", !swarm.goes_on);
     scenario.expect.set("recovers", recovery);
     scenario
 }
@@ -164,18 +165,26 @@ struct Swarm {
     nodes: Vec<String>,
     /// The clients whose failure a coordinator has to handle.
     coordinated_clients: Vec<String>,
+    /// One of them that fails at about the same time as its coordinator, and a selector for that.
+    client_and_coordinator: Option<(String, String)>,
     /// The maximum number of broken nodes.
     at_once: u64,
     /// The number of faults.
     count: u64,
     /// The minimum and maximum duration of a fault.
     lasts: (Duration, Duration),
+    /// Whether a broker also stops while two others do not reach each other.
+    splits_successors: bool,
     /// Whether faults come in quick succession, so that they hit unfinished transitions.
     is_burst: bool,
     /// Whether a fault may hit several servers or brokers at once, as that of a rack does.
     is_correlated: bool,
     /// Whether the controller is also cut off while it has something to tell.
     hits_controller: bool,
+    /// Whether the run goes on after the recovery, for the checks that have long time limits.
+    goes_on: bool,
+    /// Whether an operator also changes a topic while one of its brokers is away.
+    has_maintenance: bool,
 }
 
 impl Swarm {
@@ -197,25 +206,49 @@ impl Swarm {
             1 => (Duration::from_secs(2), section.lasts),
             _ => (Duration::from_millis(10), section.lasts),
         };
-        let needed = [ChaosFault::Cut, ChaosFault::CreateTopic];
-        let may_hit_controller = needed.iter().all(|fault| faults.contains(fault))
-            && names.brokers.len() > 1
-            && section.nodes.is_none()
-            && section.at_once.is_none();
+        // Combinations of faults choose their own nodes, so a limited budget rules them out.
+        let may_combine = |needed: &[ChaosFault], allowed: &[ChaosFault]| {
+            needed.iter().all(|fault| allowed.contains(fault))
+                && names.brokers.len() > 1
+                && section.nodes.is_none()
+                && section.at_once.is_none()
+        };
+        let may_split_successors = may_combine(&[ChaosFault::Cut, ChaosFault::Stop], &faults);
+        let may_hit_controller = may_combine(&[ChaosFault::Cut, ChaosFault::CreateTopic], &faults);
+        let goes_on = rng("goes-on").random_ratio(1, 12);
         let coordinated = base.clients.iter().filter(|client| {
             let is_transactional =
                 client.work.producer().is_some_and(|it| it.transactions.is_some());
-            section.nodes.is_none() && (is_transactional || client.work.group().is_some())
+            // Members that a step adds are gone with the timeline.
+            client.start.is_some()
+                && section.nodes.is_none()
+                && (is_transactional || client.work.group().is_some())
         });
+        let coordinated: Vec<_> = coordinated.collect();
+        let hits_coordinator = may_combine(&COORDINATOR_FAULTS, &section.faults)
+            && rng("coordinator").random_ratio(2, 3);
+        let client = rng("coordinated-client").choose(&coordinated).filter(|_| hits_coordinator);
         Self {
-            coordinated_clients: coordinated.map(|client| client.id.value.clone()).collect(),
+            client_and_coordinator: client.map(|client| {
+                let coordinator = match client.work.group() {
+                    Some(group) => format!("coordinator({group})"),
+                    None => format!("leader({}-0)", broker::topic_names::TRANSACTION_STATE),
+                };
+                (client.id.value.clone(), coordinator)
+            }),
+            coordinated_clients: coordinated.iter().map(|client| client.id.value.clone()).collect(),
             hits_controller: may_hit_controller && rng("controller").random_ratio(1, 3),
+            goes_on,
+            has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
+                && goes_on
+                && rng("maintenance").random_ratio(3, 4),
             seed,
             faults,
             at_once: rng("at-once").between(1, most),
             nodes,
             count: rng("count").between(1, 12),
             lasts,
+            splits_successors: may_split_successors && rng("successors").random_ratio(1, 6),
             is_burst: rng("burst").random_ratio(1, 3),
             is_correlated: section.at_once.is_none() && rng("correlated").random_ratio(1, 4),
         }

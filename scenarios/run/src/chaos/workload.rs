@@ -79,11 +79,16 @@ pub fn default_scenario(
         }
     }
     scenario = scenario.cluster(section);
+    if stream(seed, "idle-topic").random_ratio(1, 12)
+        && let Some(topic) = topics.pop()
+    {
+        scenario = idle_clients(&topic).into_iter().fold(scenario, Builder::client);
+    }
     for client in kafka_clients(&mut stream(seed, "kafka-clients"), &topics) {
         scenario = scenario.client(client);
     }
     if !is_kraft {
-        for client in zookeeper_clients(&mut stream(seed, "zookeeper-clients")) {
+        for client in zookeeper_clients(seed) {
             scenario = scenario.client(client);
         }
     }
@@ -209,18 +214,25 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
     clients
 }
 
+/// So few records that timeouts of consumers and followers pass between them.
+fn idle_clients(topic: &str) -> [Client; 2] {
+    let producer = produce(topic).every("13s").acks("all").with("idempotent", false);
+    let consumer = consume(topic).request_timeout("5s");
+    [client("idle-producer").does(producer), client("idle-consumer").does(consumer)]
+}
+
 fn consumer_group(rng: &mut Rng, topic: &str) -> Client {
     let members = consume(topic)
         .group("workers")
         .members(rng.between(2, 3) as u32)
-        .static_membership(rng.random_ratio(1, 4))
+        .static_membership(rng.random_ratio(2, 5))
         .session_timeout(format!("{}s", rng.between(6, 10)))
         .commit_interval(format!("{}s", rng.between(1, 5)));
     client("worker").does(members)
 }
 
-/// A transactional producer, and a consumer of what it commits.
-fn transactional_clients(rng: &mut Rng, topic: &str) -> [Client; 2] {
+/// A transactional producer, and consumers of what it commits: at once, and after the faults.
+fn transactional_clients(rng: &mut Rng, topic: &str) -> [Client; 3] {
     let producer = produce(topic)
         .rate("3/s")
         .transactional(true)
@@ -228,11 +240,16 @@ fn transactional_clients(rng: &mut Rng, topic: &str) -> [Client; 2] {
         .transaction_timeout(format!("{}s", rng.between(4, 20)))
         .abort_every(rng.between(2, 10) as u32);
     let consumer = consume(topic).isolation_level("read_committed");
-    [client("transactional-producer").does(producer), client("committed-consumer").does(consumer)]
+    [
+        client("transactional-producer").does(producer),
+        client("committed-consumer").does(consumer.clone()),
+        client("final-committed-consumer").does(consumer).start("41s"),
+    ]
 }
 
-/// Up to five of ZooKeeper's usual clients.
-fn zookeeper_clients(rng: &mut Rng) -> Vec<Client> {
+/// Up to five of ZooKeeper's usual clients, and in some runs one that watches an ephemeral znode.
+fn zookeeper_clients(seed: u64) -> Vec<Client> {
+    let rng = &mut stream(seed, "zookeeper-clients");
     let interval = format!("{}ms", [40, 200, 200, 500, 500, 500][rng.below(6) as usize]);
     let mut all = vec![
         client("writer").does(write("/chaos").every(interval)),
@@ -246,5 +263,13 @@ fn zookeeper_clients(rng: &mut Rng) -> Vec<Client> {
     ];
     rng.shuffle(&mut all);
     all.truncate(rng.below(6) as usize);
+    let rng = &mut stream(seed, "zookeeper-sessions");
+    if rng.random_ratio(1, 3) {
+        // Shorter than syncLimit: a session can expire while its client is connected.
+        all = all.into_iter().map(|client| client.session_timeout("3s")).collect();
+    }
+    if rng.random_ratio(1, 4) {
+        all.push(client("controller-watcher").does(watch("/controller")));
+    }
     all
 }

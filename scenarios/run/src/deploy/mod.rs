@@ -262,6 +262,7 @@ impl Deployment {
                 tick_time: config.tick_time,
                 init_limit: config.init_limit,
                 sync_limit: config.sync_limit,
+                syncs_history: config.force_sync && config.mechanisms.syncs_history(),
                 peers: peers.collect(),
             };
             let address = config.client_port_address.as_ref();
@@ -415,6 +416,7 @@ impl Deployment {
             observed.log_dir = log_dir;
         } else {
             self.other_cluster_brokers.insert(broker.client_address());
+            self.global_state.kafka.has_foreign_brokers = true;
         }
         self.containers.extend(broker.container.filter(|_| is_startable).map(|it| (node, it)));
         self.brokers.extend(broker.is_broker().then_some(node));
@@ -477,7 +479,6 @@ impl Deployment {
         config.injected_defects = self.client_defects;
         let keeps_order =
             matches!(&config.kind, ClientKind::Producer(producer) if producer.in_flight_max <= 1);
-        let reads_committed = matches!(&config.kind, ClientKind::Consumer(it) if it.read_committed);
         let name = config.id.clone();
         let host = self.add_external_host(&name);
         let config = Rc::new(RefCell::new(config));
@@ -485,10 +486,17 @@ impl Deployment {
             let config = config.clone();
             move |_| Node::KafkaClient(Box::new(kafka_client::Client::new(config.borrow().clone())))
         });
-        self.client_configs.insert(node, config);
         self.global_state.kafka.add_client(node, &name, keeps_order);
         let observed = self.global_state.kafka.clients.last_mut().expect("just added");
-        observed.reads_committed = reads_committed;
+        match &config.borrow().kind {
+            ClientKind::Producer(producer) => observed.needs_only_leader = producer.acks != -1,
+            ClientKind::Consumer(consumer) => {
+                observed.reads_committed = consumer.read_committed;
+                observed.fetch_timeout = consumer.request_timeout;
+            }
+            ClientKind::Admin(_) => {}
+        }
+        self.client_configs.insert(node, config);
         node
     }
 

@@ -11,7 +11,7 @@ use checks::global_state::{
 };
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use kraft::raft::RaftRole;
-use machine::{Duration, Instant, SortedMap};
+use machine::{Duration, Instant, SortedMap, WallTime};
 use scenario::cluster_query::{ClusterQuery, GroupMetric, KafkaQuery, ProducerMetric};
 use scenario::plan::Plan;
 use scenario::selector::NodeState;
@@ -68,6 +68,9 @@ impl WorldQuery for SimWorldQuery<'_> {
     }
     fn clock(&self, node: NodeId) -> Option<Instant> {
         Some(self.0.clock_of(node))
+    }
+    fn wall_time(&self, node: NodeId) -> Option<WallTime> {
+        Some(self.0.wall_time_of(node))
     }
     fn clock_error(&self, node: NodeId) -> Duration {
         self.0.clock_error(node)

@@ -296,12 +296,12 @@ impl OutageTracker {
             {
                 client.operation.succeeded(now, self.current_step);
             }
-            NodeEvent::KafkaClient(KafkaClientEvent::PositionSet { partition, reset, .. }) => {
+            NodeEvent::KafkaClient(KafkaClientEvent::PositionSet { partition, offset, reset }) => {
                 client.operation.has_worked = true;
-                // Nor has a member that is given new partitions without records.
+                // Nor has a member that is given partitions without unread records.
                 let end = state.kafka.log_end(&partition.topic, partition.partition);
                 if !reset
-                    && end.is_some_and(|end| end.0 == 0)
+                    && end.is_some_and(|end| end <= *offset)
                     && client.waiting_since(node, state).is_none()
                 {
                     client.operation.succeeded(now, self.current_step);

@@ -11,6 +11,7 @@ use super::broker_lifecycle_manager::BrokerState;
 use crate::config::{Endpoint, KafkaConfig, TOPIC_KEYS, TopicConfig};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::{KafkaBroker, become_leader_time};
+use crate::mechanism::InjectedDefect;
 use crate::metadata_cache::{MetadataCache, PartitionMetadata};
 use crate::replica::{LeaderAndIsrPartition, PartitionCommand};
 
@@ -38,7 +39,9 @@ impl BrokerMetadataPublisher {
         broker: &mut KafkaBroker,
         cx: &mut BrokerContext<'_>,
     ) {
-        self.changed.extend(broker.replica_manager.log_manager.log_sizes().into_keys());
+        if !broker.config.has_defect(InjectedDefect::KeepsStrayLogs) {
+            self.changed.extend(broker.replica_manager.log_manager.log_sizes().into_keys());
+        }
         let name = |(topic, it): (&Arc<str>, &PartitionRegistration)| {
             TopicPartition::new(topic.clone(), it.partition_id)
         };
@@ -60,7 +63,10 @@ impl BrokerMetadataPublisher {
     ) {
         let cache = &mut broker.metadata_cache;
         for (name, topic) in &delta.deleted_topics {
-            cache.topics.remove(name);
+            if !broker.config.has_defect(InjectedDefect::ListsDeletedTopics) {
+                cache.topics.remove(name);
+                cx.emit(BrokerEvent::TopicUnlisted(name.clone()));
+            }
             cache.topic_ids.remove(name);
             broker.group_coordinator.topic_deleted(name, cx);
             let numbers = topic.partitions.iter().map(|partition| partition.partition_id);
@@ -72,9 +78,8 @@ impl BrokerMetadataPublisher {
         for name in &delta.configs {
             let topic = &image.topics[name];
             cache.topic_ids.insert(name.clone(), topic.id);
-            broker
-                .replica_manager
-                .update_topic_config(name, &topic_config(topic, image, &broker.config));
+            let config = topic_config(topic, image, &broker.config);
+            broker.replica_manager.update_topic_config(name, &config, cx);
         }
         let (mut leaders, mut becomes_leader, mut time) = (Vec::new(), false, Duration::ZERO);
         for name in delta.partitions {
@@ -101,10 +106,16 @@ impl BrokerMetadataPublisher {
             if old.as_ref().is_some_and(|old| old.leader != state.leader) {
                 time = LEADER_CHANGE_TIME;
             }
+            let is_skipped = broker.config.has_defect(InjectedDefect::AppliesOnlyNewLeaderEpochs)
+                && old.as_ref().is_some_and(|old| {
+                    old.epoch == state.leader_epoch && old.zk_version < state.partition_epoch
+                });
             becomes_leader |= state.leader == broker.config.id
                 && old.is_none_or(|old| old.leader != state.leader);
             leaders.push((name.clone(), state.leader, state.isr[..].into()));
-            self.changed.insert(name);
+            if !is_skipped {
+                self.changed.insert(name);
+            }
         }
         cx.emit(BrokerEvent::MetadataUpdated(leaders.into()));
         let leader_time = if becomes_leader { become_leader_time(cx) } else { Duration::ZERO };

@@ -128,6 +128,10 @@ impl DynamicConfigManager {
         events: &mut Vec<DynamicConfigEvent>,
     ) {
         let Some(request) = self.pending_requests.pop_front() else { return };
+        if reply == Err(ZkError::SessionExpired) {
+            // A notification may be half processed. The next session reads them again.
+            self.last_executed_change = -1;
+        }
         match (request, &reply) {
             (ConfigRequest::ListTopics, Ok(Response::Children { children })) => {
                 for topic in children {

@@ -147,13 +147,12 @@ impl ZkServer {
             | BrokerState::PendingControlledShutdown(_)
                 if new_session =>
             {
-                if !self.broker.config.mechanisms.has_defect(InjectedDefect::RegistersOnce) {
+                if !self.broker.config.has_defect(InjectedDefect::RegistersOnce) {
                     let now = cx.wall_time().as_millis();
-                    let previous =
-                        match self.broker.config.mechanisms.has_defect(InjectedDefect::Kafka7165) {
-                            true => SessionId::NONE,
-                            false => self.registration_session,
-                        };
+                    let previous = match self.broker.config.has_defect(InjectedDefect::Kafka7165) {
+                        true => SessionId::NONE,
+                        false => self.registration_session,
+                    };
                     let register = register_broker(&self.broker.config, now, previous);
                     // As in Kafka, a broker that cannot register again continues without a
                     // registration.
@@ -163,7 +162,10 @@ impl ZkServer {
                         }
                     });
                 }
-                self.config_manager.process_notifications(&mut self.zk_client, cx);
+                let mechanisms = &self.broker.config.mechanisms;
+                if !mechanisms.has_defect(InjectedDefect::LosesConfigWatchWithSession) {
+                    self.config_manager.process_notifications(&mut self.zk_client, cx);
+                }
             }
             _ => {}
         }
@@ -204,7 +206,11 @@ impl ZkServer {
                     }
                     ProducerIdAllocation::FromController => ZkCall::Done(Ok(0..0)),
                 };
-                self.startup_call(allocate, cx, |server, ids, cx| {
+                self.startup_call(allocate, cx, |server, mut ids, cx| {
+                    let mechanisms = &server.broker.config.mechanisms;
+                    if mechanisms.has_defect(InjectedDefect::IgnoresProducerIdBlockStart) {
+                        ids.start = 0;
+                    }
                     server.broker.add_producer_ids(ids, cx);
                     server.state = BrokerState::ProcessingConfigChanges;
                     server.config_manager.process_notifications(&mut server.zk_client, cx);

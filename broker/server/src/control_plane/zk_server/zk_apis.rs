@@ -168,6 +168,7 @@ impl ZkServer {
                 for topic in self.broker.metadata_cache.update(body) {
                     self.config_manager.remove_topic(&topic);
                     self.broker.group_coordinator.topic_deleted(&topic, cx);
+                    cx.emit(BrokerEvent::TopicUnlisted(topic));
                 }
                 cx.emit(BrokerEvent::MetadataUpdated(self.broker.metadata_cache.leaders_of(body)));
                 self.admin_manager.complete_delayed(&admin_dependencies!(self), cx.now());
@@ -246,7 +247,7 @@ impl ZkServer {
                 DynamicConfigEvent::ChangesProcessed => self.handle_config_changes_processed(cx),
                 DynamicConfigEvent::TopicConfigChanged { topic, unclean } => {
                     let config = self.config_manager.topic_config(&topic);
-                    self.broker.replica_manager.update_topic_config(&topic, &config);
+                    self.broker.replica_manager.update_topic_config(&topic, &config, cx);
                     if unclean && self.controller.is_active() {
                         let event = ControllerEvent::TopicUncleanLeaderElectionEnable(topic.into());
                         self.controller.put(event, &mut self.zk_client, cx);

@@ -163,6 +163,7 @@ impl GroupCoordinator {
             // The coordinator learns the result of its own append also with acks=0.
             request.acks = match self.config.offsets_commit_acks {
                 0 => 1,
+                _ if self.mechanisms.has_defect(InjectedDefect::StoresOffsetsWithoutReplicas) => 1,
                 acks => acks,
             };
             outputs.push(GroupOutput::Append(id, request));
@@ -196,7 +197,9 @@ impl GroupCoordinator {
             Request::Heartbeat(body) => self.heartbeat(&body, partitions, cx).into(),
             Request::LeaveGroup(body) => self.leave(client.version, body, partitions, cx).into(),
             Request::OffsetFetch(body) => {
-                self.fetch_offsets(client.version, &body, partitions).into()
+                let response = self.fetch_offsets(client.version, &body, partitions);
+                report_fetched(&body.group_id.0, &response, metadata, cx);
+                response.into()
             }
             Request::OffsetDelete(body) => {
                 self.delete_offsets(&body, partitions, metadata, cx).into()
@@ -228,7 +231,7 @@ impl GroupCoordinator {
                 mut response,
             }) => {
                 if code == error::NONE {
-                    for (name, offset) in offsets {
+                    for (name, offset) in offsets.clone() {
                         let Some(pending) = self.pending_offsets.get_mut(&partition) else { break };
                         let key = (group.to_string(), name);
                         if let Some(producer) = producer {
@@ -238,10 +241,17 @@ impl GroupCoordinator {
                             self.store_offset(partition, key, offset, cx);
                         }
                     }
-                } else {
+                } else if !self.mechanisms.has_defect(InjectedDefect::AcknowledgesFailedCommits) {
                     let partitions = response.topics.iter_mut().flat_map(|it| &mut it.partitions);
                     for partition in partitions.filter(|it| it.error_code == error::NONE) {
                         partition.error_code = commit_error(code);
+                    }
+                }
+                let mut results = response.topics.iter().flat_map(|it| &it.partitions);
+                if producer.is_none() && results.any(|it| it.error_code == error::NONE) {
+                    for (name, it) in offsets {
+                        let event = GroupEvent::CommitAcknowledged(name, it.offset);
+                        cx.emit(BrokerEvent::Group(group.clone(), event));
                     }
                 }
                 self.effects
@@ -534,6 +544,8 @@ impl GroupCoordinator {
         let (member_id, protocol_type) = (member_id.to_owned(), body.protocol_type.to_string());
         let new_group = || GroupMetadata::new(group_id, partition);
         let group = groups.entry(group_id.into()).or_insert_with(new_group);
+        let session_timeout_ms = body.session_timeout_ms;
+        ctx.emit(&group.id, GroupEvent::JoinReceived { request: request.id.0, session_timeout_ms });
         group.join(JoinRequest { request, member_id, protocol_type, member }, &mut ctx);
         if group.was_never_used() {
             groups.remove(group_id);
@@ -570,7 +582,9 @@ impl GroupCoordinator {
         let found = self.find_named(&body.group_id.0, partitions);
         let (groups, mut ctx) = self.split(cx);
         let result = match (found, groups.get_mut(&*body.group_id.0)) {
-            (Ok(_), Some(group)) => group.heartbeat(body, &mut ctx),
+            (Ok(_), Some(group)) => group.heartbeat(body, &mut ctx).inspect(|()| {
+                ctx.emit(&group.id, GroupEvent::HeartbeatAccepted(body.member_id.as_str().into()));
+            }),
             (Ok(_), None) => Err(error::UNKNOWN_MEMBER_ID),
             (Err(error::COORDINATOR_LOAD_IN_PROGRESS), _) => Ok(()),
             (Err(code), _) => Err(code),
@@ -911,6 +925,25 @@ fn describe(group: &GroupMetadata, described: DescribedGroup) -> DescribedGroup 
         .with_protocol_type(text(group.protocol_type.as_deref().unwrap_or_default()))
         .with_protocol_data(text(protocol.unwrap_or_default()))
         .with_members(members.collect())
+}
+
+/// Emits an event for each existing partition that has no error in the response.
+fn report_fetched(
+    group: &str,
+    response: &m::OffsetFetchResponse,
+    metadata: &MetadataCache,
+    cx: &mut BrokerContext<'_>,
+) {
+    let group: Arc<str> = group.into();
+    for topic in &response.topics {
+        for it in topic.partitions.iter().filter(|it| it.error_code == error::NONE) {
+            if metadata.partition_metadata(&topic.name, it.partition_index).is_some() {
+                let name = TopicPartition::new(topic.name.as_str(), it.partition_index);
+                let event = GroupEvent::OffsetFetched(name, Offset(it.committed_offset));
+                cx.emit(BrokerEvent::Group(group.clone(), event));
+            }
+        }
+    }
 }
 
 fn code_of(result: Result<(), i16>) -> i16 {

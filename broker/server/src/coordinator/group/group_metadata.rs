@@ -345,6 +345,9 @@ impl GroupMetadata {
             self.static_members.insert(instance.clone(), member_id.clone());
         }
         (member.awaiting_join, member.is_new) = (Some(request), true);
+        if ctx.mechanisms.has_defect(InjectedDefect::ExpiresMembersEarly) {
+            member.session_timeout = Duration::from_millis(member.session_timeout.as_millis() / 2);
+        }
         member.expires_at().into_iter().for_each(|at| ctx.schedule(at));
         self.members.insert(member_id, member);
         self.maybe_prepare_rebalance("a new member joins", ctx);
@@ -381,6 +384,9 @@ impl GroupMetadata {
         }
         if let Some(member) = self.members.get_mut(&id) {
             member.awaiting_join = None;
+            if ctx.mechanisms.has_defect(InjectedDefect::StaticMemberLosesAssignment) {
+                member.assignment.clear();
+            }
         }
         self.record_heartbeat(&id, ctx);
         let assignments = self.members.iter().map(|(id, it)| (id.clone(), it.assignment.clone()));
@@ -495,6 +501,9 @@ impl GroupMetadata {
         self.protocol_name = self.select_protocol();
         if self.members.is_empty() {
             self.transition_to(GroupState::Empty, ctx);
+            if ctx.mechanisms.has_defect(InjectedDefect::EmptyGroupForgetsOffsets) {
+                self.offsets.clear();
+            }
             let record = self.record(&SortedMap::new());
             ctx.append(self.partition, vec![record], AfterAppend::Nothing);
         } else {
@@ -793,6 +802,11 @@ impl GroupMetadata {
         let expired = self.members.iter().filter(|(_, member)| is_expired(member));
         for id in expired.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             ctx.emit(&self.id, GroupEvent::MemberExpired(id.as_str().into()));
+            if self.members.len() > 1
+                && ctx.mechanisms.has_defect(InjectedDefect::ExpiresMembersWithoutRebalance)
+            {
+                self.remove_member(&id);
+            }
             self.remove_member_and_rebalance(&id, "a member has failed", ctx);
         }
         if let Some(deadline) = self.join_deadline.filter(|deadline| deadline.at <= now) {
@@ -860,7 +874,9 @@ impl GroupMetadata {
     /// Fails all waiting requests, because this broker is no longer the coordinator.
     pub fn unload(self, ctx: &mut GroupContext<'_, '_>) {
         for (id, member) in self.members {
-            if let Some(request) = member.awaiting_join {
+            if let Some(request) = member.awaiting_join
+                && !ctx.mechanisms.has_defect(InjectedDefect::ForgetsDelayedJoins)
+            {
                 ctx.fail_join(request, &id, error::NOT_COORDINATOR);
             }
             if let Some(request) = member.awaiting_sync {

@@ -154,7 +154,7 @@ impl TransactionCoordinator {
         let now = cx.wall_time().as_millis();
         let expired =
             now.saturating_sub_unsigned(self.config.transaction.id_expiration.as_millis());
-        let has_defect = |defect| self.config.mechanisms.has_defect(defect);
+        let has_defect = |defect| self.config.has_defect(defect);
         let mut transitions = Vec::new();
         for (&partition, owned) in self.partitions.iter().filter(|(_, it)| it.reader.is_none()) {
             for (id, known) in &owned.transactions {
@@ -162,11 +162,14 @@ impl TransactionCoordinator {
                     _ if owned.changing.contains(id) => continue,
                     _ if has_defect(InjectedDefect::KeepsTransactionsOpen) => continue,
                     PeriodicTask::AbortTimedOut if known.has_timed_out(now) => {
-                        report_fence(id, "transaction.timeout.ms has passed", cx);
                         let mut to = known.prepare_fence();
+                        if has_defect(InjectedDefect::TimeoutKeepsProducerEpoch) {
+                            to.producer = known.producer;
+                        }
                         if has_defect(InjectedDefect::CommitsTimedOutTransactions) {
                             to.state = TransactionState::Prepare(TransactionResult::Commit);
                         }
+                        report_fence(id, &to, true, cx);
                         Some(to)
                     }
                     PeriodicTask::RemoveExpired if known.is_unused_since(expired) => {
@@ -224,8 +227,7 @@ impl TransactionCoordinator {
         self.has_work = true;
         self.schedule_tasks(cx.now());
         let max_bytes = self.config.transaction.load_buffer_bytes as usize;
-        let keeps_first =
-            self.config.mechanisms.has_defect(InjectedDefect::LoadsOldestTransactionState);
+        let keeps_first = self.config.has_defect(InjectedDefect::LoadsOldestTransactionState);
         for (partition, owned) in &mut self.partitions {
             let Some(reader) = &mut owned.reader else { continue };
             let name = TopicPartition::new(TRANSACTION_STATE, *partition);
@@ -246,6 +248,12 @@ impl TransactionCoordinator {
                 for (id, known) in &owned.transactions {
                     owned.report_state(id, known, true, cx);
                     owned.send_markers(id, &known.partitions, &mut self.markers, cx.now());
+                    if self
+                        .config
+                        .has_defect(InjectedDefect::CompletesLoadedTransactionsWithoutMarkers)
+                    {
+                        owned.send_markers(id, &[], &mut self.markers, cx.now());
+                    }
                 }
             }
         }
@@ -260,7 +268,10 @@ impl TransactionCoordinator {
             timeout = Duration::from_millis(to.timeout_ms.unsigned_abs().into());
         }
         let batch = build_batch(&[transaction_log::to_record(id, to.as_ref(), now)]);
-        let request = append_request(TRANSACTION_STATE, *partition, batch, timeout);
+        let mut request = append_request(TRANSACTION_STATE, *partition, batch, timeout);
+        if self.config.has_defect(InjectedDefect::StoresTransactionsWithoutReplicas) {
+            request.acks = 1;
+        }
         let owned = self.partitions.get_mut(partition).expect("the id was found there");
         owned.changing.insert(id.clone());
         self.last_append += 1;
@@ -311,6 +322,7 @@ impl OwnedPartition {
             transactional_id: id.clone(),
             producer: known.producer,
             state: known.state,
+            partitions: known.partitions[..].into(),
             timeout_ms: known.timeout_ms,
             coordinator_epoch: self.coordinator_epoch,
             is_loaded,
@@ -347,8 +359,11 @@ impl TransactionCoordinator {
         cx: &mut BrokerContext<'_>,
     ) {
         let has_ids = !producer_ids.is_empty();
-        let mut new_producer =
-            || ProducerIdAndEpoch { id: producer_ids.next().expect("there are ids"), epoch: 0 };
+        let mut new_producer = || {
+            let id = producer_ids.next().expect("there are ids");
+            cx.emit(BrokerEvent::ProducerIdGenerated(id));
+            ProducerIdAndEpoch { id, epoch: 0 }
+        };
         let reply = |producer, code| Reply(request, Self::init_response(producer, code));
         let Some(id) = &body.transactional_id else {
             if !has_ids {
@@ -377,6 +392,12 @@ impl TransactionCoordinator {
                     {
                         Err(error::COORDINATOR_LOAD_IN_PROGRESS)
                     }
+                    Some(known)
+                        if known.state == TransactionState::Ongoing
+                            && self.config.has_defect(InjectedDefect::InitSkipsAbort) =>
+                    {
+                        Ok(TransactionMetadata::new(known.prepare_fence().producer, timeout_ms))
+                    }
                     Some(known) => known.prepare_init(current, timeout_ms, new_producer),
                     None => Ok(TransactionMetadata::new(new_producer(), timeout_ms)),
                 };
@@ -388,8 +409,8 @@ impl TransactionCoordinator {
                 reply(to.producer, error::NONE)
             }
             // The producer asks again, and gets its epoch when the abort is complete.
-            Ok(_) => {
-                report_fence(id, "another producer has this transactional.id", cx);
+            Ok((_, to)) => {
+                to.iter().for_each(|to| report_fence(id, to, false, cx));
                 reply(ProducerIdAndEpoch::NONE, error::CONCURRENT_TRANSACTIONS)
             }
             Err(code) => reply(ProducerIdAndEpoch::NONE, *code),
@@ -420,7 +441,14 @@ impl TransactionCoordinator {
                 let id = body.v3_and_below_transactional_id;
                 let producer = (body.v3_and_below_producer_id, body.v3_and_below_producer_epoch);
                 let decision = partitions.and_then(|added| {
-                    self.decide(&id, producer, metadata, |it| it.prepare_add_partitions(added, now))
+                    self.decide(&id, producer, metadata, |it| {
+                        let keeps_start = it.started_at >= 0
+                            && self.config.has_defect(InjectedDefect::KeepsTransactionStartTime);
+                        it.prepare_add_partitions(
+                            added,
+                            if keeps_start { it.started_at } else { now },
+                        )
+                    })
                 });
                 (id, decision, response.into())
             }
@@ -477,7 +505,7 @@ impl TransactionCoordinator {
         let known = owned.transactions.get(id).filter(|it| it.producer.id == producer_id.0);
         let known = known.ok_or(error::INVALID_PRODUCER_ID_MAPPING)?;
         if epoch != known.producer.epoch
-            && !self.config.mechanisms.has_defect(InjectedDefect::AcceptsFencedProducers)
+            && !self.config.has_defect(InjectedDefect::AcceptsFencedProducers)
         {
             return Err(error::INVALID_PRODUCER_EPOCH);
         }
@@ -555,8 +583,14 @@ fn partitions_to_add(
     (added, response)
 }
 
-fn report_fence(id: &str, reason: &'static str, cx: &mut BrokerContext<'_>) {
-    cx.emit(BrokerEvent::ProducerFenced { transactional_id: id.into(), reason });
+fn report_fence(
+    id: &str,
+    to: &TransactionMetadata,
+    has_timed_out: bool,
+    cx: &mut BrokerContext<'_>,
+) {
+    let epoch = to.producer.epoch;
+    cx.emit(BrokerEvent::ProducerFenced { transactional_id: id.into(), epoch, has_timed_out });
 }
 
 /// The error for a request whose record could not be appended.

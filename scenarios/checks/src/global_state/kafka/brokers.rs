@@ -4,6 +4,7 @@ use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, Offset};
 use machine::Instant;
 use sim::world::NodeId;
 use zookeeper::event::ClientCnxnEvent;
+use zookeeper::id::SessionId;
 
 use super::state_change::DiskDamage;
 
@@ -29,6 +30,8 @@ pub struct ObservedBroker {
     pub last_controller_epoch_at: Instant,
     /// `None` while it has no connection to ZooKeeper.
     pub zk_connected_at: Option<Instant>,
+    /// Its current or last session.
+    pub zk_session: SessionId,
     /// The last metadata record that it has applied, according to its last heartbeat.
     pub metadata_offset: Offset,
     /// According to the broker, when it last loaded its logs.
@@ -58,6 +61,7 @@ impl ObservedBroker {
             last_controller_epoch: ControllerEpoch::default(),
             last_controller_epoch_at: Instant::ZERO,
             zk_connected_at: None,
+            zk_session: SessionId::NONE,
             metadata_offset: Offset::UNKNOWN,
             was_shutdown_clean: false,
             log_dir: String::new(),
@@ -86,7 +90,9 @@ impl ObservedBroker {
 
     pub(super) fn apply_session_event(&mut self, event: &ClientCnxnEvent, now: Instant) {
         match event {
-            ClientCnxnEvent::Connected { .. } => self.zk_connected_at = Some(now),
+            ClientCnxnEvent::Connected { session, .. } => {
+                (self.zk_connected_at, self.zk_session) = (Some(now), *session);
+            }
             ClientCnxnEvent::Disconnected(_) => self.zk_connected_at = None,
             ClientCnxnEvent::SessionExpired { .. } => {
                 (self.zk_connected_at, self.broker_epoch) = (None, None);

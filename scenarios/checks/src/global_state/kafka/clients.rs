@@ -20,6 +20,10 @@ pub struct ObservedKafkaClient {
     pub keeps_order: bool,
     /// A consumer with `isolation.level=read_committed`.
     pub reads_committed: bool,
+    /// A producer with acks=0 or acks=1.
+    pub needs_only_leader: bool,
+    /// The `request.timeout.ms` of a consumer.
+    pub fetch_timeout: Duration,
     /// Acknowledged batches that follow a later one of this producer.
     pub reordered_batches: u64,
     /// The transactions that it has ended, by `TransactionResult`.
@@ -99,13 +103,15 @@ pub struct PendingBatch {
     pub partition: PartitionKey,
     pub(super) records: u32,
     pub crc: u32,
+    /// Differs from `crc` once the producer has given it other sequence numbers.
+    pub(super) first_crc: u32,
     pub(super) attempts: u32,
     pub created_at: Instant,
     pub first_sent_at: Option<Instant>,
     /// When the batch was last sent, and to which broker; `None` while it waits for a retry.
     pub last_sent: Option<(Instant, BrokerId)>,
     /// The number of batches on that broker at the time.
-    pub(super) receiver_batches_before: usize,
+    pub receiver_batches_before: usize,
 }
 
 /// The state of a consumer for one partition.
@@ -135,6 +141,8 @@ impl ObservedKafkaClient {
             keeps_order,
             longest_wait: Duration::ZERO,
             reads_committed: false,
+            needs_only_leader: false,
+            fetch_timeout: REQUEST_TIMEOUT,
             reordered_batches: 0,
             ended_transactions: [0; 2],
             ending_since: None,
@@ -151,6 +159,10 @@ impl ObservedKafkaClient {
 
     pub(super) fn position(&self, partition: PartitionKey) -> Option<Offset> {
         self.consuming.get(&partition).map(|one| one.position)
+    }
+
+    pub fn positions(&self) -> impl Iterator<Item = (PartitionKey, Offset)> {
+        self.consuming.iter().map(|(partition, one)| (*partition, one.position))
     }
 
     pub(super) fn process_exited(&mut self) {
@@ -219,8 +231,10 @@ impl ObservedKafkaClient {
     /// An idempotent producer may create a batch again, with other sequence numbers.
     pub(super) fn batch_created(&mut self, number: u64, batch: PendingBatch) {
         let pending = &mut self.producing.entry(batch.partition).or_default().pending;
-        let created_at = pending.get(&number).map_or(batch.created_at, |first| first.created_at);
-        if pending.insert(number, PendingBatch { created_at, ..batch }).is_none() {
+        let PendingBatch { created_at, first_crc, attempts, .. } =
+            *pending.get(&number).unwrap_or(&batch);
+        let batch = PendingBatch { created_at, first_crc, attempts, ..batch };
+        if pending.insert(number, batch).is_none() {
             self.counts.offered += u64::from(batch.records);
         }
     }

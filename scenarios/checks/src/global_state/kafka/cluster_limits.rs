@@ -29,6 +29,10 @@ pub struct ClusterLimits {
     pub retention: Option<Duration>,
     /// The smallest `offsets.topic.replication.factor`.
     pub offsets_topic_replicas: i32,
+    /// `offsets.commit.required.acks=-1` on all brokers.
+    pub replicates_commits: bool,
+    /// The shortest time for which a log remembers an idle producer.
+    pub producer_expiration: Duration,
     has_broker_config: bool,
     has_controller_config: bool,
 }
@@ -51,6 +55,8 @@ impl Default for ClusterLimits {
             flushes_every_batch: false,
             retention: None,
             offsets_topic_replicas: 3,
+            replicates_commits: true,
+            producer_expiration: Duration::from_secs(7 * 24 * 3600),
             has_broker_config: false,
             has_controller_config: false,
         }
@@ -99,6 +105,8 @@ impl ClusterLimits {
                 .retention
                 .filter(|_| config.topic_defaults.retention_bytes.is_none()),
             offsets_topic_replicas: config.group.offsets_topic_replication_factor,
+            replicates_commits: self.replicates_commits && config.group.offsets_commit_acks == -1,
+            producer_expiration: self.producer_expiration.min(config.producer_expiration),
             has_broker_config: true,
             ..self.clone()
         };

@@ -149,6 +149,8 @@ impl KafkaState {
             let known = self.topics.entry(topic.clone()).or_default();
             known.config_changed_at = known.exists.then_some(self.now);
             known.config_offset = Some(offset);
+            known.is_config_announced = true;
+            self.changes.push(StateChange::ConfigAnnounced);
             known.config = Some(self.metadata.topics[topic].config.clone());
         }
         for names in delta.partitions.chunk_by(|one, other| one.topic == other.topic) {

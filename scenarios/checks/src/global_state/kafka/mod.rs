@@ -27,6 +27,7 @@ use std::sync::Arc;
 
 use broker::event::{BrokerEvent, RecoveredLog};
 use broker::zk::znode::{self, BrokerInfo, TopicPartitionState};
+use kafka_client::Command;
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::partition_map::PartitionMap;
@@ -47,7 +48,7 @@ pub use partition::{ObservedPartition, ObservedReplica, ReplicaRole};
 pub use queries::{PartitionSummary, TopicSummary};
 pub use state_change::{
     Assignment, ClientBatch, ConsumedBatch, ControlRequest, ControllerChange, DiskDamage,
-    OpenedReplica, ReplicaKey, RoleChange, StateChange,
+    OpenedReplica, ReplicaKey, RoleChange, StateChange, StoredTransaction, ZkState,
 };
 pub use transactions::{BatchKey, BatchOutcome, ObservedTransactionalId, ObservedTransactions};
 use znodes::KafkaZnode;
@@ -120,6 +121,8 @@ pub struct KafkaState {
     pub manually_assigned_topics: SortedSet<Arc<str>>,
     /// Whether the scenario creates `__consumer_offsets` itself.
     pub has_manual_offsets_topic: bool,
+    /// Whether clients may reach brokers of another cluster.
+    pub has_foreign_brokers: bool,
     /// Whether ZooKeeper or the controllers may have lost committed data.
     pub may_have_lost_metadata: bool,
     /// The changes made by the last event.
@@ -371,7 +374,20 @@ impl KafkaState {
                 self.changes.push(StateChange::BeganServing(by));
                 self.topology_version += 1;
             }
-            BrokerEvent::ShuttingDown { .. } => broker.is_stopping = true,
+            BrokerEvent::ShuttingDown { .. } => {
+                broker.is_stopping = true;
+                self.changes.push(StateChange::ShutdownBegan(by));
+            }
+            BrokerEvent::ControlledShutdownDone { .. } => {
+                self.changes.push(StateChange::ShutdownAnswered(by));
+            }
+            BrokerEvent::TopicUnlisted(topic) => {
+                self.changes.push(StateChange::TopicUnlisted(by, topic.clone()));
+            }
+            BrokerEvent::LogConfigured { partition, config } => {
+                let at = self.replica_key(by, partition);
+                self.changes.push(StateChange::LogConfigured(at, config.clone()));
+            }
             BrokerEvent::HandlersExhausted { .. } => broker.has_no_free_handler = true,
             BrokerEvent::HandlersAvailable => broker.has_no_free_handler = false,
             BrokerEvent::ControllerElected { epoch } => broker.controller_epoch = Some(*epoch),
@@ -430,6 +446,9 @@ impl KafkaState {
                 let (group, event) = (group.clone(), Box::new(event.clone()));
                 self.changes.push(StateChange::GroupChanged { by, group, event });
             }
+            BrokerEvent::JoinAnswered { request } => {
+                self.changes.push(StateChange::JoinAnswered { by, request: *request });
+            }
             BrokerEvent::Checkpointed { kind, offsets } => {
                 let (kind, offsets) = (*kind, offsets.clone());
                 self.changes.push(StateChange::CheckpointWritten { by, kind, offsets });
@@ -481,7 +500,9 @@ impl KafkaState {
             BrokerEvent::ReplicaStopped { partition, deleted: true } => {
                 let at = self.replica_key(by, partition);
                 self.topology_version += 1;
-                *self.replica_mut(at) = ObservedReplica::default();
+                if std::mem::take(self.replica_mut(at)).role != ReplicaRole::None {
+                    self.changes.push(StateChange::ReplicaDeleted(at));
+                }
                 self.retired_replicas.retain(|(on, _), key| (*on, *key) != (by, at.partition));
                 let leader = &mut self.partitions[at.partition.index()].confirmed_leader;
                 leader.take_if(|leader| *leader == by);
@@ -515,13 +536,21 @@ impl KafkaState {
             BrokerEvent::TransactionalAppend { partition, base, crc, producer, marker } => {
                 let key = self.key_or_insert(partition);
                 let (batch, partition) = ((key, *base, *crc), &self.partitions[key.index()]);
-                let ended = self.transactions.appended(batch, producer.id, *marker, partition);
+                if let Some(replica) = partition.replica(by)
+                    && let Some(marker) =
+                        self.transactions.fencing_marker(*producer, key, &replica.log)
+                {
+                    let (at, producer) = (ReplicaKey { broker: by, partition: key }, *producer);
+                    self.changes.push(StateChange::AppendedThoughFenced { at, producer, marker });
+                }
+                let ended = self.transactions.appended(batch, *producer, *marker, partition);
                 self.changes.extend(ended.into_iter().map(StateChange::TransactionEnded));
             }
             BrokerEvent::TransactionStateChanged {
                 transactional_id: id,
                 producer,
                 state,
+                partitions,
                 timeout_ms,
                 coordinator_epoch,
                 is_loaded,
@@ -533,6 +562,17 @@ impl KafkaState {
                     changed_at: now,
                     timeout: machine::Duration::from_millis(timeout_ms.unsigned_abs().into()),
                 };
+                let stored = StoredTransaction {
+                    by,
+                    id: id.clone(),
+                    producer: *producer,
+                    state: *state,
+                    partitions: partitions.iter().map(|it| self.look_up_or_insert(it)).collect(),
+                    timeout: known.timeout,
+                    coordinator_epoch: *coordinator_epoch,
+                    is_loaded: *is_loaded,
+                };
+                self.changes.push(StateChange::TransactionStored(Box::new(stored)));
                 if let Some(was) = self.transactions.state_changed(id, known)
                     && was != *producer
                 {
@@ -542,6 +582,13 @@ impl KafkaState {
                         now: *producer,
                     });
                 }
+            }
+            BrokerEvent::ProducerIdGenerated(id) => {
+                self.changes.push(StateChange::ProducerIdGenerated { by, id: *id });
+            }
+            BrokerEvent::ProducerFenced { transactional_id, epoch, has_timed_out } => {
+                let (id, epoch, has_timed_out) = (transactional_id.clone(), *epoch, *has_timed_out);
+                self.changes.push(StateChange::ProducerFenced { by, id, epoch, has_timed_out });
             }
             BrokerEvent::TransactionalIdExpired { transactional_id } => {
                 self.transactions.ids.remove(transactional_id);
@@ -757,6 +804,7 @@ impl KafkaState {
                     partition: self.key_or_insert(partition),
                     records: *records,
                     crc: *crc,
+                    first_crc: *crc,
                     attempts: 0,
                     created_at: now,
                     first_sent_at: None,
@@ -855,14 +903,8 @@ impl KafkaState {
                     partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
                 self.clients[index].assigned(&partitions);
                 self.groups.joined(client, group);
-                self.changes.extend(partitions.into_iter().map(|partition| {
-                    StateChange::Assigned {
-                        client,
-                        group: group.clone(),
-                        generation: *generation,
-                        partition,
-                    }
-                }));
+                let (group, generation) = (group.clone(), *generation);
+                self.changes.push(StateChange::Assigned { client, group, generation, partitions });
             }
             KafkaClientEvent::GroupRequestRejected { is_commit, code, .. } => {
                 self.clients[index].last_error = Some(RequestFailure::Error(*code));
@@ -891,15 +933,23 @@ impl KafkaState {
                 let (partition, base) = (self.key_or_insert(partition), *base);
                 self.changes.push(StateChange::CorruptBatch { client, partition, base });
             }
-            KafkaClientEvent::AdminCommandStarted { summary, .. } => {
-                self.unclean_election_requested |= summary.starts_with("elect unclean");
+            KafkaClientEvent::AdminCommandStarted { command, .. } => {
+                self.unclean_election_requested |=
+                    matches!(**command, Command::ElectLeaders { unclean: true, .. });
+                self.changes.push(StateChange::CommandStarted(client, command.clone()));
             }
             KafkaClientEvent::AdminCommandFinished { id, result } => {
                 self.clients[index].admin_results.insert(id.clone(), result.clone());
+                if result.exit_code == 0 {
+                    self.changes.push(StateChange::CommandSucceeded(client));
+                }
             }
             KafkaClientEvent::FetchFailed { partition, reason } => {
                 let partition = self.key_or_insert(partition);
                 self.clients[index].fetch_failed(partition, *reason, now);
+                if *reason == RequestFailure::TimedOut {
+                    self.changes.push(StateChange::FetchTimedOut(client));
+                }
             }
             KafkaClientEvent::FetchRecovered { partition } => {
                 let partition = self.key_or_insert(partition);
@@ -935,13 +985,14 @@ impl KafkaState {
         let replica = receiver.and_then(|broker| self.partition(partition).replica(broker));
         let copies = replica.map_or(1, |replica| {
             let batches = replica.log.from_index(0).iter().rev().take(RETRY_SEARCH_MAX);
-            batches.filter(|batch| batch.crc == pending.crc).count() as u64
+            batches.filter(|batch| [pending.crc, pending.first_crc].contains(&batch.crc)).count()
+                as u64
         });
         copies.max(1)
     }
 
-    /// The first attempt to send a batch failed with an error that guarantees that nothing was
-    /// appended. Checks whether that is true.
+    /// An attempt to send a batch has failed. If it was the first, and its error guarantees that
+    /// nothing was appended, checks whether that is true.
     fn check_refused_batch(
         &mut self,
         client: ClientKey,
@@ -953,9 +1004,12 @@ impl KafkaState {
         let (Some(pending), RequestFailure::Error(error)) = (pending.copied(), reason) else {
             return;
         };
-        let receiver = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to));
-        let replica = receiver.and_then(|broker| self.partition(partition).replica(broker));
-        let Some(replica) = replica else { return };
+        let Some(broker) = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to)) else {
+            return;
+        };
+        let by = ReplicaKey { broker, partition };
+        self.changes.push(StateChange::BatchRefused { client, by, batch: pending.into(), error });
+        let Some(replica) = self.replica(by) else { return };
         let since = replica.log.from_index(pending.receiver_batches_before);
         if pending.attempts == 1
             && NOT_APPENDED.contains(&error)
@@ -1047,6 +1101,14 @@ impl KafkaState {
                 let topic = self.topics.entry(topic.into()).or_default();
                 topic.config_changed_at = topic.exists.then_some(self.now);
                 topic.config = Some(config);
+                topic.is_config_announced = false;
+            }
+            KafkaZnode::ConfigChange => {
+                let name = znode::config_change_from_json(data);
+                if let Some(topic) = name.and_then(|name| self.topics.get_mut(&*name)) {
+                    topic.is_config_announced = true;
+                    self.changes.push(StateChange::ConfigAnnounced);
+                }
             }
             KafkaZnode::Deletion(topic) => {
                 self.topics_to_be_deleted.insert(topic.into());
@@ -1059,6 +1121,10 @@ impl KafkaState {
         match znode {
             KafkaZnode::Controller => self.controller = None,
             KafkaZnode::ControllerEpoch => {}
+            // A broker that has not read the notification yet never will.
+            KafkaZnode::ConfigChange => {
+                self.topics.values_mut().for_each(|topic| topic.is_config_announced = false);
+            }
             KafkaZnode::Broker(id) => {
                 self.registered_brokers.remove(&id);
                 self.registrations_changed();

@@ -1,18 +1,23 @@
 //! The changes caused by the last event, with the previous values. Kafka checks are based on them.
 use std::sync::Arc;
 
+use broker::config::TopicConfig;
 use broker::event::{
     CheckpointKind, GroupEvent, LoadedGroup, PartitionLeaders, Reassignment, RecoveredLog,
+    TransactionState,
 };
 use broker::zk::znode::TopicPartitionState;
+use kafka_client::Command;
 use kafka_wire::id::{
     BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, ProducerIdAndEpoch, TopicPartition,
 };
 use kraft::controller::ControllerEvent;
 use kraft::metadata::MetadataRecord;
-use machine::SortedMap;
+use machine::{Duration, SortedMap};
+use sim::world::NodeId;
 
 use super::batches::BatchInfo;
+use super::clients::PendingBatch;
 use super::{BrokerKey, ClientKey, PartitionKey};
 
 /// A partition's replica on one broker.
@@ -32,6 +37,8 @@ pub enum StateChange {
     BeganServing(BrokerKey),
     ReplicaOpened(ReplicaKey, Box<OpenedReplica>),
     RoleChanged(ReplicaKey, RoleChange),
+    // A broker has deleted the log of a partition that it was leading or following.
+    ReplicaDeleted(ReplicaKey),
     Appended { at: ReplicaKey, batch: BatchInfo, as_leader: bool },
     HighWatermarkMoved { at: ReplicaKey, was: Offset, to: Offset, as_leader: bool },
     // A replica has a batch below its high watermark that differs from the committed one.
@@ -52,6 +59,7 @@ pub enum StateChange {
     ReassignmentStarted { at: PartitionKey, target: Arc<[BrokerId]>, change: Arc<Reassignment> },
     GroupsLoaded { at: ReplicaKey, groups: Arc<[LoadedGroup]> },
     GroupChanged { by: BrokerKey, group: Arc<str>, event: Box<GroupEvent> },
+    JoinAnswered { by: BrokerKey, request: u64 },
     // A controller sent a request to a broker.
     ControlSent { by: BrokerKey, epoch: ControllerEpoch, to: BrokerId, api: &'static str },
     // A broker accepted a request of a controller.
@@ -69,9 +77,13 @@ pub enum StateChange {
     // The only attempt of a producer failed with an error that excludes an append, but the batch
     // was appended.
     AppendedThoughRefused { batch: ClientBatch, error: i16 },
+    // This replica has answered a producer with an error.
+    BatchRefused { client: ClientKey, by: ReplicaKey, batch: Box<PendingBatch>, error: i16 },
     Consumed(ConsumedBatch),
-    // A member of a group has this partition.
-    Assigned { client: ClientKey, group: Arc<str>, generation: i32, partition: PartitionKey },
+    // A consumer got no answer within its `request.timeout.ms`.
+    FetchTimedOut(ClientKey),
+    // A member of a group has these partitions, and no others.
+    Assigned { client: ClientKey, group: Arc<str>, generation: i32, partitions: Vec<PartitionKey> },
     // A consumer starts or continues at this offset.
     PositionSet { client: ClientKey, partition: PartitionKey, offset: Offset },
     // A consumer was told that this position does not exist.
@@ -79,7 +91,25 @@ pub enum StateChange {
     // A consumer received a batch with a wrong checksum.
     CorruptBatch { client: ClientKey, partition: PartitionKey, base: Offset },
 
+    // -- administration
+    CommandStarted(ClientKey, Arc<Command>),
+    CommandSucceeded(ClientKey),
+    // Brokers can learn of the new config of some topic.
+    ConfigAnnounced,
+    LogConfigured(ReplicaKey, Arc<TopicConfig>),
+    // A broker has removed a topic from its metadata cache.
+    TopicUnlisted(BrokerKey, Arc<str>),
+    ShutdownBegan(BrokerKey),
+    // A controlled shutdown ends, and the controller has answered at least one of its requests.
+    ShutdownAnswered(BrokerKey),
+
     // -- transactions
+    ProducerIdGenerated { by: BrokerKey, id: i64 },
+    TransactionStored(Box<StoredTransaction>),
+    // A coordinator begins to abort a transaction in this producer epoch, without being asked.
+    ProducerFenced { by: BrokerKey, id: Arc<str>, epoch: i16, has_timed_out: bool },
+    // A leader appends for a producer, although its log has a marker of a later epoch.
+    AppendedThoughFenced { at: ReplicaKey, producer: ProducerIdAndEpoch, marker: Offset },
     // A marker of the transaction with this index was appended, or its producer was told the end.
     TransactionEnded(usize),
     // A coordinator has stored or loaded another producer than the one that was stored last.
@@ -92,6 +122,8 @@ pub enum StateChange {
     ControllerActed { by: usize, event: Box<ControllerEvent> },
     // Any record of the metadata log but a NoOp.
     RecordCommitted(Offset, Box<MetadataRecord>),
+    // A node builds on its image of the records below `end`.
+    ImageUsed { node: NodeId, end: Offset, checksum: u32 },
 
     // -- in ZooKeeper or the metadata log
     // The leader was not electable before this change, and unclean elections are not allowed.
@@ -107,6 +139,19 @@ pub enum StateChange {
 
 pub type PartitionOffsets = Arc<[(TopicPartition, Offset)]>;
 pub type ZkState = Arc<TopicPartitionState>;
+
+/// The state of a transactional id that a coordinator has committed or loaded.
+#[derive(Clone, Debug)]
+pub struct StoredTransaction {
+    pub by: BrokerKey,
+    pub id: Arc<str>,
+    pub producer: ProducerIdAndEpoch,
+    pub state: TransactionState,
+    pub partitions: Vec<PartitionKey>,
+    pub timeout: Duration,
+    pub coordinator_epoch: LeaderEpoch,
+    pub is_loaded: bool,
+}
 
 /// A producer's batch with the number that the client assigned to it, and its position in the log.
 #[derive(Clone, Copy, Debug)]

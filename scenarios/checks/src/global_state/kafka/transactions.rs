@@ -28,6 +28,8 @@ pub struct ObservedTransactions {
     batches: BTreeMap<BatchKey, Option<i64>>,
     /// By producer id.
     markers: BTreeMap<(i64, BatchKey), TransactionResult>,
+    /// By producer id: the highest epoch of any marker, and the last marker with it.
+    fences: SortedMap<(i64, PartitionKey), (i16, BatchKey)>,
     /// Acknowledged batches that wait for a marker, with the indices of their transactions.
     unmarked: SortedMap<(i64, PartitionKey), Vec<(BatchKey, usize)>>,
     /// The input whose output is acknowledged and, with transactions, committed.
@@ -105,6 +107,28 @@ impl ObservedTransactions {
         }
     }
 
+    /// The lowest offset from `from` on at which any leader has appended a marker of a producer.
+    pub fn next_marker(
+        &self,
+        producer: i64,
+        partition: PartitionKey,
+        from: Offset,
+    ) -> Option<Offset> {
+        let key = |offset| (producer, (partition, offset, 0));
+        self.markers.range(key(from)..key(Offset(i64::MAX))).next().map(|((_, at), _)| at.1)
+    }
+
+    /// The offset of a marker in this log that has a later epoch than the producer.
+    pub(super) fn fencing_marker(
+        &self,
+        producer: ProducerIdAndEpoch,
+        partition: PartitionKey,
+        log: &Batches,
+    ) -> Option<Offset> {
+        let (epoch, (_, base, crc)) = *self.fences.get(&(producer.id, partition))?;
+        (epoch > producer.epoch && log.containing(base)?.crc == crc).then_some(base)
+    }
+
     /// The number of records for which a pipeline has written output although there was some.
     pub fn reprocessed(&self, client: ClientKey) -> u64 {
         self.producers.get(&client).map_or(0, |producer| producer.reprocessed)
@@ -114,7 +138,7 @@ impl ObservedTransactions {
     pub(super) fn appended(
         &mut self,
         batch: BatchKey,
-        producer: i64,
+        ProducerIdAndEpoch { id: producer, epoch }: ProducerIdAndEpoch,
         marker: Option<TransactionResult>,
         partition: &ObservedPartition,
     ) -> Vec<usize> {
@@ -122,6 +146,8 @@ impl ObservedTransactions {
         let Some(result) = marker else { return Vec::new() };
         self.markers.insert((producer, batch), result);
         let (key, mut ended) = ((producer, batch.0), Vec::new());
+        let fence = self.fences.entry(key).or_insert((epoch, batch));
+        *fence = (epoch, batch).max(*fence);
         for (batch, index) in self.unmarked.remove(&key).unwrap_or_default() {
             match self.outcome(batch, partition) {
                 BatchOutcome::Committed => {

@@ -20,7 +20,20 @@ pub struct ObservedTopic {
     pub config_changed_at: Option<Instant>,
     /// On KRaft, where its last change is in the metadata log.
     pub config_offset: Option<Offset>,
+    /// Whether brokers are told of this config: by the metadata log, or in `/config/changes`.
+    pub is_config_announced: bool,
     pub deletions: u32,
+}
+
+impl ObservedTopic {
+    /// The replicas of a partition, without those that a reassignment is removing.
+    pub fn target_replicas(&self, partition: i32) -> Vec<BrokerId> {
+        let mut replicas = self.assignment.get(&partition).cloned().unwrap_or_default();
+        if let Some(ongoing) = self.reassignments.get(&partition) {
+            replicas.retain(|id| !ongoing.removing.contains(id));
+        }
+        replicas
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +44,7 @@ pub(super) enum KafkaZnode<'a> {
     Topic(&'a str),
     PartitionState(&'a str, i32),
     Config(&'a str),
+    ConfigChange,
     Deletion(&'a str),
 }
 
@@ -46,6 +60,7 @@ impl<'a> KafkaZnode<'a> {
                 Self::PartitionState(topic, number.parse().ok()?)
             }
             ["config", "topics", topic] => Self::Config(topic),
+            ["config", "changes", _] => Self::ConfigChange,
             ["admin", "delete_topics", topic] => Self::Deletion(topic),
             _ => return None,
         })
