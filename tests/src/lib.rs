@@ -73,12 +73,17 @@ pub fn run_scenario(path: &Path, seed: u64) -> Run {
 
 /// The same for the text of such a file.
 pub fn run_source(source: &str, name: &str, seed: u64) -> Run {
+    run_observed(source, name, seed, &mut RunObserver::default())
+}
+
+/// The same with an observer.
+pub fn run_observed(source: &str, name: &str, seed: u64, observer: &mut RunObserver<'_>) -> Run {
     let scenario = scenario::parse(source, name).unwrap_or_else(|problems| {
         panic!("{name} does not parse:\n{}", scenario::render(&problems, false))
     });
     let cluster = scenario.build_cluster(None).expect("it defines its own cluster");
     let plan = plan::make_plan(&scenario, &cluster, scenario.seed.unwrap_or(seed));
-    runner::run(&plan, &cluster, &mut RunObserver::default())
+    runner::run(&plan, &cluster, observer)
 }
 
 /// The violations of a run, for assertion messages.

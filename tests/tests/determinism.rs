@@ -6,8 +6,9 @@ use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
+use rehearsal::runner::RunObserver;
 use reports::run::Verdict;
-use tests::{is_thorough, library_sample, problems, run_scenario, scenarios, stem};
+use tests::{is_thorough, library_sample, problems, run_observed, run_scenario, scenarios, stem};
 
 /// Scenarios that are longer than this, in simulated seconds, only run with one seed.
 const LONG: f64 = 300.0;
@@ -26,6 +27,18 @@ fn the_same_seed_gives_the_same_run_in_every_thread() {
     if is_thorough() {
         insta::assert_snapshot!("fingerprints_of_more_seeds", first);
     }
+}
+
+#[test]
+fn a_trace_and_a_web_page_change_nothing_that_the_checks_find() {
+    let source = include_str!("../../scenarios/failing/lv-04-reply-to-an-isr-update-lost.toml");
+    let mut trace = Vec::new();
+    let observer =
+        RunObserver { trace: Some(&mut trace), records_story: true, ..RunObserver::default() };
+    let [plain, traced] = [RunObserver::default(), observer]
+        .map(|mut observer| run_observed(source, "traced", 1, &mut observer));
+    assert_eq!(plain.verdict, Verdict::Fail);
+    assert_eq!((problems(&plain), plain.fingerprint), (problems(&traced), traced.fingerprint));
 }
 
 #[test]

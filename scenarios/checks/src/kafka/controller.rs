@@ -332,7 +332,11 @@ impl Check for ReassignmentOrder {
             let partition = cx.state.kafka.partition(*key);
             let Some(state) = &partition.state else { return false };
             adding.retain(|id| !state.isr.contains(id));
-            let Some(new) = adding.first() else { return false };
+            // It may not be stored yet, or be replaced by one that is complete at once.
+            let Some(new) = adding.iter().find(|id| partition.assigned_replicas.contains(id))
+            else {
+                return !adding.is_empty();
+            };
             let removed = removing.iter().find(|id| !partition.assigned_replicas.contains(id));
             cx.fail(removed.map(|old| {
                 format!("{} leaves broker {old} before broker {new} is in sync", partition.name)

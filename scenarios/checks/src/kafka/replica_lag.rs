@@ -121,9 +121,10 @@ impl Check for ReplicaLag {
             let committed = std::mem::replace(&mut progress.high_watermark, leader.high_watermark);
             let mut isr = leader.isr_keys.iter().filter_map(|member| partition.replica(*member));
             // The high watermark of a new leader may be behind all members.
-            let lags = |member: &ObservedReplica| {
-                member.log.end() <= committed
-                    || member.log.end() < progress.log_end && member.lost_range.is_none()
+            let lags = |member: &ObservedReplica| match member.lost_range {
+                None => member.log.end() <= committed || member.log.end() < progress.log_end,
+                // The leader remembers what it had, and sees it lag only behind a new record.
+                Some(_) => member.log.end() <= committed && progress.last_append_at.is_some(),
             };
             if committed != leader.high_watermark || committed >= leader.log.end() || !isr.any(lags)
             {

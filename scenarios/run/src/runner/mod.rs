@@ -234,7 +234,8 @@ impl<'w> Runner<'w> {
         if let Some(trace) = &mut self.trace {
             let step = step.clone();
             trace.step(world.name_of(node), &step).expect("writing to memory cannot fail");
-        } else if is_quiet {
+        }
+        if is_quiet {
             // Most steps have no events. Only time limits need to be checked then.
             self.deployment.global_state.now = at;
             if exited {

@@ -118,14 +118,18 @@ impl RecoveryStatus {
         let is_back = |node: &String| nodes.contains(node);
         if view.plan.is_kraft {
             let Deployment { global_state, world, .. } = view.deployment;
-            if let Some(why) = view.why_no_controller() {
-                let takes_part = |node| nodes.contains(world.name_of(node));
-                if let Some(obstacle) = global_state.raft.election_obstacle(&takes_part) {
-                    status.excused.push(format!("no active controller: {obstacle}"));
-                    return status;
-                }
-                status.broken.push(format!("no active controller: {why}"));
+            let why = view.why_no_controller();
+            // An only voter that is lost goes on leading, and fences all brokers.
+            let leads_nobody = view.controller().is_some_and(|one| !is_back(&one))
+                && !view.plan.brokers.iter().any(|one| view.is_registered(one));
+            let takes_part = |node| nodes.contains(world.name_of(node));
+            if (why.is_some() || leads_nobody)
+                && let Some(obstacle) = global_state.raft.election_obstacle(&takes_part)
+            {
+                status.excused.push(format!("no active controller: {obstacle}"));
+                return status;
             }
+            status.broken.extend(why.map(|why| format!("no active controller: {why}")));
         } else if view.leader().is_none() && view.plan.servers.len() > 1 {
             let back = view.plan.servers.iter().filter(|server| is_back(server)).count();
             if 2 * back <= view.plan.servers.len() {

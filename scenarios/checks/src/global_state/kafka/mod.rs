@@ -965,7 +965,8 @@ impl KafkaState {
         let previous = self.clients[usize::from(client.0)].last_acked(partition);
         let known = self.partition(partition);
         let is_in_order = previous.is_none_or(|(earlier, at, crc)| {
-            (number > earlier) == (base > at) || known.deletions > 0 || known.was_lost(at, crc)
+            let is_gone = at < known.deleted_before || known.was_lost(at, crc);
+            (number > earlier) == (base > at) || known.deletions > 0 || is_gone
         });
         if copies > 1 || !is_in_order {
             self.changes.push(StateChange::NotOnceInOrder { batch, copies });
