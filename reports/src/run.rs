@@ -66,7 +66,7 @@ pub struct Run {
 /// A check or an expectation that failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Violation {
-    /// The check's id (`ZB-1`, `outage`, `expect`).
+    /// The check's id (`committed-write-lost`, `outage`, `expect`).
     pub check: String,
     /// The rule that was broken, in one sentence.
     #[serde(rename = "rule")]

@@ -101,7 +101,7 @@ fn failed() -> Run {
     let mut run = passed();
     (run.verdict, run.seed) = (Verdict::Fail, 8);
     run.violations = vec![Violation {
-        check: "ZB-5".to_owned(),
+        check: "zookeeper-epoch-order".to_owned(),
         property: "A server never goes back to an older epoch.".to_owned(),
         at: 20_000_100,
         message: "zk-3 had accepted epoch 2 and now has 1".to_owned(),
@@ -125,7 +125,7 @@ fn undecided() -> Run {
 fn the_answer_fits_on_one_screen() {
     assert_snapshot!(text::answer(&failed(), &Style { colour: false, width: 80 }), @"
     FAIL  lose-the-leader  seed 8
-    1 failure in 123,456 events: ZB-5.
+    1 failure in 123,456 events: zookeeper-epoch-order.
 
     Clients were interrupted
       operation     from       to         length     because of   expected
@@ -140,7 +140,7 @@ fn the_answer_fits_on_one_screen() {
       - orders: lost 84 acknowledged records, as acks=1 allows
 
     What failed
-      ZB-5 at 20.000 s
+      zookeeper-epoch-order at 20.000 s
         rule      A server never goes back to an older epoch.
         observed  zk-3 had accepted epoch 2 and now has 1
 
@@ -220,7 +220,7 @@ fn one_line_has_the_first_reason() {
         [passed(), failed(), undecided()].map(|run| text::one_line(&run, &Style::default()));
     assert_snapshot!(lines.join("\n"), @"
     PASS  lose-the-leader  seed 7  00a1b2c3d4e5f607
-    FAIL  lose-the-leader  seed 8  00a1b2c3d4e5f607  ZB-5 at 20.000 s: zk-3 had accepted epoch 2 and now has 1
+    FAIL  lose-the-leader  seed 8  00a1b2c3d4e5f607  zookeeper-epoch-order at 20.000 s: zk-3 had accepted epoch 2 and now has 1
     INCONCLUSIVE  lose-the-leader  seed 9  00a1b2c3d4e5f607  step `down` never fired
     ");
 }
@@ -229,7 +229,7 @@ fn one_line_has_the_first_reason() {
 fn json_has_times_in_seconds() {
     let run: serde_json::Value = serde_json::from_str(&failed().to_json()).expect("it is JSON");
     assert_eq!(run["verdict"], "fail");
-    assert_eq!(run["violations"][0]["check"], "ZB-5");
+    assert_eq!(run["violations"][0]["check"], "zookeeper-epoch-order");
     assert_eq!(
         run["outages"][0],
         json!({ "operation": "write(w1)", "from": 19.99025, "to": 24.512345, "expected": null })
@@ -254,7 +254,7 @@ fn many_runs_are_summed_up_with_failures_first() {
     FAIL  3 runs: 1 failed, 1 could not be judged, 1 passed; 1 mark never reached
 
     FAIL  lose-the-leader  seed 8
-      ZB-5 at 20.000 s: zk-3 had accepted epoch 2 and now has 1
+      zookeeper-epoch-order at 20.000 s: zk-3 had accepted epoch 2 and now has 1
       rehearsal run lose-the-leader --seed 8
 
     INCONCLUSIVE  lose-the-leader  seed 9
@@ -263,7 +263,7 @@ fn many_runs_are_summed_up_with_failures_first() {
 
       scenario          runs   pass   fail   inconclusive   first seed   checks
      ───────────────────────────────────────────────────────────────────────────
-      lose-the-leader   3      1      1      1              8            ZB-5
+      lose-the-leader   3      1      1      1              8            zookeeper-epoch-order
 
     Clients were interrupted
       scenario          operation     runs     shortest   median     longest      expected
@@ -286,7 +286,9 @@ fn runs_that_fail_the_same_checks_are_one_kind_of_failure() {
         let mut run = if seed % 2 == 0 { failed() } else { passed() };
         run.seed = seed;
         if seed == 20 {
-            run.violations.iter_mut().for_each(|violation| violation.check = "ZB-1".to_owned());
+            run.violations
+                .iter_mut()
+                .for_each(|violation| violation.check = "committed-write-lost".to_owned());
         }
         tally.add(&run, &[]);
     }
@@ -300,7 +302,7 @@ fn runs_that_fail_the_same_checks_are_one_kind_of_failure() {
     ");
     assert_snapshot!(
         tally.lines(&style).join("\n"),
-        @"FAIL  lose-the-leader  seeds 1..30  15 failed, 15 passed  first seed 2: ZB-5"
+        @"FAIL  lose-the-leader  seeds 1..30  15 failed, 15 passed  first seed 2: zookeeper-epoch-order"
     );
     assert_eq!(tally.reproduce_commands(), ["rehearsal run lose-the-leader --seed 8"]);
 }

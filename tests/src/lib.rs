@@ -49,18 +49,9 @@ pub fn stem(path: &Path) -> &str {
     path.file_stem().and_then(|stem| stem.to_str()).expect("scenario files have plain names")
 }
 
-/// The check that a scenario is named after: `ZB-1` for `zb-01-leader-without-committed-writes`,
-/// `KR-4w` for `kr-04w-…`, `KR-3'` for `kr-03x-…` (file names have no apostrophes), `outage` for
-/// `outage-…`.
-pub fn check_named(stem: &str) -> String {
-    let mut parts = stem.split('-');
-    let (family, rest) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-    let number = rest.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-    let variant = rest[number.len()..].replace('x', "'");
-    match number.parse::<u32>() {
-        Ok(number) => format!("{}-{number}{variant}", family.to_uppercase()),
-        Err(_) => family.to_owned(),
-    }
+/// The check that a scenario in `scenarios/failing` is named after: what stands before `--`.
+pub fn check_named(stem: &str) -> &str {
+    stem.split_once("--").expect("failing scenarios are named CHECK--STORY").0
 }
 
 /// Runs a scenario file that contains its own cluster.
@@ -84,6 +75,17 @@ pub fn run_observed(source: &str, name: &str, seed: u64, observer: &mut RunObser
     let cluster = scenario.build_cluster(None).expect("it defines its own cluster");
     let plan = plan::make_plan(&scenario, &cluster, scenario.seed.unwrap_or(seed));
     runner::run(&plan, &cluster, observer)
+}
+
+/// Asserts that a generated file of the workspace has this text. With `INSTA_UPDATE=always`, as for
+/// snapshots, it is written instead.
+pub fn assert_generated(path: &str, text: &str) {
+    let file = root().join(path);
+    if std::env::var("INSTA_UPDATE").is_ok_and(|update| update == "always") {
+        fs::write(&file, text).expect("the workspace can be written");
+    }
+    let committed = fs::read_to_string(&file).unwrap_or_default();
+    assert!(committed == text, "{path} is outdated: run this test with INSTA_UPDATE=always");
 }
 
 /// The violations of a run, for assertion messages.

@@ -31,7 +31,9 @@ fn the_same_seed_gives_the_same_run_in_every_thread() {
 
 #[test]
 fn a_trace_and_a_web_page_change_nothing_that_the_checks_find() {
-    let source = include_str!("../../scenarios/failing/lv-04-reply-to-an-isr-update-lost.toml");
+    let source = include_str!(
+        "../../scenarios/failing/isr-follows-replicas--reply-to-an-isr-update-lost.toml"
+    );
     let mut trace = Vec::new();
     let observer =
         RunObserver { trace: Some(&mut trace), records_story: true, ..RunObserver::default() };

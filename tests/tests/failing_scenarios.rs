@@ -6,6 +6,7 @@
 
 use rehearsal::Scenario;
 use rehearsal::chaos::ChaosSource;
+use rehearsal::check_list;
 use reports::run::Verdict;
 use tests::{check_named, problems, root, run_scenario, scenarios, stem};
 
@@ -37,8 +38,9 @@ fn random_faults_leave_out_members_that_the_timeline_would_add() {
 
 #[test]
 fn every_check_has_a_failing_scenario() {
-    let failing: Vec<_> = scenarios("failing").iter().map(|path| check_named(stem(path))).collect();
-    let checks = checks::all_checks().into_iter().map(|check| check.id);
-    let missing: Vec<_> = checks.filter(|id| !failing.iter().any(|one| one == id)).collect();
+    let failing = scenarios("failing");
+    let checks = check_list::invariants().map(|check| check.name);
+    let has_scenario = |name: &str| failing.iter().any(|path| check_named(stem(path)) == name);
+    let missing: Vec<_> = checks.filter(|name| !has_scenario(name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }

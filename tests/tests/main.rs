@@ -1,6 +1,7 @@
 //! Tests of the whole workspace. `limits` is a separate binary, because it limits the memory of its
 //! process.
 
+mod check_list;
 mod determinism;
 mod failing_scenarios;
 mod foreign_zookeeper_client;

@@ -601,7 +601,8 @@ impl Consumer {
 
     /// Consumes the batches of one partition in order, up to the first corrupt one. Batches below
     /// the position are skipped. A batch that occurs twice in one response is consumed twice: the
-    /// Java client would hide it, but no broker may send it, and check CR-2 must detect it.
+    /// Java client would hide it, but no broker may send it, and check `consumer-order` must detect
+    /// it.
     fn handle_records(
         &mut self,
         node: BrokerId,

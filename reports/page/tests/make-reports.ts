@@ -11,7 +11,7 @@ const folder = resolve(import.meta.dirname, "../node_modules/.cache/reports");
 /** The scenarios, with the exit codes that they end with. */
 const REPORTS = {
   passing: ["lose-the-leader-broker", 0],
-  failing: ["scenarios/failing/kr-01-acknowledged-before-replicated.toml", 1],
+  failing: ["scenarios/failing/committed-record-lost--acknowledged-before-replicated.toml", 1],
 } as const;
 
 export function address(report: keyof typeof REPORTS): string {

@@ -9,14 +9,85 @@ use sim::world::NodeId;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
 use zookeeper::id::{SessionId, Zxid};
 
-use crate::global_state::kafka::StateChange;
-use crate::global_state::raft::RaftReplica;
-use crate::global_state::{
-    CommittedState, GlobalState, ObservedZkClient, ObservedZkServer, WorldQuery,
-};
+use crate::history::kafka::StateChange;
+use crate::history::raft::RaftReplica;
+use crate::history::{CommittedState, History, ObservedZkClient, ObservedZkServer, WorldQuery};
 use crate::stability::{StabilityTracker, UnsettledPartitions};
 
-/// An invariant together with the state it needs. Each method is called after the global state was
+/// What reports and documents say about a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CheckDescription {
+    /// `committed-record-lost`
+    pub name: &'static str,
+    /// The rule in one sentence.
+    pub rule: &'static str,
+    /// Why it matters, how to break it, and its limits. Paragraphs end with an empty line.
+    pub explanation: &'static str,
+}
+
+impl CheckDescription {
+    /// The paragraphs of the explanation, each as one line.
+    pub fn paragraphs(&self) -> impl Iterator<Item = String> {
+        let as_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+        self.explanation.split("\n\n").map(as_line)
+    }
+}
+
+/// A check as `declare_check!` declares it.
+pub struct CheckDefinition {
+    pub description: CheckDescription,
+    pub(crate) subscription: Subscription,
+    pub(crate) new: fn() -> Box<dyn Check>,
+}
+
+/// The events for which a check is called. All checks get ticks and the end of the run.
+pub(crate) enum Subscription {
+    /// Events of ZooKeeper servers.
+    Servers,
+    /// Events of ZooKeeper clients, and replies to them.
+    Clients,
+    /// Events of ZooKeeper servers and clients, and replies to clients.
+    ZooKeeper,
+    /// Events of replicas of the metadata log.
+    Raft,
+    /// Changes for which the function returns `true`. It must only depend on their variant, and on
+    /// whether a leader or a follower has made them.
+    Kafka(fn(&StateChange) -> bool),
+    /// No events.
+    Ticks,
+}
+
+/// Declares a type as a check, with its name, its rule and its [`Subscription`]. The documentation
+/// becomes the explanation that users read.
+macro_rules! declare_check {
+    (
+        $(#[doc = $line:literal])+
+        $check:ident {
+            name: $name:literal,
+            rule: $rule:literal,
+            subscription: $subscription:ident $(($changes:pat $(,)?))?,
+        }
+    ) => {
+        impl $check {
+            $(#[doc = $line])+
+            pub const DEFINITION: $crate::check::CheckDefinition = $crate::check::CheckDefinition {
+                description: $crate::check::CheckDescription {
+                    name: $name,
+                    rule: $rule,
+                    explanation: concat!($($line, "\n"),+),
+                },
+                subscription: $crate::check::Subscription::$subscription $((|change| {
+                    use $crate::history::kafka::StateChange::*;
+                    matches!(change, $changes)
+                }))?,
+                new: || Box::new($check::default()),
+            };
+        }
+    };
+}
+pub(crate) use declare_check;
+
+/// An invariant together with the state it needs. Each method is called after the history was
 /// updated. A check only implements the methods that it needs.
 pub trait Check {
     fn on_server_event(&mut self, _event: ServerEvent<'_>, _cx: &mut CheckContext<'_>) {}
@@ -49,7 +120,7 @@ pub trait RaftCheck {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String>;
 }
 
-impl Check for Box<dyn RaftCheck> {
+impl<T: RaftCheck> Check for T {
     fn on_raft_event(&mut self, event: RaftReplicaEvent<'_>, cx: &mut CheckContext<'_>) {
         let violation = self.violation(event, cx);
         cx.fail(violation.map(|what| format!("node {} {what}", event.replica.id)));
@@ -66,7 +137,7 @@ pub struct RaftReplicaEvent<'a> {
 
 /// What a check can read, and where it reports violations.
 pub struct CheckContext<'a> {
-    pub state: &'a GlobalState,
+    pub state: &'a History,
     pub world: &'a dyn WorldQuery,
     pub stability: &'a StabilityTracker,
     pub unsettled: &'a UnsettledPartitions,
@@ -113,7 +184,7 @@ pub struct ClientReply<'a> {
 
 impl<'a> ClientReply<'a> {
     /// `None` for events that are not replies, including operations that were lost.
-    pub fn from_event(event: ClientEvent<'a>, state: &'a GlobalState) -> Option<Self> {
+    pub fn from_event(event: ClientEvent<'a>, state: &'a History) -> Option<Self> {
         let ClientCnxnEvent::Completed { op_id, zxid, outcome } = event.kind else { return None };
         if matches!(outcome, OperationOutcome::ConnectionLoss | OperationOutcome::SessionExpired) {
             return None;

@@ -1,5 +1,5 @@
-//! The global state of a run ([`global_state`]), and the invariants that are checked after every
-//! step. [`all_checks`] lists them with their ids.
+//! The history of a run ([`history`]), and the invariants that are checked after every
+//! step. [`ALL_CHECKS`] lists them.
 //!
 //! The documentation of each check contains the rule, its reason, and the simplest way to break it.
 //! `scenarios/failing` contains a scenario for each check in which it fails.
@@ -7,16 +7,18 @@
 mod check;
 mod check_set;
 mod event_rules;
-pub mod global_state;
+pub mod history;
 mod kafka;
 mod liveness;
 mod node_event;
 mod raft;
+mod registry;
 mod stability;
 #[cfg(test)]
 mod tests;
 mod zk;
 
-pub use check::PermissibleLoss;
-pub use check_set::{CheckFailure, CheckSet, all_checks};
+pub use check::{CheckDefinition, CheckDescription, PermissibleLoss};
+pub use check_set::{CheckFailure, CheckSet};
 pub use node_event::NodeEvent;
+pub use registry::ALL_CHECKS;

@@ -6,23 +6,31 @@ use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use sim::world::NodeId;
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::kafka::{
     BrokerKey, ObservedPartition, ObservedReplica, PendingBatch, ReplicaRole,
 };
-use crate::global_state::{GlobalState, ObservedServerState, ObservedZkServer, WorldQuery};
+use crate::history::{History, ObservedServerState, ObservedZkServer, WorldQuery};
 use crate::stability::ConditionTimers;
 
-/// LV-0: if a quorum of servers is up, healthy and connected without interruption, there is a
-/// leader that serves clients.
-///
-/// To break it: let every server keep voting for itself.
-///
-/// The limit is based on the largest settings in the ensemble: `(syncLimit + 1) · tickTime` to
-/// detect a silent leader, one failed attempt of `2 · initLimit · tickTime` (waiting for a quorum,
-/// then for synchronisation), 60 s until isolated servers repeat their votes, and 10 s to vote and
-/// to read disks. "Healthy" means that disks respond within a second and links within half a
-/// second. Slower ones may prevent an election forever.
+declare_check! {
+    /// If a quorum of servers is up, healthy and connected without interruption, there is a
+    /// leader that serves clients.
+    ///
+    /// To break it: let every server keep voting for itself.
+    ///
+    /// The limit is based on the largest settings in the ensemble: `(syncLimit + 1) · tickTime` to
+    /// detect a silent leader, one failed attempt of `2 · initLimit · tickTime` (waiting for a
+    /// quorum, then for synchronisation), 60 s until isolated servers repeat their votes, and 10 s
+    /// to vote and to read disks. "Healthy" means that disks respond within a second and links
+    /// within half a second. Slower ones may prevent an election forever.
+    EnsembleLeader {
+        name: "zookeeper-elects-leader",
+        rule: "A connected quorum of ZooKeeper servers elects a leader in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct EnsembleLeader {
     ensembles: Vec<LeaderlessEnsemble>,
@@ -69,7 +77,7 @@ impl Check for EnsembleLeader {
 /// Healthy and connected members that form a quorum; empty if there are not enough.
 fn healthy_quorum(
     ensemble: usize,
-    state: &GlobalState,
+    state: &History,
     world: &dyn WorldQuery,
 ) -> SortedSet<(NodeId, u64)> {
     type Member<'a> = (NodeId, &'a ObservedZkServer);
@@ -100,7 +108,7 @@ fn healthy_quorum(
     largest.iter().map(|(node, member)| (*node, member.incarnation)).collect()
 }
 
-fn max_election_time(ensemble: usize, state: &GlobalState) -> Duration {
+fn max_election_time(ensemble: usize, state: &History) -> Duration {
     let configs = state.members(ensemble).map(|(_, server)| &server.ensemble_config);
     let slowest = configs
         .map(|one| one.tick_time.saturating_mul(one.sync_limit + 1 + 2 * one.init_limit))
@@ -108,16 +116,24 @@ fn max_election_time(ensemble: usize, state: &GlobalState) -> Duration {
     slowest.unwrap_or_default() + MAX_NOTIFICATION_INTERVAL + VOTING_TIME
 }
 
-/// LV-1: a partition with a live in-sync or eligible replica has a leader, as long as ZooKeeper or
-/// the quorum of controllers serves.
-///
-/// To break it: let the election of one partition block all others.
-///
-/// Not checked while the controller or the elected broker is running but disconnected from some of
-/// the others.
-///
-/// The limit: the session timeout of the lost broker, two ticks of ZooKeeper, one request timeout
-/// between brokers (the first request may use a dead connection), and 5 s.
+declare_check! {
+    /// A partition with a live in-sync or eligible replica has a leader, as long as ZooKeeper or
+    /// the quorum of controllers serves.
+    ///
+    /// To break it: let the election of one partition block all others.
+    ///
+    /// Not checked while the controller or the elected broker is running but disconnected from some
+    /// of the others.
+    ///
+    /// The limit: the session timeout of the lost broker, two ticks of ZooKeeper, one request
+    /// timeout between brokers (the first request may use a dead connection), and 5 s.
+    PartitionLeader {
+        name: "partition-gets-leader",
+        rule: "A partition with a living in-sync replica gets a leader in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct PartitionLeader {
     overdue: ConditionTimers,
@@ -201,14 +217,22 @@ fn pending_batches(cx: &CheckContext<'_>) -> impl Iterator<Item = (usize, NodeId
     })
 }
 
-/// LV-2: a batch that was sent is acknowledged or finally rejected if all replicas of its partition
-/// are healthy.
-///
-/// To break it: lose a response, or forget to refresh the metadata.
-///
-/// The limit: the time of a failover, one request timeout between brokers, one of the producer, and
-/// 10 s. It starts when the batch was first sent or when the producer could reach all replicas,
-/// whichever is later.
+declare_check! {
+    /// A batch that was sent is acknowledged or finally rejected if all replicas of its partition
+    /// are healthy.
+    ///
+    /// To break it: lose a response, or forget to refresh the metadata.
+    ///
+    /// The limit: the time of a failover, one request timeout between brokers, one of the producer,
+    /// and 10 s. It starts when the batch was first sent or when the producer could reach all
+    /// replicas, whichever is later.
+    BatchCompletion {
+        name: "batch-gets-answer",
+        rule: "Producers get an answer for every batch in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct BatchCompletion {
     overdue: ConditionTimers,
@@ -255,15 +279,23 @@ impl Check for BatchCompletion {
     }
 }
 
-/// LV-3: a broker is registered, and leads or follows all partitions assigned to it, in their
-/// latest epochs.
-///
-/// A broker that runs without being registered, or in an old epoch, seems healthy but does not
-/// replicate (KAFKA-7165, KAFKA-9839). To break it: let it drop requests that arrive before it
-/// knows its own registration.
-///
-/// The limit: the failover of its previous incarnation, one request timeout between brokers, and
-/// 10 s to load logs.
+declare_check! {
+    /// A broker is registered, and leads or follows all partitions assigned to it, in their
+    /// latest epochs.
+    ///
+    /// A broker that runs without being registered, or in an old epoch, seems healthy but does not
+    /// replicate (KAFKA-7165, KAFKA-9839). To break it: let it drop requests that arrive before it
+    /// knows its own registration.
+    ///
+    /// The limit: the failover of its previous incarnation, one request timeout between brokers,
+    /// and 10 s to load logs.
+    BrokerRejoin {
+        name: "broker-rejoins",
+        rule: "A restarted broker registers and takes part again in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct BrokerRejoin {
     overdue: ConditionTimers,
@@ -316,15 +348,23 @@ impl Check for BrokerRejoin {
     }
 }
 
-/// LV-4: a follower copies the records that it lacks, and is added to the ISR when it has all that
-/// are committed; a dead one is removed.
-///
-/// A partition whose ISR does not expand again is one failure away from an outage (KAFKA-1382,
-/// KAFKA-2729). With a dead member in the ISR no acks=all request succeeds. To break it: keep using
-/// an outdated version of the partition state in ZooKeeper.
-///
-/// The limits: one request timeout between brokers, two fetches and 10 s to be added; the session
-/// timeout, two ticks, one request timeout between brokers and 5 s to be removed.
+declare_check! {
+    /// A follower copies the records that it lacks, and is added to the ISR when it has all that
+    /// are committed; a dead one is removed.
+    ///
+    /// A partition whose ISR does not expand again is one failure away from an outage (KAFKA-1382,
+    /// KAFKA-2729). With a dead member in the ISR no acks=all request succeeds. To break it: keep
+    /// using an outdated version of the partition state in ZooKeeper.
+    ///
+    /// The limits: one request timeout between brokers, two fetches and 10 s to be added; the
+    /// session timeout, two ticks, one request timeout between brokers and 5 s to be removed.
+    IsrMembership {
+        name: "isr-follows-replicas",
+        rule: "Followers join the ISR when they have caught up, and leave it when dead.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct IsrMembership {
     overdue: ConditionTimers,
@@ -391,14 +431,22 @@ impl Check for IsrMembership {
     }
 }
 
-/// LV-5: a produce request is answered promptly if the leader and its ISR are healthy and the ISR
-/// is large enough.
-///
-/// Up to 2.6 an ISR change that waits for ZooKeeper blocks produce requests, so ZooKeeper must be
-/// serving. To break it: lose a request in purgatory.
-///
-/// The limit: the maximum wait of a follower's fetch, and 5 s. It starts when the request was sent
-/// or when all conditions were met, whichever is later.
+declare_check! {
+    /// A produce request is answered promptly if the leader and its ISR are healthy and the ISR
+    /// is large enough.
+    ///
+    /// Up to 2.6 an ISR change that waits for ZooKeeper blocks produce requests, so ZooKeeper must
+    /// be serving. To break it: lose a request in purgatory.
+    ///
+    /// The limit: the maximum wait of a follower's fetch, and 5 s. It starts when the request was
+    /// sent or when all conditions were met, whichever is later.
+    ProduceResponse {
+        name: "leader-answers-producer",
+        rule: "A leader with enough in-sync replicas answers producers at once.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct ProduceResponse {
     overdue: ConditionTimers,
@@ -443,13 +491,22 @@ impl Check for ProduceResponse {
     }
 }
 
-/// LV-7: preferred replicas that are in sync become leaders again if more than a tenth of a
-/// broker's partitions have another leader.
-///
-/// Otherwise the last broker of a rolling restart leads no partitions, and the first one too many.
-/// To break it: disable the rebalance although the configuration enables it.
-///
-/// The limit: one interval of the controller's imbalance check without a reassignment, and 15 s.
+declare_check! {
+    /// Preferred replicas that are in sync become leaders again if more than a tenth of a
+    /// broker's partitions have another leader.
+    ///
+    /// Otherwise the last broker of a rolling restart leads no partitions, and the first one too
+    /// many. To break it: disable the rebalance although the configuration enables it.
+    ///
+    /// The limit: one interval of the controller's imbalance check without a reassignment, and 15
+    /// s.
+    PreferredLeader {
+        name: "preferred-leader-returns",
+        rule: "Preferred replicas become leaders again in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct PreferredLeader {
     controller_epoch: ControllerEpoch,
@@ -496,13 +553,21 @@ impl Check for PreferredLeader {
     }
 }
 
-/// LV-8: a ZooKeeper leader that cannot reach a quorum gives up its role, and so does a follower
-/// that cannot hear its leader (`syncLimit`).
-///
-/// Their clients would read old data for ever. To break it: never count the followers.
-///
-/// The limit: `initLimit` and `syncLimit`, because a follower that is being synchronised counts for
-/// both, two ticks, and half of it again for clocks that run slowly.
+declare_check! {
+    /// A ZooKeeper leader that cannot reach a quorum gives up its role, and so does a follower
+    /// that cannot hear its leader (`syncLimit`).
+    ///
+    /// Their clients would read old data for ever. To break it: never count the followers.
+    ///
+    /// The limit: `initLimit` and `syncLimit`, because a follower that is being synchronised counts
+    /// for both, two ticks, and half of it again for clocks that run slowly.
+    IsolatedServer {
+        name: "isolated-zookeeper-steps-down",
+        rule: "A ZooKeeper server without a quorum gives up its role in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct IsolatedServer {
     overdue: ConditionTimers,

@@ -4,8 +4,8 @@
 use machine::{Duration, Instant, SortedMap};
 use sim::world::NodeId;
 
-use crate::global_state::kafka::{BrokerKey, KafkaState, ObservedPartition, ObservedReplica};
-use crate::global_state::{GlobalState, WorldQuery};
+use crate::history::kafka::{BrokerKey, KafkaState, ObservedPartition, ObservedReplica};
+use crate::history::{History, WorldQuery};
 
 /// Nodes that have been healthy and connected to each other without a restart, and since when.
 ///
@@ -21,7 +21,7 @@ pub struct StabilityTracker {
 }
 
 impl StabilityTracker {
-    pub(crate) fn update(&mut self, state: &GlobalState, world: &dyn WorldQuery) {
+    pub(crate) fn update(&mut self, state: &History, world: &dyn WorldQuery) {
         if state.kafka.brokers.is_empty() {
             return;
         }
@@ -45,17 +45,17 @@ impl StabilityTracker {
     }
 
     /// `None` if the node is not healthy or not connected.
-    pub fn stable_for(&self, node: NodeId, state: &GlobalState) -> Option<Duration> {
+    pub fn stable_for(&self, node: NodeId, state: &History) -> Option<Duration> {
         let (_, since) = self.stable_nodes.range((node, 0)..=(node, u64::MAX)).next()?;
         Some(state.now.duration_since(*since))
     }
 
-    pub fn broker_stable_for(&self, broker: BrokerKey, state: &GlobalState) -> Option<Duration> {
+    pub fn broker_stable_for(&self, broker: BrokerKey, state: &History) -> Option<Duration> {
         self.stable_for(state.kafka.broker(broker).node, state)
     }
 
     /// The time since the last failure of a node.
-    pub fn cluster_stable_for(&self, state: &GlobalState) -> Duration {
+    pub fn cluster_stable_for(&self, state: &History) -> Duration {
         state.now.duration_since(self.stable_since)
     }
 
@@ -64,7 +64,7 @@ impl StabilityTracker {
         &self,
         partition: &'a ObservedPartition,
         limit: Duration,
-        state: &GlobalState,
+        state: &History,
     ) -> Option<(BrokerKey, &'a ObservedReplica)> {
         let leader = partition.confirmed_leader?;
         self.broker_stable_for(leader, state).filter(|stable| *stable > limit)?;
@@ -72,7 +72,7 @@ impl StabilityTracker {
     }
 
     /// Whether the controller has been stable for longer than this.
-    pub fn has_stable_controller(&self, limit: Duration, state: &GlobalState) -> bool {
+    pub fn has_stable_controller(&self, limit: Duration, state: &History) -> bool {
         let stable = state.kafka.controller_node().and_then(|node| self.stable_for(node, state));
         stable.is_some_and(|stable| stable > limit)
     }
@@ -82,7 +82,7 @@ impl StabilityTracker {
 /// connected to all of them and to each other.
 fn healthy_connected_nodes(
     leader: NodeId,
-    state: &GlobalState,
+    state: &History,
     world: &dyn WorldQuery,
 ) -> Vec<(NodeId, u64)> {
     let connected = |a: NodeId, b: NodeId| a == b || world.has_healthy_connection(a, b);

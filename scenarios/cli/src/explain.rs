@@ -1,8 +1,10 @@
-//! `rehearsal explain-code`: explains a diagnostic code, with a wrong and a right example.
+//! `rehearsal explain-code`: explains a check, or a diagnostic code with a wrong and a right
+//! example.
 
 use clap::Args;
 use clap_complete::{CompletionCandidate, engine::ArgValueCandidates};
 use cluster::diagnostic::codes::{self, Rule};
+use rehearsal::check_list::{self, CheckDescription};
 use reports::style::{Paint, Style};
 
 use crate::terminal::{self, Exit};
@@ -13,20 +15,25 @@ Examples:
       why a scenario cannot be used
   rehearsal explain-code Z02
       what a finding about a cluster's files means
+  rehearsal explain-code committed-record-lost
+      what a check demands, and why
   rehearsal explain-code
-      all codes";
+      all codes and checks";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct ExplainArgs {
-    /// Codes of errors, warnings or findings; without one, all are listed
+    /// Names of checks, or codes of errors, warnings or findings; without one, all are listed
     #[arg(value_name = "CODE", add = ArgValueCandidates::new(all_codes))]
     codes: Vec<String>,
 }
 
 fn all_codes() -> Vec<CompletionCandidate> {
     let candidate = |rule: Rule| CompletionCandidate::new(rule.code).help(Some(rule.title.into()));
-    codes::all_rules().map(candidate).collect()
+    let of_check = |check: &CheckDescription| {
+        CompletionCandidate::new(check.name).help(Some(check.rule.into()))
+    };
+    codes::all_rules().map(candidate).chain(check_list::all().map(of_check)).collect()
 }
 
 pub fn explain(args: &ExplainArgs) -> Exit {
@@ -34,6 +41,9 @@ pub fn explain(args: &ExplainArgs) -> Exit {
     if args.codes.is_empty() {
         let line = |rule: Rule| style.wrap_after(&format!("{:7}", rule.code), rule.title);
         terminal::print(&codes::all_rules().map(line).collect::<String>());
+        let line =
+            |check: &CheckDescription| style.wrap_after(&format!("{:34}", check.name), check.rule);
+        terminal::print(&format!("\n{}", check_list::all().map(line).collect::<String>()));
         return Exit::Pass;
     }
     let mut exit = Exit::Pass;
@@ -41,8 +51,14 @@ pub fn explain(args: &ExplainArgs) -> Exit {
     for code in &args.codes {
         match codes::find_rule(code) {
             Some(rule) => texts.push(render_rule(&rule, &style)),
+            None if let Some(check) = check_list::find(code) => {
+                texts.push(render_check(check, &style))
+            }
             None => {
-                let help = terminal::did_you_mean(&codes::similar_codes(code))
+                let mut similar = codes::similar_codes(code);
+                let checks = check_list::all().map(|check| check.name);
+                similar.extend(checks.filter(|name| name.contains(code.as_str())).take(3));
+                let help = terminal::did_you_mean(&similar)
                     .unwrap_or_else(|| "`rehearsal explain-code` lists all codes".to_owned());
                 terminal::print_error(&format!("there is no code `{code}`"), Some(&help));
                 exit = Exit::Unusable;
@@ -51,6 +67,15 @@ pub fn explain(args: &ExplainArgs) -> Exit {
     }
     terminal::print(&texts.join("\n"));
     exit
+}
+
+fn render_check(check: &CheckDescription, style: &Style) -> String {
+    let heading = style.paint(Paint::Bold, &format!("{} (check)", check.name));
+    let mut text = format!("{heading}\n{}", style.wrap_after("", check.rule));
+    for paragraph in check.paragraphs() {
+        text.push_str(&format!("\n{}", style.wrap_after("", &paragraph)));
+    }
+    text
 }
 
 fn render_rule(rule: &Rule, style: &Style) -> String {

@@ -83,7 +83,7 @@ enum Command {
     Accept(accept::AcceptArgs),
     /// Format scenario files
     Fmt(format::FormatArgs),
-    /// Explain the code of an error, a warning or a finding
+    /// Explain a check, or the code of an error, a warning or a finding
     ExplainCode(explain::ExplainArgs),
     /// Print the JSON Schema of scenario files, for editors
     Schema(schema::SchemaArgs),

@@ -62,7 +62,7 @@ enum ClaimedFact {
     Works(String),
     /// This condition of the scenario language is true.
     Condition(String),
-    /// This check has not failed so far: `ZB-1`.
+    /// This check has not failed so far: `committed-write-lost`.
     Check(String),
 }
 
@@ -228,7 +228,7 @@ impl LessonClaim {
             ClaimedFact::Works(operation) if !operations.contains(operation) => {
                 Err(format!("no client does `{operation}`; there are: {}", operations.join(", ")))
             }
-            ClaimedFact::Check(id) if checks::all_checks().iter().all(|check| check.id != id) => {
+            ClaimedFact::Check(id) if crate::check_list::find(id).is_none() => {
                 Err(format!("there is no check `{id}`"))
             }
             _ => Ok(Instant::ZERO + at),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! file ─► scenario::parse ─► scenario ─► plan::make_plan(seed) ─► plan ─► deploy ─► world
-//!      ─► runner ─► events ─► global state ─► checks ─► Run { verdict, fingerprint, timeline, … }
+//!      ─► runner ─► events ─► history ─► checks ─► Run { verdict, fingerprint, timeline, … }
 //! ```
 //!
 //! In tests, start with [`Scenario`].
@@ -12,6 +12,7 @@
 pub mod accept;
 pub mod build;
 pub mod chaos;
+pub mod check_list;
 pub mod deploy;
 pub mod inspect;
 pub mod lesson;

@@ -11,7 +11,8 @@ use scenario::{ScenarioFile, plan};
 
 use crate::build::{Builder, Table, Value};
 use crate::chaos::LOST;
-use crate::runner::{self, RECOVERY_CHECK, RunObserver};
+use crate::check_list::RECOVERY;
+use crate::runner::{self, RunObserver};
 use crate::{ScenarioError, TargetCluster};
 
 /// A reduced scenario.
@@ -128,7 +129,7 @@ impl Shrinker<'_> {
     /// Guarantees are violated long before everything works again.
     fn remove_recovery(&mut self) {
         let mut candidate = self.best.clone();
-        if self.check != RECOVERY_CHECK && candidate.expect.remove("recovers").is_some() {
+        if self.check != RECOVERY.name && candidate.expect.remove("recovers").is_some() {
             self.try_candidate(candidate);
         }
     }
@@ -192,7 +193,7 @@ impl Shrinker<'_> {
                 let to = (from + size).min(candidate.steps.len());
                 // `recovers` does not count on a lost node, so it must stay lost.
                 let revives_node = candidate.steps.drain(from..to).any(|step| loses_node(&step));
-                if revives_node && self.check == RECOVERY_CHECK || !self.try_candidate(candidate) {
+                if revives_node && self.check == RECOVERY.name || !self.try_candidate(candidate) {
                     from += size;
                 }
             }
@@ -280,7 +281,7 @@ impl Shrinker<'_> {
                 let mut forever = step.clone();
                 forever.remove("for");
                 // That nothing recovers from a fault without an end would be another story.
-                if self.check != RECOVERY_CHECK && self.try_step(index, forever) {
+                if self.check != RECOVERY.name && self.try_step(index, forever) {
                     continue;
                 }
                 let lengths = ["100ms", "1s", "2s", "5s", "10s", "20s"].into_iter();

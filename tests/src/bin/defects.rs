@@ -27,6 +27,7 @@ use std::time::Instant;
 use cluster::Cluster;
 use rehearsal::Platform;
 use rehearsal::chaos::ChaosSource;
+use rehearsal::check_list;
 use rehearsal::runner::{self, RunObserver};
 use rehearsal::testing::parse_seeds;
 use scenario::mechanisms::deviations;
@@ -43,7 +44,7 @@ const SINGLE_SEEDS: u64 = 5;
 const UNSHARED_SEEDS: u64 = 200;
 /// Enough for the deepest call stack of an unoptimised build.
 const STACK_SIZE: usize = 16 << 20;
-const RECOVERY: &str = "recovery";
+const RECOVERY: &str = check_list::RECOVERY.name;
 const INJECTED: &str = "injected-defects";
 /// Differences between versions that break no promise.
 const HARMLESS: [&str; 6] = [
@@ -97,8 +98,8 @@ impl Defect {
             text.is_ok_and(|text| parse(&text).1.is_kraft())
         };
         let description = defect.description();
-        let ids = checks::all_checks().into_iter().map(|check| check.id);
-        let ids = ids.filter(|id| description.split([' ', '(', ')', ',', ';']).any(|it| it == *id));
+        let ids = check_list::invariants().map(|check| check.name);
+        let ids = ids.filter(|id| description.split('`').any(|it| it == *id));
         Self {
             guards: ids.chain(description.contains("(recovery)").then_some(RECOVERY)).collect(),
             is_on_kraft: table == "kraft-mechanisms"
@@ -449,8 +450,8 @@ fn gaps(defects: &[Defect], table: &Detections) -> Vec<String> {
     let mut gaps: Vec<_> = missed.map(|one| format!("nobody catches {}", one.name())).collect();
     let catching: BTreeSet<_> = table.values().flat_map(|detection| &detection.checks).collect();
     let scripted: Vec<String> =
-        scenarios("failing").iter().map(|path| tests::check_named(stem(path))).collect();
-    let idle = checks::all_checks().into_iter().map(|check| check.id.to_owned());
+        scenarios("failing").iter().map(|path| tests::check_named(stem(path)).to_owned()).collect();
+    let idle = check_list::invariants().map(|check| check.name.to_owned());
     let idle = idle.filter(|id| !catching.contains(id) && !scripted.contains(id));
     gaps.extend(idle.map(|id| format!("{id} catches nothing")));
     gaps

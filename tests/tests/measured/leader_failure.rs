@@ -228,7 +228,7 @@ steps = [
     let run = MeasuredRun::of(&scenario(3, 17, topics, &rest), seed);
     let producer = run
         .deployment
-        .global_state
+        .history
         .kafka
         .client_on(run.deployment.nodes["p1"])
         .expect("it is a Kafka client");

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use broker::event::BrokerEvent;
 use checks::NodeEvent;
-use checks::global_state::CommittedState;
+use checks::history::CommittedState;
 use kafka_client::event::KafkaClientEvent;
 use machine::{Event as _, Instant, Level};
 use rehearsal::deploy::{Deployment, Node};
@@ -107,7 +107,7 @@ impl MeasuredRun {
     }
 
     pub fn committed(&self) -> &CommittedState {
-        &self.deployment.global_state.ensembles[0]
+        &self.deployment.history.ensembles[0]
     }
 
     /// The data tree of a server.

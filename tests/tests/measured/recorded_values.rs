@@ -138,7 +138,8 @@ fn an_election_of_five_servers_may_fail() {
 /// Kafka 2.3 lets a follower rejoin the ISR while its broker is not registered (KAFKA-9338).
 #[test]
 fn a_follower_without_a_session_rejoins_the_isr() {
-    let path = tests::root().join("scenarios/failing/kr-14-joins-in-an-old-epoch.toml");
+    let path =
+        tests::root().join("scenarios/failing/isr-joined-too-early--joins-in-an-old-epoch.toml");
     for seed in seeds() {
         let run = tests::run_scenario(&path, seed);
         let held = run.expectations.iter().all(|expectation| expectation.held == Some(true));

@@ -207,8 +207,9 @@ mod tests {
     }
 
     proptest! {
-        /// KR-5 and CT-4: the leader is in the ISR, and the ISR is a non-empty subset of the
-        /// assignment. In a clean election, the new leader was in the previous ISR.
+        /// `leader-in-isr` and `leader-from-isr`: the leader is in the ISR, and the ISR is a
+        /// non-empty subset of the assignment. In a clean election, the new leader was in the
+        /// previous ISR.
         #[test]
         fn every_election_keeps_the_isr_valid(
             size in 1..6_i32,

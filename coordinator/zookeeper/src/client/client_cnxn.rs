@@ -2,9 +2,12 @@
 //!
 //! ```text
 //!                 start             pause over               opened            ConnectResponse
-//!   NotConnected ───────► Pausing ────────────► Connecting ────────► Handshaking ───────► Connected
-//!     ▲                      ▲                      │ fails              │ fails           │ fails,
-//!     │                      └──────────────────────┴────────────────────┴─────────────────┘ timeout
+//!   NotConnected ───────► Pausing ────────────► Connecting ────────► Handshaking ───────►
+//!   Connected
+//!     ▲                      ▲                      │ fails              │ fails           │
+//!   fails,
+//!     │                      └──────────────────────┴────────────────────┴─────────────────┘
+//!   timeout
 //!     └── expired (while Handshaking), closed
 //! ```
 //!

@@ -8,8 +8,8 @@ use kafka_client::Command;
 use kafka_wire::id::{BrokerEpoch, ControllerEpoch};
 use machine::{Duration, Instant, SortedMap};
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::kafka::{
     BrokerKey, ClientKey, KafkaState, ObservedTopic, PartitionKey, ReplicaRole, StateChange,
     ZkState,
 };
@@ -34,13 +34,21 @@ fn has_stale_controller(kafka: &KafkaState) -> bool {
     of_brokers.chain(of_controllers).any(|epoch| epoch < kafka.controller_epoch())
 }
 
-/// AD-1: when an admin tool reports success, the committed metadata has what it asked for (KIP-4,
-/// KIP-195, KIP-339, KIP-455).
-///
-/// To break it: acknowledge the cancellation of a reassignment, and go on with it.
-///
-/// Concurrent commands for one topic are not checked, because one may undo the other. A command
-/// that has failed may still be executed at any time.
+declare_check! {
+    /// When an admin tool reports success, the committed metadata has what it asked for (KIP-4,
+    /// KIP-195, KIP-339, KIP-455).
+    ///
+    /// To break it: acknowledge the cancellation of a reassignment, and go on with it.
+    ///
+    /// Concurrent commands for one topic are not checked, because one may undo the other. A command
+    /// that has failed may still be executed at any time.
+    CommandEffects {
+        name: "admin-command-takes-effect",
+        rule: "An admin command that succeeds has its effect on the metadata.",
+        subscription: Kafka(CommandStarted(..) | CommandSucceeded(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct CommandEffects {
     unacknowledged: Vec<StartedCommand>,
@@ -143,10 +151,18 @@ fn is_cancelled(number: i32, before: &ObservedTopic, now: &ObservedTopic) -> boo
         && (is_reverted || replicas == before.target_replicas(number))
 }
 
-/// AD-2: a reassignment completes once its target replicas are in sync (KIP-455), and the deletion
-/// of a topic once its brokers are up and it is not being reassigned (`TopicDeletionManager`).
-///
-/// To break it: let a new controller forget what its predecessor has begun.
+declare_check! {
+    /// A reassignment completes once its target replicas are in sync (KIP-455), and the deletion
+    /// of a topic once its brokers are up and it is not being reassigned (`TopicDeletionManager`).
+    ///
+    /// To break it: let a new controller forget what its predecessor has begun.
+    OperationCompletion {
+        name: "admin-operation-completes",
+        rule: "Reassignments and deletions of topics complete in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct OperationCompletion {
     /// Each controller gets the whole time.
@@ -193,13 +209,28 @@ impl Check for OperationCompletion {
     }
 }
 
-/// AD-3: a broker deletes a replica that was moved away from it (KIP-455), and stops telling
-/// clients of a topic that was deleted.
-///
-/// To break it: stop the old replicas of a reassignment without deleting them.
-///
-/// With ZooKeeper, the controller says this only once (KIP-550). So a broker is excused unless it
-/// keeps its registration and its controller.
+declare_check! {
+    /// A broker deletes a replica that was moved away from it (KIP-455), and stops telling
+    /// clients of a topic that was deleted.
+    ///
+    /// To break it: stop the old replicas of a reassignment without deleting them.
+    ///
+    /// With ZooKeeper, the controller says this only once (KIP-550). So a broker is excused unless
+    /// it keeps its registration and its controller.
+    BrokerCleanup {
+        name: "moved-replica-removed",
+        rule: "Brokers drop moved replicas and the metadata of deleted topics in time.",
+        subscription: Kafka(
+            ControlApplied(_)
+                | MetadataUpdated(..)
+                | TopicRemoved(_)
+                | AssignmentChanged { .. }
+                | TopicUnlisted(..)
+                | ReplicaDeleted(_)
+        ),
+    }
+}
+
 #[derive(Default)]
 pub struct BrokerCleanup {
     /// The epochs in the last control request of each broker.
@@ -323,12 +354,20 @@ impl Check for BrokerCleanup {
     }
 }
 
-/// AD-4: the configs of a topic take effect on all its replicas, without a restart and after one
-/// (`DynamicConfigManager`, `DynamicConfigPublisher`).
-///
-/// To break it: do not watch `/config/changes` again in a new session.
-///
-/// With ZooKeeper this needs a notification, which a failing broker may not get to write.
+declare_check! {
+    /// The configs of a topic take effect on all its replicas, without a restart and after one
+    /// (`DynamicConfigManager`, `DynamicConfigPublisher`).
+    ///
+    /// To break it: do not watch `/config/changes` again in a new session.
+    ///
+    /// With ZooKeeper this needs a notification, which a failing broker may not get to write.
+    ConfigPropagation {
+        name: "topic-config-takes-effect",
+        rule: "The config of a topic takes effect on all its replicas in time.",
+        subscription: Kafka(LogConfigured(..) | ConfigAnnounced),
+    }
+}
+
 #[derive(Default)]
 pub struct ConfigPropagation {
     in_effect: SortedMap<(PartitionKey, BrokerKey), Arc<TopicConfig>>,
@@ -379,10 +418,18 @@ impl Check for ConfigPropagation {
     }
 }
 
-/// AD-5: when the controller has answered a controlled shutdown, the broker leads no partition that
-/// an in-sync replica could have taken over ("Graceful shutdown" in Kafka's documentation).
-///
-/// Otherwise a rolling restart interrupts clients. To break it: skip one of its partitions.
+declare_check! {
+    /// When the controller has answered a controlled shutdown, the broker leads no partition that
+    /// an in-sync replica could have taken over ("Graceful shutdown" in Kafka's documentation).
+    ///
+    /// Otherwise a rolling restart interrupts clients. To break it: skip one of its partitions.
+    LeadershipHandover {
+        name: "controlled-shutdown-hands-over",
+        rule: "A controlled shutdown hands partitions over to in-sync replicas.",
+        subscription: Kafka(ShutdownBegan(_) | ShutdownAnswered(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct LeadershipHandover {
     possible: Vec<Handover>,

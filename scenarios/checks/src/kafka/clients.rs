@@ -7,16 +7,23 @@ use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
 use super::committed_records::PermissibleLosses;
-use crate::check::{Check, CheckContext, PermissibleLoss};
-use crate::global_state::kafka::{
+use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
+use crate::history::kafka::{
     BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, ObservedBroker, PartitionKey,
     StateChange,
 };
 
-/// PR-1: acknowledged records are at the offset that the producer was given.
-///
-/// Applications store offsets in databases and other topics. To break it: return the offset after
-/// the batch.
+declare_check! {
+    /// Applications store offsets in databases and other topics. To break it: return the offset
+    /// after the batch.
+    AckedOffset {
+        name: "acknowledged-offset",
+        rule: "Acknowledged records are at the offset that the producer was given.",
+        subscription: Kafka(AckSent { .. } | AckReceived { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct AckedOffset;
 
 impl Check for AckedOffset {
@@ -39,10 +46,19 @@ impl Check for AckedOffset {
     }
 }
 
-/// PR-3: the records of a producer are in the order in which they were sent, if it sends one
-/// request at a time (`max.in.flight.requests.per.connection=1`).
-///
-/// To break it: put a failed batch behind those that wait, and send it again later.
+declare_check! {
+    /// The records of a producer are in the order in which they were sent, if it sends one
+    /// request at a time (`max.in.flight.requests.per.connection=1`).
+    ///
+    /// To break it: put a failed batch behind those that wait, and send it again later.
+    ProducerOrder {
+        name: "producer-order",
+        rule: "Records of a producer with one request in flight are in its order.",
+        subscription: Kafka(AckReceived { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct ProducerOrder;
 
 impl Check for ProducerOrder {
@@ -57,10 +73,19 @@ impl Check for ProducerOrder {
     }
 }
 
-/// PR-2: the log has every acknowledged batch of an idempotent producer once, and in the order in
-/// which they were sent.
-///
-/// To break it: append a batch again when its producer repeats it.
+declare_check! {
+    /// The log has every acknowledged batch of an idempotent producer once, and in the order in
+    /// which they were sent.
+    ///
+    /// To break it: append a batch again when its producer repeats it.
+    OnceInOrder {
+        name: "idempotent-once-in-order",
+        rule: "The records of an idempotent producer are in the log once and in order.",
+        subscription: Kafka(NotOnceInOrder { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct OnceInOrder;
 
 impl Check for OnceInOrder {
@@ -76,13 +101,22 @@ impl Check for OnceInOrder {
     }
 }
 
-/// PR-4: after an error that means that nothing was appended, nothing was appended.
-///
-/// Producers rely on it when they give up or send again. To break it: append first, and count the
-/// in-sync replicas afterwards.
-///
-/// Only for first attempts: of a batch that was sent before, the earlier attempt may have
-/// succeeded.
+declare_check! {
+    /// After an error that means that nothing was appended, nothing was appended.
+    ///
+    /// Producers rely on it when they give up or send again. To break it: append first, and count
+    /// the in-sync replicas afterwards.
+    ///
+    /// Only for first attempts: of a batch that was sent before, the earlier attempt may have
+    /// succeeded.
+    RefusedBatches {
+        name: "refused-batch-appended",
+        rule: "Refused batches are not in the log.",
+        subscription: Kafka(AppendedThoughRefused { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct RefusedBatches;
 
 impl Check for RefusedBatches {
@@ -94,13 +128,21 @@ impl Check for RefusedBatches {
     }
 }
 
-/// PR-5: a leader refuses a batch only for a reason that applies to it. `min.insync.replicas` is
-/// for acks=all (`Partition.appendRecordsToLeader`), and the repetition of one of a producer's last
-/// five batches is not out of order (KAFKA-5494).
-///
-/// The producer would give up records, or write them twice. To break it: remember only the last
-/// batch. A snapshot has no more than that, so batches from before a restart or a truncation are
-/// not judged.
+declare_check! {
+    /// A leader refuses a batch only for a reason that applies to it. `min.insync.replicas` is
+    /// for acks=all (`Partition.appendRecordsToLeader`), and the repetition of one of a producer's
+    /// last five batches is not out of order (KAFKA-5494).
+    ///
+    /// The producer would give up records, or write them twice. To break it: remember only the last
+    /// batch. A snapshot has no more than that, so batches from before a restart or a truncation
+    /// are not judged.
+    RefusalReasons {
+        name: "batch-wrongly-refused",
+        rule: "Batches are refused only for a reason that applies to them.",
+        subscription: Kafka(BatchRefused { .. } | ReplicaOpened(..) | Truncated { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct RefusalReasons {
     /// When each replica may last have read its producers from a snapshot.
@@ -149,9 +191,18 @@ fn describe<'a>(batch: &ClientBatch, kafka: &'a KafkaState) -> (&'a str, u64, St
     (&kafka.client(batch.client).name, batch.number, format!("{name}:{}", batch.base))
 }
 
-/// CR-1: a consumer gets only records below a high watermark, and starts no further.
-///
-/// What is above it may still be truncated. To break it: let consumers read up to the log end.
+declare_check! {
+    /// A consumer gets only records below a high watermark, and starts no further.
+    ///
+    /// What is above it may still be truncated. To break it: let consumers read up to the log end.
+    ReadBelowHighWatermark {
+        name: "read-below-high-watermark",
+        rule: "Consumers get only records below the high watermark.",
+        subscription: Kafka(Consumed(_) | PositionSet { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct ReadBelowHighWatermark;
 
 impl Check for ReadBelowHighWatermark {
@@ -176,9 +227,18 @@ impl Check for ReadBelowHighWatermark {
     }
 }
 
-/// CR-2: the offsets that a consumer receives only increase, unless its position is changed.
-///
-/// To break it: send a batch twice.
+declare_check! {
+    /// The offsets that a consumer receives only increase, unless its position is changed.
+    ///
+    /// To break it: send a batch twice.
+    ConsumerOrder {
+        name: "consumer-order",
+        rule: "A consumer gets records in the order of their offsets.",
+        subscription: Kafka(Consumed(_)),
+    }
+}
+
+#[derive(Default)]
 pub struct ConsumerOrder;
 
 impl Check for ConsumerOrder {
@@ -193,9 +253,18 @@ impl Check for ConsumerOrder {
     }
 }
 
-/// CR-5: a consumer skips no committed record, unless retention has deleted it.
-///
-/// To break it: advance the position by what a response contains, and drop the response.
+declare_check! {
+    /// A consumer skips no committed record, unless retention has deleted it.
+    ///
+    /// To break it: advance the position by what a response contains, and drop the response.
+    ConsumerGaps {
+        name: "consumer-skips-record",
+        rule: "Consumers skip no committed records.",
+        subscription: Kafka(Consumed(_)),
+    }
+}
+
+#[derive(Default)]
 pub struct ConsumerGaps;
 
 impl Check for ConsumerGaps {
@@ -210,11 +279,21 @@ impl Check for ConsumerGaps {
     }
 }
 
-/// CR-6: a consumer starts at the beginning or at the end of a log, and keeps its position unless
-/// records were deleted or lost.
-///
-/// After a reset it skips or repeats records. To break it: answer OFFSET_OUT_OF_RANGE for an offset
-/// that exists. Members of groups start where the group has committed, and are not judged.
+declare_check! {
+    /// A consumer starts at the beginning or at the end of a log, and keeps its position unless
+    /// records were deleted or lost.
+    ///
+    /// After a reset it skips or repeats records. To break it: answer OFFSET_OUT_OF_RANGE for an
+    /// offset that exists. Members of groups start where the group has committed, and are not
+    /// judged.
+    ConsumerPositions {
+        name: "consumer-position",
+        rule: "Consumers start at an end of the log, and keep a position that exists.",
+        subscription: Kafka(PositionSet { .. } | PositionRejected { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct ConsumerPositions;
 
 impl Check for ConsumerPositions {
@@ -245,14 +324,23 @@ impl Check for ConsumerPositions {
     }
 }
 
-/// CR-7: a healthy broker answers a fetch after `fetch.max.wait.ms`, also if there are no records
-/// (`DelayedFetch`).
-///
-/// Otherwise consumers take an idle broker for a dead one. To break it: leave expired fetches in
-/// the purgatory.
-///
-/// A consumer is watched from its first timeout on. A later one is a violation if the consumer has
-/// read everything, and all brokers had been healthy for a failover when it sent the request.
+declare_check! {
+    /// A healthy broker answers a fetch after `fetch.max.wait.ms`, also if there are no records
+    /// (`DelayedFetch`).
+    ///
+    /// Otherwise consumers take an idle broker for a dead one. To break it: leave expired fetches
+    /// in the purgatory.
+    ///
+    /// A consumer is watched from its first timeout on. A later one is a violation if the consumer
+    /// has read everything, and all brokers had been healthy for a failover when it sent the
+    /// request.
+    FetchWait {
+        name: "fetch-answered-in-time",
+        rule: "A healthy broker answers a fetch in time, also without records.",
+        subscription: Kafka(FetchTimedOut(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct FetchWait {
     /// Since when each watched consumer has been healthy and connected to all brokers.
@@ -291,11 +379,19 @@ impl Check for FetchWait {
     }
 }
 
-/// CR-3: once a record was consumed at an offset, all consumers read the same record there.
-///
-/// Otherwise two systems fed from the same topic diverge permanently. To break it: allow an unclean
-/// leader election, or let the last in-sync replica lose the content of its disk. A scenario must
-/// explicitly allow both.
+declare_check! {
+    /// Once a record was consumed at an offset, all consumers read the same record there.
+    ///
+    /// Otherwise two systems fed from the same topic diverge permanently. To break it: allow an
+    /// unclean leader election, or let the last in-sync replica lose the content of its disk. A
+    /// scenario must explicitly allow both.
+    RepeatableReads {
+        name: "consumed-record-changed",
+        rule: "Records that were consumed once never change.",
+        subscription: Kafka(Consumed(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct RepeatableReads {
     losses: PermissibleLosses,

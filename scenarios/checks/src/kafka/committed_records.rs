@@ -6,8 +6,8 @@ use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
 use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
-use crate::check::{Check, CheckContext, PermissibleLoss};
-use crate::global_state::kafka::{
+use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
+use crate::history::kafka::{
     BrokerKey, KafkaState, ObservedReplica, PartitionKey, ReplicaKey, ReplicaRole, StateChange,
 };
 
@@ -33,14 +33,21 @@ impl PermissibleLosses {
     }
 }
 
-/// KR-1: a new leader has every record that was committed or acknowledged with acks=all.
-///
-/// This is the purpose of acks=all. To break it: respond to a producer before the followers have
-/// its records, and lose the leader; truncate to high watermarks (KAFKA-1211); add a replica to the
-/// ISR that lacks committed records (KAFKA-7128); or count fetches of earlier epochs (KAFKA-6880).
-///
-/// Losses that Kafka's rules allow (an unclean election, the election of an in-sync replica that
-/// had lost its disk's content) are reported with their cause.
+declare_check! {
+    /// This is the purpose of acks=all. To break it: respond to a producer before the followers
+    /// have its records, and lose the leader; truncate to high watermarks (KAFKA-1211); add a
+    /// replica to the ISR that lacks committed records (KAFKA-7128); or count fetches of earlier
+    /// epochs (KAFKA-6880).
+    ///
+    /// Losses that Kafka's rules allow (an unclean election, the election of an in-sync replica
+    /// that had lost its disk's content) are reported with their cause.
+    LeaderCompleteness {
+        name: "committed-record-lost",
+        rule: "A new leader has all records that were acknowledged with acks=all.",
+        subscription: Kafka(RecordsLost { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct LeaderCompleteness {
     losses: PermissibleLosses,
@@ -70,12 +77,21 @@ impl Check for LeaderCompleteness {
     }
 }
 
-/// KR-2: a record acknowledged with acks=1 is lost only if it had not reached all in-sync replicas
-/// when its leader was replaced.
-///
-/// A producer with acks=1 accepts that risk. These losses have the cause `acks=1`, and a scenario
-/// must allow them. Records below the high watermark are covered by KR-1. To reproduce it:
-/// disconnect a leader from ZooKeeper and continue to produce to it with acks=1.
+declare_check! {
+    /// A record acknowledged with acks=1 is lost only if it had not reached all in-sync replicas
+    /// when its leader was replaced.
+    ///
+    /// A producer with acks=1 accepts that risk. These losses have the cause `acks=1`, and a
+    /// scenario must allow them. Records below the high watermark are covered by
+    /// `committed-record-lost`. To reproduce it: disconnect a leader from ZooKeeper and continue to
+    /// produce to it with acks=1.
+    AcksOne {
+        name: "acks-one-record-lost",
+        rule: "Records acknowledged with acks=1 are lost only above the high watermark.",
+        subscription: Kafka(RecordsLost { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct AcksOne {
     losses: PermissibleLosses,
@@ -95,16 +111,31 @@ impl Check for AcksOne {
     }
 }
 
-/// KR-4: everything below the leader's high watermark is in the logs of all replicas in the ISR,
-/// and in the ELR.
-///
-/// Any of them may become the leader and would make the others truncate the rest. To break it: let
-/// a fetch from another epoch advance the high watermark (KAFKA-6880), or add a replica to the ISR
-/// that lacks committed records (KAFKA-7128). Up to 2.6, it also breaks if ZooKeeper adds a replica
-/// and the reply is lost together with the leader's session (KIP-497).
-///
-/// Also judged when the ISR changes, and when a leader begins. The exceptions are a replica that
-/// lost the content of its disk while it was in the ISR, and one that a reassignment has replaced.
+declare_check! {
+    /// Everything below the leader's high watermark is in the logs of all replicas in the ISR,
+    /// and in the ELR.
+    ///
+    /// Any of them may become the leader and would make the others truncate the rest. To break it:
+    /// let a fetch from another epoch advance the high watermark (KAFKA-6880), or add a replica to
+    /// the ISR that lacks committed records (KAFKA-7128). Up to 2.6, it also breaks if ZooKeeper
+    /// adds a replica and the reply is lost together with the leader's session (KIP-497).
+    ///
+    /// Also judged when the ISR changes, and when a leader begins. The exceptions are a replica
+    /// that lost the content of its disk while it was in the ISR, and one that a reassignment has
+    /// replaced.
+    IsrCompleteness {
+        name: "isr-has-committed-records",
+        rule: "All replicas in the stored ISR have everything below the high watermark.",
+        subscription: Kafka(
+            HighWatermarkMoved { as_leader: true, .. }
+                | RoleChanged(..)
+                | LeaderIsrChanged(_)
+                | PartitionStateChanged { .. }
+        ),
+    }
+}
+
+#[derive(Default)]
 pub struct IsrCompleteness;
 
 impl Check for IsrCompleteness {
@@ -127,7 +158,21 @@ impl Check for IsrCompleteness {
     }
 }
 
-/// KR-4w: the same for the ISR that the leader itself uses.
+declare_check! {
+    /// The same for the ISR that the leader itself uses.
+    LeaderIsrCompleteness {
+        name: "leader-isr-has-committed-records",
+        rule: "All replicas in the leader's ISR have everything below the high watermark.",
+        subscription: Kafka(
+            HighWatermarkMoved { as_leader: true, .. }
+                | RoleChanged(..)
+                | LeaderIsrChanged(_)
+                | PartitionStateChanged { .. }
+        ),
+    }
+}
+
+#[derive(Default)]
 pub struct LeaderIsrCompleteness;
 
 impl Check for LeaderIsrCompleteness {
@@ -165,10 +210,17 @@ fn committed_up_to<'a>(
     Some((at, leader.high_watermark.max(partition.committed.end()), leader))
 }
 
-/// KR-13: with acks=all, only committed records are acknowledged.
-///
-/// All others may still be truncated. To break it: answer a request for several partitions when the
-/// first of them is replicated.
+declare_check! {
+    /// All others may still be truncated. To break it: answer a request for several partitions when
+    /// the first of them is replicated.
+    CommittedAcks {
+        name: "acknowledged-before-committed",
+        rule: "With acks=all, only committed records are acknowledged.",
+        subscription: Kafka(AckSent { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct CommittedAcks;
 
 impl Check for CommittedAcks {
@@ -187,11 +239,21 @@ impl Check for CommittedAcks {
     }
 }
 
-/// KR-14: a leader adds a follower to the ISR only if the follower is in the leader's epoch and has
-/// all committed records.
-///
-/// A replica of an older epoch may still have to truncate its log. To break it: accept its fetches
-/// (KAFKA-6880, KAFKA-9338), or compare it with a high watermark that is behind (KAFKA-7128).
+declare_check! {
+    /// A leader adds a follower to the ISR only if the follower is in the leader's epoch and has
+    /// all committed records.
+    ///
+    /// A replica of an older epoch may still have to truncate its log. To break it: accept its
+    /// fetches (KAFKA-6880, KAFKA-9338), or compare it with a high watermark that is behind
+    /// (KAFKA-7128).
+    JoiningReplicas {
+        name: "isr-joined-too-early",
+        rule: "Replicas join the ISR in the leader's epoch, with all committed records.",
+        subscription: Kafka(IsrExpansionRequested { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct JoiningReplicas;
 
 impl Check for JoiningReplicas {
@@ -252,12 +314,21 @@ fn describe_missing_records(
     format!("{who} has high watermark {to}, but the log of {name}, {status}, ends at {end}")
 }
 
-/// KR-8: a high watermark never decreases while the leader stays the same, and lies between the
-/// start and the end of the log.
-///
-/// Consumers read up to the high watermark, so records below it must remain readable. To break it:
-/// let the leader use the smallest log end offset of its followers without considering its previous
-/// high watermark.
+declare_check! {
+    /// A high watermark never decreases while the leader stays the same, and lies between the
+    /// start and the end of the log.
+    ///
+    /// Consumers read up to the high watermark, so records below it must remain readable. To break
+    /// it: let the leader use the smallest log end offset of its followers without considering its
+    /// previous high watermark.
+    HighWatermarkOrder {
+        name: "high-watermark-order",
+        rule: "The high watermark never goes back under one leader, and is inside the log.",
+        subscription: Kafka(RoleChanged(..) | HighWatermarkMoved { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct HighWatermarkOrder;
 
 impl Check for HighWatermarkOrder {
@@ -283,11 +354,20 @@ impl Check for HighWatermarkOrder {
     }
 }
 
-/// KR-9: an in-sync replica never truncates committed records, unless an exception applies to those
-/// records.
-///
-/// To break it: truncate to the local high watermark, which always lags slightly behind
-/// (KAFKA-1211).
+declare_check! {
+    /// An in-sync replica never truncates committed records, unless an exception applies to those
+    /// records.
+    ///
+    /// To break it: truncate to the local high watermark, which always lags slightly behind
+    /// (KAFKA-1211).
+    CommittedTruncation {
+        name: "committed-record-truncated",
+        rule: "In-sync replicas never truncate committed records.",
+        subscription: Kafka(Truncated { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct CommittedTruncation;
 
 impl Check for CommittedTruncation {
@@ -316,10 +396,18 @@ impl Check for CommittedTruncation {
     }
 }
 
-/// KR-10: the ISR that a leader uses includes at least all members of the ISR in ZooKeeper.
-///
-/// Otherwise records are committed although a possible future leader does not have them. To break
-/// it: let the leader remove a slow follower without updating ZooKeeper.
+declare_check! {
+    /// The ISR that a leader uses includes at least all members of the ISR in ZooKeeper.
+    ///
+    /// Otherwise records are committed although a possible future leader does not have them. To
+    /// break it: let the leader remove a slow follower without updating ZooKeeper.
+    MaximalIsr {
+        name: "leader-waits-for-isr",
+        rule: "A leader waits for every replica in the stored ISR.",
+        subscription: Kafka(LeaderIsrChanged(_) | PartitionStateChanged { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct MaximalIsr {
     /// The last ISR of each epoch that has ended.
@@ -357,13 +445,21 @@ impl Check for MaximalIsr {
     }
 }
 
-/// KR-12: a batch is acknowledged with acks=all only if at least `min.insync.replicas` replicas
-/// were in sync when it was committed.
-///
-/// This is what the setting promises: the batch survives the loss of all but one of them. To break
-/// it: count the in-sync replicas only when the request arrives.
-///
-/// A leader that may not have learnt of a changed setting yet is not judged.
+declare_check! {
+    /// A batch is acknowledged with acks=all only if at least `min.insync.replicas` replicas
+    /// were in sync when it was committed.
+    ///
+    /// This is what the setting promises: the batch survives the loss of all but one of them. To
+    /// break it: count the in-sync replicas only when the request arrives.
+    ///
+    /// A leader that may not have learnt of a changed setting yet is not judged.
+    MinInSyncReplicas {
+        name: "min-insync-replicas",
+        rule: "acks=all needs as many in-sync replicas as `min.insync.replicas`.",
+        subscription: Kafka(RoleChanged(..) | LeaderIsrChanged(_) | AckSent { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct MinInSyncReplicas {
     /// The high watermark of each leader when it began to use its ISR. What was committed before
@@ -403,10 +499,18 @@ impl Check for MinInSyncReplicas {
     }
 }
 
-/// ST-6: retention never deletes uncommitted records.
-///
-/// A leader that deletes records above its high watermark makes its followers skip records that
-/// were never committed (KAFKA-5634). To break it: delete by age alone while a follower is slow.
+declare_check! {
+    /// A leader that deletes records above its high watermark makes its followers skip records that
+    /// were never committed (KAFKA-5634). To break it: delete by age alone while a follower is
+    /// slow.
+    CommittedRetention {
+        name: "uncommitted-record-deleted",
+        rule: "Retention never deletes uncommitted records.",
+        subscription: Kafka(LogStartMoved { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct CommittedRetention;
 
 impl Check for CommittedRetention {
@@ -423,13 +527,21 @@ impl Check for CommittedRetention {
     }
 }
 
-/// ST-8: retention deletes records only when they are as old as `retention.ms`.
-///
-/// Consumers that were away for less must find everything. To break it: read milliseconds as
-/// seconds.
-///
-/// Not judged if records also expire by size, if the config has just changed, or if the clock of
-/// the broker is wrong.
+declare_check! {
+    /// Retention deletes records only when they are as old as `retention.ms`.
+    ///
+    /// Consumers that were away for less must find everything. To break it: read milliseconds as
+    /// seconds.
+    ///
+    /// Not judged if records also expire by size, if the config has just changed, or if the clock
+    /// of the broker is wrong.
+    RetentionTime {
+        name: "retention-time",
+        rule: "Retention never deletes records before their time.",
+        subscription: Kafka(Appended { as_leader: true, .. } | LogStartMoved { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct RetentionTime {
     /// By partition: the end offsets of appended records, each with the times at which the first

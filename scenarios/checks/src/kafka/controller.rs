@@ -6,20 +6,28 @@ use broker::event::Reassignment;
 use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
 use machine::{Duration, SortedMap, SortedSet};
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::GlobalState;
-use crate::global_state::kafka::{
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::History;
+use crate::history::kafka::{
     Assignment, BrokerKey, ControlRequest, ControllerChange, DiskDamage, KafkaState, ObservedTopic,
     PartitionKey, RackedBroker, ReplicaKey, StateChange,
 };
 use crate::stability::ConditionTimers;
 
-/// CT-1: all requests of one controller epoch come from the same broker, and brokers only accept
-/// requests from that broker.
-///
-/// Two controllers with the same epoch cannot be distinguished and send contradicting requests. To
-/// break it: let a new controller reuse the epoch of the previous one. KR-11 checks that no broker
-/// accepts an older epoch than before.
+declare_check! {
+    /// All requests of one controller epoch come from the same broker, and brokers only accept
+    /// requests from that broker.
+    ///
+    /// Two controllers with the same epoch cannot be distinguished and send contradicting requests.
+    /// To break it: let a new controller reuse the epoch of the previous one. `epoch-fencing`
+    /// checks that no broker accepts an older epoch than before.
+    OneControllerPerEpoch {
+        name: "one-controller-per-epoch",
+        rule: "Two controllers never share an epoch.",
+        subscription: Kafka(ControlSent { .. } | ControlApplied(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct OneControllerPerEpoch {
     senders: SortedMap<ControllerEpoch, BrokerKey>,
@@ -53,13 +61,22 @@ impl Check for OneControllerPerEpoch {
     }
 }
 
-/// CT-2: a new controller increments `/controller_epoch` in the transaction that creates
-/// `/controller`, and no write of an older controller succeeds.
-///
-/// A controller that was paused while it was replaced still has pending writes when it resumes.
-/// Only the epoch check rejects them (KAFKA-6082). To break it: write without checking the epoch.
-///
-/// It must also resign, at the latest when it has been connected to ZooKeeper for a failover.
+declare_check! {
+    /// A new controller increments `/controller_epoch` in the transaction that creates
+    /// `/controller`, and no write of an older controller succeeds.
+    ///
+    /// A controller that was paused while it was replaced still has pending writes when it resumes.
+    /// Only the epoch check rejects them (KAFKA-6082). To break it: write without checking the
+    /// epoch.
+    ///
+    /// It must also resign, at the latest when it has been connected to ZooKeeper for a failover.
+    ControllerEpochs {
+        name: "newest-controller-decides",
+        rule: "Each new controller gets a new epoch, and only the newest one decides.",
+        subscription: Kafka(PartitionStateChanged { .. } | ControllerChanged(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct ControllerEpochs {
     overdue: ConditionTimers,
@@ -115,14 +132,23 @@ impl Check for ControllerEpochs {
     }
 }
 
-/// CT-5: the replicas of a new topic are on different brokers and assigned by Kafka's algorithm:
-/// round robin from a random broker, with a shift for the second replicas, and across racks.
-///
-/// A broker with more replicas than others becomes a bottleneck, and its loss affects more
-/// partitions. To break it: start every partition at the same broker.
-///
-/// Explicit assignments are not checked. All brokers that were registered within the last half
-/// minute are considered, because the assignment may be based on a slightly older list.
+declare_check! {
+    /// The replicas of a new topic are on different brokers and assigned by Kafka's algorithm:
+    /// round robin from a random broker, with a shift for the second replicas, and across racks.
+    ///
+    /// A broker with more replicas than others becomes a bottleneck, and its loss affects more
+    /// partitions. To break it: start every partition at the same broker.
+    ///
+    /// Explicit assignments are not checked. All brokers that were registered within the last half
+    /// minute are considered, because the assignment may be based on a slightly older list.
+    ReplicaDistribution {
+        name: "replica-placement",
+        rule: "The replicas of a new topic are distributed evenly over the brokers.",
+        subscription: Kafka(AssignmentChanged { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct ReplicaDistribution;
 
 /// The maximum age of the broker list on which an assignment is based.
@@ -140,7 +166,7 @@ fn wrong_assignment(
     topic: &Arc<str>,
     was: &Assignment,
     now: &Assignment,
-    state: &GlobalState,
+    state: &History,
 ) -> Option<String> {
     for (number, replicas) in now {
         let distinct: SortedSet<&BrokerId> = replicas.iter().collect();
@@ -208,11 +234,19 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
     (0..n).any(|start| (0..n).any(|shift| is_from(start, shift)))
 }
 
-/// CT-6: the number of partitions of a topic never decreases, and existing partitions keep their
-/// replicas unless they are reassigned. Then they get the requested ones, in that order.
-///
-/// Keys are mapped to partitions by number, and existing records are not moved. To break it:
-/// replace the whole assignment when partitions are added.
+declare_check! {
+    /// The number of partitions of a topic never decreases, and existing partitions keep their
+    /// replicas unless they are reassigned. Then they get the requested ones, in that order.
+    ///
+    /// Keys are mapped to partitions by number, and existing records are not moved. To break it:
+    /// replace the whole assignment when partitions are added.
+    PartitionGrowth {
+        name: "partitions-keep-replicas",
+        rule: "Topics never lose partitions, and partitions keep their replicas.",
+        subscription: Kafka(AssignmentChanged { .. } | ReassignmentStarted { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct PartitionGrowth {
     /// The targets of all reassignments so far.
@@ -244,13 +278,19 @@ impl Check for PartitionGrowth {
     }
 }
 
-/// CT-7: a deleted topic leaves no data behind and does not reappear.
-///
-/// Otherwise consumers of a new topic with the same name would receive old records. To break it:
-/// ignore a broker that was down while the topic was deleted.
-///
-/// On KRaft nobody waits for the brokers. Each must have deleted its replicas when it has been
-/// healthy for a failover and one request timeout.
+declare_check! {
+    /// Otherwise consumers of a new topic with the same name would receive old records. To break
+    /// it: ignore a broker that was down while the topic was deleted.
+    ///
+    /// On KRaft nobody waits for the brokers. Each must have deleted its replicas when it has been
+    /// healthy for a failover and one request timeout.
+    TopicDeletion {
+        name: "topic-stays-deleted",
+        rule: "A deleted topic leaves nothing behind and does not come back.",
+        subscription: Kafka(ReplicaOpened(..) | RoleChanged(..) | TopicDeletionCompleted(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct TopicDeletion {
     overdue: ConditionTimers,
@@ -313,10 +353,18 @@ fn reappears(at: ReplicaKey, what: &str, kafka: &KafkaState) -> Option<String> {
     (!deleting).then(|| format!("{who} {what} {name}, which was deleted"))
 }
 
-/// CT-8: a reassignment removes the old replicas only after the new ones have been in sync.
-///
-/// Otherwise moving a partition leaves fewer copies of its records, or none. To break it: do not
-/// wait for the ISR.
+declare_check! {
+    /// Otherwise moving a partition leaves fewer copies of its records, or none. To break it: do
+    /// not wait for the ISR.
+    ReassignmentOrder {
+        name: "reassignment-keeps-old-replicas",
+        rule: "A reassignment keeps the old replicas until the new ones are in sync.",
+        subscription: Kafka(
+            ReassignmentStarted { .. } | PartitionStateChanged { .. } | AssignmentChanged { .. }
+        ),
+    }
+}
+
 #[derive(Default)]
 pub struct ReassignmentOrder {
     /// Reassignments with those new replicas that have not been in the ISR yet.

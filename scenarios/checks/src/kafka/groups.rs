@@ -9,15 +9,15 @@ use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::kafka::{
     BrokerKey, ClientKey, KafkaState, ObservedPartition, PartitionKey, ReplicaRole, StateChange,
 };
 use crate::stability::ConditionTimers;
 
 /// The partition that stores a group, unless it has lost records or may drop them by retention. A
-/// loss is judged by KR-1 and KR-2, and explains whatever the group forgets, unless it is due to an
-/// acks=1 that nobody has configured.
+/// loss is judged by `committed-record-lost` and `acks-one-record-lost`, and explains whatever the
+/// group forgets, unless it is due to an acks=1 that nobody has configured.
 fn intact_partition<'a>(group: &str, kafka: &'a KafkaState) -> Option<&'a ObservedPartition> {
     let partition = kafka.offsets_partition(group)?;
     let mut losses = kafka.losses().iter().filter(|loss| {
@@ -36,12 +36,20 @@ fn is_compacted(kafka: &KafkaState) -> bool {
     kafka.topic_config(CONSUMER_OFFSETS, "cleanup.policy") == Some("compact")
 }
 
-/// GR-1: the coordinator has all acknowledged commits, when it loads a group and when it answers
-/// OffsetFetch. In each generation a partition belongs to one member, which keeps it also if it is
-/// static and restarts (KIP-345).
-///
-/// Otherwise records are processed twice. To break it: load the first commit instead of the last,
-/// or let the ranges of the members overlap.
+declare_check! {
+    /// The coordinator has all acknowledged commits, when it loads a group and when it answers
+    /// OffsetFetch. In each generation a partition belongs to one member, which keeps it also if it
+    /// is static and restarts (KIP-345).
+    ///
+    /// Otherwise records are processed twice. To break it: load the first commit instead of the
+    /// last, or let the ranges of the members overlap.
+    GroupProgress {
+        name: "group-commits-and-owners",
+        rule: "A group keeps its commits, and a partition has one owner per generation.",
+        subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct GroupProgress {
     /// By group and partition.
@@ -151,12 +159,20 @@ impl GroupProgress {
     }
 }
 
-/// GR-2: the generations of a group increase, and members of older ones cannot commit.
-///
-/// A member that was paused would overwrite the offsets of its successor. To break it: ignore the
-/// generation of a commit, or forget it when the coordinator changes.
-///
-/// Only stored generations count: a new coordinator repeats one that its predecessor had begun.
+declare_check! {
+    /// The generations of a group increase, and members of older ones cannot commit.
+    ///
+    /// A member that was paused would overwrite the offsets of its successor. To break it: ignore
+    /// the generation of a commit, or forget it when the coordinator changes.
+    ///
+    /// Only stored generations count: a new coordinator repeats one that its predecessor had begun.
+    GenerationFencing {
+        name: "group-generations",
+        rule: "Generations increase, and members of older ones cannot commit.",
+        subscription: Kafka(GroupChanged { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct GenerationFencing {
     stored: SortedMap<Arc<str>, i32>,
@@ -187,11 +203,20 @@ impl Check for GenerationFencing {
     }
 }
 
-/// GR-3: brokers create the offsets topic compacted, and with `offsets.topic.replication.factor`
-/// replicas (KIP-115).
-///
-/// Otherwise a consumer that comes while the cluster starts leaves all groups on one broker for
-/// good. To break it: use the brokers that are alive.
+declare_check! {
+    /// Brokers create the offsets topic compacted, and with `offsets.topic.replication.factor`
+    /// replicas (KIP-115).
+    ///
+    /// Otherwise a consumer that comes while the cluster starts leaves all groups on one broker for
+    /// good. To break it: use the brokers that are alive.
+    OffsetsTopic {
+        name: "offsets-topic-settings",
+        rule: "The offsets topic is created compacted and with all its replicas.",
+        subscription: Kafka(AssignmentChanged { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct OffsetsTopic;
 
 impl Check for OffsetsTopic {
@@ -211,10 +236,18 @@ impl Check for OffsetsTopic {
     }
 }
 
-/// GR-4: a broker coordinates a group only while it regards itself as the leader of the group's
-/// partition.
-///
-/// Two coordinators would split the group. To break it: keep the groups as a follower.
+declare_check! {
+    /// A broker coordinates a group only while it regards itself as the leader of the group's
+    /// partition.
+    ///
+    /// Two coordinators would split the group. To break it: keep the groups as a follower.
+    CoordinatorLeads {
+        name: "one-group-coordinator",
+        rule: "Only the leader of a group's offsets partition coordinates it.",
+        subscription: Kafka(GroupChanged { .. } | RoleChanged(..) | ControlApplied(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct CoordinatorLeads {
     /// At this moment, a coordinator may not have heard of the change yet.
@@ -243,11 +276,19 @@ impl Check for CoordinatorLeads {
     }
 }
 
-/// GR-5: the offsets of a group do not expire while it has members (KIP-211). In scenarios, a group
-/// always reads the same topic.
-///
-/// A consumer that rarely commits would start over after the next rebalance (KAFKA-4682). To break
-/// it: count the retention from the commit.
+declare_check! {
+    /// The offsets of a group do not expire while it has members (KIP-211). In scenarios, a group
+    /// always reads the same topic.
+    ///
+    /// A consumer that rarely commits would start over after the next rebalance (KAFKA-4682). To
+    /// break it: count the retention from the commit.
+    OffsetRetention {
+        name: "active-offsets-expired",
+        rule: "The offsets of a group with members do not expire.",
+        subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct OffsetRetention {
     /// As each coordinator knows them.
@@ -271,10 +312,19 @@ impl Check for OffsetRetention {
     }
 }
 
-/// GR-6: a member is removed for its silence only `session.timeout.ms` after its last heartbeat, by
-/// the coordinator's clock, and then the group rebalances (`GroupCoordinator.onExpireHeartbeat`).
-///
-/// To break it: shorten the session, or leave the partitions of the member without a consumer.
+declare_check! {
+    /// A member is removed for its silence only `session.timeout.ms` after its last heartbeat, by
+    /// the coordinator's clock, and then the group rebalances
+    /// (`GroupCoordinator.onExpireHeartbeat`).
+    ///
+    /// To break it: shorten the session, or leave the partitions of the member without a consumer.
+    MemberSessions {
+        name: "member-session",
+        rule: "A silent member is removed only after its session, and with a rebalance.",
+        subscription: Kafka(GroupChanged { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct MemberSessions {
     /// By group: the shortest session that a member has asked for.
@@ -334,11 +384,19 @@ impl Check for MemberSessions {
     }
 }
 
-/// GR-7: JoinGroup is answered when the next generation starts, or when the coordinator resigns
-/// (`GroupCoordinator.onCompleteJoin` and `onGroupUnloaded`).
-///
-/// Otherwise the member reads nothing for `max.poll.interval.ms`. To break it: drop the waiting
-/// requests with their group.
+declare_check! {
+    /// JoinGroup is answered when the next generation starts, or when the coordinator resigns
+    /// (`GroupCoordinator.onCompleteJoin` and `onGroupUnloaded`).
+    ///
+    /// Otherwise the member reads nothing for `max.poll.interval.ms`. To break it: drop the waiting
+    /// requests with their group.
+    JoinResponses {
+        name: "join-group-answered",
+        rule: "JoinGroup is answered when the rebalance ends or the coordinator resigns.",
+        subscription: Kafka(GroupChanged { .. } | JoinAnswered { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct JoinResponses {
     waiting: Vec<WaitingJoin>,

@@ -6,16 +6,24 @@ use kafka_wire::id::BrokerId;
 use kafka_wire::partition_map::PartitionMap;
 use machine::{Duration, Instant, SortedMap};
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{BrokerKey, StateChange};
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::kafka::{BrokerKey, StateChange};
 
-/// LV-6: once nothing changes any more, every broker tells clients the leaders and the ISRs that
-/// ZooKeeper has.
-///
-/// To break it: let the controller keep changes to itself.
-///
-/// The limit: a failover, one request timeout between brokers, and the time in which leaders
-/// collect their changes of ISRs.
+declare_check! {
+    /// Once nothing changes any more, every broker tells clients the leaders and the ISRs that
+    /// ZooKeeper has.
+    ///
+    /// To break it: let the controller keep changes to itself.
+    ///
+    /// The limit: a failover, one request timeout between brokers, and the time in which leaders
+    /// collect their changes of ISRs.
+    MetadataPropagation {
+        name: "metadata-reaches-brokers",
+        rule: "All brokers learn of new leaders and ISRs in time.",
+        subscription: Kafka(MetadataUpdated(..)),
+    }
+}
+
 #[derive(Default)]
 pub struct MetadataPropagation {
     /// By broker and incarnation.

@@ -3,16 +3,25 @@
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset};
 use machine::{Instant, SortedMap, SortedSet};
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::batches::BatchInfo;
-use crate::global_state::kafka::{
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::kafka::batches::BatchInfo;
+use crate::history::kafka::{
     BrokerKey, ControlRequest, KafkaState, PartitionKey, ReplicaKey, ReplicaRole, StateChange,
 };
 
-/// KR-5: a partition's leader is in its stored ISR, which contains only assigned replicas. It is
-/// never empty, unless the cluster has eligible leader replicas.
-///
-/// To break it: remove the last replica from the ISR, or elect another broker.
+declare_check! {
+    /// A partition's leader is in its stored ISR, which contains only assigned replicas. It is
+    /// never empty, unless the cluster has eligible leader replicas.
+    ///
+    /// To break it: remove the last replica from the ISR, or elect another broker.
+    LeaderInIsr {
+        name: "leader-in-isr",
+        rule: "The leader is in the ISR, and the ISR contains only assigned replicas.",
+        subscription: Kafka(PartitionStateChanged { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct LeaderInIsr;
 
 impl Check for LeaderInIsr {
@@ -36,11 +45,19 @@ impl Check for LeaderInIsr {
     }
 }
 
-/// KR-6: in each epoch of a partition at most one broker appends as leader, and only while it
-/// leads.
-///
-/// All other rules rely on epochs: if two brokers append in the same epoch, their logs cannot be
-/// reconciled. To break it: let a broker that became a follower continue to append.
+declare_check! {
+    /// In each epoch of a partition at most one broker appends as leader, and only while it
+    /// leads.
+    ///
+    /// All other rules rely on epochs: if two brokers append in the same epoch, their logs cannot
+    /// be reconciled. To break it: let a broker that became a follower continue to append.
+    OneLeaderPerEpoch {
+        name: "one-leader-per-epoch",
+        rule: "Two leaders never share an epoch.",
+        subscription: Kafka(Appended { as_leader: true, .. } | TopicRemoved(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct OneLeaderPerEpoch {
     /// The brokers that appended in each epoch, by partition; the latest comes last.
@@ -99,11 +116,21 @@ impl OneLeaderPerEpoch {
     }
 }
 
-/// KR-11: the epochs of a partition never decrease, neither in ZooKeeper nor on brokers. No broker
-/// accepts requests from an old controller or for one of its earlier registrations.
-///
-/// Requests may arrive late, twice, or from a replaced controller. Only epochs distinguish them. To
-/// break it: accept every request.
+declare_check! {
+    /// The epochs of a partition never decrease, neither in ZooKeeper nor on brokers. No broker
+    /// accepts requests from an old controller or for one of its earlier registrations.
+    ///
+    /// Requests may arrive late, twice, or from a replaced controller. Only epochs distinguish
+    /// them. To break it: accept every request.
+    EpochFencing {
+        name: "epoch-fencing",
+        rule: "Epochs never decrease, and brokers ignore outdated requests.",
+        subscription: Kafka(
+            RoleChanged(..) | ControlSent { .. } | ControlApplied(_) | PartitionStateChanged { .. }
+        ),
+    }
+}
+
 #[derive(Default)]
 pub struct EpochFencing {
     /// When a controller of this epoch last sent a request to this broker.
@@ -166,11 +193,19 @@ impl EpochFencing {
     }
 }
 
-/// KR-16: another leader comes with a new epoch. With ZooKeeper, so does a smaller ISR that the
-/// leader has not asked for (`LeaderAndIsr.newLeaderAndIsr`).
-///
-/// Brokers ignore a LeaderAndIsr request for an epoch that they know. To break it: keep the epoch
-/// in any decision of the controller.
+declare_check! {
+    /// Another leader comes with a new epoch. With ZooKeeper, so does a smaller ISR that the
+    /// leader has not asked for (`LeaderAndIsr.newLeaderAndIsr`).
+    ///
+    /// Brokers ignore a LeaderAndIsr request for an epoch that they know. To break it: keep the
+    /// epoch in any decision of the controller.
+    NewLeaderEpochs {
+        name: "leader-epoch-bump",
+        rule: "Decisions that a leader must learn of come with a new leader epoch.",
+        subscription: Kafka(PartitionStateChanged { .. } | IsrShrinkRequested(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct NewLeaderEpochs {
     /// The epochs whose leaders have asked for a smaller ISR.
@@ -203,12 +238,21 @@ impl Check for NewLeaderEpochs {
     }
 }
 
-/// CT-3: two brokers that believe to be the leader of a partition have different epochs, and the
-/// one with the lower epoch commits nothing that an in-sync replica lacks.
-///
-/// A leader without a connection to ZooKeeper cannot know that it was replaced. This is harmless
-/// only because its followers stop fetching from it. To break it: let it shrink its ISR without
-/// ZooKeeper.
+declare_check! {
+    /// Two brokers that believe to be the leader of a partition have different epochs, and the
+    /// one with the lower epoch commits nothing that an in-sync replica lacks.
+    ///
+    /// A leader without a connection to ZooKeeper cannot know that it was replaced. This is
+    /// harmless only because its followers stop fetching from it. To break it: let it shrink its
+    /// ISR without ZooKeeper.
+    StaleLeader {
+        name: "stale-leader-commits",
+        rule: "A replaced leader commits nothing that the ISR lacks.",
+        subscription: Kafka(RoleChanged(..) | HighWatermarkMoved { as_leader: true, .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct StaleLeader;
 
 impl Check for StaleLeader {
@@ -259,11 +303,20 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, kafka: &KafkaState) -> Option<
     ))
 }
 
-/// CT-4: an elected leader was in the ISR before, unless unclean elections are allowed. With
-/// KIP-966, it may also be an eligible leader replica or the last leader.
-///
-/// To break it: elect the first live replica. A new leader with an unchanged epoch also counts as
-/// an election.
+declare_check! {
+    /// An elected leader was in the ISR before, unless unclean elections are allowed. With
+    /// KIP-966, it may also be an eligible leader replica or the last leader.
+    ///
+    /// To break it: elect the first live replica. A new leader with an unchanged epoch also counts
+    /// as an election.
+    LeaderFromIsr {
+        name: "leader-from-isr",
+        rule: "New leaders come from the ISR, unless unclean elections are allowed.",
+        subscription: Kafka(LedFromOutsideIsr { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct LeaderFromIsr;
 
 impl Check for LeaderFromIsr {

@@ -1,5 +1,6 @@
 //! The decisions of a KRaft controller: about the sessions of brokers, and about who may be in an
-//! ISR or an ELR. CT-9 and CT-10 are invariants of Jack Vanlightly's TLA+ model of KIP-966.
+//! ISR or an ELR. `fenced-broker-in-isr` and `eligible-replicas-are-complete` are invariants of
+//! Jack Vanlightly's TLA+ model of KIP-966.
 
 use kafka_wire::id::{BrokerId, Offset, TopicPartition, Uuid};
 use kraft::controller::{BrokerIds, ControllerEvent};
@@ -8,8 +9,8 @@ use kraft::metadata::{
 };
 use machine::{Instant, SortedMap};
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{KafkaState, StateChange};
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::kafka::{KafkaState, StateChange};
 
 /// The partitions that a change may have made wrong, each with its topic.
 fn affected_partitions<'a>(
@@ -31,11 +32,20 @@ fn affected_partitions<'a>(
     }
 }
 
-/// CT-9: a broker that is fenced or shutting down is in no ISR, except as the last member of a
-/// partition without a leader.
-///
-/// It would block acks=all, and nobody would remove it when it dies. To break it: accept every ISR
-/// that a leader proposes (KIP-841).
+declare_check! {
+    /// A broker that is fenced or shutting down is in no ISR, except as the last member of a
+    /// partition without a leader.
+    ///
+    /// It would block acks=all, and nobody would remove it when it dies. To break it: accept every
+    /// ISR that a leader proposes (KIP-841).
+    ActiveIsrMembers {
+        name: "fenced-broker-in-isr",
+        rule: "Brokers that are fenced or shutting down are in no ISR.",
+        subscription: Kafka(PartitionStateChanged { .. } | RecordCommitted(..)),
+    }
+}
+
+#[derive(Default)]
 pub struct ActiveIsrMembers;
 
 impl Check for ActiveIsrMembers {
@@ -55,11 +65,19 @@ impl Check for ActiveIsrMembers {
     }
 }
 
-/// CT-10: the ELR has no member of the ISR, is empty while the ISR has `min.insync.replicas`
-/// members, and loses a broker that registers after an unclean shutdown.
-///
-/// Otherwise its members may lack committed records, which KR-4 would only see once they do. To
-/// break it: never remove anybody from the ELR.
+declare_check! {
+    /// The ELR has no member of the ISR, is empty while the ISR has `min.insync.replicas`
+    /// members, and loses a broker that registers after an unclean shutdown.
+    ///
+    /// Otherwise its members may lack committed records, which `isr-has-committed-records` would
+    /// only see once they do. To break it: never remove anybody from the ELR.
+    EligibleReplicas {
+        name: "eligible-replicas-are-complete",
+        rule: "Replicas are eligible leaders only while they cannot lack records.",
+        subscription: Kafka(PartitionStateChanged { .. } | RecordCommitted(..) | BeganServing(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct EligibleReplicas {
     /// A partition in whose ELR a broker was when it last registered.
@@ -100,11 +118,19 @@ impl Check for EligibleReplicas {
     }
 }
 
-/// CT-11: each process of a broker registers fenced, with the offset of that record as its epoch.
-/// It serves clients only after it was unfenced.
-///
-/// The epoch is all that tells the late requests of a dead process from those of its successor. To
-/// break it: keep the epoch of the previous registration.
+declare_check! {
+    /// Each process of a broker registers fenced, with the offset of that record as its epoch.
+    /// It serves clients only after it was unfenced.
+    ///
+    /// The epoch is all that tells the late requests of a dead process from those of its successor.
+    /// To break it: keep the epoch of the previous registration.
+    BrokerEpochs {
+        name: "broker-epochs",
+        rule: "A broker registers with a new epoch, and serves only once it is unfenced.",
+        subscription: Kafka(RecordCommitted(..) | BeganServing(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct BrokerEpochs {
     /// The registered incarnation of each broker.
@@ -150,11 +176,20 @@ impl Check for BrokerEpochs {
     }
 }
 
-/// CT-12: a controller fences a broker for its silence only after it has itself been active, and
-/// without a heartbeat of it, for `broker.session.timeout.ms` on its own clock.
-///
-/// Otherwise each failover of the controller takes all partitions offline. To break it: give
-/// brokers no new session. LV-1 and LV-4 check that fencing is not late.
+declare_check! {
+    /// A controller fences a broker for its silence only after it has itself been active, and
+    /// without a heartbeat of it, for `broker.session.timeout.ms` on its own clock.
+    ///
+    /// Otherwise each failover of the controller takes all partitions offline. To break it: give
+    /// brokers no new session. `partition-gets-leader` and `isr-follows-replicas` check that
+    /// fencing is not late.
+    BrokerSessions {
+        name: "broker-fenced-early",
+        rule: "A broker is not fenced before its session has timed out.",
+        subscription: Kafka(ControllerActed { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct BrokerSessions {
     /// By controller: the last heartbeat of each broker, and under `None` the activation.
@@ -188,10 +223,18 @@ impl Check for BrokerSessions {
     }
 }
 
-/// CT-13: the controller answers a request only when its records are committed.
-///
-/// The next controller may not have the others: a created topic would vanish, and a leader would
-/// use an ISR that nobody else knows. To break it: answer as soon as the records are written.
+declare_check! {
+    /// The next controller may not have the others: a created topic would vanish, and a leader
+    /// would use an ISR that nobody else knows. To break it: answer as soon as the records are
+    /// written.
+    CommittedResponses {
+        name: "controller-answers-after-commit",
+        rule: "The controller answers a request only when its records are committed.",
+        subscription: Kafka(ControllerActed { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct CommittedResponses;
 
 impl Check for CommittedResponses {
@@ -207,10 +250,16 @@ impl Check for CommittedResponses {
     }
 }
 
-/// CT-14: the metadata log begins with the bootstrap records, and has them only once.
-///
-/// They set the feature levels, without which no broker starts. To break it: write them at every
-/// activation, or at none if the first leader has failed (KAFKA-20839).
+declare_check! {
+    /// They set the feature levels, without which no broker starts. To break it: write them at
+    /// every activation, or at none if the first leader has failed (KAFKA-20839).
+    BootstrapRecords {
+        name: "bootstrap-records-once",
+        rule: "The metadata log begins with the bootstrap records, and has them once.",
+        subscription: Kafka(RecordCommitted(..)),
+    }
+}
+
 #[derive(Default)]
 pub struct BootstrapRecords {
     has_records: bool,
@@ -231,15 +280,23 @@ impl Check for BootstrapRecords {
     }
 }
 
-/// CT-15: while the ISR is smaller than `min.insync.replicas`, a replica that is in it or in the
-/// ELR stays in one of them. Only its own restart, a reassignment, a change of that setting or an
-/// allowed unclean election ends that (KIP-966).
-///
-/// Nothing is committed in that time, so it may be the last one with all committed records. To
-/// break it: elect the last leader although the ELR is not empty.
+declare_check! {
+    /// While the ISR is smaller than `min.insync.replicas`, a replica that is in it or in the
+    /// ELR stays in one of them. Only its own restart, a reassignment, a change of that setting or
+    /// an allowed unclean election ends that (KIP-966).
+    ///
+    /// Nothing is committed in that time, so it may be the last one with all committed records. To
+    /// break it: elect the last leader although the ELR is not empty.
+    LastingEligibility {
+        name: "eligible-replicas-stay",
+        rule: "Replicas stay eligible leaders while nothing can be committed.",
+        subscription: Kafka(RecordCommitted(..)),
+    }
+}
+
 #[derive(Default)]
 pub struct LastingEligibility {
-    /// Follows record by record. The global state already has all records of a commit.
+    /// Follows record by record. The history already has all records of a commit.
     image: MetadataImage,
 }
 
@@ -285,11 +342,20 @@ impl Check for LastingEligibility {
     }
 }
 
-/// CT-16: the controller accepts an ISR only from a leader that knows the latest committed state of
-/// the partition (KIP-497).
-///
-/// A leader that has learnt a later state no longer waits for the members of its old proposal. To
-/// break it: compare only the leader epoch.
+declare_check! {
+    /// The controller accepts an ISR only from a leader that knows the latest committed state of
+    /// the partition (KIP-497).
+    ///
+    /// A leader that has learnt a later state no longer waits for the members of its old proposal.
+    /// To break it: compare only the leader epoch.
+    PartitionEpochFencing {
+        name: "partition-epoch-fencing",
+        rule: "The controller accepts no ISR with an outdated partition epoch.",
+        subscription: Kafka(ControllerActed { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct PartitionEpochFencing;
 
 impl Check for PartitionEpochFencing {

@@ -3,17 +3,32 @@
 use kafka_wire::id::Offset;
 use machine::{Duration, Instant};
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{ObservedReplica, ReplicaKey, StateChange};
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::kafka::{ObservedReplica, ReplicaKey, StateChange};
 use crate::stability::ConditionTimers;
 
-/// KR-15: a leader asks to remove a follower from the ISR when it has lagged for
-/// `replica.lag.time.max.ms`: not before, and at most half of that time later. The time starts anew
-/// with each epoch (`Partition.makeLeader`), and a follower that has all records does not lag
-/// (`Partition.isFollowerOutOfSync`).
-///
-/// A follower that leaves early is a copy less. One that stays blocks acks=all. To break it: use
-/// another limit, or do not repeat the task. Leaders whose clocks were ever wrong are not judged.
+declare_check! {
+    /// A leader asks to remove a follower from the ISR when it has lagged for
+    /// `replica.lag.time.max.ms`: not before, and at most half of that time later. The time starts
+    /// anew with each epoch (`Partition.makeLeader`), and a follower that has all records does not
+    /// lag (`Partition.isFollowerOutOfSync`).
+    ///
+    /// A follower that leaves early is a copy less. One that stays blocks acks=all. To break it:
+    /// use another limit, or do not repeat the task. Leaders whose clocks were ever wrong are not
+    /// judged.
+    ReplicaLag {
+        name: "replica-lag-time",
+        rule: "Followers leave the ISR after `replica.lag.time.max.ms`, not before.",
+        subscription: Kafka(
+            Appended { as_leader: true, .. }
+                | RoleChanged(..)
+                | LeaderIsrChanged(_)
+                | IsrExpansionRequested { .. }
+                | IsrShrinkRequested(_)
+        ),
+    }
+}
+
 #[derive(Default)]
 pub struct ReplicaLag {
     /// By partition, since its leader or its ISR last changed.

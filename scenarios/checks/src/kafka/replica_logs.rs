@@ -6,21 +6,30 @@ use broker::event::CheckpointKind;
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
 use machine::{Instant, SortedMap, SortedSet};
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::kafka::{
     BrokerKey, DiskDamage, KafkaState, ObservedReplica, OpenedReplica, PartitionKey, ReplicaKey,
     ReplicaRole, StateChange,
 };
 
-/// KR-3: below their high watermarks all replicas hold the same records.
-///
-/// Otherwise the records that a consumer reads depend on the current leader. To break it: let a
-/// follower keep records that its new leader does not have, or query the end offset of an epoch
-/// only once (KAFKA-6361).
-///
-/// Replicas are compared with the committed records when their high watermark advances, because
-/// they have finished truncating by then. A leader that does not know yet that it was replaced is
-/// not checked. A batch whose epoch was changed by disk corruption counts as the same batch.
+declare_check! {
+    /// Below their high watermarks all replicas hold the same records.
+    ///
+    /// Otherwise the records that a consumer reads depend on the current leader. To break it: let a
+    /// follower keep records that its new leader does not have, or query the end offset of an epoch
+    /// only once (KAFKA-6361).
+    ///
+    /// Replicas are compared with the committed records when their high watermark advances, because
+    /// they have finished truncating by then. A leader that does not know yet that it was replaced
+    /// is not checked. A batch whose epoch was changed by disk corruption counts as the same batch.
+    ReplicaAgreement {
+        name: "replicas-agree",
+        rule: "Replicas hold the same records below their high watermarks.",
+        subscription: Kafka(Diverged { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct ReplicaAgreement;
 
 impl Check for ReplicaAgreement {
@@ -46,11 +55,18 @@ impl Check for ReplicaAgreement {
     }
 }
 
-/// KR-3': batches with the same epoch at the same offset are identical on all replicas.
-///
-/// Each offset is written once by the only leader of its epoch. Otherwise consumers may permanently
-/// see different records at the same offset. To break it: let a former leader append in the epoch
-/// of the new one.
+declare_check! {
+    /// Each offset is written once by the only leader of its epoch. Otherwise consumers may
+    /// permanently see different records at the same offset. To break it: let a former leader
+    /// append in the epoch of the new one.
+    LogMatching {
+        name: "log-matching",
+        rule: "Batches with the same epoch and offset are identical on all replicas.",
+        subscription: Kafka(Appended { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct LogMatching;
 
 impl Check for LogMatching {
@@ -78,14 +94,23 @@ impl Check for LogMatching {
     }
 }
 
-/// KR-7: the epochs of batches never decrease along a log, and the leader epoch cache contains the
-/// start offset of each epoch.
-///
-/// Followers use the cache to truncate. If it is wrong, they keep diverging records or lose
-/// committed ones. To break it: append a late batch of a replaced leader.
-///
-/// Epochs that were changed by disk corruption are ignored: the checksum does not cover them, so
-/// they spread to replicas that fetch the batch.
+declare_check! {
+    /// The epochs of batches never decrease along a log, and the leader epoch cache contains the
+    /// start offset of each epoch.
+    ///
+    /// Followers use the cache to truncate. If it is wrong, they keep diverging records or lose
+    /// committed ones. To break it: append a late batch of a replaced leader.
+    ///
+    /// Epochs that were changed by disk corruption are ignored: the checksum does not cover them,
+    /// so they spread to replicas that fetch the batch.
+    LeaderEpochOrder {
+        name: "leader-epoch-cache",
+        rule: "Epochs increase along a log, and the epoch cache says where they start.",
+        subscription: Kafka(ReplicaOpened(..) | Appended { .. } | Truncated { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct LeaderEpochOrder;
 
 impl Check for LeaderEpochOrder {
@@ -145,11 +170,19 @@ fn epoch_cache_mismatch(
     (!corrupt).then_some(message)
 }
 
-/// ST-1: a log is unchanged after recovery. After a power loss it is a prefix that contains
-/// everything that was flushed. It never ends within a batch.
-///
-/// A killed process loses nothing, because the page cache remains. To break it: keep a torn batch,
-/// or trust a checkpoint that was ahead of the disk.
+declare_check! {
+    /// A log is unchanged after recovery. After a power loss it is a prefix that contains
+    /// everything that was flushed. It never ends within a batch.
+    ///
+    /// A killed process loses nothing, because the page cache remains. To break it: keep a torn
+    /// batch, or trust a checkpoint that was ahead of the disk.
+    LogRecovery {
+        name: "flushed-record-lost",
+        rule: "A recovered log has everything that was flushed.",
+        subscription: Kafka(ReplicaOpened(..)),
+    }
+}
+
 #[derive(Default)]
 pub struct LogRecovery {
     /// Recovery points that were beyond their logs, each with the end of that log. A broker leaves
@@ -194,12 +227,20 @@ fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<String> {
     }
 }
 
-/// ST-2: a checkpoint is never ahead of the log: its high watermarks were reached, and its recovery
-/// points and log start offsets are within the log. All segments before a recovery point are
-/// synced.
-///
-/// Checkpoints are trusted after a crash without verification. To break it: checkpoint offsets that
-/// are not flushed yet.
+declare_check! {
+    /// A checkpoint is never ahead of the log: its high watermarks were reached, and its recovery
+    /// points and log start offsets are within the log. All segments before a recovery point are
+    /// synced.
+    ///
+    /// Checkpoints are trusted after a crash without verification. To break it: checkpoint offsets
+    /// that are not flushed yet.
+    Checkpoints {
+        name: "checkpoint-ahead-of-log",
+        rule: "Checkpoints are never ahead of the log.",
+        subscription: Kafka(CheckpointWritten { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct Checkpoints {
     last: SortedMap<(BrokerKey, CheckpointKind), CheckedCheckpoint>,
@@ -276,12 +317,20 @@ fn is_unsynced(by: BrokerKey, name: &TopicPartition, base: Offset, cx: &CheckCon
     !broker.was_disk_corrupted && cx.world.has_unsynced_data(broker.node, &path)
 }
 
-/// ST-9: with `log.flush.interval.messages=1`, acknowledged records are on the disk of the leader,
-/// and with acks=all on those of the ISR.
-///
-/// To break it: do not wait for the sync. Only the last batch of a log is judged, and only in the
-/// first epoch and process: a replica that changes its leader does not wait for a sync that is in
-/// progress, and a restarted one does not sync what it finds in the page cache.
+declare_check! {
+    /// With `log.flush.interval.messages=1`, acknowledged records are on the disk of the leader,
+    /// and with acks=all on those of the ISR.
+    ///
+    /// To break it: do not wait for the sync. Only the last batch of a log is judged, and only in
+    /// the first epoch and process: a replica that changes its leader does not wait for a sync that
+    /// is in progress, and a restarted one does not sync what it finds in the page cache.
+    FlushBeforeAck {
+        name: "flush-before-ack",
+        rule: "With a flush after every record, acknowledged records are on disk.",
+        subscription: Kafka(AckSent { .. } | Appended { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct FlushBeforeAck {
     /// Disks are seen as they are after a step, which may also have appended the next batch.
@@ -329,10 +378,19 @@ impl Check for FlushBeforeAck {
     }
 }
 
-/// ST-3: when a log is loaded, its high watermark is between its start and end offsets.
-///
-/// To break it: use the checkpointed high watermark although the log has become shorter
-/// (KAFKA-9491).
+declare_check! {
+    /// When a log is loaded, its high watermark is between its start and end offsets.
+    ///
+    /// To break it: use the checkpointed high watermark although the log has become shorter
+    /// (KAFKA-9491).
+    RecoveredHighWatermark {
+        name: "recovered-high-watermark",
+        rule: "After a restart every high watermark is inside its log.",
+        subscription: Kafka(ReplicaOpened(..)),
+    }
+}
+
+#[derive(Default)]
 pub struct RecoveredHighWatermark;
 
 impl Check for RecoveredHighWatermark {
@@ -350,10 +408,19 @@ impl Check for RecoveredHighWatermark {
     }
 }
 
-/// ST-5: consumers never receive a batch with a wrong checksum, unless a disk was corrupted.
-///
-/// Brokers do not verify checksums when they read, so a corrupt batch that passes recovery is sent
-/// to clients. To break it: keep a torn batch at the end of a log.
+declare_check! {
+    /// Consumers never receive a batch with a wrong checksum, unless a disk was corrupted.
+    ///
+    /// Brokers do not verify checksums when they read, so a corrupt batch that passes recovery is
+    /// sent to clients. To break it: keep a torn batch at the end of a log.
+    RecordChecksums {
+        name: "corrupt-batch-served",
+        rule: "Consumers never get corrupt batches.",
+        subscription: Kafka(CorruptBatch { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct RecordChecksums;
 
 impl Check for RecordChecksums {
@@ -367,12 +434,20 @@ impl Check for RecordChecksums {
     }
 }
 
-/// ST-10: a broker deletes a log only if its topic is deleted or its partition is reassigned
-/// (`ReplicaDeletionStarted` in the `ReplicaStateMachine`).
-///
-/// Otherwise there are fewer copies than the replication factor promises. To break it: delete a
-/// replica that is only to stop. A broker may act on a decision long after it was reversed, so
-/// partitions that were ever deleted or reassigned are not judged.
+declare_check! {
+    /// A broker deletes a log only if its topic is deleted or its partition is reassigned
+    /// (`ReplicaDeletionStarted` in the `ReplicaStateMachine`).
+    ///
+    /// Otherwise there are fewer copies than the replication factor promises. To break it: delete a
+    /// replica that is only to stop. A broker may act on a decision long after it was reversed, so
+    /// partitions that were ever deleted or reassigned are not judged.
+    LogDeletion {
+        name: "assigned-log-deleted",
+        rule: "A broker keeps the logs of the partitions that are assigned to it.",
+        subscription: Kafka(ReplicaDeleted(_) | ReassignmentStarted { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct LogDeletion {
     reassigned: SortedSet<PartitionKey>,

@@ -10,8 +10,8 @@ use kafka_wire::id::TransactionResult::Commit;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::kafka::{
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::kafka::{
     BatchKey, BatchOutcome, BrokerKey, KafkaState, PartitionKey, StateChange, StoredTransaction,
 };
 use crate::stability::ConditionTimers;
@@ -29,10 +29,19 @@ fn describe((partition, base, _): BatchKey, kafka: &KafkaState) -> String {
     format!("{}:{base}", kafka.partition(partition).name)
 }
 
-/// CR-4: a `read_committed` consumer gets all records of committed transactions, and none of
-/// aborted or open ones.
-///
-/// To break it: let it read beyond the last stable offset, or do not tell it what was aborted.
+declare_check! {
+    /// A `read_committed` consumer gets all records of committed transactions, and none of
+    /// aborted or open ones.
+    ///
+    /// To break it: let it read beyond the last stable offset, or do not tell it what was aborted.
+    ReadCommitted {
+        name: "read-committed",
+        rule: "With read_committed, consumers get exactly the committed transactions.",
+        subscription: Kafka(Filtered { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct ReadCommitted;
 
 impl Check for ReadCommitted {
@@ -54,11 +63,19 @@ impl Check for ReadCommitted {
     }
 }
 
-/// TX-1: the acknowledged batches of a transaction are all committed or all aborted. They are
-/// committed only if the producer has asked for it, and always if it was told so.
-///
-/// To break it: commit a transaction that has timed out. All versions before 4.0 break it if a copy
-/// of EndTxn is delayed until the producer's next transaction (KAFKA-17754, KIP-890).
+declare_check! {
+    /// The acknowledged batches of a transaction are all committed or all aborted. They are
+    /// committed only if the producer has asked for it, and always if it was told so.
+    ///
+    /// To break it: commit a transaction that has timed out. All versions before 4.0 break it if a
+    /// copy of EndTxn is delayed until the producer's next transaction (KAFKA-17754, KIP-890).
+    Atomicity {
+        name: "transaction-is-atomic",
+        rule: "A transaction ends in the same way in all partitions and for its producer.",
+        subscription: Kafka(TransactionEnded(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct Atomicity {
     reported: SortedSet<usize>,
@@ -88,11 +105,20 @@ impl Check for Atomicity {
     }
 }
 
-/// TX-2: a producer cannot commit once its transactional id has a later epoch, and cannot append to
-/// a partition that has a marker of a later epoch (`ProducerAppendInfo.checkProducerEpoch`).
-///
-/// This makes it safe to replace a process that only seems to be dead. To break it: let the
-/// coordinator ignore the epoch in EndTxn.
+declare_check! {
+    /// A producer cannot commit once its transactional id has a later epoch, and cannot append to
+    /// a partition that has a marker of a later epoch (`ProducerAppendInfo.checkProducerEpoch`).
+    ///
+    /// This makes it safe to replace a process that only seems to be dead. To break it: let the
+    /// coordinator ignore the epoch in EndTxn.
+    ZombieFencing {
+        name: "zombie-is-fenced",
+        rule: "A fenced producer can neither commit nor append.",
+        subscription: Kafka(TransactionEnded(_) | AppendedThoughFenced { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct ZombieFencing;
 
 impl Check for ZombieFencing {
@@ -124,11 +150,21 @@ impl Check for ZombieFencing {
     }
 }
 
-/// TX-3: in `__transaction_state`, a transactional id keeps its producer id and its epoch only
-/// increases, on every coordinator, until the id expires or has used all epochs. No state takes
-/// effect that a clean election can lose (`TransactionLog.EnforcedRequiredAcks`).
-///
-/// To break it: lose the latest record of an id when a new coordinator loads or compacts the log.
+declare_check! {
+    /// In `__transaction_state`, a transactional id keeps its producer id and its epoch only
+    /// increases, on every coordinator, until the id expires or has used all epochs. No state takes
+    /// effect that a clean election can lose (`TransactionLog.EnforcedRequiredAcks`).
+    ///
+    /// To break it: lose the latest record of an id when a new coordinator loads or compacts the
+    /// log.
+    ProducerEpochs {
+        name: "transactional-id-state",
+        rule: "Coordinators keep the state of a transactional id; its epoch only increases.",
+        subscription: Kafka(ProducerReplaced { .. } | RecordsLost { .. }),
+    }
+}
+
+#[derive(Default)]
 pub struct ProducerEpochs;
 
 impl Check for ProducerEpochs {
@@ -154,14 +190,20 @@ impl Check for ProducerEpochs {
     }
 }
 
-/// TX-4: every transaction is completed, also if its producer is dead.
-///
-/// An open one blocks all `read_committed` consumers of its partitions. To break it: let
-/// transactions never time out.
-///
-/// The limit, while all brokers are healthy and all partitions have enough in-sync replicas: the
-/// timeout of the transaction, the interval in which that is checked, a failover, and one request
-/// timeout between brokers. Not judged once the clock of a broker was wrong.
+declare_check! {
+    /// An open one blocks all `read_committed` consumers of its partitions. To break it: let
+    /// transactions never time out.
+    ///
+    /// The limit, while all brokers are healthy and all partitions have enough in-sync replicas:
+    /// the timeout of the transaction, the interval in which that is checked, a failover, and one
+    /// request timeout between brokers. Not judged once the clock of a broker was wrong.
+    TransactionCompletion {
+        name: "transaction-ends-in-time",
+        rule: "A transaction is completed in time, also if its producer is dead.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct TransactionCompletion {
     overdue: ConditionTimers,
@@ -199,10 +241,18 @@ impl Check for TransactionCompletion {
     }
 }
 
-/// TX-5: no producer id is handed out twice (`ProducerIdManager`, KIP-730).
-///
-/// Leaders would drop the batches of one producer as duplicates of the other's. To break it: let
-/// the blocks of two brokers overlap.
+declare_check! {
+    /// No producer id is handed out twice (`ProducerIdManager`, KIP-730).
+    ///
+    /// Leaders would drop the batches of one producer as duplicates of the other's. To break it:
+    /// let the blocks of two brokers overlap.
+    UniqueProducerIds {
+        name: "unique-producer-ids",
+        rule: "No producer id is handed out twice.",
+        subscription: Kafka(ProducerIdGenerated { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct UniqueProducerIds {
     generated_by: SortedMap<i64, BrokerKey>,
@@ -221,11 +271,19 @@ impl Check for UniqueProducerIds {
     }
 }
 
-/// TX-6: a coordinator is done with a transaction only when each of its partitions has a marker
-/// below the high watermark (`TransactionMarkerChannelManager`).
-///
-/// Otherwise its records stay open, or get the result of the next transaction. To break it: do not
-/// repeat a marker after an error or a failover, or begin a new epoch without an abort.
+declare_check! {
+    /// A coordinator is done with a transaction only when each of its partitions has a marker
+    /// below the high watermark (`TransactionMarkerChannelManager`).
+    ///
+    /// Otherwise its records stay open, or get the result of the next transaction. To break it: do
+    /// not repeat a marker after an error or a failover, or begin a new epoch without an abort.
+    MarkersBeforeCompletion {
+        name: "markers-before-completion",
+        rule: "A transaction is complete only when all its partitions have their markers.",
+        subscription: Kafka(TransactionStored(_)),
+    }
+}
+
 #[derive(Default)]
 pub struct MarkersBeforeCompletion {
     /// By producer id: the end of the committed records when the partition was added.
@@ -265,11 +323,20 @@ impl Check for MarkersBeforeCompletion {
     }
 }
 
-/// TX-7: a transaction does not time out before `transaction.timeout.ms`, and a coordinator that
-/// aborts one by itself does so in a new epoch (`TransactionMetadata.prepareFenceProducerEpoch`).
-///
-/// To break it: count from an earlier transaction, which fences a healthy producer; or keep the
-/// epoch, so that the producer can commit the rest of its transaction.
+declare_check! {
+    /// A transaction does not time out before `transaction.timeout.ms`, and a coordinator that
+    /// aborts one by itself does so in a new epoch
+    /// (`TransactionMetadata.prepareFenceProducerEpoch`).
+    ///
+    /// To break it: count from an earlier transaction, which fences a healthy producer; or keep the
+    /// epoch, so that the producer can commit the rest of its transaction.
+    CoordinatorAborts {
+        name: "transaction-timeout",
+        rule: "A transaction does not time out early, and then its producer is fenced.",
+        subscription: Kafka(TransactionStored(_) | ProducerFenced { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct CoordinatorAborts {
     /// The last state on each coordinator, and a time at which its transaction had not begun.

@@ -5,15 +5,24 @@ use kraft::mechanism::PreVote;
 use kraft::raft::{OffsetAndEpoch, RaftEvent, RaftRole, ReplicaKey};
 use machine::{SortedMap, SortedSet};
 
-use crate::check::{CheckContext, RaftCheck, RaftReplicaEvent};
+use crate::check::{CheckContext, RaftCheck, RaftReplicaEvent, declare_check};
 
 /// Each with its epoch, its candidate and its voter.
 type GrantedVotes = SortedSet<(LeaderEpoch, BrokerId, BrokerId)>;
 
-/// RF-1: an epoch is led once, by a candidate for which a majority has voted (SingleLeader,
-/// ElectionSafety, ValidVotesRecv). Otherwise an offset and an epoch would not identify a record.
-///
-/// To break it: let a leader go on after a restart.
+declare_check! {
+    /// An epoch is led once, by a candidate for which a majority has voted (SingleLeader,
+    /// ElectionSafety, ValidVotesRecv). Otherwise an offset and an epoch would not identify a
+    /// record.
+    ///
+    /// To break it: let a leader go on after a restart.
+    SingleQuorumLeader {
+        name: "one-quorum-leader-per-epoch",
+        rule: "An epoch of the quorum has one leader, elected by a majority.",
+        subscription: Raft,
+    }
+}
+
 #[derive(Default)]
 pub struct SingleQuorumLeader {
     leaders: SortedMap<LeaderEpoch, BrokerId>,
@@ -37,10 +46,19 @@ impl RaftCheck for SingleQuorumLeader {
     }
 }
 
-/// RF-2: the epoch of a replica never decreases and it votes once in each, also across restarts
-/// (MonotonicEpoch). Observers do not stand for election (ValidRolesAndStates).
-///
-/// To break it: do not write votes to `quorum-state`.
+declare_check! {
+    /// The epoch of a replica never decreases and it votes once in each, also across restarts
+    /// (MonotonicEpoch). Observers do not stand for election (ValidRolesAndStates).
+    ///
+    /// To break it: do not write votes to `quorum-state`.
+    DurableElectionState {
+        name: "one-vote-per-epoch",
+        rule: "Epochs never decrease, and a controller votes once in each.",
+        subscription: Raft,
+    }
+}
+
+#[derive(Default)]
 pub struct DurableElectionState;
 
 impl RaftCheck for DurableElectionState {
@@ -68,11 +86,20 @@ impl RaftCheck for DurableElectionState {
     }
 }
 
-/// RF-9: a leader adds or removes one voter at a time, and only when it has committed the last
-/// change and a record of its own epoch. So the majorities of consecutive sets overlap (KIP-853).
-/// It acknowledges a change when that is committed. Every replica uses the last voters in its log.
-///
-/// To break it: accept a second change while the first one waits.
+declare_check! {
+    /// A leader adds or removes one voter at a time, and only when it has committed the last
+    /// change and a record of its own epoch. So the majorities of consecutive sets overlap
+    /// (KIP-853). It acknowledges a change when that is committed. Every replica uses the last
+    /// voters in its log.
+    ///
+    /// To break it: accept a second change while the first one waits.
+    SingleVoterChanges {
+        name: "one-voter-change-at-a-time",
+        rule: "The voters change one at a time, and through the log.",
+        subscription: Raft,
+    }
+}
+
 #[derive(Default)]
 pub struct SingleVoterChanges {
     last_changes: SortedMap<LeaderEpoch, Offset>,
@@ -122,10 +149,18 @@ fn stands_after_pre_vote(event: RaftReplicaEvent<'_>) -> bool {
         && event.replica.config.mechanisms.pre_vote == PreVote::On
 }
 
-/// RF-10: with pre-vote, only a voter with the pre-votes of a majority begins an election. So the
-/// epoch stands still while no majority is connected (KIP-996).
-///
-/// To break it: become a candidate when the pre-vote times out.
+declare_check! {
+    /// With pre-vote, only a voter with the pre-votes of a majority begins an election. So the
+    /// epoch stands still while no majority is connected (KIP-996).
+    ///
+    /// To break it: become a candidate when the pre-vote times out.
+    PreVoteMajority {
+        name: "pre-vote-majority",
+        rule: "With pre-vote, no election begins without a majority.",
+        subscription: Raft,
+    }
+}
+
 #[derive(Default)]
 pub struct PreVoteMajority {
     pre_votes: GrantedVotes,
@@ -146,10 +181,19 @@ impl RaftCheck for PreVoteMajority {
     }
 }
 
-/// RF-11: with pre-vote, nobody begins an election if the leader and its fetching followers have
-/// been a majority ever since it asked for pre-votes (StableLeadership, here in every run).
-///
-/// To break it: let followers grant pre-votes.
+declare_check! {
+    /// With pre-vote, nobody begins an election if the leader and its fetching followers have
+    /// been a majority ever since it asked for pre-votes (StableLeadership, here in every run).
+    ///
+    /// To break it: let followers grant pre-votes.
+    StableLeadership {
+        name: "stable-quorum-leader",
+        rule: "With pre-vote, a leader stays while a majority fetches from it.",
+        subscription: Raft,
+    }
+}
+
+#[derive(Default)]
 pub struct StableLeadership;
 
 impl RaftCheck for StableLeadership {

@@ -3,8 +3,8 @@
 
 use machine::Duration;
 
-use crate::check::{Check, CheckContext};
-use crate::global_state::raft::RaftReplica;
+use crate::check::{Check, CheckContext, declare_check};
+use crate::history::raft::RaftReplica;
 use crate::stability::ConditionTimers;
 
 /// The longest time from the loss of a leader to the end of the first election.
@@ -16,12 +16,20 @@ fn election_round(replica: &RaftReplica) -> Duration {
         + config.election_backoff_max
 }
 
-/// RF-12: a leader that no majority can reach resigns (KAFKA-15489). Otherwise brokers on its side
-/// of a network partition never look for its successor.
-///
-/// To break it: leave out check-quorum.
-///
-/// The limit: twice the timeout of check-quorum, and 5 s for fetches that were on their way.
+declare_check! {
+    /// A leader that no majority can reach resigns (KAFKA-15489). Otherwise brokers on its side
+    /// of a network partition never look for its successor.
+    ///
+    /// To break it: leave out check-quorum.
+    ///
+    /// The limit: twice the timeout of check-quorum, and 5 s for fetches that were on their way.
+    IsolatedQuorumLeader {
+        name: "isolated-quorum-leader-resigns",
+        rule: "A leader of the quorum without a majority resigns in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct IsolatedQuorumLeader {
     overdue: ConditionTimers,
@@ -48,14 +56,22 @@ impl Check for IsolatedQuorumLeader {
     }
 }
 
-/// RF-13: if the running controllers are healthy, connected and a majority, they elect a leader
-/// (EventuallyLeaderElected), which commits what it appends (ValuesEventuallyAcked,
-/// ReconfigurationNotStuck).
-///
-/// To break it: never repeat an election.
-///
-/// The limit is five rounds. Controllers that have never had any metadata do not count: their
-/// configuration may keep them apart.
+declare_check! {
+    /// If the running controllers are healthy, connected and a majority, they elect a leader
+    /// (EventuallyLeaderElected), which commits what it appends (ValuesEventuallyAcked,
+    /// ReconfigurationNotStuck).
+    ///
+    /// To break it: never repeat an election.
+    ///
+    /// The limit is five rounds. Controllers that have never had any metadata do not count: their
+    /// configuration may keep them apart.
+    QuorumProgress {
+        name: "quorum-makes-progress",
+        rule: "A connected majority of the voters elects a leader and commits in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct QuorumProgress {
     overdue: ConditionTimers,
@@ -84,12 +100,20 @@ impl Check for QuorumProgress {
     }
 }
 
-/// RF-14: a healthy voter that is connected to the leader gets the committed records
-/// (NotStuckInProspective).
-///
-/// To break it: let a voter stay prospective when it has lost its pre-vote.
-///
-/// The limit is two rounds of an election.
+declare_check! {
+    /// A healthy voter that is connected to the leader gets the committed records
+    /// (NotStuckInProspective).
+    ///
+    /// To break it: let a voter stay prospective when it has lost its pre-vote.
+    ///
+    /// The limit is two rounds of an election.
+    VoterCatchUp {
+        name: "voter-catches-up",
+        rule: "A voter that reaches the leader catches up in time.",
+        subscription: Ticks,
+    }
+}
+
 #[derive(Default)]
 pub struct VoterCatchUp {
     overdue: ConditionTimers,

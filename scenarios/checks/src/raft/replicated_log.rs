@@ -6,13 +6,22 @@ use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
 use kraft::raft::{RaftEvent, RaftRole};
 use machine::{SortedMap, SortedSet};
 
-use crate::check::{Check, CheckContext, RaftCheck, RaftReplicaEvent};
-use crate::global_state::kafka::StateChange;
+use crate::check::{Check, CheckContext, RaftCheck, RaftReplicaEvent, declare_check};
+use crate::history::kafka::StateChange;
 
-/// RF-3: a new leader has all committed records (LeaderCompleteness, Durability).
-///
-/// To break it: vote without comparing logs. Kafka itself breaks it if a voter of a static quorum
-/// returns with an empty disk, and votes before it has caught up.
+declare_check! {
+    /// A new leader has all committed records (LeaderCompleteness, Durability).
+    ///
+    /// To break it: vote without comparing logs. Kafka itself breaks it if a voter of a static
+    /// quorum returns with an empty disk, and votes before it has caught up.
+    QuorumLeaderCompleteness {
+        name: "committed-metadata-lost",
+        rule: "A new leader of the quorum has all committed metadata.",
+        subscription: Raft,
+    }
+}
+
+#[derive(Default)]
 pub struct QuorumLeaderCompleteness;
 
 impl RaftCheck for QuorumLeaderCompleteness {
@@ -37,10 +46,19 @@ impl RaftCheck for QuorumLeaderCompleteness {
     }
 }
 
-/// RF-4: a majority of the leader's current voters has flushed what it commits
-/// (MajorityReachedHighWatermark). Kafka makes one exception: an only voter commits first.
-///
-/// To break it: fetch before the flush.
+declare_check! {
+    /// A majority of the leader's current voters has flushed what it commits
+    /// (MajorityReachedHighWatermark). Kafka makes one exception: an only voter commits first.
+    ///
+    /// To break it: fetch before the flush.
+    MajorityReachedHighWatermark {
+        name: "metadata-on-a-majority",
+        rule: "Committed metadata is on the disks of a majority of the voters.",
+        subscription: Raft,
+    }
+}
+
+#[derive(Default)]
 pub struct MajorityReachedHighWatermark;
 
 impl RaftCheck for MajorityReachedHighWatermark {
@@ -59,10 +77,19 @@ impl RaftCheck for MajorityReachedHighWatermark {
     }
 }
 
-/// RF-5: a high watermark only rises, inside the log (MonotonicHighWatermark). A leader's is in its
-/// own epoch, and so above that of all earlier leaders.
-///
-/// To break it: commit records of earlier epochs by counting their replicas.
+declare_check! {
+    /// A high watermark only rises, inside the log (MonotonicHighWatermark). A leader's is in its
+    /// own epoch, and so above that of all earlier leaders.
+    ///
+    /// To break it: commit records of earlier epochs by counting their replicas.
+    MonotonicHighWatermark {
+        name: "metadata-high-watermark",
+        rule: "The high watermark of the metadata only rises, in the leader's own epoch.",
+        subscription: Raft,
+    }
+}
+
+#[derive(Default)]
 pub struct MonotonicHighWatermark;
 
 impl RaftCheck for MonotonicHighWatermark {
@@ -78,10 +105,19 @@ impl RaftCheck for MonotonicHighWatermark {
     }
 }
 
-/// RF-6: a follower appends a batch as its leader wrote it, and after the same records
-/// (LogMatching). What it takes for committed is committed (ConsistentCommittedData).
-///
-/// To break it: ignore the last epoch in fetches.
+declare_check! {
+    /// A follower appends a batch as its leader wrote it, and after the same records
+    /// (LogMatching). What it takes for committed is committed (ConsistentCommittedData).
+    ///
+    /// To break it: ignore the last epoch in fetches.
+    MetadataLogMatching {
+        name: "metadata-log-matching",
+        rule: "Metadata logs with the same record are the same up to that record.",
+        subscription: Raft,
+    }
+}
+
+#[derive(Default)]
 pub struct MetadataLogMatching;
 
 impl RaftCheck for MetadataLogMatching {
@@ -100,10 +136,19 @@ impl RaftCheck for MetadataLogMatching {
     }
 }
 
-/// RF-7: a replica never truncates below its high watermark (KAFKA-12460), and finds what it had
-/// flushed of that after a restart.
-///
-/// To break it: empty the log when it has diverged.
+declare_check! {
+    /// A replica never truncates below its high watermark (KAFKA-12460), and finds what it had
+    /// flushed of that after a restart.
+    ///
+    /// To break it: empty the log when it has diverged.
+    CommittedMetadataStays {
+        name: "committed-metadata-truncated",
+        rule: "No node removes metadata that it knows to be committed.",
+        subscription: Raft,
+    }
+}
+
+#[derive(Default)]
 pub struct CommittedMetadataStays;
 
 impl RaftCheck for CommittedMetadataStays {
@@ -120,10 +165,18 @@ impl RaftCheck for CommittedMetadataStays {
     }
 }
 
-/// RF-8: snapshots are committed, and a log starts at one (SnapshotAtLogStart). A leader whose
-/// controller is active loads none (LeaderNeverLoadSnapshot).
-///
-/// To break it: let retention delete records that no snapshot contains.
+declare_check! {
+    /// Snapshots are committed, and a log starts at one (SnapshotAtLogStart). A leader whose
+    /// controller is active loads none (LeaderNeverLoadSnapshot).
+    ///
+    /// To break it: let retention delete records that no snapshot contains.
+    SnapshotAtLogStart {
+        name: "metadata-snapshot-at-log-start",
+        rule: "A metadata log starts at a snapshot of committed records.",
+        subscription: Raft,
+    }
+}
+
 #[derive(Default)]
 pub struct SnapshotAtLogStart {
     snapshots: SortedSet<(BrokerId, Offset)>,
@@ -159,12 +212,20 @@ impl RaftCheck for SnapshotAtLogStart {
     }
 }
 
-/// RF-15: the image of a node is the result of all committed records up to its offset, whichever
-/// snapshots it has loaded (State Machine Safety in the Raft paper). That of a new active
-/// controller has all records of earlier epochs (`RaftClient.Listener.handleLeaderChange`).
-///
-/// To break it: skip a record after a snapshot. Images are compared when a node writes a snapshot,
-/// activates its controller, or starts its broker.
+declare_check! {
+    /// The image of a node is the result of all committed records up to its offset, whichever
+    /// snapshots it has loaded (State Machine Safety in the Raft paper). That of a new active
+    /// controller has all records of earlier epochs (`RaftClient.Listener.handleLeaderChange`).
+    ///
+    /// To break it: skip a record after a snapshot. Images are compared when a node writes a
+    /// snapshot, activates its controller, or starts its broker.
+    StateMachineSafety {
+        name: "metadata-image-matches-log",
+        rule: "The metadata of every node is the result of the committed records.",
+        subscription: Kafka(RecordCommitted(..) | ImageUsed { .. } | ControllerActed { .. }),
+    }
+}
+
 #[derive(Default)]
 pub struct StateMachineSafety {
     records: Vec<(Offset, MetadataRecord)>,

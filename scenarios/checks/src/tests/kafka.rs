@@ -7,7 +7,7 @@ use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
 use scenario::expect::LossCause;
 
 use super::{CheckHarness, KAFKA_CLIENT, broker, orders};
-use crate::global_state::DiskDamage;
+use crate::history::DiskDamage;
 
 #[test]
 fn a_clean_failover_loses_nothing() {
@@ -27,8 +27,8 @@ fn a_clean_failover_loses_nothing() {
 #[test]
 fn records_that_only_the_old_leader_had_are_lost() {
     for (acks, too_early, failures, losses) in [
-        (-1, &["KR-13"][..], &["KR-1"][..], &[][..]),
-        (1, &[], &[], &[("KR-2", LossCause::AcksOne, 1)]),
+        (-1, &["acknowledged-before-committed"][..], &["committed-record-lost"][..], &[][..]),
+        (1, &[], &[], &[("acks-one-record-lost", LossCause::AcksOne, 1)]),
     ] {
         let mut kafka = CheckHarness::kafka_with_records(3);
         kafka.append(1, 0, 10, true);
@@ -54,7 +54,7 @@ fn an_unclean_election_explains_only_earlier_losses_and_only_where_it_is_allowed
     };
     let mut kafka = unclean_election(true);
     kafka.expect(&[]);
-    kafka.expect_losses(&[("KR-1", LossCause::UncleanElection, 1)]);
+    kafka.expect_losses(&[("committed-record-lost", LossCause::UncleanElection, 1)]);
     kafka.replicate(2, &[3], 1, 11);
     kafka.kill_broker(2);
     kafka.append(3, 1, 12, false);
@@ -68,10 +68,10 @@ fn an_unclean_election_explains_only_earlier_losses_and_only_where_it_is_allowed
     kafka.state.kafka.limits.unclean_leader_election = false;
     kafka.expect(&[]);
     kafka.truncate(3, 6, 4);
-    kafka.expect(&["KR-9"]);
+    kafka.expect(&["committed-record-truncated"]);
 
     let mut kafka = unclean_election(false);
-    kafka.expect(&["CT-4", "KR-1"]);
+    kafka.expect(&["leader-from-isr", "committed-record-lost"]);
     kafka.expect_losses(&[]);
 }
 
@@ -87,7 +87,7 @@ fn the_last_in_sync_replica_may_lose_what_its_disk_lost() {
     kafka.restart_broker(1, 4);
     kafka.elect(1, 2, &[1]);
     kafka.expect(&[]);
-    kafka.expect_losses(&[("KR-1", LossCause::LastReplica, 1)]);
+    kafka.expect_losses(&[("committed-record-lost", LossCause::LastReplica, 1)]);
     assert!(LossCause::LastReplica.is_allowed_by(LossCause::LostDiskData));
 }
 
@@ -100,10 +100,10 @@ fn a_replica_that_rejoined_the_isr_must_have_what_it_lost() {
     kafka.change_isr(1, 0, &[1, 3]);
     kafka.expect(&[]);
     kafka.change_isr(1, 0, &[1, 2, 3]);
-    kafka.expect(&["KR-4", "KR-4"]);
+    kafka.expect(&["isr-has-committed-records", "isr-has-committed-records"]);
     kafka.kill_broker(1);
     kafka.elect(2, 1, &[2, 3]);
-    kafka.expect(&["KR-1"]);
+    kafka.expect(&["committed-record-lost"]);
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn only_the_leader_of_an_epoch_appends_in_it() {
     kafka.become_leader(2, 1, &[1, 2, 3]);
     kafka.become_follower(1, 2, 1);
     kafka.append(1, 0, 11, true);
-    kafka.expect(&["KR-6"]);
+    kafka.expect(&["one-leader-per-epoch"]);
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn the_high_watermark_goes_back_only_with_a_new_leader() {
     kafka.set_high_watermark(2, 3, true);
     kafka.expect(&[]);
     kafka.set_high_watermark(2, 2, true);
-    kafka.expect(&["KR-8"]);
+    kafka.expect(&["high-watermark-order"]);
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn a_replaced_leader_may_acknowledge_what_the_new_one_has() {
     kafka.become_follower(1, 2, 1);
     kafka.truncate(1, 5, 4);
     kafka.expect(&[]);
-    kafka.expect_losses(&[("KR-2", LossCause::AcksOne, 1)]);
+    kafka.expect_losses(&[("acks-one-record-lost", LossCause::AcksOne, 1)]);
 }
 
 #[test]
@@ -158,10 +158,10 @@ fn controllers_take_a_new_epoch_and_only_the_newest_decides() {
     kafka.set_partition_state(1, 0, &[1, 2]);
     kafka.expect(&[]);
     kafka.set_partition_state(2, 1, &[1, 2]);
-    kafka.expect(&["CT-2"]);
+    kafka.expect(&["newest-controller-decides"]);
     kafka.delete_znode("/controller");
     kafka.set_znode("/controller", &znode::controller_json(BrokerId(3), 0));
-    kafka.expect(&["CT-2"]);
+    kafka.expect(&["newest-controller-decides"]);
 }
 
 #[test]
@@ -177,7 +177,7 @@ fn control_requests_of_one_epoch_come_from_one_broker() {
     kafka.broker_event(1, sent(1));
     kafka.expect(&[]);
     kafka.broker_event(2, sent(1));
-    kafka.expect(&["CT-1"]);
+    kafka.expect(&["one-controller-per-epoch"]);
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn leaders_come_from_the_isr() {
         kafka.elect(2, 1, &[2]);
         kafka.expect(&[]);
         kafka.set_partition_state(3, epoch, &[3]);
-        kafka.expect(&["CT-4"]);
+        kafka.expect(&["leader-from-isr"]);
     }
 }
 
@@ -203,7 +203,7 @@ fn replicas_are_distributed_over_all_brokers() {
     kafka.expect(&[]);
     kafka.create_topic("uneven", &[&[1, 2], &[1, 3], &[1, 2]]);
     kafka.create_topic("twice-on-one-broker", &[&[1, 1]]);
-    kafka.expect(&["CT-5", "CT-5"]);
+    kafka.expect(&["replica-placement", "replica-placement"]);
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn replicas_are_distributed_over_all_racks() {
     kafka.create_topic("in-both-racks", &[&[1, 3], &[3, 2], &[2, 3]]);
     kafka.expect(&[]);
     kafka.create_topic("in-one-rack", &[&[1, 2], &[2, 3], &[3, 1]]);
-    kafka.expect(&["CT-5"]);
+    kafka.expect(&["replica-placement"]);
 }
 
 #[test]
@@ -229,9 +229,9 @@ fn topics_only_grow_and_disappear_completely() {
     kafka.create_topic("orders", &[&[1, 2, 3], &[2, 3, 1]]);
     kafka.expect(&[]);
     kafka.create_topic("orders", &[&[2, 1, 3], &[2, 3, 1]]);
-    kafka.expect(&["CT-6"]);
+    kafka.expect(&["partitions-keep-replicas"]);
     kafka.create_topic("orders", &[&[2, 1, 3]]);
-    kafka.expect(&["CT-6"]);
+    kafka.expect(&["partitions-keep-replicas"]);
 
     let mut kafka = CheckHarness::kafka_with_records(1);
     kafka.set_znode("/admin/delete_topics/orders", b"");
@@ -242,7 +242,7 @@ fn topics_only_grow_and_disappear_completely() {
     kafka.delete_znode("/brokers/topics/orders");
     kafka.expect(&[]);
     kafka.delete_znode("/admin/delete_topics/orders");
-    kafka.expect(&["CT-7"]);
+    kafka.expect(&["topic-stays-deleted"]);
 }
 
 fn send(kafka: &mut CheckHarness, batch: u64, crc: u32) {
@@ -262,7 +262,7 @@ fn seek(kafka: &mut CheckHarness, offset: i64) {
 
 #[test]
 fn acknowledged_records_are_at_the_offset_given() {
-    for (base, failures) in [(0, &[][..]), (1, &["PR-1"])] {
+    for (base, failures) in [(0, &[][..]), (1, &["acknowledged-offset"])] {
         let mut kafka = CheckHarness::kafka_with_records(0);
         send(&mut kafka, 1, 7);
         kafka.replicate(1, &[2, 3], 0, 7);
@@ -284,7 +284,7 @@ fn acknowledged_records_are_at_the_offset_given() {
 
 #[test]
 fn a_batch_with_new_sequence_numbers_is_still_the_same_batch() {
-    for (was_appended, failures) in [(false, &[][..]), (true, &["PR-2"])] {
+    for (was_appended, failures) in [(false, &[][..]), (true, &["idempotent-once-in-order"])] {
         let mut kafka = CheckHarness::kafka_with_records(0);
         send(&mut kafka, 1, 7);
         if was_appended {
@@ -323,7 +323,7 @@ fn refused_batches_are_not_in_the_log() {
     send(&mut kafka, 2, 8);
     kafka.append(1, 0, 8, true);
     refuse(&mut kafka, refused);
-    kafka.expect(&["PR-4"]);
+    kafka.expect(&["refused-batch-appended"]);
 
     // An earlier attempt may have appended it.
     let mut kafka = CheckHarness::kafka_with_records(1);
@@ -343,13 +343,13 @@ fn consumers_get_committed_records_once_and_unchanged() {
     consume(&mut kafka, 0, 0);
     kafka.expect(&[]);
     consume(&mut kafka, 0, 0);
-    kafka.expect(&["CR-2"]);
+    kafka.expect(&["consumer-order"]);
     seek(&mut kafka, 0);
     consume(&mut kafka, 0, 9);
-    kafka.expect(&["CR-3"]);
+    kafka.expect(&["consumed-record-changed"]);
     kafka.append(1, 0, 8, true);
     consume(&mut kafka, 1, 8);
-    kafka.expect(&["CR-1"]);
+    kafka.expect(&["read-below-high-watermark"]);
 }
 
 #[test]
@@ -367,5 +367,8 @@ fn an_unclean_election_may_change_consumed_records() {
     consume(&mut kafka, 1, 9);
     kafka.expect(&[]);
     let cause = LossCause::UncleanElection;
-    kafka.expect_losses(&[("CR-3", cause, 1), ("KR-1", cause, 1)]);
+    kafka.expect_losses(&[
+        ("consumed-record-changed", cause, 1),
+        ("committed-record-lost", cause, 1),
+    ]);
 }

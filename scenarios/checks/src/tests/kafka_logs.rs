@@ -4,14 +4,14 @@ use broker::event::{BrokerEvent, CheckpointKind};
 use kafka_wire::id::Offset;
 
 use super::{CheckHarness, broker, orders};
-use crate::global_state::DiskDamage;
+use crate::history::DiskDamage;
 
 #[test]
 fn batches_of_one_epoch_at_one_offset_are_equal() {
     let mut kafka = CheckHarness::kafka_with_records(3);
     kafka.append(1, 0, 10, true);
     kafka.append(2, 0, 11, false);
-    kafka.expect(&["KR-3'"]);
+    kafka.expect(&["log-matching"]);
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn only_a_corrupt_disk_may_change_the_epoch_of_a_batch() {
     kafka.state.disk_damaged(broker(1), DiskDamage::Corrupted);
     kafka.append(3, 2, 10, false);
     kafka.append(3, 0, 11, false);
-    kafka.expect(&["KR-7"]);
+    kafka.expect(&["leader-epoch-cache"]);
 }
 
 fn checkpoint(kafka: &mut CheckHarness, id: i32, kind: CheckpointKind, offset: i64) {
@@ -54,7 +54,7 @@ fn checkpoints_are_never_ahead_of_the_log() {
         for offset in [3, 3, 4] {
             checkpoint(&mut kafka, 1, kind, offset);
         }
-        kafka.expect(&["ST-2", "ST-2"]);
+        kafka.expect(&["checkpoint-ahead-of-log", "checkpoint-ahead-of-log"]);
     }
 }
 
@@ -64,16 +64,16 @@ fn a_new_replica_has_new_limits_for_checkpoints() {
     checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
     kafka.expect(&[]);
     kafka.broker_event(3, BrokerEvent::ReplicaStopped { partition: orders(), deleted: true });
-    kafka.expect(&["ST-10"]);
+    kafka.expect(&["assigned-log-deleted"]);
     kafka.become_follower(3, 1, 0);
     checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
-    kafka.expect(&["ST-2"]);
+    kafka.expect(&["checkpoint-ahead-of-log"]);
 }
 
 #[test]
 fn the_log_start_may_go_back() {
     let mut kafka = CheckHarness::kafka_with_records(2);
-    for (start, failures) in [(2, &[][..]), (1, &["ST-2"])] {
+    for (start, failures) in [(2, &[][..]), (1, &["checkpoint-ahead-of-log"])] {
         let (partition, offset) = (orders(), Offset(start));
         kafka.broker_event(3, BrokerEvent::LogStartOffsetUpdated { partition, offset });
         checkpoint(&mut kafka, 3, CheckpointKind::LogStart, 2);

@@ -42,7 +42,7 @@ fn a_partition_gets_a_new_leader() {
     let mut kafka = CheckHarness::kafka_with_records(1);
     kafka.kill_broker(1);
     kafka.advance_seconds(300);
-    kafka.expect(&["LV-1"]);
+    kafka.expect(&["partition-gets-leader"]);
 
     // Without a live in-sync replica no leader can be elected.
     let mut kafka = CheckHarness::kafka_with_records(1);
@@ -60,7 +60,7 @@ fn another_failure_extends_the_limit_but_is_no_excuse() {
     kafka.kill_broker(1);
     kafka.advance_seconds(50);
     kafka.kill_broker(3);
-    fails_between(&mut kafka, 50, 10, "LV-1");
+    fails_between(&mut kafka, 50, 10, "partition-gets-leader");
 }
 
 #[test]
@@ -68,12 +68,12 @@ fn followers_join_the_isr_when_they_have_caught_up() {
     let mut kafka = CheckHarness::kafka_with_records(1);
     kafka.advance_seconds(5);
     kafka.change_isr(1, 0, &[1, 2]);
-    fails_between(&mut kafka, 20, 100, "LV-4");
+    fails_between(&mut kafka, 20, 100, "isr-follows-replicas");
 
     let mut kafka = CheckHarness::kafka_with_records(1);
     kafka.change_isr(1, 0, &[1, 2]);
     kafka.replicate(1, &[2], 0, 9);
-    fails_between(&mut kafka, 30, 100, "LV-4");
+    fails_between(&mut kafka, 30, 100, "isr-follows-replicas");
 
     // The time limit restarts for a replica that was in the ISR in the meantime.
     let mut kafka = CheckHarness::kafka_with_records(1);
@@ -92,7 +92,7 @@ fn paused_brokers_leave_the_isr() {
     kafka.advance_seconds(5);
     kafka.world.down = vec![broker(3)];
     kafka.advance_seconds(300);
-    kafka.expect(&["LV-4"]);
+    kafka.expect(&["isr-follows-replicas"]);
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn a_healthy_leader_answers_at_once() {
     let mut kafka = CheckHarness::kafka_with_records(1);
     kafka.advance_seconds(100);
     send_to(&mut kafka, 1);
-    fails_between(&mut kafka, 4, 10, "LV-5");
+    fails_between(&mut kafka, 4, 10, "leader-answers-producer");
 
     // The request may wait while an in-sync replica is down and until the others have recovered.
     let mut kafka = CheckHarness::kafka_with_records(1);
@@ -109,7 +109,7 @@ fn a_healthy_leader_answers_at_once() {
     send_to(&mut kafka, 1);
     kafka.advance_seconds(20);
     kafka.change_isr(1, 0, &[1, 2]);
-    fails_between(&mut kafka, 42, 5, "LV-5");
+    fails_between(&mut kafka, 42, 5, "leader-answers-producer");
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn every_batch_gets_an_answer() {
     let mut kafka = CheckHarness::kafka_with_records(1);
     kafka.advance_seconds(100);
     send_to(&mut kafka, 2);
-    fails_between(&mut kafka, 96, 3, "LV-2");
+    fails_between(&mut kafka, 96, 3, "batch-gets-answer");
 }
 
 #[test]
@@ -128,12 +128,12 @@ fn restarted_brokers_register() {
     kafka.advance_seconds(1);
     kafka.change_isr(1, 0, &[1, 2]);
     kafka.restart_broker(3, 1);
-    fails_between(&mut kafka, 66, 3, "LV-3");
+    fails_between(&mut kafka, 66, 3, "broker-rejoins");
 }
 
 #[test]
 fn preferred_replicas_lead_again() {
     let mut kafka = with_controller();
     kafka.elect(2, 1, &[1, 2, 3]);
-    fails_between(&mut kafka, 314, 3, "LV-7");
+    fails_between(&mut kafka, 314, 3, "preferred-leader-returns");
 }

@@ -21,11 +21,10 @@ use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 use zookeeper::id::{Epoch, ServerId, SessionId, Zxid};
 use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 
-use crate::check_set::{CheckFailure, CheckSet, all_checks};
-use crate::global_state::{
-    CommittedState, GlobalState, ObservedZkClient, ObservedZkServer, WorldQuery,
-};
+use crate::check_set::{CheckFailure, CheckSet};
+use crate::history::{CommittedState, History, ObservedZkClient, ObservedZkServer, WorldQuery};
 use crate::node_event::NodeEvent;
+use crate::registry::ALL_CHECKS;
 
 /// A world in which all nodes are healthy and connected, except for `down`.
 #[derive(Default)]
@@ -49,7 +48,7 @@ impl WorldQuery for TestWorld {
 
 /// Feeds hand-written events of nodes to the checks.
 struct CheckHarness {
-    state: GlobalState,
+    state: History,
     world: TestWorld,
     now: Instant,
     checks: CheckSet,
@@ -75,14 +74,16 @@ fn broker(id: i32) -> NodeId {
 }
 
 impl CheckHarness {
-    /// Enables the checks of these families (`ZB`) and adds these servers.
-    fn new(families: &[&str], servers: std::ops::RangeInclusive<u32>) -> Self {
-        let wanted = |id: &str| families.iter().any(|family| id.starts_with(family));
-        let mut checks = all_checks();
-        // These tests store ISRs without the requests of leaders, which KR-16 needs.
-        checks.retain(|check| wanted(check.id) && check.id != "KR-16");
+    /// Enables the checks from `first` to `last` in the order of [`ALL_CHECKS`], for each such pair,
+    /// and adds these servers.
+    fn new(families: &[(&str, &str)], servers: std::ops::RangeInclusive<u32>) -> Self {
+        let index = |name: &str| {
+            ALL_CHECKS.iter().position(|check| check.description.name == name).expect("it exists")
+        };
+        let checks =
+            families.iter().flat_map(|(first, last)| &ALL_CHECKS[index(first)..=index(last)]);
         let mut state =
-            GlobalState { ensembles: vec![CommittedState::default()], ..GlobalState::default() };
+            History { ensembles: vec![CommittedState::default()], ..History::default() };
         for id in servers {
             let server = ObservedZkServer::new(&format!("zk-{id}"), ServerId(u64::from(id)), 0);
             state.servers.insert(NodeId(id), server);
@@ -115,7 +116,7 @@ impl CheckHarness {
     #[track_caller]
     fn expect(&mut self, checks: &[&str]) {
         let failures = std::mem::take(&mut self.failures);
-        let ids: Vec<_> = failures.iter().map(|failure| failure.check_id).collect();
+        let ids: Vec<_> = failures.iter().map(|failure| failure.check.name).collect();
         assert_eq!(ids, checks, "{failures:#?}");
     }
 
@@ -123,7 +124,8 @@ impl CheckHarness {
     #[track_caller]
     fn expect_losses(&mut self, expected: &[(&str, LossCause, u64)]) {
         let losses = self.checks.permissible_losses();
-        let losses = losses.iter().map(|(check, loss)| (check.check_id, loss.cause, loss.records));
+        let losses =
+            losses.iter().map(|(check, loss)| (check.check.name, loss.cause, loss.records));
         assert_eq!(losses.collect::<Vec<_>>(), expected);
     }
 
@@ -175,7 +177,14 @@ impl CheckHarness {
 
     /// Three registered brokers, and `orders-0` on all of them without a leader.
     fn kafka() -> Self {
-        let mut harness = Self::new(&["PR", "CR", "KR", "ST", "CT", "LV"], 0..=0);
+        // These tests store ISRs without the requests of leaders, which `leader-epoch-bump` needs.
+        let families = [
+            ("acknowledged-offset", "fetch-answered-in-time"),
+            ("committed-record-lost", "replica-lag-time"),
+            ("flushed-record-lost", "partition-epoch-fencing"),
+            ("zookeeper-elects-leader", "isolated-zookeeper-steps-down"),
+        ];
+        let mut harness = Self::new(&families, 0..=0);
         for id in 1..=3 {
             harness.state.kafka.add_broker(broker(id), &format!("kafka-{id}"), BrokerId(id));
             harness.state.process_started(broker(id));

@@ -38,7 +38,8 @@ fn data(version: i32, mzxid: Zxid) -> OperationOutcome {
 
 impl Clients {
     fn new() -> Self {
-        let mut clients = Self(CheckHarness::new(&["ZS"], 0..=0));
+        let mut clients =
+            Self(CheckHarness::new(&[("linearizable-writes", "one-client-per-session")], 0..=0));
         clients.0.state.clients.extend([1, 2].map(zk_client));
         clients.connect(1, true);
         clients.connect(2, true);
@@ -105,13 +106,13 @@ fn a_watch_fires_once_and_before_the_change_is_visible() {
 
     let mut zk = Clients::with_watch();
     zk.call(1, 2, get("/a"), z(2), data(1, z(2)));
-    zk.0.expect(&["ZS-6"]);
+    zk.0.expect(&["watch-fires-once"]);
 
     let mut zk = Clients::with_watch();
     zk.notify(1, 3, "/a");
     zk.0.expect(&[]);
     zk.notify(1, 3, "/a");
-    zk.0.expect(&["ZS-6"]);
+    zk.0.expect(&["watch-fires-once"]);
 }
 
 #[test]
@@ -122,7 +123,7 @@ fn notifications_have_a_time_limit_for_each_connection() {
     zk.0.advance_seconds(13);
     zk.0.expect(&[]);
     zk.0.advance_seconds(5);
-    zk.0.expect(&["ZS-6"]);
+    zk.0.expect(&["watch-fires-once"]);
 }
 
 #[test]
@@ -137,7 +138,7 @@ fn a_disconnected_client_may_miss_a_znode_that_was_deleted_again() {
     zk.0.expect(&[]);
     zk.commit(2, z(3), create("/b", b""));
     zk.call(1, 3, exists("/c"), z(3), NO_NODE);
-    zk.0.expect(&["ZS-6"]);
+    zk.0.expect(&["watch-fires-once"]);
 }
 
 #[test]
@@ -152,7 +153,7 @@ fn a_deletion_may_fire_both_watches_of_a_znode() {
     zk.notify(1, 2, "/a");
     zk.0.expect(&[]);
     zk.notify(1, 2, "/a");
-    zk.0.expect(&["ZS-6"]);
+    zk.0.expect(&["watch-fires-once"]);
 }
 
 #[test]
@@ -162,9 +163,9 @@ fn reads_may_be_stale_but_not_false() {
     zk.0.expect(&[]);
     // Version 1 is correct, because it was set with zxid 2.
     zk.call(2, 2, get("/a"), z(2), data(0, z(1)));
-    zk.0.expect(&["ZS-3", "ZS-6"]);
+    zk.0.expect(&["consistent-znode-reads", "watch-fires-once"]);
     zk.call(2, 3, get("/a"), z(1), data(0, z(1)));
-    zk.0.expect(&["ZS-2"]);
+    zk.0.expect(&["session-reply-order"]);
 }
 
 #[test]
@@ -182,7 +183,7 @@ fn writes_are_ordered_as_they_were_requested() {
     zk.answer(1, 2, z(3), done(2));
     zk.0.expect(&[]);
     zk.call(1, 3, write(1), z(3), done(2));
-    zk.0.expect(&["ZS-1"]);
+    zk.0.expect(&["linearizable-writes"]);
 }
 
 #[test]
@@ -193,9 +194,9 @@ fn an_answer_matches_its_transaction() {
     let mut zk = Clients::new();
     let cases = [
         ("/n-0000000000", "/n-0000000000", &[][..]),
-        ("/n-0000000001", "/n-0000000002", &["ZS-1"]),
+        ("/n-0000000001", "/n-0000000002", &["linearizable-writes"]),
         // The znode existed before, and its sequence number was used before.
-        ("/n-0000000001", "/n-0000000001", &["ZS-1", "ZS-7"]),
+        ("/n-0000000001", "/n-0000000001", &["linearizable-writes", "sequential-znodes-increase"]),
     ];
     for ((created, answered, failures), number) in cases.into_iter().zip(1..) {
         zk.invoke(1, number.into(), operation.clone());

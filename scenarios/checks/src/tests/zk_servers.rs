@@ -8,7 +8,7 @@ use zookeeper::id::{Epoch, ServerId, SessionId, Zxid};
 use zookeeper::txn::{Txn, TxnHeader, TxnLogEntry};
 
 use super::CheckHarness;
-use crate::global_state::DiskDamage;
+use crate::history::DiskDamage;
 
 fn z(epoch: u32, counter: u32) -> Zxid {
     Zxid::new(Epoch(epoch), counter)
@@ -25,7 +25,8 @@ struct Ensemble(CheckHarness);
 impl Ensemble {
     /// The servers, and the synced lengths of their logs.
     fn new(durable: [u64; 3]) -> Self {
-        let mut harness = CheckHarness::new(&["ZB"], 1..=3);
+        let mut harness =
+            CheckHarness::new(&[("committed-write-lost", "zookeeper-epoch-promise")], 1..=3);
         harness.world.durable = (1..).map(NodeId).zip(durable).collect();
         Self(harness)
     }
@@ -102,11 +103,11 @@ fn a_power_loss_takes_only_what_was_not_on_disk() {
     zk.recover(1, Zxid::ZERO, &[z(1, 1), z(1, 2), z(1, 3)], 0, 1);
     zk.expect(&[]);
     zk.recover(1, Zxid::ZERO, &[z(1, 1)], 0, 1);
-    zk.expect(&["ZB-11"]);
+    zk.expect(&["zookeeper-recovers-history"]);
     // A gap in the history.
     zk.log(1, &[z(1, 2), z(1, 3)]);
     zk.recover(1, Zxid::ZERO, &[z(1, 1), z(1, 3)], 0, 1);
-    zk.expect(&["ZB-11"]);
+    zk.expect(&["zookeeper-recovers-history"]);
 }
 
 #[test]
@@ -120,7 +121,7 @@ fn epochs_are_lost_only_with_the_whole_disk() {
     zk.enter_epoch(1, 5);
     zk.recover(1, Zxid::ZERO, &[], 0, 4);
     // The accepted and the current epoch.
-    zk.expect(&["ZB-5", "ZB-5"]);
+    zk.expect(&["zookeeper-epoch-order", "zookeeper-epoch-order"]);
 }
 
 #[test]
@@ -130,7 +131,7 @@ fn truncated_transactions_do_not_come_back_from_a_snapshot() {
     zk.event(2, QuorumPeerEvent::SnapshotTaken { zxid: z(1, 3), file: "snapshot".into() });
     zk.event(2, QuorumPeerEvent::Truncated { last_kept: z(1, 2) });
     zk.recover(2, z(1, 3), &[], 0, 1);
-    zk.expect(&["ZB-11"]);
+    zk.expect(&["zookeeper-recovers-history"]);
     assert_eq!(zk.0.state.servers[&NodeId(2)].last_zxid(), z(1, 3));
     // New transactions must not be confused with the truncated ones.
     zk.lead(1, 2);
@@ -149,7 +150,7 @@ fn an_installed_snapshot_counts_once_it_is_on_disk() {
     zk.log(2, &[z(1, 2)]);
     zk.commit(z(1, 3), &[1, 3]);
     // The leader also skipped a zxid, which is not the subject of this test.
-    zk.expect(&["ZB-7"]);
+    zk.expect(&["zab-primary-order"]);
     let (leader, zxid) = (ServerId(1), z(1, 3));
     let installed = QuorumPeerEvent::SnapshotInstalled { leader, zxid, tree_digest: 0 };
     zk.event(2, installed.clone());
@@ -158,7 +159,7 @@ fn an_installed_snapshot_counts_once_it_is_on_disk() {
     zk.event(2, installed);
     zk.event(2, QuorumPeerEvent::SnapshotTaken { zxid, file: "snapshot".into() });
     zk.recover(2, Zxid::ZERO, &[z(1, 1), z(1, 2)], 7, 1);
-    zk.expect(&["ZB-11"]);
+    zk.expect(&["zookeeper-recovers-history"]);
 }
 
 #[test]
@@ -168,7 +169,7 @@ fn commits_need_the_disks_of_a_quorum() {
     zk.commit(z(1, 1), &[1, 2]);
     zk.expect(&[]);
     zk.commit(z(1, 2), &[1, 2]);
-    zk.expect(&["ZB-10", "ZB-1"]);
+    zk.expect(&["zookeeper-sync-before-ack", "committed-write-lost"]);
 }
 
 #[test]
@@ -186,9 +187,9 @@ fn only_serving_servers_must_not_apply_uncommitted_transactions() {
     zk.event(2, QuorumPeerEvent::Proposed(record(z(2, 1))));
     zk.expect(&[]);
     zk.follow(3, 2, 2);
-    zk.expect(&["ZB-6"]);
+    zk.expect(&["zab-total-order"]);
     zk.deliver(3, z(2, 1), 0);
-    zk.expect(&["ZB-6"]);
+    zk.expect(&["zab-total-order"]);
 }
 
 #[test]
@@ -199,7 +200,7 @@ fn an_epoch_needs_its_initial_history_unless_that_is_being_replaced() {
     zk.lead(1, 2);
     zk.enter_epoch(2, 2);
     zk.recover(2, Zxid::ZERO, &[z(1, 1)], 0, 2);
-    zk.expect(&["ZB-5"]);
+    zk.expect(&["zookeeper-epoch-order"]);
     let event = QuorumPeerEvent::FollowerSyncStarted {
         follower: ServerId(2),
         mode: "TRUNC",
@@ -228,5 +229,5 @@ fn a_snapshot_may_contain_later_transactions() {
     zk.deliver(2, z(1, 3), 30);
     zk.expect(&[]);
     zk.recover(2, z(1, 1), &[z(1, 2), z(1, 3)], 31, 1);
-    zk.expect(&["ZB-2"]);
+    zk.expect(&["zookeeper-trees-agree"]);
 }

@@ -13,20 +13,28 @@ use zookeeper::txn::{Txn, TxnHeader, TxnLogEntry};
 
 use super::session_expiry::shows_closed_ephemeral;
 use super::txn_error;
-use crate::check::{Check, CheckContext, ClientEvent, ClientReply, ServerEvent};
-use crate::global_state::ObservedZkServer;
-use crate::global_state::committed_state::{CommittedState, ZnodeVersion};
+use crate::check::{Check, CheckContext, ClientEvent, ClientReply, ServerEvent, declare_check};
+use crate::history::ObservedZkServer;
+use crate::history::committed_state::{CommittedState, ZnodeVersion};
 
-/// ZS-1: writes are linearizable. An acknowledged write is part of the committed history with the
-/// requested content and the returned result. It comes after everything that was acknowledged
-/// before it was requested.
-///
-/// A client may tell others about a successful write, and they must be able to read it. To break
-/// it: let a leader reply as soon as the write is on its own disk, disconnect it, and read from the
-/// other servers.
-///
-/// A quorum must have the transaction when the client receives the reply, and the leader must still
-/// have it at the end of the run. In between, ZB-1 applies.
+declare_check! {
+    /// Writes are linearizable. An acknowledged write is part of the committed history with the
+    /// requested content and the returned result. It comes after everything that was acknowledged
+    /// before it was requested.
+    ///
+    /// A client may tell others about a successful write, and they must be able to read it. To
+    /// break it: let a leader reply as soon as the write is on its own disk, disconnect it, and
+    /// read from the other servers.
+    ///
+    /// A quorum must have the transaction when the client receives the reply, and the leader must
+    /// still have it at the end of the run. In between, `committed-write-lost` applies.
+    LinearizableWrites {
+        name: "linearizable-writes",
+        rule: "Acknowledged ZooKeeper writes are linearizable.",
+        subscription: Clients,
+    }
+}
+
 #[derive(Default)]
 pub struct LinearizableWrites {
     /// The zxid of the last acknowledged write, by ensemble.
@@ -214,11 +222,19 @@ fn parent_path(path: &str) -> &str {
     }
 }
 
-/// ZS-2: within a session, replies arrive in the order of the requests and their zxids never
-/// decrease, not even after a reconnect.
-///
-/// A client that moves to another server must not go back in time. To break it: let a server that
-/// lags behind accept a client that has already seen more.
+declare_check! {
+    /// Within a session, replies arrive in the order of the requests and their zxids never
+    /// decrease, not even after a reconnect.
+    ///
+    /// A client that moves to another server must not go back in time. To break it: let a server
+    /// that lags behind accept a client that has already seen more.
+    SessionOrder {
+        name: "session-reply-order",
+        rule: "Replies within a session are in order, and their zxids never decrease.",
+        subscription: Clients,
+    }
+}
+
 #[derive(Default)]
 pub struct SessionOrder {
     last: SortedMap<NodeId, (SessionId, u64, Zxid)>,
@@ -237,11 +253,19 @@ impl Check for SessionOrder {
     }
 }
 
-/// ZS-3: a read shows exactly the state at its zxid, which is not older than the session's last
-/// acknowledged write.
-///
-/// A read may be stale but must be consistent. To break it: reply from a data tree that does not
-/// include all transactions up to the zxid in the reply.
+declare_check! {
+    /// A read shows exactly the state at its zxid, which is not older than the session's last
+    /// acknowledged write.
+    ///
+    /// A read may be stale but must be consistent. To break it: reply from a data tree that does
+    /// not include all transactions up to the zxid in the reply.
+    ConsistentReads {
+        name: "consistent-znode-reads",
+        rule: "A read shows the state at its zxid, including the session's own writes.",
+        subscription: Clients,
+    }
+}
+
 #[derive(Default)]
 pub struct ConsistentReads {
     last_writes: SortedMap<NodeId, (SessionId, Zxid)>,
@@ -307,13 +331,19 @@ fn wrong_read(reply: &ClientReply<'_>) -> Option<String> {
     })
 }
 
-/// ZS-10: after a sync, a client sees everything that was committed before it asked.
-///
-/// This is the only way to read the latest state. To break it: answer a sync without asking the
-/// leader.
-///
-/// A leader that was replaced and does not know it yet may still answer, because a sync needs no
-/// quorum (ZOOKEEPER-1675).
+declare_check! {
+    /// This is the only way to read the latest state. To break it: answer a sync without asking the
+    /// leader.
+    ///
+    /// A leader that was replaced and does not know it yet may still answer, because a sync needs
+    /// no quorum (ZOOKEEPER-1675).
+    Syncs {
+        name: "sync-sees-committed",
+        rule: "After a sync, a client sees everything that was committed before it.",
+        subscription: ZooKeeper,
+    }
+}
+
 #[derive(Default)]
 pub struct Syncs {
     /// The last committed transaction of each ensemble when each pending sync was requested.
@@ -340,10 +370,18 @@ impl Check for Syncs {
     }
 }
 
-/// ZS-7: the suffixes of sequential znodes below one parent increase in the order of their zxids.
-///
-/// Queues and fair locks rely on this. To break it: derive the suffix from the number of children,
-/// and delete one.
+declare_check! {
+    /// The suffixes of sequential znodes below one parent increase in the order of their zxids.
+    ///
+    /// Queues and fair locks rely on this. To break it: derive the suffix from the number of
+    /// children, and delete one.
+    SequentialZnodes {
+        name: "sequential-znodes-increase",
+        rule: "The numbers of sequential znodes only increase.",
+        subscription: Clients,
+    }
+}
+
 #[derive(Default)]
 pub struct SequentialZnodes {
     /// Suffixes by zxid, for each parent and ensemble.
@@ -376,9 +414,18 @@ impl Check for SequentialZnodes {
     }
 }
 
-/// ZS-8: a multi is applied completely with a single zxid, or not at all.
-///
-/// To break it: if one operation fails, keep those before it.
+declare_check! {
+    /// A multi is applied completely with a single zxid, or not at all.
+    ///
+    /// To break it: if one operation fails, keep those before it.
+    MultiAtomicity {
+        name: "multi-is-atomic",
+        rule: "A multi is atomic.",
+        subscription: ZooKeeper,
+    }
+}
+
+#[derive(Default)]
 pub struct MultiAtomicity;
 
 impl Check for MultiAtomicity {
@@ -414,10 +461,18 @@ fn applied_parts(txn: &Txn) -> usize {
     parts.iter().filter(|part| !matches!(part, Txn::Error { .. })).count()
 }
 
-/// ZS-12: a znode gets the requested access control list. If nobody may write it, its data never
-/// changes.
-///
-/// To break it: ask for the wrong permission, or let a znode inherit the list of its parent.
+declare_check! {
+    /// A znode gets the requested access control list. If nobody may write it, its data never
+    /// changes.
+    ///
+    /// To break it: ask for the wrong permission, or let a znode inherit the list of its parent.
+    ReadOnlyZnodes {
+        name: "znode-permissions",
+        rule: "A znode has the requested permissions, and a read-only one never changes.",
+        subscription: ZooKeeper,
+    }
+}
+
 #[derive(Default)]
 pub struct ReadOnlyZnodes {
     read_only: SortedSet<(usize, Arc<str>)>,
@@ -457,11 +512,20 @@ impl Check for ReadOnlyZnodes {
     }
 }
 
-/// ZS-13: a transaction carries the wall clock of its leader. It becomes the `ctime` or `mtime` of
-/// a znode, in ms since 1970 (Programmer's Guide, "ZooKeeper Stat Structure").
-///
-/// TTL znodes expire by it, and Kafka purges its change notifications by it. To break it: use the
-/// monotonic clock.
+declare_check! {
+    /// A transaction carries the wall clock of its leader. It becomes the `ctime` or `mtime` of
+    /// a znode, in ms since 1970 (Programmer's Guide, "ZooKeeper Stat Structure").
+    ///
+    /// TTL znodes expire by it, and Kafka purges its change notifications by it. To break it: use
+    /// the monotonic clock.
+    TransactionTimes {
+        name: "znode-times",
+        rule: "Znodes carry the time of the leader's wall clock.",
+        subscription: Servers,
+    }
+}
+
+#[derive(Default)]
 pub struct TransactionTimes;
 
 /// How long a request may take from its timestamp to its proposal.

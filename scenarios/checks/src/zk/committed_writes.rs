@@ -11,9 +11,9 @@ use zookeeper::id::{Epoch, Zxid};
 use zookeeper::quorum::majority_of;
 
 use super::server_name;
-use crate::check::{Check, CheckContext, ServerEvent};
-use crate::global_state::zk_server::TxnEntry;
-use crate::global_state::{GlobalState, ObservedZkServer, WorldQuery};
+use crate::check::{Check, CheckContext, ServerEvent, declare_check};
+use crate::history::zk_server::TxnEntry;
+use crate::history::{History, ObservedZkServer, WorldQuery};
 
 /// Whether this entry would survive a power loss, even if the disk ignores fsync.
 fn is_durable(entry: &TxnEntry, node: NodeId, world: &dyn WorldQuery) -> bool {
@@ -21,12 +21,20 @@ fn is_durable(entry: &TxnEntry, node: NodeId, world: &dyn WorldQuery) -> bool {
     world.durable_len(node, file).is_some_and(|durable| durable >= *end)
 }
 
-/// ZB-1: a committed transaction is on the disks of a quorum and in the history of every later
-/// leader.
-///
-/// To break it: let a server skip one commit, and elect it. In released versions this happens if a
-/// follower acknowledges a history without writing it to disk and then loses power
-/// (ZOOKEEPER-3911).
+declare_check! {
+    /// A committed transaction is on the disks of a quorum and in the history of every later
+    /// leader.
+    ///
+    /// To break it: let a server skip one commit, and elect it. In released versions this happens
+    /// if a follower acknowledges a history without writing it to disk and then loses power
+    /// (ZOOKEEPER-3911).
+    Durability {
+        name: "committed-write-lost",
+        rule: "Committed transactions are on the disks of a quorum and in every new leader.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct Durability {
     /// The servers that had a transaction on disk when they acknowledged it, until its leader
@@ -64,7 +72,7 @@ impl Durability {
         &mut self,
         zxid: Zxid,
         leader: &ObservedZkServer,
-        state: &GlobalState,
+        state: &History,
     ) -> Option<String> {
         let ensemble = leader.ensemble;
         self.committed.insert((ensemble, zxid.epoch()), zxid);
@@ -92,7 +100,7 @@ impl Durability {
     }
 }
 
-fn missing_committed(leader: &ObservedZkServer, state: &GlobalState) -> Option<String> {
+fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<String> {
     let truth = state.committed_state(leader);
     if leader.history.fingerprint_at(truth.last_zxid()) == truth.fingerprint() {
         return None;
@@ -109,16 +117,23 @@ fn missing_committed(leader: &ObservedZkServer, state: &GlobalState) -> Option<S
 }
 
 /// Trees do not show such a gap if later writes have replaced the missing ones.
-fn gap_in_history(follower: &ObservedZkServer, state: &GlobalState) -> Option<String> {
+fn gap_in_history(follower: &ObservedZkServer, state: &History) -> Option<String> {
     let committed = state.committed_state(follower).txns.iter().map(|(zxid, _)| *zxid);
     let mut delivered = committed.take_while(|zxid| *zxid <= follower.last_processed);
     let missing = delivered.find(|zxid| follower.entry(*zxid).is_none())?;
     Some(format!("{} follows with a history that lacks the committed {missing}", follower.name))
 }
 
-/// ZB-9: a delivered transaction was proposed by a leader with exactly this content.
-///
-/// To break it: flip one bit of a proposal in transit. Packets between servers have no checksum.
+declare_check! {
+    /// To break it: flip one bit of a proposal in transit. Packets between servers have no
+    /// checksum.
+    Integrity {
+        name: "zab-integrity",
+        rule: "Delivered transactions were proposed by a leader with the same content.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct Integrity {
     /// By ensemble, zxid and digest.
@@ -142,14 +157,20 @@ impl Check for Integrity {
     }
 }
 
-/// ZB-10: a server acknowledges a transaction only when it is on disk.
-///
-/// A commit only requires a quorum of acknowledgements, and must survive a power loss of the whole
-/// data centre. To break it: acknowledge before fsync (`forceSync=no`), or use a disk that ignores
-/// fsync.
-///
-/// A vote and the acknowledgement of NEWLEADER stand for the whole history. This is only checked
-/// for versions that promise it (ZOOKEEPER-2872, ZOOKEEPER-4646).
+declare_check! {
+    /// A commit only requires a quorum of acknowledgements, and must survive a power loss of the
+    /// whole data centre. To break it: acknowledge before fsync (`forceSync=no`), or use a disk
+    /// that ignores fsync.
+    ///
+    /// A vote and the acknowledgement of NEWLEADER stand for the whole history. This is only
+    /// checked for versions that promise it (ZOOKEEPER-2872, ZOOKEEPER-4646).
+    SyncBeforeAck {
+        name: "zookeeper-sync-before-ack",
+        rule: "A server acknowledges transactions only when they are on its disk.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct SyncBeforeAck {
     /// The snapshot that each server has recovered from, and those that it has taken since.
@@ -217,12 +238,20 @@ impl Check for SyncBeforeAck {
     }
 }
 
-/// ZB-11: a server recovers its previous history: without gaps, with everything that was on disk,
-/// and without truncated transactions.
-///
-/// A server votes with the history that it recovered. If it has a gap, other servers would copy it.
-/// If truncated transactions reappear, they were never committed. To break it: truncate the log and
-/// keep a snapshot that contains the same transactions (ZOOKEEPER-4837).
+declare_check! {
+    /// A server recovers its previous history: without gaps, with everything that was on disk,
+    /// and without truncated transactions.
+    ///
+    /// A server votes with the history that it recovered. If it has a gap, other servers would copy
+    /// it. If truncated transactions reappear, they were never committed. To break it: truncate the
+    /// log and keep a snapshot that contains the same transactions (ZOOKEEPER-4837).
+    HistoryRecovery {
+        name: "zookeeper-recovers-history",
+        rule: "A restarted server recovers exactly the history it had on disk.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct HistoryRecovery {
     /// The truncation point of each log, until a transaction is appended.

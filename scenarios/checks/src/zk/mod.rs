@@ -12,9 +12,9 @@ use sim::world::NodeId;
 use zookeeper::error_code;
 use zookeeper::txn::Txn;
 
-use crate::global_state::GlobalState;
+use crate::history::History;
 
-fn server_name(state: &GlobalState, node: NodeId) -> &str {
+fn server_name(state: &History, node: NodeId) -> &str {
     state.servers.get(&node).map_or("?", |server| &server.name)
 }
 

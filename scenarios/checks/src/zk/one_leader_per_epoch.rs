@@ -7,12 +7,19 @@ use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, Zxid};
 
 use super::server_name;
-use crate::check::{Check, CheckContext, ServerEvent};
-use crate::global_state::{GlobalState, ObservedServerState, ObservedZkServer};
+use crate::check::{Check, CheckContext, ServerEvent, declare_check};
+use crate::history::{History, ObservedServerState, ObservedZkServer};
 
-/// ZB-3: two servers never lead in the same epoch at the same time.
-///
-/// To break it: let half of the voters be a quorum, and split four servers in the middle.
+declare_check! {
+    /// To break it: let half of the voters be a quorum, and split four servers in the middle.
+    OneLeaderAtATime {
+        name: "one-zookeeper-leader-at-a-time",
+        rule: "Two servers never lead in the same epoch at the same time.",
+        subscription: Servers,
+    }
+}
+
+#[derive(Default)]
 pub struct OneLeaderAtATime;
 
 impl Check for OneLeaderAtATime {
@@ -34,9 +41,18 @@ impl Check for OneLeaderAtATime {
     }
 }
 
-/// ZB-4: an epoch has only one leader, which is established only once.
-///
-/// To break it without violating ZB-3: run the two halves of the ensemble one after the other.
+declare_check! {
+    /// An epoch has only one leader, which is established only once.
+    ///
+    /// To break it without violating `one-zookeeper-leader-at-a-time`: run the two halves of the
+    /// ensemble one after the other.
+    OneLeaderEver {
+        name: "one-zookeeper-leader-per-epoch",
+        rule: "An epoch has only one leader, ever.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct OneLeaderEver {
     leaders: SortedMap<(usize, Epoch), NodeId>,
@@ -57,14 +73,23 @@ impl Check for OneLeaderEver {
     }
 }
 
-/// ZB-5: the epochs on a server's disk never decrease, and a server in an epoch has the history
-/// with which that epoch began.
-///
-/// Elections compare epochs first. A server that forgets its accepted epoch may support an old
-/// leader. A server with an epoch but without its history wins against those that have it.
-///
-/// To break it: let a power loss undo the rename of `acceptedEpoch`. Or write `currentEpoch` before
-/// the transactions of that epoch are on disk, and lose power in between (ZOOKEEPER-4643).
+declare_check! {
+    /// The epochs on a server's disk never decrease, and a server in an epoch has the history
+    /// with which that epoch began.
+    ///
+    /// Elections compare epochs first. A server that forgets its accepted epoch may support an old
+    /// leader. A server with an epoch but without its history wins against those that have it.
+    ///
+    /// To break it: let a power loss undo the rename of `acceptedEpoch`. Or write `currentEpoch`
+    /// before the transactions of that epoch are on disk, and lose power in between
+    /// (ZOOKEEPER-4643).
+    EpochOrder {
+        name: "zookeeper-epoch-order",
+        rule: "Epochs on disk never decrease, and each comes with its history.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct EpochOrder {
     persisted: SortedMap<NodeId, PersistedEpochs>,
@@ -175,12 +200,20 @@ impl EpochOrder {
     }
 }
 
-/// ZB-12: a server promises an epoch once, and only when it is on its disk. A leader serves only
-/// when a quorum has entered its epoch.
-///
-/// Otherwise a server may forget the promise in a crash, and promise the same epoch to another
-/// leader. To break it: send the message while the file is still being written. The same holds
-/// for `currentEpoch` and the acknowledgement of NEWLEADER (ZOOKEEPER-1282).
+declare_check! {
+    /// A server promises an epoch once, and only when it is on its disk. A leader serves only
+    /// when a quorum has entered its epoch.
+    ///
+    /// Otherwise a server may forget the promise in a crash, and promise the same epoch to another
+    /// leader. To break it: send the message while the file is still being written. The same holds
+    /// for `currentEpoch` and the acknowledgement of NEWLEADER (ZOOKEEPER-1282).
+    EpochPromises {
+        name: "zookeeper-epoch-promise",
+        rule: "An epoch is promised once, and counts only when it is on disk.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct EpochPromises {
     /// By server, the number of times that its disk was wiped, and epoch.
@@ -221,11 +254,19 @@ impl Check for EpochPromises {
     }
 }
 
-/// ZB-8: before its first proposal, a leader has every transaction that any server delivered in an
-/// older epoch.
-///
-/// A leader derives its proposals from its data tree: versions, sequence numbers and sessions. To
-/// break it: elect the leader by server id alone.
+declare_check! {
+    /// Before its first proposal, a leader has every transaction that any server delivered in an
+    /// older epoch.
+    ///
+    /// A leader derives its proposals from its data tree: versions, sequence numbers and sessions.
+    /// To break it: elect the leader by server id alone.
+    PrimaryIntegrity {
+        name: "zab-primary-integrity",
+        rule: "A new leader has everything that was delivered in older epochs.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct PrimaryIntegrity {
     /// By zxid: the digest, and the first serving server that delivered it.
@@ -257,7 +298,7 @@ impl PrimaryIntegrity {
         &self,
         epoch: Epoch,
         leader: &ObservedZkServer,
-        state: &GlobalState,
+        state: &History,
     ) -> Option<String> {
         let older = (leader.ensemble, Zxid::ZERO)..(leader.ensemble, Zxid::new(epoch, 0));
         let mut missing = self.delivered.range(older).filter(|((_, zxid), (digest, _))| {

@@ -10,17 +10,26 @@ use zookeeper::txn::{Txn, TxnHeader};
 
 use super::total_order::FuzzySnapshot;
 use super::txn_error;
-use crate::check::{Check, CheckContext, ClientEvent, ClientReply, ServerEvent};
-use crate::global_state::{GlobalState, ObservedServerState, ObservedZkServer};
+use crate::check::{Check, CheckContext, ClientEvent, ClientReply, ServerEvent, declare_check};
+use crate::history::{History, ObservedServerState, ObservedZkServer};
 
-/// ZS-4: when a session ends, all its ephemeral znodes are deleted on every server. While it is
-/// alive, ZooKeeper deletes none of them.
-///
-/// An ephemeral znode that is not deleted is a lock that no client can release. To break it: let a
-/// follower apply closeSession without deleting them.
-///
-/// ZS-3 ensures that they are not deleted too early: in the committed state they are only deleted
-/// by a request or when the session is closed, and all replies are compared with that state.
+declare_check! {
+    /// When a session ends, all its ephemeral znodes are deleted on every server. While it is
+    /// alive, ZooKeeper deletes none of them.
+    ///
+    /// An ephemeral znode that is not deleted is a lock that no client can release. To break it:
+    /// let a follower apply closeSession without deleting them.
+    ///
+    /// `consistent-znode-reads` ensures that they are not deleted too early: in the committed state
+    /// they are only deleted by a request or when the session is closed, and all replies are
+    /// compared with that state.
+    Ephemerals {
+        name: "ephemerals-end-with-session",
+        rule: "Ephemeral znodes are deleted with their session, on every server.",
+        subscription: ZooKeeper,
+    }
+}
+
 #[derive(Default)]
 pub struct Ephemerals {
     fuzzy_snapshots: SortedMap<NodeId, FuzzySnapshot>,
@@ -35,7 +44,7 @@ impl Check for Ephemerals {
         };
         let committed = cx.state.committed_state(event.server);
         let (zxid, session) = (record.header.zxid, record.header.session);
-        // A transaction that differs from the committed one is reported by ZB-6.
+        // A transaction that differs from the committed one is reported by `zab-total-order`.
         let is_committed = committed.digest(zxid) == Some(record.digest);
         if !is_exact || !is_committed || !matches!(record.txn, Txn::CloseSession) {
             return;
@@ -73,15 +82,25 @@ pub(super) fn shows_closed_ephemeral(reply: &ClientReply<'_>) -> bool {
         && reply.committed.znode_at(path, reply.zxid).is_none()
 }
 
-/// ZS-5: a session does not expire before its timeout has passed since the leader last heard from
-/// it or was established. Only an established leader or a standalone server expires sessions. A
-/// healthy one does so within a tick, and never to a client that is well connected to any server.
-/// It closes every session that expires, and no server keeps that of a dead client alive.
-///
-/// A session that expires early takes locks away from a healthy client. A wrong clock can affect
-/// all clients at once (ZOOKEEPER-1366). To break it: set the wall clock of a 3.4.6 leader forward.
-///
-/// Based on the leader's monotonic clock, with one per cent for rounding.
+declare_check! {
+    /// A session does not expire before its timeout has passed since the leader last heard from
+    /// it or was established. Only an established leader or a standalone server expires sessions. A
+    /// healthy one does so within a tick, and never to a client that is well connected to any
+    /// server. It closes every session that expires, and no server keeps that of a dead client
+    /// alive.
+    ///
+    /// A session that expires early takes locks away from a healthy client. A wrong clock can
+    /// affect all clients at once (ZOOKEEPER-1366). To break it: set the wall clock of a 3.4.6
+    /// leader forward.
+    ///
+    /// Based on the leader's monotonic clock, with one per cent for rounding.
+    SessionExpiry {
+        name: "session-expires-on-time",
+        rule: "A session expires after its timeout, neither before nor much later.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct SessionExpiry {
     leaders: SortedMap<NodeId, LeaderSessions>,
@@ -108,7 +127,7 @@ impl LeaderSessions {
         session: SessionId,
         now: Instant,
         server: &ObservedZkServer,
-        state: &GlobalState,
+        state: &History,
     ) -> bool {
         let before = self.last_heard.insert(session, now).unwrap_or(now);
         if !state.abandoned_sessions.contains(&session) {
@@ -234,15 +253,23 @@ impl Check for SessionExpiry {
     }
 }
 
-/// ZS-9: a client only receives "session expired" after a server that may close the session has
-/// started to do so.
-///
-/// Expiry is final: the client gives up its locks and starts a new session. If the old session
-/// still exists, its ephemeral znodes block the same client. To break it: let a server guess, or
-/// configure a client with the addresses of servers that do not form one ensemble.
-///
-/// The closeSession need not be committed. A real leader also replies "session expired" as soon as
-/// it has proposed it.
+declare_check! {
+    /// A client only receives "session expired" after a server that may close the session has
+    /// started to do so.
+    ///
+    /// Expiry is final: the client gives up its locks and starts a new session. If the old session
+    /// still exists, its ephemeral znodes block the same client. To break it: let a server guess,
+    /// or configure a client with the addresses of servers that do not form one ensemble.
+    ///
+    /// The closeSession need not be committed. A real leader also replies "session expired" as soon
+    /// as it has proposed it.
+    ExpiredReplies {
+        name: "live-session-reported-expired",
+        rule: "Only closed sessions are reported as expired.",
+        subscription: ZooKeeper,
+    }
+}
+
 #[derive(Default)]
 pub struct ExpiredReplies {
     reported: SortedSet<SessionId>,
@@ -292,12 +319,20 @@ impl ExpiredReplies {
     }
 }
 
-/// ZS-11: the writes of a session take effect in the order in which its client sent them, and a
-/// closed session can neither write nor be continued. A server that has closed it no longer
-/// answers its client.
-///
-/// A client that has lost its lock must not change anything. To break it: accept a write that an
-/// earlier server of the session forwards late (ZOOKEEPER-417).
+declare_check! {
+    /// The writes of a session take effect in the order in which its client sent them, and a
+    /// closed session can neither write nor be continued. A server that has closed it no longer
+    /// answers its client.
+    ///
+    /// A client that has lost its lock must not change anything. To break it: accept a write that
+    /// an earlier server of the session forwards late (ZOOKEEPER-417).
+    SessionFencing {
+        name: "session-write-order",
+        rule: "The writes of a session keep their order, and a closed one does nothing.",
+        subscription: ZooKeeper,
+    }
+}
+
 #[derive(Default)]
 pub struct SessionFencing {
     /// The client's number of its last successful write, by leader and epoch.
@@ -361,16 +396,25 @@ impl Check for SessionFencing {
     }
 }
 
-fn has_closed(server: &ObservedZkServer, session: SessionId, state: &GlobalState) -> bool {
+fn has_closed(server: &ObservedZkServer, session: SessionId, state: &History) -> bool {
     let known = state.committed_state(server).sessions.get(&session);
     known.and_then(|(_, closed)| *closed).is_some_and(|closed| closed <= server.last_processed)
 }
 
-/// ZS-14: a session has an id of its own, and its client can continue it on any server
-/// (Programmer's Guide, "ZooKeeper Sessions"). Only a server that it has left is refused.
-///
-/// Two clients with one id own each other's locks. To break it: begin with the same id after every
-/// restart. Ids come from the wall clock, so they are only checked while no clock was changed.
+declare_check! {
+    /// A session has an id of its own, and its client can continue it on any server
+    /// (Programmer's Guide, "ZooKeeper Sessions"). Only a server that it has left is refused.
+    ///
+    /// Two clients with one id own each other's locks. To break it: begin with the same id after
+    /// every restart. Ids come from the wall clock, so they are only checked while no clock was
+    /// changed.
+    SessionOwnership {
+        name: "one-client-per-session",
+        rule: "A session has an id of its own, and can move to any server.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct SessionOwnership {
     /// The server on which each leader has last let a session continue.

@@ -8,13 +8,21 @@ use zookeeper::id::Zxid;
 use zookeeper::txn::TxnLogEntry;
 
 use super::server_name;
-use crate::check::{Check, CheckContext, ServerEvent};
-use crate::global_state::{GlobalState, ObservedZkServer};
+use crate::check::{Check, CheckContext, ServerEvent, declare_check};
+use crate::history::{History, ObservedZkServer};
 
-/// ZB-2: servers that delivered the same transaction have the same content and the same data tree,
-/// whether it came from the log, a snapshot or the leader.
-///
-/// To break it: omit one transaction of a DIFF from the log and restart (as in ZOOKEEPER-4925).
+declare_check! {
+    /// Servers that delivered the same transaction have the same content and the same data tree,
+    /// whether it came from the log, a snapshot or the leader.
+    ///
+    /// To break it: omit one transaction of a DIFF from the log and restart (as in ZOOKEEPER-4925).
+    PrefixConsistency {
+        name: "zookeeper-trees-agree",
+        rule: "Servers have the same tree after the same transactions.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct PrefixConsistency {
     delivered: SortedMap<(usize, Zxid), FirstDelivery>,
@@ -102,11 +110,19 @@ impl Check for PrefixConsistency {
     }
 }
 
-/// ZB-6: every server delivers the committed transactions in the same order and without gaps.
-///
-/// Replicas only stay equal if they apply the same order. If two transactions are swapped,
-/// conditional updates have different results. To break it: let a follower that has received two
-/// commits apply the second one first (as in ZOOKEEPER-962).
+declare_check! {
+    /// Every server delivers the committed transactions in the same order and without gaps.
+    ///
+    /// Replicas only stay equal if they apply the same order. If two transactions are swapped,
+    /// conditional updates have different results. To break it: let a follower that has received
+    /// two commits apply the second one first (as in ZOOKEEPER-962).
+    TotalOrder {
+        name: "zab-total-order",
+        rule: "All servers deliver the committed transactions in the same order.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct TotalOrder {
     positions: SortedMap<NodeId, AppliedPosition>,
@@ -140,7 +156,7 @@ impl Check for TotalOrder {
 }
 
 /// Recovery applies the whole log. Synchronisation must undo what was never committed.
-fn uncommitted_in_tree(follower: &ObservedZkServer, state: &GlobalState) -> Option<String> {
+fn uncommitted_in_tree(follower: &ObservedZkServer, state: &History) -> Option<String> {
     let history = follower.history.iter().map(|entry| entry.zxid);
     let mut applied = history.take_while(|zxid| *zxid <= follower.last_processed);
     let zxid = applied.find(|zxid| state.committed_state(follower).digest(*zxid).is_none())?;
@@ -151,7 +167,7 @@ fn delivery_error(
     record: &TxnLogEntry,
     position: AppliedPosition,
     server: &ObservedZkServer,
-    state: &GlobalState,
+    state: &History,
 ) -> Option<String> {
     let (name, zxid, before) = (&server.name, record.header.zxid, position.last);
     if zxid <= before {
@@ -173,11 +189,19 @@ fn delivery_error(
         .then(|| format!("{name} delivers {zxid} after {before} and skips {next}"))
 }
 
-/// ZB-7: a leader proposes transactions with consecutive zxids, and no server returns to an older
-/// epoch.
-///
-/// Followers rely on the order in which proposals arrive, and an acknowledgement covers all
-/// previous transactions. To break it: send the second of two queued requests first.
+declare_check! {
+    /// A leader proposes transactions with consecutive zxids, and no server returns to an older
+    /// epoch.
+    ///
+    /// Followers rely on the order in which proposals arrive, and an acknowledgement covers all
+    /// previous transactions. To break it: send the second of two queued requests first.
+    PrimaryOrder {
+        name: "zab-primary-order",
+        rule: "Leaders propose consecutive zxids, and epochs are delivered in order.",
+        subscription: Servers,
+    }
+}
+
 #[derive(Default)]
 pub struct PrimaryOrder {
     /// The last proposal of each server in its current role.

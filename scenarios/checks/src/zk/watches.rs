@@ -1,16 +1,5 @@
-//! ZS-6: a watch fires once, before the client can see the change, and is not lost while the
-//! session is alive, not even after a reconnect.
-//!
-//! Clients that cache data rely on this: if a watch is lost, they keep stale data forever. To break
-//! it: drop the watches that a client sets again on its new server.
-//!
-//! There are three conditions. A notification requires a watch, and a change of the kind that it
-//! names. A reply that includes a change must arrive after the notification of that change. Without
-//! any reply, the notification must arrive within twice the session timeout from a well-connected
-//! server that has applied the change.
-//!
-//! ZooKeeper does not guarantee, and this check does not require, that a watch on a missing znode
-//! fires if the znode was created and deleted while the client was disconnected.
+//! The guarantees of watches.
+
 use std::sync::Arc;
 
 use machine::{Duration, Instant, SortedMap};
@@ -19,11 +8,32 @@ use zookeeper::error_code;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome};
 use zookeeper::id::{SessionId, Zxid};
 
-use crate::check::{Check, CheckContext, ClientEvent, ClientReply};
-use crate::global_state::{CommittedState, ObservedZkClient};
+use crate::check::{Check, CheckContext, ClientEvent, ClientReply, declare_check};
+use crate::history::{CommittedState, ObservedZkClient};
 
 /// Added to twice the session timeout before a notification is overdue.
 const SLACK: Duration = Duration::from_secs(2);
+
+declare_check! {
+    /// A watch fires once, before the client can see the change, and is not lost while the
+    /// session is alive, not even after a reconnect.
+    ///
+    /// Clients that cache data rely on this: if a watch is lost, they keep stale data forever. To
+    /// break it: drop the watches that a client sets again on its new server.
+    ///
+    /// There are three conditions. A notification requires a watch, and a change of the kind that
+    /// it names. A reply that includes a change must arrive after the notification of that change.
+    /// Without any reply, the notification must arrive within twice the session timeout from a
+    /// well-connected server that has applied the change.
+    ///
+    /// ZooKeeper does not guarantee, and this check does not require, that a watch on a missing
+    /// znode fires if the znode was created and deleted while the client was disconnected.
+    Watches {
+        name: "watch-fires-once",
+        rule: "A watch fires once, in time, and is not lost.",
+        subscription: Clients,
+    }
+}
 
 #[derive(Default)]
 pub struct Watches {

@@ -83,11 +83,14 @@ fn a_failure_is_saved_repeated_explained_and_reduced() {
     let (saved, shrunk) = (path("saved.toml"), path("shrunk.toml"));
     let found = rehearsal(&["run", &file, "--chaos", "--seed", "3", "--save-plan", &saved]);
     assert_eq!(found.code, Some(1), "{}", found.out);
-    assert_has(&found.out, &["ZS-3", "--chaos"]);
+    assert_has(&found.out, &["consistent-znode-reads", "--chaos"]);
 
     let replayed = rehearsal(&["replay", &saved]);
     assert_eq!((replayed.code, replayed.err.as_str()), (Some(1), ""));
-    assert_has(&rehearsal(&["explain", &saved]).out, &["What led to this", "ZS-3"]);
+    assert_has(
+        &rehearsal(&["explain", &saved]).out,
+        &["What led to this", "consistent-znode-reads"],
+    );
 
     let reduced = rehearsal(&["shrink", &saved, "--output", &shrunk]);
     assert_has(&reduced.err, &["still fails with 0 of"]);

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use broker::config::KafkaConfig;
-use checks::global_state::ObservedZkServer;
+use checks::history::ObservedZkServer;
 use kafka_wire::api_versions::Preset;
 use machine::{Duration, Rng, RngKey, SortedMap};
 use sim::world::NodeId;

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use broker::mechanism::{InjectedDefect, Mechanisms};
 use broker::topic_names::CONSUMER_OFFSETS;
-use checks::global_state::zk_server::EnsembleConfig;
-use checks::global_state::{CommittedState, GlobalState, ObservedZkClient, ObservedZkServer};
+use checks::history::zk_server::EnsembleConfig;
+use checks::history::{CommittedState, History, ObservedZkClient, ObservedZkServer};
 use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command};
 use kafka_wire::api_versions::Preset;
@@ -43,8 +43,8 @@ pub struct Deployment {
     pub world: World<Node>,
     /// Node ids by name.
     pub nodes: SortedMap<String, NodeId>,
-    /// The global state, to be updated with the events of the nodes.
-    pub global_state: GlobalState,
+    /// The history, to be updated with the events of the nodes.
+    pub history: History,
     /// ZooKeeper servers, in the order of the cluster.
     pub servers: Vec<NodeId>,
     /// Dedicated KRaft controllers, in the order of the cluster.
@@ -102,7 +102,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
         client_defects: client_defects(&plan.kafka_mechanisms(Mechanisms::default())),
         world,
         nodes: SortedMap::new(),
-        global_state: GlobalState::default(),
+        history: History::default(),
         servers: Vec::new(),
         controllers: Vec::new(),
         brokers: Vec::new(),
@@ -214,7 +214,7 @@ impl Deployment {
             }
         });
         let server = ObservedZkServer::new(name, sid, 0);
-        self.global_state.servers.insert(node, server);
+        self.history.servers.insert(node, server);
         self.containers.extend(zookeeper.container.filter(|_| config.is_ok()).map(|it| (node, it)));
         let resolve = |address: &str| self.world.resolve(host, address);
         ensembles.add(ListedServer::new(node, config.ok(), resolve));
@@ -242,7 +242,7 @@ impl Deployment {
         let mut count = 0;
         for (number, listed, voters) in ensembles.assign() {
             count = count.max(number + 1);
-            let server = self.global_state.servers.get_mut(&listed.node);
+            let server = self.history.servers.get_mut(&listed.node);
             let server = server.expect("every listed server is observed");
             server.ensemble = number;
             let Some(config) = &listed.config else { continue };
@@ -269,7 +269,7 @@ impl Deployment {
             let port = address.and_then(|address| address.rsplit_once(':')?.1.parse().ok());
             self.client_ports.extend(port.map(|port| (listed.node, port)));
         }
-        self.global_state.ensembles = vec![CommittedState::default(); count];
+        self.history.ensembles = vec![CommittedState::default(); count];
     }
 
     /// Leads the port for clients with TLS to the client port: TLS is not simulated.
@@ -314,7 +314,7 @@ impl Deployment {
             Some(why) => Node::FailsToStart(why.clone()),
         });
         let observed = ObservedZkClient::new(&client.id, self.servers_at(host, &client.connect));
-        self.global_state.clients.insert(node, observed);
+        self.history.clients.insert(node, observed);
         node
     }
 
@@ -332,7 +332,7 @@ impl Deployment {
             config.kraft_mechanisms =
                 plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(preset));
             let found = self.servers_at(host, &config.zookeeper_connect);
-            let servers = &self.global_state.servers;
+            let servers = &self.history.servers;
             let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
             (config, choice)
         });
@@ -363,7 +363,7 @@ impl Deployment {
                 }
             }
             if is_observed {
-                self.global_state.kafka.limits.add_broker_config(config);
+                self.history.kafka.limits.add_broker_config(config);
             }
         }
         let id = match &config {
@@ -396,11 +396,11 @@ impl Deployment {
         });
         if let Some(config) = kraft_config {
             if is_observed && broker.is_controller() {
-                self.global_state.kafka.add_controller(node, name, &config);
+                self.history.kafka.add_controller(node, name, &config);
             }
             let config = config.raft_config();
             if is_observed {
-                self.global_state.raft.add_node(node, &config);
+                self.history.raft.add_node(node, &config);
             }
             self.kraft_nodes.add(
                 node,
@@ -411,12 +411,12 @@ impl Deployment {
         if !broker.is_broker() {
             self.controllers.push(node);
         } else if is_observed {
-            self.global_state.kafka.add_broker(node, name, id);
-            let observed = self.global_state.kafka.brokers.last_mut().expect("just added");
+            self.history.kafka.add_broker(node, name, id);
+            let observed = self.history.kafka.brokers.last_mut().expect("just added");
             observed.log_dir = log_dir;
         } else {
             self.other_cluster_brokers.insert(broker.client_address());
-            self.global_state.kafka.has_foreign_brokers = true;
+            self.history.kafka.has_foreign_brokers = true;
         }
         self.containers.extend(broker.container.filter(|_| is_startable).map(|it| (node, it)));
         self.brokers.extend(broker.is_broker().then_some(node));
@@ -437,10 +437,8 @@ impl Deployment {
     /// Tells the admin tool of a step which voter to add or remove. It must be a controller.
     pub(crate) fn choose_voter(&self, tool: NodeId, name: &str) -> Option<()> {
         let node = *self.nodes.get(name)?;
-        let (replica, address) = (
-            self.global_state.raft.replica(node)?,
-            self.kraft_nodes.controller_address(node)?.clone(),
-        );
+        let (replica, address) =
+            (self.history.raft.replica(node)?, self.kraft_nodes.controller_address(node)?.clone());
         if let ClientKind::Admin(admin) = &mut self.client_configs.get(&tool)?.borrow_mut().kind {
             let (id, directory_id) = (replica.id, replica.directory_id);
             admin.command = match admin.command {
@@ -454,13 +452,13 @@ impl Deployment {
     /// Called before a process starts: a broker that has lost its generated id gets the next one.
     pub(crate) fn process_starts(&mut self, node: NodeId) {
         if let Some(id) = self.generated_ids.replace_lost_id(self.world.name_of(node)) {
-            self.global_state.kafka.broker_id_changed(node, id);
+            self.history.kafka.broker_id_changed(node, id);
         }
     }
 
     /// Whether this is the observed Kafka cluster: the one of the first broker that joins any.
     fn is_observed_cluster(&mut self, root: &ClusterRoot) -> bool {
-        let kafka = &mut self.global_state.kafka;
+        let kafka = &mut self.history.kafka;
         let observed = self.observed_cluster.get_or_insert_with(|| {
             (kafka.ensemble, kafka.chroot) = (root.ensemble, root.chroot.clone());
             kafka.limits.tick_time = root.tick_time;
@@ -486,8 +484,8 @@ impl Deployment {
             let config = config.clone();
             move |_| Node::KafkaClient(Box::new(kafka_client::Client::new(config.borrow().clone())))
         });
-        self.global_state.kafka.add_client(node, &name, keeps_order);
-        let observed = self.global_state.kafka.clients.last_mut().expect("just added");
+        self.history.kafka.add_client(node, &name, keeps_order);
+        let observed = self.history.kafka.clients.last_mut().expect("just added");
         match &config.borrow().kind {
             ClientKind::Producer(producer) => observed.needs_only_leader = producer.acks != -1,
             ClientKind::Consumer(consumer) => {
@@ -510,11 +508,11 @@ impl Deployment {
             AdminToolCommand::CreateTopic(topic) => Some(topic),
             _ => None,
         });
-        self.global_state.kafka.has_manual_offsets_topic =
+        self.history.kafka.has_manual_offsets_topic =
             plan.topics.iter().chain(steps.clone()).any(|it| it.name == CONSUMER_OFFSETS);
         let manual = plan.topics.iter().chain(steps).filter(|topic| !topic.assignment.is_empty());
         let manual = manual.map(|topic| Arc::from(&*topic.name));
-        self.global_state.kafka.manually_assigned_topics.extend(manual);
+        self.history.kafka.manually_assigned_topics.extend(manual);
         for topic in &plan.topics {
             let admin = AdminAction {
                 command: AdminToolCommand::CreateTopic(topic.clone()),

@@ -6,7 +6,7 @@ use broker::kafka_server::BrokerView;
 use broker::mechanism::Mechanisms;
 use broker::zk::znode::{self, BrokerInfo};
 use checks::NodeEvent;
-use checks::global_state::{ObservedServerState, ObservedZkServer};
+use checks::history::{ObservedServerState, ObservedZkServer};
 use cluster::{Cluster, ZooKeeper};
 use kafka_wire::id::BrokerId;
 use kraft::raft::{ElectionState, RaftEvent, RaftRole};
@@ -37,7 +37,7 @@ pub(super) struct ClusterProbe<'c> {
     run: Run,
     /// The address of the last ZooKeeper session of each broker.
     sessions: SortedMap<String, Arc<str>>,
-    /// The last state of each KRaft node. The global state only has those of one quorum.
+    /// The last state of each KRaft node. The history only has those of one quorum.
     elections: SortedMap<String, (ControllerState, ElectionState)>,
 }
 
@@ -82,7 +82,7 @@ impl<'c> ClusterProbe<'c> {
     }
 
     fn observed(&self, server: &ZooKeeper) -> &ObservedZkServer {
-        &self.deployment.global_state.servers[&self.node(&server.name)]
+        &self.deployment.history.servers[&self.node(&server.name)]
     }
 
     /// The ZooKeeper server behind an address, as seen from a node.

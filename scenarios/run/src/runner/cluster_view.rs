@@ -4,10 +4,10 @@
 
 use std::cmp::Reverse;
 
-use checks::global_state::kafka::{KafkaState, ObservedKafkaClient, ObservedReplica, ReplicaRole};
-use checks::global_state::raft::RaftReplica;
-use checks::global_state::{
-    GlobalState, ObservedServerState, ObservedZkClient, ObservedZkServer, WorldQuery,
+use checks::history::kafka::{KafkaState, ObservedKafkaClient, ObservedReplica, ReplicaRole};
+use checks::history::raft::RaftReplica;
+use checks::history::{
+    History, ObservedServerState, ObservedZkClient, ObservedZkServer, WorldQuery,
 };
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use kraft::raft::RaftRole;
@@ -38,7 +38,7 @@ pub struct StepFiring {
 pub struct ClusterView<'a> {
     /// The plan of the run.
     pub plan: &'a Plan,
-    /// The nodes and the global state.
+    /// The nodes and the history.
     pub deployment: &'a Deployment,
     /// The steps executed so far.
     pub firings: &'a StepFirings,
@@ -78,12 +78,12 @@ impl WorldQuery for SimWorldQuery<'_> {
 }
 
 impl ClusterView<'_> {
-    fn state(&self) -> &GlobalState {
-        &self.deployment.global_state
+    fn state(&self) -> &History {
+        &self.deployment.history
     }
 
     fn kafka(&self) -> &KafkaState {
-        &self.deployment.global_state.kafka
+        &self.deployment.history.kafka
     }
 
     fn node(&self, name: &str) -> Option<NodeId> {
@@ -336,7 +336,7 @@ impl ClusterQuery for ClusterView<'_> {
 }
 
 /// The leader of the KRaft quorum, once its controller has become active.
-pub(super) fn active_controller(state: &GlobalState, world: &World<Node>) -> Option<NodeId> {
+pub(super) fn active_controller(state: &History, world: &World<Node>) -> Option<NodeId> {
     let leader = state.raft.leader(&SimWorldQuery(world))?;
     state.kafka.controller_node().filter(|node| *node == leader)
 }

@@ -177,8 +177,7 @@ mod guests {
             self.runner.unfinished_guests.remove(&name);
             let log = &mut self.runner.log;
             if let Err(why) = result {
-                let rule = "The programs of a test succeed.";
-                log.add_violation("guest", rule, now, format!("{name}: {why}"), true);
+                log.add_violation(&crate::check_list::GUEST, now, format!("{name}: {why}"), true);
                 self.runner.apply_fault(&Fault::Kill { node: guest });
             } else {
                 log.add_line(now, TimelineKind::Event, &name, "has ended".to_owned());

@@ -2,10 +2,10 @@
 //!
 //! ```text
 //! next scheduled action ─┐
-//!                        ├─ the earlier one ─► world ─► events ─► global state
+//!                        ├─ the earlier one ─► world ─► events ─► history
 //! next step of the world ┘
 //!
-//! global state ─► checks, expectations, outages, timeline
+//! history ─► checks, expectations, outages, timeline
 //! ```
 
 pub(crate) mod cluster_view;
@@ -24,7 +24,7 @@ mod verdict;
 use std::io::Write;
 use std::sync::Arc;
 
-use checks::global_state::DiskDamage;
+use checks::history::DiskDamage;
 use checks::{CheckFailure, CheckSet, NodeEvent};
 use cluster::Cluster;
 use machine::{Duration, Event, Instant, Level, SortedSet};
@@ -35,6 +35,7 @@ use scenario::plan::{Plan, Trigger};
 use sim::Trace;
 use sim::world::{DiskFault, Fault, NodeId, Output};
 
+use crate::check_list;
 use crate::deploy::{self, Deployment, Node};
 
 pub(crate) use cluster_view::SimWorldQuery;
@@ -91,9 +92,6 @@ pub fn run_with_deployment(
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// A run ends early after this number of violations.
 const VIOLATIONS_MAX: usize = 20;
-
-/// The check of `recovers`.
-pub(crate) const RECOVERY_CHECK: &str = "recovery";
 
 /// A run in progress.
 pub(crate) struct Runner<'w> {
@@ -237,7 +235,7 @@ impl<'w> Runner<'w> {
         }
         if is_quiet {
             // Most steps have no events. Only time limits need to be checked then.
-            self.deployment.global_state.now = at;
+            self.deployment.history.now = at;
             if exited {
                 self.process_exited(node, at);
             }
@@ -252,7 +250,7 @@ impl<'w> Runner<'w> {
         self.deployment.world.recycle_events(events);
         if let Some(message) = &panicked {
             let message = format!("{} panicked: {message}", self.deployment.world.name_of(node));
-            self.log.add_violation("PANIC", "Nodes never panic.", at, message, true);
+            self.log.add_violation(&check_list::PANIC, at, message, true);
         }
         if exited || panicked.is_some() {
             self.process_exited(node, at);
@@ -262,11 +260,11 @@ impl<'w> Runner<'w> {
     }
 
     fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
-        let Deployment { global_state, world, .. } = &mut self.deployment;
+        let Deployment { history, world, .. } = &mut self.deployment;
         if let Some(listener) = &mut self.observer.on_event {
             listener(at, world.name_of(node), event);
         }
-        global_state.apply_event(at, node, event);
+        history.apply_event(at, node, event);
         self.log.marks.extend(event.coverage_mark());
         let kind = match event.level() {
             Level::Debug => None,
@@ -280,8 +278,8 @@ impl<'w> Runner<'w> {
             let at = at.as_micros();
             self.log.timeline.add(TimelineEntry { at, kind, node, message, step, rule });
         }
-        self.log.add_service_changes(self.outages.on_event(at, node, event, global_state));
-        let failures = self.checks.on_event(node, event, global_state, &SimWorldQuery(world));
+        self.log.add_service_changes(self.outages.on_event(at, node, event, history));
+        let failures = self.checks.on_event(node, event, history, &SimWorldQuery(world));
         if !failures.is_empty() {
             self.add_failures(failures, at, true);
         }
@@ -290,8 +288,8 @@ impl<'w> Runner<'w> {
             self.log.timeline.mark_notable(node.0);
         }
         if let Some(story) = &mut self.story {
-            let Deployment { global_state, world, .. } = &self.deployment;
-            story.on_event(at, node, event, global_state, world);
+            let Deployment { history, world, .. } = &self.deployment;
+            story.on_event(at, node, event, history, world);
         }
     }
 
@@ -316,8 +314,8 @@ impl<'w> Runner<'w> {
     }
 
     fn add_failures(&mut self, failures: Vec<CheckFailure>, at: Instant, is_event: bool) {
-        for CheckFailure { check_id, rule, message } in failures {
-            self.log.add_violation(check_id, rule, at, message, is_event);
+        for CheckFailure { check, message } in failures {
+            self.log.add_violation(check, at, message, is_event);
         }
     }
 
@@ -335,17 +333,16 @@ impl<'w> Runner<'w> {
 
     #[inline(never)]
     fn check_time_limits(&mut self, now: Instant) {
-        let Deployment { global_state, world, .. } = &self.deployment;
-        let failures = self.checks.on_time_advanced(global_state, &SimWorldQuery(world));
-        let changes = self.outages.on_time_advanced(now, global_state);
+        let Deployment { history, world, .. } = &self.deployment;
+        let failures = self.checks.on_time_advanced(history, &SimWorldQuery(world));
+        let changes = self.outages.on_time_advanced(now, history);
         self.add_failures(failures, now, false);
         self.log.add_service_changes(changes);
         if self.recovery.is_due(now) {
             let Self { plan, deployment, firings, recovery, outages, .. } = self;
             let view = ClusterView { plan, deployment, firings };
             if let Some(message) = recovery.check(now, &view, outages) {
-                let rule = "After the last fault everything works again.";
-                self.log.add_violation(RECOVERY_CHECK, rule, now, message, false);
+                self.log.add_violation(&check_list::RECOVERY, now, message, false);
             }
         }
         if now >= self.next_progress_at {
@@ -385,11 +382,11 @@ impl<'w> Runner<'w> {
     }
 
     fn process_exited(&mut self, node: NodeId, now: Instant) {
-        self.deployment.global_state.process_exited(node);
+        self.deployment.history.process_exited(node);
         self.log.add_service_changes(self.outages.process_exited(node, now));
-        let Deployment { world, global_state, .. } = &self.deployment;
+        let Deployment { world, history, .. } = &self.deployment;
         if let Some(story) = &mut self.story {
-            story.on_fault(now, None, global_state, world);
+            story.on_fault(now, None, history, world);
         }
         // The events of Kafka clients already report how they ended.
         let is_client = matches!(world.machine(node), Some(Node::KafkaClient(_)));
@@ -429,7 +426,7 @@ impl<'w> Runner<'w> {
     #[inline(never)]
     fn run_scheduled(&mut self, action: ScheduledAction) {
         let now = self.now();
-        self.deployment.global_state.now = now;
+        self.deployment.history.now = now;
         match action {
             ScheduledAction::StartClient(node) => self.apply_fault(&Fault::Boot { node }),
             ScheduledAction::RestartContainer(node) => {
@@ -582,7 +579,7 @@ impl<'w> Runner<'w> {
             self.deployment.disk_wiped(*node);
         }
         self.deployment.world.apply(fault);
-        let state = &mut self.deployment.global_state;
+        let state = &mut self.deployment.history;
         for node in &killed {
             state.process_exited(*node);
             self.log.add_service_changes(self.outages.process_exited(*node, now));
@@ -613,9 +610,9 @@ impl<'w> Runner<'w> {
             state.process_started(node);
             self.outages.process_started(node, now);
         }
-        let Deployment { world, global_state, .. } = &self.deployment;
+        let Deployment { world, history, .. } = &self.deployment;
         if let Some(story) = &mut self.story {
-            story.on_fault(now, Some(fault), global_state, world);
+            story.on_fault(now, Some(fault), history, world);
         }
     }
 
@@ -623,12 +620,12 @@ impl<'w> Runner<'w> {
 
     fn finish(mut self) -> (Run, Deployment) {
         let end = self.now();
-        let Deployment { global_state, world, .. } = &self.deployment;
-        let failures = self.checks.finish(global_state, &SimWorldQuery(world));
+        let Deployment { history, world, .. } = &self.deployment;
+        let failures = self.checks.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false);
         let (losses, violations) = verdict::judge_losses(&self.plan, &mut self.checks);
-        for (CheckFailure { check_id, rule, message }, at) in violations {
-            self.log.add_violation(check_id, rule, at, message, false);
+        for (CheckFailure { check, message }, at) in violations {
+            self.log.add_violation(check, at, message, false);
         }
         let view = self.view();
         let (admin_steps, mut failed) = verdict::judge_admin_steps(&view);
@@ -639,12 +636,11 @@ impl<'w> Runner<'w> {
             self.log.add_unmet(end, message, false);
         }
         let (outages, violations) =
-            self.outages.evaluate(end, &self.deployment.global_state, &self.plan, &self.firings);
+            self.outages.evaluate(end, &self.deployment.history, &self.plan, &self.firings);
         for (at, message, has_never_worked) in violations {
-            let rule = "Clients are interrupted only as the scenario expects.";
             match &mut self.log.differences {
                 Some(differences) if !has_never_worked => differences.push(message),
-                _ => self.log.add_violation("outage", rule, at, message, false),
+                _ => self.log.add_violation(&check_list::OUTAGE, at, message, false),
             }
         }
         let mut undecided = Vec::new();
@@ -680,7 +676,7 @@ impl<'w> Runner<'w> {
         };
         let story = self.story.map(|story| {
             let expected = outages::expected_interruptions(&self.plan, &self.firings, end);
-            let state = &self.deployment.global_state;
+            let state = &self.deployment.history;
             Box::new(story.finish(end, state, expected, &self.log.timeline))
         });
         let run = Run {

@@ -12,7 +12,7 @@
 
 use broker::event::BrokerEvent;
 use checks::NodeEvent;
-use checks::global_state::GlobalState;
+use checks::history::History;
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use machine::{Duration, Instant, SortedMap};
 use reports::run::Outage;
@@ -234,7 +234,7 @@ impl OutageTracker {
         now: Instant,
         node: NodeId,
         event: &NodeEvent,
-        state: &GlobalState,
+        state: &History,
     ) -> Vec<ServiceChange> {
         if let NodeEvent::Broker(event) = event {
             if matches!(event, BrokerEvent::Appended { as_leader: true, .. }) {
@@ -256,7 +256,7 @@ impl OutageTracker {
         now: Instant,
         node: NodeId,
         event: &NodeEvent,
-        state: &GlobalState,
+        state: &History,
     ) -> Vec<ServiceChange> {
         let is_attempt = matches!(
             event,
@@ -349,7 +349,7 @@ impl OutageTracker {
 
     /// Reports operations that have been pending for too long, whose interruption began when they
     /// were requested, and interruptions that are over.
-    pub fn on_time_advanced(&mut self, now: Instant, state: &GlobalState) -> Vec<ServiceChange> {
+    pub fn on_time_advanced(&mut self, now: Instant, state: &History) -> Vec<ServiceChange> {
         let mut changes = Vec::new();
         if now < self.next_check_at {
             return changes;
@@ -394,7 +394,7 @@ impl OutageTracker {
     pub fn evaluate(
         &mut self,
         end: Instant,
-        state: &GlobalState,
+        state: &History,
         plan: &Plan,
         firings: &StepFirings,
     ) -> (Vec<Outage>, Vec<(Instant, String, bool)>) {
@@ -474,7 +474,7 @@ impl OutageTracker {
 }
 
 impl TrackedClient {
-    fn waiting_since(&self, node: NodeId, state: &GlobalState) -> Option<Instant> {
+    fn waiting_since(&self, node: NodeId, state: &History) -> Option<Instant> {
         let since = match state.kafka.client_on(node) {
             Some(client) => client.waiting_since(),
             None => state.clients.get(&node)?.waiting_since(),

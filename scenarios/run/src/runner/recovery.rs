@@ -117,14 +117,14 @@ impl RecoveryStatus {
         }
         let is_back = |node: &String| nodes.contains(node);
         if view.plan.is_kraft {
-            let Deployment { global_state, world, .. } = view.deployment;
+            let Deployment { history, world, .. } = view.deployment;
             let why = view.why_no_controller();
             // An only voter that is lost goes on leading, and fences all brokers.
             let leads_nobody = view.controller().is_some_and(|one| !is_back(&one))
                 && !view.plan.brokers.iter().any(|one| view.is_registered(one));
             let takes_part = |node| nodes.contains(world.name_of(node));
             if (why.is_some() || leads_nobody)
-                && let Some(obstacle) = global_state.raft.election_obstacle(&takes_part)
+                && let Some(obstacle) = history.raft.election_obstacle(&takes_part)
             {
                 status.excused.push(format!("no active controller: {obstacle}"));
                 return status;
@@ -234,22 +234,19 @@ fn knows_only_lost_brokers(
     deployment: &Deployment,
     back: &SortedSet<String>,
 ) -> bool {
-    let Deployment { world, nodes, global_state, .. } = deployment;
+    let Deployment { world, nodes, history, .. } = deployment;
     let Some(NodeView::KafkaClient(view)) = world.machine(nodes[client]).map(Machine::view) else {
         return false;
     };
     let is_lost = |id: &i32| {
-        global_state
-            .kafka
-            .node_of(BrokerId(*id))
-            .is_some_and(|node| !back.contains(world.name_of(node)))
+        history.kafka.node_of(BrokerId(*id)).is_some_and(|node| !back.contains(world.name_of(node)))
     };
     !view.known_brokers.is_empty() && view.known_brokers.iter().all(is_lost)
 }
 
 /// Why a ZooKeeper server refuses to start, if it has lost power with a disk that tears writes.
 fn refusal_after_torn_write<'a>(server: &String, view: &ClusterView<'a>) -> Option<&'a str> {
-    let observed = view.deployment.global_state.servers.get(view.deployment.nodes.get(server)?)?;
+    let observed = view.deployment.history.servers.get(view.deployment.nodes.get(server)?)?;
     let why = observed.startup_failure.as_deref().filter(|_| observed.has_lost_power)?;
     let tears = ActionKind::Disk(DiskAction::TornTail { on: true });
     let steps = view.plan.steps.iter().filter(|step| step.action.kind == tears);

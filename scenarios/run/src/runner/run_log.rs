@@ -8,6 +8,7 @@ use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
 use super::outages::ServiceChange;
+use crate::check_list::{self, CheckDescription};
 
 /// The number of timeline entries that are shown with a violation.
 const TRAIL_LENGTH: usize = 12;
@@ -67,22 +68,21 @@ impl RunLog {
 
     /// An expectation of the scenario is not met.
     pub(super) fn add_unmet(&mut self, at: Instant, message: String, is_event: bool) {
-        let rule = "The expectations of the scenario are met.";
         match &mut self.differences {
             Some(differences) => differences.push(message),
-            None => self.add_violation("expect", rule, at, message, is_event),
+            None => self.add_violation(&check_list::EXPECT, at, message, is_event),
         }
     }
 
     /// `is_event`: whether the current step has violated the rule, and not the passing of time.
     pub(super) fn add_violation(
         &mut self,
-        check: &str,
-        rule: &str,
+        check: &CheckDescription,
         at: Instant,
         message: String,
         is_event: bool,
     ) {
+        let CheckDescription { name: check, rule, .. } = *check;
         if self.violations.iter().filter(|one| one.check == check).count() >= VIOLATIONS_PER_CHECK {
             return;
         }

@@ -40,11 +40,11 @@ impl SetupPhase {
         let next = match *self {
             Self::Done => return None,
             Self::WaitingForBrokers => {
-                let kafka = &deployment.global_state.kafka;
+                let kafka = &deployment.history.kafka;
                 let is_settled = |node: &NodeId| {
                     let is_observed = kafka.broker_on(*node).is_some();
                     // A KRaft broker opens its ports only after it has been unfenced.
-                    let listens = deployment.global_state.raft.replica(*node).is_none()
+                    let listens = deployment.history.raft.replica(*node).is_none()
                         || kafka.broker_on(*node).is_some_and(|broker| broker.is_serving);
                     !is_observed || kafka.is_registered(*node) && listens || has_exited(*node)
                 };

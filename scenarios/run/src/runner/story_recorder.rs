@@ -3,8 +3,8 @@
 
 use broker::event::BrokerEvent;
 use checks::NodeEvent;
-use checks::global_state::kafka::{PartitionKey, ReplicaKey, ReplicaRole, StateChange};
-use checks::global_state::{GlobalState, ObservedServerState, ObservedZkServer};
+use checks::history::kafka::{PartitionKey, ReplicaKey, ReplicaRole, StateChange};
+use checks::history::{History, ObservedServerState, ObservedZkServer};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kraft::raft::RaftRole;
@@ -42,7 +42,7 @@ pub(super) struct StoryRecorder {
     destinations: SortedMap<(usize, TopicPartition), usize>,
     sample_interval: Duration,
     next_sample_at: Instant,
-    /// The length of [`checks::global_state::KafkaState::registration_history`].
+    /// The length of [`checks::history::KafkaState::registration_history`].
     registrations: usize,
     /// What each of [`Story::steps`] does.
     actions: Vec<ActionKind>,
@@ -58,7 +58,7 @@ enum NodeRole {
 
 impl StoryRecorder {
     pub(super) fn new(plan: &Plan, deployment: &Deployment) -> Self {
-        let Deployment { world, global_state, .. } = deployment;
+        let Deployment { world, history, .. } = deployment;
         let mut roles = vec![NodeRole::Other; world.nodes().count()];
         let host = |node: NodeId| world.host_of(node).0;
         let mut servers = Vec::new();
@@ -73,21 +73,21 @@ impl StoryRecorder {
         let controllers = plan.servers.iter().filter(|_| plan.is_kraft);
         let controllers: Vec<_> = controllers.map(|name| deployment.nodes[name]).collect();
         for node in &controllers {
-            let id = global_state.raft.replica(*node).map_or(0, |it| it.id.0.unsigned_abs());
+            let id = history.raft.replica(*node).map_or(0, |it| it.id.0.unsigned_abs());
             servers.push(server(*node, id.into()));
         }
-        for (node, observed) in global_state.servers.iter().filter(|_| !plan.is_kraft) {
+        for (node, observed) in history.servers.iter().filter(|_| !plan.is_kraft) {
             roles[node.0 as usize] = NodeRole::Server(servers.len());
             servers.push(server(*node, observed.sid.0));
         }
         let ensemble = |index: usize| {
-            let members = global_state.servers.values().enumerate();
+            let members = history.servers.values().enumerate();
             Ensemble {
                 servers: members
                     .filter(|(_, one)| one.ensemble == index)
                     .map(|(at, _)| at)
                     .collect(),
-                voters: global_state.voters(index).len(),
+                voters: history.voters(index).len(),
                 state: Default::default(),
             }
         };
@@ -95,10 +95,10 @@ impl StoryRecorder {
             (true, voters) => {
                 vec![Ensemble { servers: (0..voters).collect(), voters, state: Track::default() }]
             }
-            (false, _) => (0..global_state.ensembles.len()).map(ensemble).collect(),
+            (false, _) => (0..history.ensembles.len()).map(ensemble).collect(),
         };
         let mut brokers = Vec::new();
-        for broker in &global_state.kafka.brokers {
+        for broker in &history.kafka.brokers {
             roles[broker.node.0 as usize] = NodeRole::Broker(brokers.len());
             brokers.push(Broker {
                 name: broker.name.clone(),
@@ -157,7 +157,7 @@ impl StoryRecorder {
         now: Instant,
         node: NodeId,
         event: &NodeEvent,
-        state: &GlobalState,
+        state: &History,
         world: &World<Node>,
     ) {
         let mut is_sampled = false;
@@ -210,7 +210,7 @@ impl StoryRecorder {
         &mut self,
         now: Instant,
         fault: Option<&Fault>,
-        state: &GlobalState,
+        state: &History,
         world: &World<Node>,
     ) {
         let at = now.as_micros();
@@ -309,7 +309,7 @@ impl StoryRecorder {
         index: usize,
         node: NodeId,
         server: &ObservedZkServer,
-        state: &GlobalState,
+        state: &History,
         world: &World<Node>,
     ) {
         let at = now.as_micros();
@@ -343,7 +343,7 @@ impl StoryRecorder {
         &mut self,
         now: Instant,
         index: usize,
-        state: &GlobalState,
+        state: &History,
         world: &World<Node>,
     ) {
         let Some(ensemble) = self.story.ensembles.get_mut(index) else { return };
@@ -358,7 +358,7 @@ impl StoryRecorder {
             .set(now.as_micros(), EnsembleState { leader, up, voters: ensemble.voters, is_quorum });
     }
 
-    fn record_controllers(&mut self, now: Instant, state: &GlobalState, world: &World<Node>) {
+    fn record_controllers(&mut self, now: Instant, state: &History, world: &World<Node>) {
         let (at, raft) = (now.as_micros(), &state.raft);
         for (known, node) in self.story.servers.iter_mut().zip(&self.controllers) {
             let replica = raft.replica(*node);
@@ -382,13 +382,7 @@ impl StoryRecorder {
         self.record_registrations(now, controller, state);
     }
 
-    fn record_broker(
-        &mut self,
-        now: Instant,
-        index: usize,
-        state: &GlobalState,
-        world: &World<Node>,
-    ) {
+    fn record_broker(&mut self, now: Instant, index: usize, state: &History, world: &World<Node>) {
         let (broker, at) = (&state.kafka.brokers[index], now.as_micros());
         let known = &mut self.story.brokers[index];
         let has_process = world.machine(broker.node).is_some();
@@ -415,7 +409,7 @@ impl StoryRecorder {
         &mut self,
         now: Instant,
         controller: Option<BrokerId>,
-        state: &GlobalState,
+        state: &History,
     ) {
         let (kafka, at) = (&state.kafka, now.as_micros());
         self.story.controller.set(at, controller.map(|id| id.0));
@@ -435,7 +429,7 @@ impl StoryRecorder {
         &mut self,
         now: Instant,
         change: &StateChange,
-        state: &GlobalState,
+        state: &History,
         world: &World<Node>,
     ) -> bool {
         let at = now.as_micros();
@@ -501,7 +495,7 @@ impl StoryRecorder {
         }
     }
 
-    fn truncated(&mut self, at: u64, key: ReplicaKey, (from, to): (i64, i64), state: &GlobalState) {
+    fn truncated(&mut self, at: u64, key: ReplicaKey, (from, to): (i64, i64), state: &History) {
         let replica = self.replica(key, state);
         replica.truncations.push(Truncation { at, from, to });
         let mut epochs = replica.epochs.last().cloned().unwrap_or_default();
@@ -513,7 +507,7 @@ impl StoryRecorder {
         }
     }
 
-    fn partition(&mut self, key: PartitionKey, state: &GlobalState) -> &mut Partition {
+    fn partition(&mut self, key: PartitionKey, state: &History) -> &mut Partition {
         let known = self.story.partitions.len();
         for partition in state.kafka.partitions.iter().skip(known) {
             let name = partition.name.to_string();
@@ -522,7 +516,7 @@ impl StoryRecorder {
         &mut self.story.partitions[key.index()]
     }
 
-    fn replica(&mut self, key: ReplicaKey, state: &GlobalState) -> &mut Replica {
+    fn replica(&mut self, key: ReplicaKey, state: &History) -> &mut Replica {
         let (broker, replicas) =
             (key.broker.index(), &mut self.partition(key.partition, state).replicas);
         let index = replicas.iter().position(|one| one.broker == broker).unwrap_or_else(|| {
@@ -532,13 +526,7 @@ impl StoryRecorder {
         &mut replicas[index]
     }
 
-    fn record_service(
-        &mut self,
-        now: Instant,
-        index: usize,
-        state: &GlobalState,
-        world: &World<Node>,
-    ) {
+    fn record_service(&mut self, now: Instant, index: usize, state: &History, world: &World<Node>) {
         let leader = state.kafka.partitions[index].confirmed_leader;
         let leader = leader.map(|key| state.kafka.broker(key));
         let leader = leader.filter(|broker| world.is_up(broker.node)).map(|broker| broker.id.0);
@@ -547,7 +535,7 @@ impl StoryRecorder {
 
     // -- samples
 
-    fn sample(&mut self, now: Instant, state: &GlobalState) {
+    fn sample(&mut self, now: Instant, state: &History) {
         let at = now.as_micros();
         while self.next_sample_at <= now {
             self.next_sample_at += self.sample_interval.max(Duration::from_millis(1));
@@ -588,7 +576,7 @@ impl StoryRecorder {
     pub(super) fn finish(
         mut self,
         end: Instant,
-        state: &GlobalState,
+        state: &History,
         expected: Vec<ExpectedInterruption>,
         timeline: &Timeline,
     ) -> Story {

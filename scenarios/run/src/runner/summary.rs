@@ -1,6 +1,6 @@
 //! The final state of a run, for its report.
 
-use checks::global_state::kafka::{ClientRecordCounts, PartitionSummary};
+use checks::history::kafka::{ClientRecordCounts, PartitionSummary};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine};
@@ -53,7 +53,7 @@ fn zookeeper_table(deployment: &Deployment) -> Table {
 
 fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
     let columns = ["controller", "id", "state", "votes", "leader", "epoch", "log end", "committed"];
-    let (raft, world) = (&deployment.global_state.raft, &deployment.world);
+    let (raft, world) = (&deployment.history.raft, &deployment.world);
     let rows = plan.servers.iter().map(|name| {
         let node = deployment.nodes[name];
         let replica = raft.replica(node);
@@ -82,7 +82,7 @@ fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
 
 fn broker_table(deployment: &Deployment) -> Table {
     let columns = ["broker", "id", "state", "registered", "leads", "follows"];
-    let (kafka, world) = (&deployment.global_state.kafka, &deployment.world);
+    let (kafka, world) = (&deployment.history.kafka, &deployment.world);
     let partitions: Vec<_> =
         kafka.describe_topics().into_iter().flat_map(|topic| topic.partitions).collect();
     let rows = deployment.brokers.iter().map(|node| {
@@ -105,7 +105,7 @@ fn broker_table(deployment: &Deployment) -> Table {
         };
         let registered = if counts && kafka.is_id_registered(id) {
             "yes"
-        } else if deployment.global_state.raft.replica(*node).is_some() && kafka.is_fenced(id) {
+        } else if deployment.history.raft.replica(*node).is_some() && kafka.is_fenced(id) {
             "fenced"
         } else {
             "no"
@@ -124,7 +124,7 @@ fn broker_table(deployment: &Deployment) -> Table {
 
 /// What each client has done and experienced.
 pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
-    let (state, now) = (&deployment.global_state, deployment.world.now());
+    let (state, now) = (&deployment.history, deployment.world.now());
     let summary = |(client, node): (&Client, &NodeId)| {
         let operation = format!("{}({})", client.work.keyword(), client.id);
         if let Some(known) = state.kafka.client_on(*node) {
@@ -174,7 +174,7 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
 
 /// Formats the topics like `kafka-topics --describe`.
 pub fn describe_topics(deployment: &Deployment) -> String {
-    let kafka = &deployment.global_state.kafka;
+    let kafka = &deployment.history.kafka;
     let topics = kafka.describe_topics().into_iter();
     let described: Vec<_> = topics
         .map(|topic| TopicDescription {

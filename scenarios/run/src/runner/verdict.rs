@@ -51,7 +51,7 @@ pub(super) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Ve
             continue;
         }
         let name = view.deployment.world.name_of(*node);
-        let client = view.deployment.global_state.kafka.client_on(*node);
+        let client = view.deployment.history.kafka.client_on(*node);
         let result = client.and_then(|client| client.admin_results.get(name));
         let exit = admin.expect_exit.map(|exit| {
             (format!("exits {exit}"), result.is_some_and(|result| result.exit_code == exit))

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use checks::global_state::kafka::KafkaState;
+use checks::history::kafka::KafkaState;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use scenario::cluster_query::{ClusterQuery, KafkaQuery};
 use scenario::selector::NodeState;
@@ -16,7 +16,7 @@ pub struct ClusterState<'a>(pub(super) &'a ClusterView<'a>);
 
 impl ClusterState<'_> {
     fn kafka(&self) -> &KafkaState {
-        &self.0.deployment.global_state.kafka
+        &self.0.deployment.history.kafka
     }
 
     /// The simulated time since the start of the run.

@@ -1,9 +1,9 @@
-//! Measures one run of an experiment from the events of all nodes and the final global state.
+//! Measures one run of an experiment from the events of all nodes and the final history.
 
 use broker::event::{BrokerEvent, StateChangeReason};
 use broker::mechanism::HighWatermarkUnderMinIsr;
 use checks::NodeEvent;
-use checks::global_state::kafka::{KafkaState, ObservedKafkaClient};
+use checks::history::kafka::{KafkaState, ObservedKafkaClient};
 use cluster::Cluster;
 use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
 use kafka_wire::id::{BrokerId, TopicPartition};
@@ -243,7 +243,7 @@ impl<'e> MeasurementRecorder<'e> {
     /// Adds the final state at the end of the run.
     pub fn finish(self, run: &Run, deployment: &Deployment) -> Measurement {
         let Self { experiment, mut measurement, leaders, needs_min_isr, .. } = self;
-        let (kafka, now) = (&deployment.global_state.kafka, deployment.world.now());
+        let (kafka, now) = (&deployment.history.kafka, deployment.world.now());
         let kafka_clients = run.clients.iter().filter(|one| one.operation.starts_with("produce("));
         (measurement.acknowledged, measurement.given_up) =
             kafka_clients.fold((0, 0), |(acknowledged, given_up), one| {
@@ -260,7 +260,7 @@ impl<'e> MeasurementRecorder<'e> {
             .map(|step| (step.id.clone(), (Instant::from_micros(step.at), step.nodes.clone())));
         measurement.steps = steps.collect();
         measurement.returned_at = measurement.steps.get(&experiment.return_step).map(|(at, _)| *at);
-        let voters = deployment.global_state.raft.voters();
+        let voters = deployment.history.raft.voters();
         let losses = experiment.losses.iter().filter_map(|loss| measurement.steps.get(&loss.id));
         let victims: SortedSet<_> = losses.flat_map(|(_, nodes)| nodes).collect();
         let lost = victims.iter().filter(|name| voters.contains(&deployment.nodes[**name])).count();
@@ -345,19 +345,19 @@ fn merge_waits(waits: &[Wait], since: Instant, now: Instant) -> Vec<Wait> {
 
 impl FinalState {
     fn of(
-        Deployment { global_state, world, .. }: &Deployment,
+        Deployment { history, world, .. }: &Deployment,
         is_tested: impl Fn(&str) -> bool,
     ) -> Self {
-        let kafka = &global_state.kafka;
+        let kafka = &history.kafka;
         let name = |node: NodeId| world.name_of(node).to_owned();
         let is_up = |node: &NodeId| world.is_up(*node);
-        let (leader, voters, servers) = if global_state.ensembles.is_empty() {
-            let voters = global_state.raft.voters();
-            (global_state.raft.leader(&SimWorldQuery(world)), voters.len(), voters)
+        let (leader, voters, servers) = if history.ensembles.is_empty() {
+            let voters = history.raft.voters();
+            (history.raft.leader(&SimWorldQuery(world)), voters.len(), voters)
         } else {
-            let members = global_state.members(kafka.ensemble).map(|(node, _)| node);
-            let leader = global_state.leader(kafka.ensemble, &SimWorldQuery(world));
-            (leader, global_state.voters(kafka.ensemble).len(), members.collect())
+            let members = history.members(kafka.ensemble).map(|(node, _)| node);
+            let leader = history.leader(kafka.ensemble, &SimWorldQuery(world));
+            (leader, history.voters(kafka.ensemble).len(), members.collect())
         };
         let serving = kafka.brokers.iter().filter(|one| is_up(&one.node) && one.is_serving);
         let names: SortedMap<_, _> =
@@ -370,7 +370,7 @@ impl FinalState {
             quorum: leader.is_some(),
             voters,
             servers_up: servers.into_iter().filter(is_up).map(name).collect(),
-            ensembles: global_state.ensembles.len(),
+            ensembles: history.ensembles.len(),
             brokers_up: serving.map(|broker| broker.name.clone()).collect(),
             ..Self::default()
         };

@@ -242,7 +242,7 @@ fn new_zookeepers_join_servers_that_do_not_list_them() {
     on_compose_file(scenario, &services).seeds(1..=50).assert_holds();
 }
 
-/// Four brokers in two racks. CT-5 checks that every partition has replicas in both.
+/// Four brokers in two racks. `replica-placement` checks that every partition has replicas in both.
 #[test]
 fn replicas_are_spread_over_racks() {
     let broker = |(id, rack): (u32, &str)| {
@@ -296,7 +296,7 @@ proptest! {
         if let Ok(cluster) = import_sources(&[source]) {
             let runs = just_started("4s").on(cluster).run();
             let violations = runs.iter().flatten().flat_map(|run| &run.violations);
-            let panics: Vec<_> = violations.filter(|one| one.check == "PANIC").collect();
+            let panics: Vec<_> = violations.filter(|one| one.check == "panic").collect();
             prop_assert!(panics.is_empty(), "{panics:?}");
         }
     }

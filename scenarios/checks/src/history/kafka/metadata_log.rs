@@ -1,0 +1,220 @@
+//! The state of a KRaft cluster: what its committed metadata records say, and which controller is
+//! active. It takes the same form as the state that is read from znodes, so that checks and
+//! conditions need not tell the two apart. An unfenced broker counts as registered.
+
+use std::sync::Arc;
+
+use broker::config::KafkaConfig;
+use broker::event::Reassignment;
+use broker::zk::znode::TopicPartitionState;
+use kafka_wire::id::{BrokerId, ControllerEpoch, Offset, TopicPartition};
+use kraft::controller::ControllerEvent;
+use kraft::metadata::{MetadataDelta, MetadataRecord, PartitionRegistration};
+use kraft::raft::Batch;
+use sim::world::NodeId;
+use zookeeper::id::SessionId;
+
+use super::{Assignment, BrokerKey, KafkaState, PartitionKey, StateChange};
+
+/// A process with the role `controller`.
+#[derive(Clone, Debug)]
+pub struct ObservedController {
+    pub node: NodeId,
+    pub name: String,
+    pub id: BrokerId,
+    pub incarnation: u64,
+    /// Its epoch, if it believes that it is the active controller.
+    pub active_epoch: Option<ControllerEpoch>,
+    /// `broker.session.timeout.ms`
+    pub session_timeout: machine::Duration,
+}
+
+impl KafkaState {
+    pub fn add_controller(&mut self, node: NodeId, name: &str, config: &KafkaConfig) {
+        self.controllers.push(ObservedController {
+            node,
+            name: name.to_owned(),
+            id: config.id,
+            incarnation: 0,
+            active_epoch: None,
+            session_timeout: config.broker_session_timeout,
+        });
+    }
+
+    pub(super) fn controller_exited(&mut self, node: NodeId) {
+        if let Some(controller) = self.controllers.iter_mut().find(|it| it.node == node) {
+            controller.active_epoch = None;
+            controller.incarnation += 1;
+        }
+    }
+
+    #[cold]
+    pub(in crate::history) fn on_controller_event(
+        &mut self,
+        node: NodeId,
+        event: &ControllerEvent,
+    ) {
+        let Some(by) = self.controllers.iter().position(|it| it.node == node) else { return };
+        match *event {
+            ControllerEvent::Activated { epoch } => {
+                self.controllers[by].active_epoch = Some(ControllerEpoch(epoch.0));
+            }
+            ControllerEvent::Renounced { .. } => self.controllers[by].active_epoch = None,
+            ControllerEvent::SessionRenewed { broker, metadata_offset } => {
+                if let Some(key) = self.broker_by_id(broker) {
+                    self.brokers[key.index()].metadata_offset = metadata_offset;
+                }
+            }
+            _ => {}
+        }
+        if let Some(combined) = self.brokers.iter_mut().find(|broker| broker.node == node) {
+            combined.controller_epoch = self.controllers[by].active_epoch;
+        }
+        self.changes.push(StateChange::ControllerActed { by, event: Box::new(event.clone()) });
+    }
+
+    /// Applies batches of the metadata log at the moment in which they are committed.
+    pub(in crate::history) fn metadata_committed(&mut self, batches: &[Batch]) {
+        for batch in batches {
+            self.controller_epoch = Some(ControllerEpoch(batch.epoch.0));
+            let mut delta = MetadataDelta::default();
+            for (offset, value) in (batch.base_offset.0..).zip(&batch.records) {
+                match MetadataRecord::decode(value) {
+                    Ok(MetadataRecord::NoOp(_)) | Err(_) => {}
+                    Ok(record) => {
+                        // One batch may have several decisions about the same partition.
+                        if self.changes_again(&record, &delta) {
+                            self.apply_delta(&std::mem::take(&mut delta), Offset(offset));
+                        }
+                        self.metadata.replay(&record, &mut delta);
+                        self.changes
+                            .push(StateChange::RecordCommitted(Offset(offset), record.into()));
+                    }
+                }
+            }
+            self.apply_delta(&delta, batch.last_offset);
+        }
+    }
+
+    fn changes_again(&self, record: &MetadataRecord, delta: &MetadataDelta) -> bool {
+        match record {
+            MetadataRecord::PartitionChange(change) => {
+                self.metadata.topic_name(change.topic_id).is_some_and(|topic| {
+                    delta
+                        .partitions
+                        .contains(&TopicPartition::new(topic.clone(), change.partition_id))
+                })
+            }
+            MetadataRecord::Config(_) => !delta.partitions.is_empty(),
+            _ => false,
+        }
+    }
+
+    /// Committed records were lost, and these batches are now the whole log. The step back is not
+    /// a decision of a controller, so checks only see the records and topics that it costs.
+    pub(in crate::history) fn metadata_rewritten(&mut self, batches: &[Batch]) {
+        self.may_have_lost_metadata = true;
+        let values: Vec<_> = batches.iter().flat_map(|batch| &batch.records).cloned().collect();
+        let mut delta = MetadataDelta::default();
+        if self.metadata.load_snapshot(&values, &mut delta).is_ok() {
+            self.controller_epoch = batches.last().map(|last| ControllerEpoch(last.epoch.0));
+            self.registered_brokers.clear();
+            self.apply_delta(&delta, Offset::ZERO);
+            self.changes.retain(|change| {
+                matches!(change, StateChange::RecordsLost { .. } | StateChange::TopicRemoved(_))
+            });
+        }
+    }
+
+    fn apply_delta(&mut self, delta: &MetadataDelta, offset: Offset) {
+        for (topic, image) in &delta.deleted_topics {
+            for partition in &image.partitions {
+                self.retire_replicas(&TopicPartition::new(topic.clone(), partition.partition_id));
+            }
+            self.topic_removed(topic);
+            let known = self.topics.entry(topic.clone()).or_default();
+            known.config = None;
+            known.reassignments.clear();
+        }
+        for id in &delta.brokers {
+            let broker = &self.metadata.brokers[id];
+            self.racks.insert(*id, broker.rack.as_deref().map(Into::into));
+            match broker.fenced {
+                true => self.registered_brokers.remove(id),
+                false => self.registered_brokers.insert(*id, SessionId::default()),
+            };
+            self.registrations_changed();
+        }
+        for topic in &delta.configs {
+            let known = self.topics.entry(topic.clone()).or_default();
+            known.config_changed_at = known.exists.then_some(self.now);
+            known.config_offset = Some(offset);
+            known.is_config_announced = true;
+            self.changes.push(StateChange::ConfigAnnounced);
+            known.config = Some(self.metadata.topics[topic].config.clone());
+        }
+        for names in delta.partitions.chunk_by(|one, other| one.topic == other.topic) {
+            for name in names {
+                let now = self.metadata.partition(name).expect("it has changed").clone();
+                self.registration_changed(name, &now);
+            }
+            let topic = &names[0].topic;
+            let partitions = self.metadata.topics[topic].partitions.iter();
+            let now: Assignment =
+                partitions.map(|it| (it.partition_id, it.replicas.clone())).collect();
+            if *self.topics[topic].assignment != now {
+                self.assignment_changed(topic, now);
+            }
+        }
+    }
+
+    /// Brokers delete the replicas of a deleted topic when they learn of it, which may be after its
+    /// name was used again. Until then, those replicas belong to a partition without a state.
+    fn retire_replicas(&mut self, name: &TopicPartition) {
+        let key = self.key_or_insert(name);
+        let mut retired = self.partition(key).clone();
+        retired.topic_removed();
+        let replicas = std::mem::take(&mut self.partitions[key.index()].replicas);
+        let retired_key = PartitionKey(self.partitions.len() as u32);
+        for (broker, _) in (0..).zip(&replicas).filter(|(_, replica)| replica.exists) {
+            self.retired_replicas.insert((BrokerKey(broker), key), retired_key);
+        }
+        self.partitions.push(retired);
+    }
+
+    fn registration_changed(&mut self, name: &TopicPartition, now: &PartitionRegistration) {
+        let key = self.key_or_insert(name);
+        let (adding, removing) = (now.adding_replicas.clone(), now.removing_replicas.clone());
+        let change = Reassignment { adding, removing };
+        let ongoing = &mut self.topics.entry(name.topic.clone()).or_default().reassignments;
+        let previous = match now.is_reassigning() {
+            true => ongoing.insert(name.partition, change.clone()),
+            false => ongoing.remove(&name.partition),
+        };
+        let previous = previous.unwrap_or_default();
+        let known = self.partition(key);
+        // The record that completes a reassignment may elect the replica that has just caught up.
+        let has_joined = !previous.removing.is_empty()
+            && !now.replicas.iter().any(|id| previous.removing.contains(id))
+            && known.state.as_ref().is_some_and(|was| previous.removing.contains(&was.leader));
+        let is_eligible =
+            has_joined || self.broker_by_id(now.leader).is_some_and(|it| known.is_electable(it));
+        if known.state.is_some() && (previous != change || known.assigned_replicas != now.replicas)
+        {
+            let kept = now.replicas.iter().filter(|id| !change.removing.contains(id));
+            let (target, change) = (kept.copied().collect(), Arc::new(change));
+            self.changes.push(StateChange::ReassignmentStarted { at: key, target, change });
+        }
+        let (elr, last_leader) =
+            (self.broker_keys(&now.elr), self.broker_keys(&now.last_known_elr));
+        let known = &mut self.partitions[key.index()];
+        (known.elr, known.last_known_elr) = (elr, last_leader);
+        let state = TopicPartitionState {
+            controller_epoch: self.controller_epoch(),
+            leader: now.leader,
+            leader_epoch: now.leader_epoch,
+            isr: now.isr.clone(),
+        };
+        self.partition_state_changed(key, Arc::new(state), is_eligible);
+    }
+}

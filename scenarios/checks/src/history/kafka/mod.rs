@@ -1,0 +1,1212 @@
+//! The actual state of one Kafka cluster, independent of what single nodes believe.
+//!
+//! ```text
+//! committed transactions ─► znodes    leaders, ISRs, assignments, brokers, the controller
+//! or metadata records    ─► image     the same on KRaft
+//! events of brokers      ─► replicas  logs, high watermarks and roles, as each broker believes
+//! events of clients      ─► clients   what was acknowledged, given up and consumed
+//!                             └─► which records are committed, which are lost, and why
+//! ```
+//!
+//! Every event adds its effects to [`KafkaState::changes`]. Checks read only these and the state.
+//! This is the hottest path of a run: partitions and brokers are identified by index, and frequent
+//! events allocate nothing.
+
+pub mod batches;
+mod brokers;
+mod clients;
+mod cluster_limits;
+mod groups;
+mod metadata_log;
+mod partition;
+mod queries;
+mod state_change;
+mod transactions;
+mod znodes;
+use std::sync::Arc;
+
+use broker::event::{BrokerEvent, RecoveredLog};
+use broker::zk::znode::{self, BrokerInfo, TopicPartitionState};
+use kafka_client::Command;
+use kafka_client::event::{KafkaClientEvent, RequestFailure};
+use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::partition_map::PartitionMap;
+use kraft::metadata::MetadataImage;
+use machine::{Instant, SortedMap, SortedSet};
+use scenario::expect::LossCause;
+use sim::world::NodeId;
+use zookeeper::id::SessionId;
+use zookeeper::txn::{Txn, TxnLogEntry};
+
+use batches::{AckLevel, BatchInfo};
+pub use brokers::ObservedBroker;
+pub use clients::{ClientRecordCounts, ObservedKafkaClient, PendingBatch};
+pub use cluster_limits::ClusterLimits;
+pub use metadata_log::ObservedController;
+use partition::LostBatch;
+pub use partition::{ObservedPartition, ObservedReplica, ReplicaRole};
+pub use queries::{PartitionSummary, TopicSummary};
+pub use state_change::{
+    Assignment, ClientBatch, ConsumedBatch, ControlRequest, ControllerChange, DiskDamage,
+    OpenedReplica, ReplicaKey, RoleChange, StateChange, StoredTransaction, ZkState,
+};
+pub use transactions::{BatchKey, BatchOutcome, ObservedTransactionalId, ObservedTransactions};
+use znodes::KafkaZnode;
+pub use znodes::ObservedTopic;
+
+/// An index into [`KafkaState::brokers`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BrokerKey(u16);
+
+/// An index into [`KafkaState::partitions`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PartitionKey(u32);
+
+/// An index into [`KafkaState::clients`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClientKey(u16);
+
+impl BrokerKey {
+    pub fn index(self) -> usize {
+        usize::from(self.0)
+    }
+}
+
+impl PartitionKey {
+    pub fn index(self) -> usize {
+        self.0 as usize
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum NodeRole {
+    #[default]
+    Other,
+    Broker(BrokerKey),
+    Client(ClientKey),
+}
+
+/// A broker with its rack (`broker.rack`), if it has one.
+pub type RackedBroker = (BrokerId, Option<Arc<str>>);
+
+/// One Kafka cluster. Brokers of other clusters are ignored.
+#[derive(Clone, Debug, Default)]
+pub struct KafkaState {
+    /// The ensemble that it uses, as an index into [`super::History::ensembles`].
+    pub ensemble: usize,
+    /// Its chroot in ZooKeeper (`/kafka`; empty for the root).
+    pub chroot: String,
+    pub limits: ClusterLimits,
+    pub brokers: Vec<ObservedBroker>,
+    /// Empty with ZooKeeper.
+    pub controllers: Vec<ObservedController>,
+    /// The result of all committed metadata records.
+    pub metadata: MetadataImage,
+    /// Replicas of topics that were deleted on KRaft, each with the partition that has taken it.
+    pub retired_replicas: SortedMap<(BrokerKey, PartitionKey), PartitionKey>,
+    pub clients: Vec<ObservedKafkaClient>,
+    pub transactions: ObservedTransactions,
+    pub groups: groups::ObservedGroups,
+    /// All partitions that ever existed.
+    pub partitions: Vec<ObservedPartition>,
+    pub topics: SortedMap<Arc<str>, ObservedTopic>,
+    /// The entries of `/brokers/ids`, each with its session. On KRaft, the unfenced brokers.
+    pub registered_brokers: SortedMap<BrokerId, SessionId>,
+    /// The history of the set of registered brokers, with the start time of each set. The last one
+    /// is current.
+    pub registration_history: Vec<(Instant, Vec<RackedBroker>)>,
+    /// `/admin/delete_topics`
+    pub topics_to_be_deleted: SortedSet<Arc<str>>,
+    /// Topics that were created with an explicit replica assignment.
+    pub manually_assigned_topics: SortedSet<Arc<str>>,
+    /// Whether the scenario creates `__consumer_offsets` itself.
+    pub has_manual_offsets_topic: bool,
+    /// Whether clients may reach brokers of another cluster.
+    pub has_foreign_brokers: bool,
+    /// Whether ZooKeeper or the controllers may have lost committed data.
+    pub may_have_lost_metadata: bool,
+    /// The changes made by the last event.
+    pub changes: Vec<StateChange>,
+    /// `/controller`, with its session.
+    controller: Option<(BrokerId, SessionId)>,
+    controller_epoch: Option<ControllerEpoch>,
+    /// The racks in the last registrations.
+    racks: SortedMap<BrokerId, Option<Arc<str>>>,
+    unclean_election_requested: bool,
+    losses: Vec<LostRecords>,
+    node_roles: Vec<NodeRole>,
+    partition_keys: PartitionMap<PartitionKey>,
+    topology_version: u64,
+    last_lookup: Option<(TopicPartition, PartitionKey)>,
+    /// The time of the event that is being applied.
+    now: Instant,
+}
+
+/// Acknowledged or committed records of one partition that are missing on a confirmed leader.
+#[derive(Clone, Debug)]
+pub struct LostRecords {
+    pub topic: Arc<str>,
+    pub partition: i32,
+    pub first_offset: Offset,
+    pub last_offset: Offset,
+    pub records: u64,
+    /// Whether they were committed or acknowledged with acks=all.
+    pub is_committed: bool,
+    /// The reason why the loss is allowed; `None` for a defect.
+    pub cause: Option<LossCause>,
+    pub detected_at: Instant,
+    pub leader: BrokerId,
+}
+
+/// Errors that guarantee that the request appended nothing: unknown topic, record too large, not
+/// enough replicas, invalid acks, out-of-order sequence.
+const NOT_APPENDED: [i16; 5] = [3, 10, 19, 21, 45];
+
+/// How many batches before the end of a log are searched for copies of a retried batch.
+const RETRY_SEARCH_MAX: usize = 10_000;
+
+impl KafkaState {
+    // -- nodes
+
+    pub fn add_broker(&mut self, node: NodeId, name: &str, id: BrokerId) {
+        let key = BrokerKey(u16::try_from(self.brokers.len()).expect("far fewer brokers"));
+        self.set_role(node, NodeRole::Broker(key));
+        self.brokers.push(ObservedBroker::new(node, name, id));
+    }
+
+    /// The broker joins the cluster under another id.
+    pub fn broker_id_changed(&mut self, node: NodeId, id: BrokerId) {
+        if let NodeRole::Broker(key) = self.role_of(node) {
+            self.brokers[key.index()].id = id;
+            self.topology_version += 1;
+        }
+    }
+
+    /// `keeps_order`: a producer that sends one request at a time.
+    pub fn add_client(&mut self, node: NodeId, name: &str, keeps_order: bool) {
+        let key = ClientKey(u16::try_from(self.clients.len()).expect("far fewer clients"));
+        self.set_role(node, NodeRole::Client(key));
+        self.clients.push(ObservedKafkaClient::new(node, name, keeps_order));
+    }
+
+    fn set_role(&mut self, node: NodeId, role: NodeRole) {
+        let index = node.0 as usize;
+        if self.node_roles.len() <= index {
+            self.node_roles.resize(index + 1, NodeRole::Other);
+        }
+        self.node_roles[index] = role;
+    }
+
+    fn role_of(&self, node: NodeId) -> NodeRole {
+        self.node_roles.get(node.0 as usize).copied().unwrap_or_default()
+    }
+
+    pub(super) fn process_started(&mut self, node: NodeId) {
+        if let NodeRole::Broker(key) = self.role_of(node) {
+            self.brokers[key.index()].process_started();
+        }
+    }
+
+    pub(super) fn process_exited(&mut self, node: NodeId) {
+        self.controller_exited(node);
+        match self.role_of(node) {
+            NodeRole::Broker(key) => {
+                self.brokers[key.index()].process_exited();
+                self.topology_version += 1;
+                self.partitions.iter_mut().for_each(|partition| partition.broker_exited(key));
+            }
+            NodeRole::Client(key) => {
+                self.clients[usize::from(key.0)].process_exited();
+                self.transactions.process_exited(key);
+            }
+            NodeRole::Other => {}
+        }
+    }
+
+    pub(super) fn disk_damaged(&mut self, node: NodeId, how: DiskDamage) {
+        if let NodeRole::Broker(key) = self.role_of(node) {
+            self.brokers[key.index()].disk_damaged(how);
+        }
+    }
+
+    /// The broker with this id. If there are several, the one that registered last.
+    pub fn broker_by_id(&self, id: BrokerId) -> Option<BrokerKey> {
+        let found = self.brokers.iter().enumerate().filter(|(_, broker)| broker.id == id);
+        let (index, _) = found.max_by_key(|(_, broker)| broker.broker_epoch)?;
+        Some(BrokerKey(u16::try_from(index).expect("as many as were added")))
+    }
+
+    fn broker_keys(&self, ids: &[BrokerId]) -> Vec<BrokerKey> {
+        ids.iter().filter_map(|id| self.broker_by_id(*id)).collect()
+    }
+
+    pub fn broker(&self, key: BrokerKey) -> &ObservedBroker {
+        &self.brokers[key.index()]
+    }
+
+    pub fn client(&self, key: ClientKey) -> &ObservedKafkaClient {
+        &self.clients[usize::from(key.0)]
+    }
+
+    /// See [`ObservedTransactions::reprocessed`].
+    pub fn reprocessed_records(&self, node: NodeId) -> u64 {
+        match self.role_of(node) {
+            NodeRole::Client(key) => self.transactions.reprocessed(key),
+            _ => 0,
+        }
+    }
+
+    // -- partitions
+
+    pub fn partition(&self, key: PartitionKey) -> &ObservedPartition {
+        &self.partitions[key.index()]
+    }
+
+    pub fn replica(&self, at: ReplicaKey) -> Option<&ObservedReplica> {
+        self.partition(at.partition).replica(at.broker)
+    }
+
+    /// `kafka-1 for orders-0`, for messages.
+    pub fn describe_replica(&self, at: ReplicaKey) -> String {
+        format!("{} for {}", self.broker(at.broker).name, self.partition(at.partition).name)
+    }
+
+    /// The key of a partition. New partitions are added.
+    #[inline(always)]
+    fn key_or_insert(&mut self, name: &TopicPartition) -> PartitionKey {
+        if let Some((last, key)) = &self.last_lookup
+            && last.partition == name.partition
+            && kafka_wire::id::is_same_name(last.topic.as_bytes(), name.topic.as_bytes())
+        {
+            return *key;
+        }
+        self.look_up_or_insert(name)
+    }
+
+    #[inline(never)]
+    fn look_up_or_insert(&mut self, name: &TopicPartition) -> PartitionKey {
+        let new = PartitionKey(u32::try_from(self.partitions.len()).unwrap_or(u32::MAX));
+        let key = self.find_partition_key(&name.topic, name.partition).unwrap_or_else(|| {
+            self.partition_keys.insert(name, new);
+            let name = self.partition_keys.topic_partition(&name.topic, name.partition);
+            self.partitions.push(ObservedPartition::new(name));
+            new
+        });
+        self.last_lookup = Some((name.clone(), key));
+        key
+    }
+
+    /// All existing partitions whose topics are not being deleted, with their indices.
+    pub fn active_partitions(&self) -> impl Iterator<Item = (usize, &ObservedPartition)> {
+        self.partitions.iter().enumerate().filter(|(_, partition)| {
+            partition.state.is_some() && !self.topics_to_be_deleted.contains(&partition.name.topic)
+        })
+    }
+
+    /// Increases whenever a role, an ISR, an assignment or the set of replicas changes, or a broker
+    /// starts or stops serving. Until then, the results of [`Self::is_settled`] and
+    /// [`Self::active_partitions`] do not change, and the maxima of replicas only increase.
+    pub fn topology_version(&self) -> u64 {
+        self.topology_version
+    }
+
+    /// Whether a partition is led by its preferred replica and followed by all others, and all of
+    /// them are serving and in sync.
+    pub fn is_settled(&self, partition: &ObservedPartition) -> bool {
+        let preferred = partition.assigned_replicas.first().copied();
+        let leader = partition.state.as_ref().map(|state| state.leader);
+        let takes_part = |id: &BrokerId| {
+            self.broker_by_id(*id).is_some_and(|key| {
+                let replica = partition.replica(key);
+                self.broker(key).is_serving
+                    && partition.isr.contains(&key)
+                    && replica.is_some_and(|replica| replica.role != ReplicaRole::None)
+            })
+        };
+        leader.is_some()
+            && leader == preferred
+            && partition.confirmed_leader.is_some()
+            && partition.isr.len() == partition.assigned_replicas.len()
+            && partition.assigned_replicas.iter().all(takes_part)
+    }
+
+    /// Whether disk corruption may have changed the epoch of this batch. The checksum does not
+    /// cover the epoch, so replicas that fetch the batch also get the wrong epoch.
+    pub fn may_have_corrupt_epoch(&self, partition: PartitionKey, batch: &BatchInfo) -> bool {
+        self.brokers.iter().any(|broker| broker.was_disk_corrupted)
+            && self.partition(partition).has_batch_with_other_epoch(batch)
+    }
+
+    /// In the order in which they were first seen.
+    pub fn losses(&self) -> &[LostRecords] {
+        &self.losses
+    }
+
+    // -- events of brokers
+
+    pub(super) fn begin_event(&mut self, now: Instant) {
+        self.now = now;
+        self.changes.clear();
+    }
+
+    #[inline(always)]
+    pub(super) fn on_broker_event(&mut self, node: NodeId, event: &BrokerEvent) {
+        let NodeRole::Broker(by) = self.role_of(node) else { return };
+        let now = self.now;
+        let broker = &mut self.brokers[by.index()];
+        match event {
+            BrokerEvent::Session(event) => {
+                broker.apply_session_event(event, now);
+                self.topology_version += 1;
+            }
+            BrokerEvent::LogsLoaded { clean_shutdown, replicas } => {
+                broker.was_shutdown_clean = *clean_shutdown;
+                self.logs_loaded(by, *clean_shutdown, replicas);
+            }
+            BrokerEvent::StartupFailed(_) => broker.is_alive = false,
+            BrokerEvent::Registered { epoch } => {
+                broker.broker_epoch = Some(*epoch);
+                broker.registered_at = now;
+                self.topology_version += 1;
+            }
+            BrokerEvent::Serving => {
+                broker.is_serving = true;
+                self.changes.push(StateChange::BeganServing(by));
+                self.topology_version += 1;
+            }
+            BrokerEvent::ShuttingDown { .. } => {
+                broker.is_stopping = true;
+                self.changes.push(StateChange::ShutdownBegan(by));
+            }
+            BrokerEvent::ControlledShutdownDone { .. } => {
+                self.changes.push(StateChange::ShutdownAnswered(by));
+            }
+            BrokerEvent::TopicUnlisted(topic) => {
+                self.changes.push(StateChange::TopicUnlisted(by, topic.clone()));
+            }
+            BrokerEvent::LogConfigured { partition, config } => {
+                let at = self.replica_key(by, partition);
+                self.changes.push(StateChange::LogConfigured(at, config.clone()));
+            }
+            BrokerEvent::HandlersExhausted { .. } => broker.has_no_free_handler = true,
+            BrokerEvent::HandlersAvailable => broker.has_no_free_handler = false,
+            BrokerEvent::ControllerElected { epoch } => broker.controller_epoch = Some(*epoch),
+            BrokerEvent::ControllerResigned { .. } => broker.controller_epoch = None,
+            BrokerEvent::ControlRequestSent { to, controller_epoch, api } => {
+                let (epoch, to) = (*controller_epoch, *to);
+                self.changes.push(StateChange::ControlSent { by, epoch, to, api });
+            }
+            BrokerEvent::ControlRequestApplied {
+                controller,
+                controller_epoch,
+                broker_epoch,
+                api,
+            } => {
+                let request = ControlRequest {
+                    by,
+                    from: *controller,
+                    epoch: *controller_epoch,
+                    previous_epoch: broker.last_controller_epoch,
+                    broker_epoch: *broker_epoch,
+                    api,
+                };
+                if request.epoch > broker.last_controller_epoch {
+                    broker.last_controller_epoch = request.epoch;
+                    broker.last_controller_epoch_at = now;
+                }
+                self.changes.push(StateChange::ControlApplied(request));
+            }
+            BrokerEvent::MetadataUpdated(partitions) => {
+                self.changes.push(StateChange::MetadataUpdated(by, partitions.clone()));
+            }
+            // On KRaft, the committed record has already told this.
+            BrokerEvent::ReassignmentStarted { .. } if !self.controllers.is_empty() => {}
+            BrokerEvent::ReassignmentStarted { partition, target, change } => {
+                let (at, target, change) =
+                    (self.key_or_insert(partition), target.clone(), change.clone());
+                self.partitions[at.index()].reassignment_target = Some(target.clone());
+                self.changes.push(StateChange::ReassignmentStarted { at, target, change });
+            }
+            BrokerEvent::GroupsLoaded { partition, groups } => {
+                let is_here = |id: &&Arc<str>| {
+                    self.offsets_partition(id).is_some_and(|it| it.name == *partition)
+                };
+                for id in self.groups.ids().filter(is_here).cloned().collect::<Vec<_>>() {
+                    self.groups.loaded(id.clone(), groups.iter().find(|group| group.id == id));
+                }
+                let at = self.replica_key(by, partition);
+                self.changes.push(StateChange::GroupsLoaded { at, groups: groups.clone() });
+            }
+            BrokerEvent::Group(group, event) => {
+                // A coordinator that was replaced may not know it yet.
+                let state = self.offsets_partition(group).and_then(|it| it.state.as_ref());
+                if state.is_some_and(|state| state.leader == self.broker(by).id) {
+                    self.groups.apply(group, event);
+                }
+                let (group, event) = (group.clone(), Box::new(event.clone()));
+                self.changes.push(StateChange::GroupChanged { by, group, event });
+            }
+            BrokerEvent::JoinAnswered { request } => {
+                self.changes.push(StateChange::JoinAnswered { by, request: *request });
+            }
+            BrokerEvent::Checkpointed { kind, offsets } => {
+                let (kind, offsets) = (*kind, offsets.clone());
+                self.changes.push(StateChange::CheckpointWritten { by, kind, offsets });
+            }
+            BrokerEvent::Appended { partition, epoch, base, last, crc, as_leader } => {
+                let (at, as_leader) = (self.replica_key(by, partition), *as_leader);
+                let crc = self.partition(at.partition).original_crc(*base, *crc);
+                let batch = BatchInfo::new(*base, *last, crc, *epoch);
+                self.partitions[at.partition.index()].appended(by, batch);
+                for client in self.clients.iter_mut().filter(|_| as_leader) {
+                    client.appended(at.partition, batch.next_offset(), now);
+                }
+                self.changes.push(StateChange::Appended { at, batch, as_leader });
+            }
+            BrokerEvent::HighWatermarkUpdated { partition, offset, as_leader } => {
+                let at = self.replica_key(by, partition);
+                self.high_watermark_moved(at, *offset, *as_leader);
+            }
+            BrokerEvent::ProduceAcknowledged { partition, base, last, acks, in_sync, .. } => {
+                let (at, base, last) = (self.replica_key(by, partition), *base, *last);
+                let level = AckLevel::from_acks(*acks, *in_sync);
+                let partition = &mut self.partitions[at.partition.index()];
+                let (is_in_log, leader, lost) = partition.ack_sent(by, (base, last), level);
+                self.record_losses(at.partition, leader, lost);
+                let is_all = *acks == -1;
+                self.changes.push(StateChange::AckSent { at, base, last, is_all, is_in_log });
+            }
+            BrokerEvent::BecameLeader {
+                partition, epoch, isr, log_end, high_watermark, ..
+            } => {
+                let (at, isr_keys) = (self.replica_key(by, partition), self.broker_keys(isr));
+                for client in &mut self.clients {
+                    client.truncated(at.partition, *log_end);
+                }
+                let partition = &mut self.partitions[at.partition.index()];
+                partition.max_high_watermark = partition.max_high_watermark.max(*high_watermark);
+                let replica = partition.replica_mut(by);
+                (replica.isr, replica.isr_keys) = (Some(isr.clone()), isr_keys);
+                replica.high_watermark = *high_watermark;
+                replica.max_high_watermark = replica.max_high_watermark.max(*high_watermark);
+                self.role_changed(at, ReplicaRole::Leading, *epoch, *high_watermark);
+            }
+            BrokerEvent::BecameFollower { partition, epoch, leader, high_watermark, .. } => {
+                let at = self.replica_key(by, partition);
+                let replica = self.replica_mut(at);
+                (replica.isr, replica.isr_keys) = (None, Vec::new());
+                self.role_changed(at, ReplicaRole::Following(*leader), *epoch, *high_watermark);
+            }
+            BrokerEvent::ReplicaStopped { partition, deleted: true } => {
+                let at = self.replica_key(by, partition);
+                self.topology_version += 1;
+                if std::mem::take(self.replica_mut(at)).role != ReplicaRole::None {
+                    self.changes.push(StateChange::ReplicaDeleted(at));
+                }
+                self.retired_replicas.retain(|(on, _), key| (*on, *key) != (by, at.partition));
+                let leader = &mut self.partitions[at.partition.index()].confirmed_leader;
+                leader.take_if(|leader| *leader == by);
+            }
+            BrokerEvent::Truncated { partition, to, last_epoch_start, .. } => {
+                let (at, to) = (self.replica_key(by, partition), *to);
+                let was = self.partitions[at.partition.index()].truncated(by, to);
+                let last_epoch_start = *last_epoch_start;
+                self.changes.push(StateChange::Truncated { at, was, to, last_epoch_start });
+            }
+            BrokerEvent::LogStartOffsetUpdated { partition, offset } => {
+                let (at, to) = (self.replica_key(by, partition), *offset);
+                let partition = &mut self.partitions[at.partition.index()];
+                let high_watermark = partition.log_start_moved(by, to);
+                self.changes.push(StateChange::LogStartMoved { at, high_watermark, to });
+            }
+            BrokerEvent::IsrUpdateRequested { partition, isr, .. } => {
+                let (at, isr) = (self.replica_key(by, partition), self.broker_keys(isr));
+                let known = self.replica(at).map(|replica| &replica.isr_keys[..]);
+                let is_new = |key: &BrokerKey| !known.unwrap_or_default().contains(key);
+                if let Some(joining) = isr.into_iter().find(is_new) {
+                    self.changes.push(StateChange::IsrExpansionRequested { at, joining });
+                } else {
+                    self.changes.push(StateChange::IsrShrinkRequested(at));
+                }
+            }
+            BrokerEvent::LogCleaned { partition, end, rewritten, .. } => {
+                let key = self.key_or_insert(partition);
+                self.partitions[key.index()].cleaned(*end, rewritten);
+            }
+            BrokerEvent::TransactionalAppend { partition, base, crc, producer, marker } => {
+                let key = self.key_or_insert(partition);
+                let (batch, partition) = ((key, *base, *crc), &self.partitions[key.index()]);
+                if let Some(replica) = partition.replica(by)
+                    && let Some(marker) =
+                        self.transactions.fencing_marker(*producer, key, &replica.log)
+                {
+                    let (at, producer) = (ReplicaKey { broker: by, partition: key }, *producer);
+                    self.changes.push(StateChange::AppendedThoughFenced { at, producer, marker });
+                }
+                let ended = self.transactions.appended(batch, *producer, *marker, partition);
+                self.changes.extend(ended.into_iter().map(StateChange::TransactionEnded));
+            }
+            BrokerEvent::TransactionStateChanged {
+                transactional_id: id,
+                producer,
+                state,
+                partitions,
+                timeout_ms,
+                coordinator_epoch,
+                is_loaded,
+            } => {
+                let known = ObservedTransactionalId {
+                    producer: (!is_loaded).then_some(*producer),
+                    coordinator_epoch: *coordinator_epoch,
+                    state: *state,
+                    changed_at: now,
+                    timeout: machine::Duration::from_millis(timeout_ms.unsigned_abs().into()),
+                };
+                let stored = StoredTransaction {
+                    by,
+                    id: id.clone(),
+                    producer: *producer,
+                    state: *state,
+                    partitions: partitions.iter().map(|it| self.look_up_or_insert(it)).collect(),
+                    timeout: known.timeout,
+                    coordinator_epoch: *coordinator_epoch,
+                    is_loaded: *is_loaded,
+                };
+                self.changes.push(StateChange::TransactionStored(Box::new(stored)));
+                if let Some(was) = self.transactions.state_changed(id, known)
+                    && was != *producer
+                {
+                    self.changes.push(StateChange::ProducerReplaced {
+                        id: id.clone(),
+                        was,
+                        now: *producer,
+                    });
+                }
+            }
+            BrokerEvent::ProducerIdGenerated(id) => {
+                self.changes.push(StateChange::ProducerIdGenerated { by, id: *id });
+            }
+            BrokerEvent::ProducerFenced { transactional_id, epoch, has_timed_out } => {
+                let (id, epoch, has_timed_out) = (transactional_id.clone(), *epoch, *has_timed_out);
+                self.changes.push(StateChange::ProducerFenced { by, id, epoch, has_timed_out });
+            }
+            BrokerEvent::TransactionalIdExpired { transactional_id } => {
+                self.transactions.ids.remove(transactional_id);
+            }
+            BrokerEvent::SegmentRolled { partition, base } => {
+                let at = self.replica_key(by, partition);
+                self.replica_mut(at).segments.push(*base);
+            }
+            BrokerEvent::IsrUpdated { partition, isr, .. } => {
+                let (at, isr_keys) = (self.replica_key(by, partition), self.broker_keys(isr));
+                let replica = self.replica_mut(at);
+                (replica.isr, replica.isr_keys) = (Some(isr.clone()), isr_keys);
+                self.changes.push(StateChange::LeaderIsrChanged(at));
+            }
+            BrokerEvent::IsrUpdatePending { partition }
+            | BrokerEvent::IsrUpdateDone { partition } => {
+                let at = self.replica_key(by, partition);
+                let pending = matches!(event, BrokerEvent::IsrUpdatePending { .. });
+                self.replica_mut(at).isr_update_pending = pending;
+            }
+            _ => {}
+        }
+    }
+
+    #[inline(always)]
+    fn replica_key(&mut self, broker: BrokerKey, partition: &TopicPartition) -> ReplicaKey {
+        let mut partition = self.key_or_insert(partition);
+        if !self.retired_replicas.is_empty() {
+            partition = *self.retired_replicas.get(&(broker, partition)).unwrap_or(&partition);
+        }
+        ReplicaKey { broker, partition }
+    }
+
+    fn replica_mut(&mut self, at: ReplicaKey) -> &mut ObservedReplica {
+        self.partitions[at.partition.index()].replica_mut(at.broker)
+    }
+
+    /// Whether consumers may get records of a former topic with this name. A KRaft broker leads
+    /// until it learns of the deletion.
+    fn may_serve_deleted_topic(&self, key: PartitionKey) -> bool {
+        let (known, mut retired) = (self.partition(key), self.retired_replicas.iter());
+        known.deletions > 0
+            && (known.state.is_none()
+                || retired.any(|(&(broker, of), &partition)| {
+                    let replica = self.replica(ReplicaKey { broker, partition });
+                    of == key && replica.is_some_and(|it| it.role == ReplicaRole::Leading)
+                }))
+    }
+
+    fn high_watermark_moved(&mut self, at: ReplicaKey, to: Offset, as_leader: bool) {
+        if as_leader && !self.retired_replicas.is_empty() {
+            // Clients know a retired partition only by its name.
+            let named = self.key_or_insert(&self.partition(at.partition).name.clone());
+            let highest = &mut self.partitions[named.index()].max_high_watermark;
+            *highest = to.max(*highest);
+        }
+        let partition = &mut self.partitions[at.partition.index()];
+        let replica = partition.replica_mut(at.broker);
+        let was = std::mem::replace(&mut replica.high_watermark, to);
+        replica.max_high_watermark = replica.max_high_watermark.max(to);
+        self.changes.push(StateChange::HighWatermarkMoved { at, was, to, as_leader });
+        if as_leader {
+            partition.max_high_watermark = partition.max_high_watermark.max(to);
+            if partition.confirmed_leader == Some(at.broker) {
+                let lost = partition.advance_committed(at.broker, to);
+                self.record_losses(at.partition, at.broker, lost);
+            }
+        }
+        let partition = &mut self.partitions[at.partition.index()];
+        if let Some(from) = partition.new_divergence(at.broker, to) {
+            self.changes.push(StateChange::Diverged { at, from });
+        }
+    }
+
+    fn role_changed(
+        &mut self,
+        at: ReplicaKey,
+        role: ReplicaRole,
+        epoch: LeaderEpoch,
+        high_watermark: Offset,
+    ) {
+        let topic_exists = self.partition(at.partition).state.is_some();
+        let replica = self.replica_mut(at);
+        let previous_epoch = replica.epoch;
+        replica.role = role;
+        replica.epoch = previous_epoch.max(epoch);
+        replica.isr_update_pending = false;
+        let is_leader = role == ReplicaRole::Leading;
+        let change = RoleChange { is_leader, epoch, previous_epoch, high_watermark, topic_exists };
+        self.changes.push(StateChange::RoleChanged(at, change));
+        self.update_confirmed_leader(at.partition);
+    }
+
+    /// A restarted broker has loaded its logs: the known state of its replicas is confirmed or was
+    /// lost.
+    fn logs_loaded(&mut self, by: BrokerKey, clean_shutdown: bool, recovered: &[RecoveredLog]) {
+        self.topology_version += 1;
+        let broker = &mut self.brokers[by.index()];
+        let disk_damage = match std::mem::take(&mut broker.disk_damage) {
+            DiskDamage::PowerLoss if broker.was_disk_corrupted => DiskDamage::Corrupted,
+            damage => damage,
+        };
+        let recovered: SortedMap<PartitionKey, &RecoveredLog> = recovered
+            .iter()
+            .map(|one| (self.replica_key(by, &one.partition).partition, one))
+            .collect();
+        self.retired_replicas.retain(|(on, _), key| *on != by || recovered.contains_key(key));
+        for (number, partition) in (0..).zip(&mut self.partitions) {
+            let key = PartitionKey(number);
+            if let Some(log) = recovered.get(&key) {
+                let at = ReplicaKey { broker: by, partition: key };
+                let opened = partition.replica_opened(by, disk_damage, clean_shutdown, log);
+                self.changes.push(StateChange::ReplicaOpened(at, Box::new(opened)));
+            } else if partition.replica(by).is_some() {
+                partition.mark_lost_from(by, disk_damage, Offset::ZERO);
+            }
+        }
+    }
+
+    /// Called when roles or the state in ZooKeeper have changed. Finds the leader that both agree
+    /// on; it must have all committed records.
+    fn update_confirmed_leader(&mut self, key: PartitionKey) {
+        self.topology_version += 1;
+        let partition = self.partition(key);
+        let leader = partition.state.as_ref().and_then(|state| {
+            let leader = self.broker_by_id(state.leader)?;
+            let replica = partition.replica(leader)?;
+            let leads = replica.role == ReplicaRole::Leading && replica.epoch == state.leader_epoch;
+            leads.then_some((leader, replica.high_watermark))
+        });
+        let partition = &mut self.partitions[key.index()];
+        let before = std::mem::replace(&mut partition.confirmed_leader, leader.map(|(one, _)| one));
+        if let Some((leader, high_watermark)) = leader
+            && before != Some(leader)
+        {
+            let lost = partition.leader_confirmed(leader);
+            self.record_losses(key, leader, lost);
+            let lost = self.partitions[key.index()].advance_committed(leader, high_watermark);
+            self.record_losses(key, leader, lost);
+        }
+    }
+
+    fn record_losses(&mut self, key: PartitionKey, leader: BrokerKey, lost: Vec<LostBatch>) {
+        if lost.is_empty() {
+            return;
+        }
+        let leader = self.broker(leader).id;
+        let has_duplicate_id = self.brokers.iter().filter(|one| one.id == leader).count() > 1;
+        let external = self.may_have_lost_metadata || has_duplicate_id;
+        let is_flushed = self.flushes_every_batch(&self.partition(key).name.topic);
+        let (topic, partition) =
+            (&self.partitions[key.index()].name.topic, self.partition(key).name.partition);
+        for LostBatch { batch, is_committed, cause } in lost {
+            for client in &mut self.clients {
+                client.batch_lost(key, batch.base_offset, batch.crc);
+            }
+            let is_lost_data =
+                matches!(cause, Some(LossCause::LostDiskData | LossCause::LastReplica));
+            let cause = cause.filter(|_| !is_lost_data || !is_flushed);
+            let cause = cause.or(external.then_some(LossCause::ExternalDamage));
+            let records = u64::from(batch.count);
+            let same = (partition, cause, is_committed, leader);
+            let continues = |loss: &&mut LostRecords| {
+                same == (loss.partition, loss.cause, loss.is_committed, loss.leader)
+                    && loss.topic == *topic
+            };
+            if let Some(loss) = self.losses.last_mut().filter(continues) {
+                loss.first_offset = loss.first_offset.min(batch.base_offset);
+                loss.last_offset = loss.last_offset.max(batch.last_offset());
+                loss.records += records;
+            } else {
+                self.losses.push(LostRecords {
+                    topic: topic.clone(),
+                    partition,
+                    first_offset: batch.base_offset,
+                    last_offset: batch.last_offset(),
+                    records,
+                    is_committed,
+                    cause,
+                    detected_at: self.now,
+                    leader,
+                });
+            }
+            let index = self.losses.len() - 1;
+            match self.changes.last_mut() {
+                Some(StateChange::RecordsLost { index: last, records: sum }) if *last == index => {
+                    *sum += records;
+                }
+                _ => self.changes.push(StateChange::RecordsLost { index, records }),
+            }
+        }
+    }
+
+    // -- events of clients
+
+    pub(super) fn client_started(&mut self, node: NodeId) {
+        let NodeRole::Client(client) = self.role_of(node) else { return };
+        // A leader that was replaced and does not know it may still answer.
+        let lowest = |partition: &ObservedPartition| {
+            let leaders = partition.replicas.iter().filter(|one| one.role == ReplicaRole::Leading);
+            leaders.map(|leader| leader.high_watermark).min().unwrap_or_default()
+        };
+        self.clients[usize::from(client.0)].committed_at_start =
+            self.partitions.iter().map(lowest).collect();
+    }
+
+    pub(super) fn on_client_event(&mut self, node: NodeId, event: &KafkaClientEvent) {
+        let NodeRole::Client(client) = self.role_of(node) else { return };
+        let (now, index) = (self.now, usize::from(client.0));
+        match event {
+            KafkaClientEvent::Produced { partition, batch, records, crc } => {
+                let pending = PendingBatch {
+                    partition: self.key_or_insert(partition),
+                    records: *records,
+                    crc: *crc,
+                    first_crc: *crc,
+                    attempts: 0,
+                    created_at: now,
+                    first_sent_at: None,
+                    last_sent: None,
+                    receiver_batches_before: 0,
+                };
+                self.clients[index].batch_created(*batch, pending);
+            }
+            KafkaClientEvent::Sent { partition, batch, to } => {
+                let partition = self.key_or_insert(partition);
+                let receiver = self.broker_by_id(*to);
+                let batches = receiver.map(|broker| {
+                    self.partition(partition).replica(broker).map_or(0, |one| one.log.len())
+                });
+                if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
+                    pending.attempts += 1;
+                    pending.first_sent_at.get_or_insert(now);
+                    pending.last_sent = Some((now, *to));
+                    pending.receiver_batches_before = batches.unwrap_or(usize::MAX);
+                }
+            }
+            KafkaClientEvent::Retrying { partition, batch, reason } => {
+                let partition = self.key_or_insert(partition);
+                self.check_refused_batch(client, partition, *batch, *reason);
+                self.clients[index].last_error = Some(*reason);
+                if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
+                    pending.last_sent = None;
+                }
+            }
+            KafkaClientEvent::DeliveryFailed { partition, batch, reason } => {
+                let partition = self.key_or_insert(partition);
+                self.check_refused_batch(client, partition, *batch, *reason);
+                self.clients[index].last_error = Some(*reason);
+                self.clients[index].batch_failed(partition, *batch, *reason, now);
+            }
+            KafkaClientEvent::Acknowledged {
+                partition,
+                batch,
+                base,
+                crc,
+                acks,
+                idempotent,
+                records,
+            } => {
+                let (number, base) = (*batch, *base);
+                let partition = self.key_or_insert(partition);
+                self.transactions.batch_acked(client, (partition, base, *crc), number, *records);
+                let copies = self.copies_of_retried_batch(client, partition, number);
+                let is_lost = self.partition(partition).was_lost(base, *crc);
+                if *idempotent {
+                    self.check_order(ClientBatch { client, partition, number, base }, copies);
+                }
+                let (client_state, batch) = (&mut self.clients[index], (number, base, *crc));
+                let overtaken_by = client_state.batch_acked(partition, batch, copies, is_lost, now);
+                if *acks != 0 {
+                    let known = self.partition(partition);
+                    let is_known = known.deletions == 0 && known.state.is_some();
+                    let was_sent = !is_known || known.was_acked(base, *crc);
+                    let batch = ClientBatch { client, partition, number, base };
+                    self.changes.push(StateChange::AckReceived { batch, was_sent, overtaken_by });
+                }
+            }
+            KafkaClientEvent::Consumed { partition, base, last, crc, records } => {
+                let (partition, base, last) = (self.key_or_insert(partition), *base, *last);
+                let crc = self.partition(partition).original_crc(base, *crc);
+                let differs_at = match self.may_serve_deleted_topic(partition) {
+                    true => None,
+                    false => self.partitions[partition.index()].record_consumed(base, last, crc),
+                };
+                let range = (Offset(last.0 + 1 - i64::from(*records)), Offset(last.0 + 1));
+                self.groups.consumed(client, partition, range);
+                let position = self.clients[index].consumed(partition, range, now);
+                let skipped = position
+                    .and_then(|position| self.partition(partition).first_committed(position, base));
+                let batch =
+                    ConsumedBatch { client, partition, base, last, position, skipped, differs_at };
+                self.changes.push(StateChange::Consumed(batch));
+                if *records == 0 || self.clients[index].reads_committed {
+                    let (batch, is_dropped) = ((partition, base, crc), *records == 0);
+                    self.changes.push(StateChange::Filtered { client, batch, is_dropped });
+                }
+            }
+            KafkaClientEvent::PositionSet { partition, offset, reset } => {
+                let partition = self.key_or_insert(partition);
+                if let Some(offset) = self.clients[index].position(partition).filter(|_| *reset) {
+                    self.changes.push(StateChange::PositionRejected { client, partition, offset });
+                }
+                self.clients[index].set_position(partition, *offset);
+                let name = &self.partitions[partition.index()].name;
+                self.groups.position_set(client, (partition, name), *offset);
+                let offset = *offset;
+                self.changes.push(StateChange::PositionSet { client, partition, offset });
+            }
+            KafkaClientEvent::PartitionsAssigned { group, generation, partitions } => {
+                let partitions: Vec<_> =
+                    partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
+                self.clients[index].assigned(&partitions);
+                self.groups.joined(client, group);
+                let (group, generation) = (group.clone(), *generation);
+                self.changes.push(StateChange::Assigned { client, group, generation, partitions });
+            }
+            KafkaClientEvent::GroupRequestRejected { is_commit, code, .. } => {
+                self.clients[index].last_error = Some(RequestFailure::Error(*code));
+                if *is_commit {
+                    self.groups.commit_rejected(client);
+                }
+            }
+            KafkaClientEvent::Processed { source, offset, to, number } => {
+                let input = (self.key_or_insert(source), *offset, to.topic.clone());
+                let output = (self.key_or_insert(to), *number);
+                self.transactions.record_processed(client, output, input);
+            }
+            KafkaClientEvent::TransactionsInitialized { transactional_id, producer } => {
+                self.transactions.begin(client, transactional_id.clone(), *producer);
+            }
+            KafkaClientEvent::TransactionEnding { result } => {
+                self.clients[index].ending_since.get_or_insert(now);
+                self.transactions.ending(client, *result);
+            }
+            KafkaClientEvent::TransactionEnded { result } => {
+                self.clients[index].transaction_ended(*result, now);
+                self.changes
+                    .extend(self.transactions.ended(client).map(StateChange::TransactionEnded));
+            }
+            KafkaClientEvent::CorruptBatch { partition, base } => {
+                let (partition, base) = (self.key_or_insert(partition), *base);
+                self.changes.push(StateChange::CorruptBatch { client, partition, base });
+            }
+            KafkaClientEvent::AdminCommandStarted { command, .. } => {
+                self.unclean_election_requested |=
+                    matches!(**command, Command::ElectLeaders { unclean: true, .. });
+                self.changes.push(StateChange::CommandStarted(client, command.clone()));
+            }
+            KafkaClientEvent::AdminCommandFinished { id, result } => {
+                self.clients[index].admin_results.insert(id.clone(), result.clone());
+                if result.exit_code == 0 {
+                    self.changes.push(StateChange::CommandSucceeded(client));
+                }
+            }
+            KafkaClientEvent::FetchFailed { partition, reason } => {
+                let partition = self.key_or_insert(partition);
+                self.clients[index].fetch_failed(partition, *reason, now);
+                if *reason == RequestFailure::TimedOut {
+                    self.changes.push(StateChange::FetchTimedOut(client));
+                }
+            }
+            KafkaClientEvent::FetchRecovered { partition } => {
+                let partition = self.key_or_insert(partition);
+                self.clients[index].fetch_recovered(partition, now);
+            }
+        }
+    }
+
+    /// Checks an acknowledged batch of an idempotent producer against the previous one, unless that
+    /// one is no longer in the log.
+    fn check_order(&mut self, batch: ClientBatch, copies: u64) {
+        let ClientBatch { client, partition, number, base } = batch;
+        let previous = self.clients[usize::from(client.0)].last_acked(partition);
+        let known = self.partition(partition);
+        let is_in_order = previous.is_none_or(|(earlier, at, crc)| {
+            let is_gone = at < known.deleted_before || known.was_lost(at, crc);
+            (number > earlier) == (base > at) || known.deletions > 0 || is_gone
+        });
+        if copies > 1 || !is_in_order {
+            self.changes.push(StateChange::NotOnceInOrder { batch, copies });
+        }
+    }
+
+    /// How often the log of the receiver contains an acknowledged batch that was sent repeatedly.
+    fn copies_of_retried_batch(
+        &mut self,
+        client: ClientKey,
+        partition: PartitionKey,
+        number: u64,
+    ) -> u64 {
+        let pending = self.clients[usize::from(client.0)].pending_batch(partition, number);
+        let Some(pending) = pending.copied().filter(|batch| batch.attempts > 1) else { return 1 };
+        let receiver = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to));
+        let replica = receiver.and_then(|broker| self.partition(partition).replica(broker));
+        let copies = replica.map_or(1, |replica| {
+            let batches = replica.log.from_index(0).iter().rev().take(RETRY_SEARCH_MAX);
+            batches.filter(|batch| [pending.crc, pending.first_crc].contains(&batch.crc)).count()
+                as u64
+        });
+        copies.max(1)
+    }
+
+    /// An attempt to send a batch has failed. If it was the first, and its error guarantees that
+    /// nothing was appended, checks whether that is true.
+    fn check_refused_batch(
+        &mut self,
+        client: ClientKey,
+        partition: PartitionKey,
+        number: u64,
+        reason: RequestFailure,
+    ) {
+        let pending = self.clients[usize::from(client.0)].pending_batch(partition, number);
+        let (Some(pending), RequestFailure::Error(error)) = (pending.copied(), reason) else {
+            return;
+        };
+        let Some(broker) = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to)) else {
+            return;
+        };
+        let by = ReplicaKey { broker, partition };
+        self.changes.push(StateChange::BatchRefused { client, by, batch: pending.into(), error });
+        let Some(replica) = self.replica(by) else { return };
+        let since = replica.log.from_index(pending.receiver_batches_before);
+        if pending.attempts == 1
+            && NOT_APPENDED.contains(&error)
+            && let Some(batch) = since.iter().find(|batch| batch.crc == pending.crc)
+        {
+            let batch = ClientBatch { client, partition, number, base: batch.base_offset };
+            self.changes.push(StateChange::AppendedThoughRefused { batch, error });
+        }
+    }
+
+    // -- transactions of ZooKeeper
+
+    pub(super) fn apply_committed(&mut self, record: &TxnLogEntry) {
+        let mut controller = ControllerChange::default();
+        self.apply_txn(record, &record.txn, &mut controller);
+        if controller.elected.is_some() || controller.epoch.is_some() {
+            self.changes.push(StateChange::ControllerChanged(controller));
+        }
+    }
+
+    fn apply_txn(&mut self, record: &TxnLogEntry, txn: &Txn, controller: &mut ControllerChange) {
+        match txn {
+            Txn::Create { path, data, .. } | Txn::SetData { path, data, .. } => {
+                if let Some(znode) = KafkaZnode::from_path(path, &self.chroot) {
+                    let (session, is_new) =
+                        (record.header.session, matches!(txn, Txn::Create { .. }));
+                    let data = data.as_deref().unwrap_or_default();
+                    self.znode_written(znode, data, session, is_new, controller);
+                }
+            }
+            Txn::Delete { path } => {
+                if let Some(znode) = KafkaZnode::from_path(path, &self.chroot) {
+                    self.znode_deleted(znode);
+                }
+            }
+            Txn::CloseSession => self.session_closed(record.header.session),
+            Txn::Multi(parts) if !parts.iter().any(|part| matches!(part, Txn::Error { .. })) => {
+                parts.iter().for_each(|part| self.apply_txn(record, part, controller));
+            }
+            _ => {}
+        }
+    }
+
+    fn znode_written(
+        &mut self,
+        znode: KafkaZnode<'_>,
+        data: &[u8],
+        session: SessionId,
+        is_new: bool,
+        controller: &mut ControllerChange,
+    ) {
+        match znode {
+            KafkaZnode::Controller => {
+                if let Some(id) = znode::controller_from_json(data) {
+                    self.controller = Some((id, session));
+                    controller.elected = is_new.then_some(id);
+                }
+            }
+            KafkaZnode::ControllerEpoch => {
+                let now = std::str::from_utf8(data).ok().and_then(|text| text.parse().ok());
+                if let Some(now) = now.map(ControllerEpoch) {
+                    controller.epoch = Some((self.controller_epoch.replace(now), now));
+                }
+            }
+            KafkaZnode::Broker(id) => {
+                // It is created and then set in one transaction.
+                let rack = BrokerInfo::from_json(data).and_then(|broker| broker.rack);
+                self.racks.insert(id, rack.map(Into::into));
+                if is_new {
+                    self.registered_brokers.insert(id, session);
+                }
+                self.registrations_changed();
+            }
+            KafkaZnode::PartitionState(topic, number) => {
+                if let Some(state) = TopicPartitionState::from_json(data) {
+                    let key = self.key_or_insert(&TopicPartition::new(topic, number));
+                    self.partition_state_changed(key, Arc::new(state), false);
+                }
+            }
+            KafkaZnode::Topic(topic) => {
+                if let Some(assignment) = znode::topic_from_json(data) {
+                    self.assignment_changed(topic, assignment);
+                    self.topics.entry(topic.into()).or_default().reassignments =
+                        znode::reassignments_from_json(data);
+                }
+            }
+            KafkaZnode::Config(topic) => {
+                let config = znode::config_from_json(data).unwrap_or_default();
+                let topic = self.topics.entry(topic.into()).or_default();
+                topic.config_changed_at = topic.exists.then_some(self.now);
+                topic.config = Some(config);
+                topic.is_config_announced = false;
+            }
+            KafkaZnode::ConfigChange => {
+                let name = znode::config_change_from_json(data);
+                if let Some(topic) = name.and_then(|name| self.topics.get_mut(&*name)) {
+                    topic.is_config_announced = true;
+                    self.changes.push(StateChange::ConfigAnnounced);
+                }
+            }
+            KafkaZnode::Deletion(topic) => {
+                self.topics_to_be_deleted.insert(topic.into());
+                self.topology_version += 1;
+            }
+        }
+    }
+
+    fn znode_deleted(&mut self, znode: KafkaZnode<'_>) {
+        match znode {
+            KafkaZnode::Controller => self.controller = None,
+            KafkaZnode::ControllerEpoch => {}
+            // A broker that has not read the notification yet never will.
+            KafkaZnode::ConfigChange => {
+                self.topics.values_mut().for_each(|topic| topic.is_config_announced = false);
+            }
+            KafkaZnode::Broker(id) => {
+                self.registered_brokers.remove(&id);
+                self.registrations_changed();
+            }
+            KafkaZnode::PartitionState(topic, number) => {
+                let key = self.key_or_insert(&TopicPartition::new(topic, number));
+                self.topology_version += 1;
+                self.partitions[key.index()].state_deleted();
+            }
+            KafkaZnode::Topic(topic) => self.topic_removed(topic),
+            KafkaZnode::Config(topic) => {
+                if let Some(topic) = self.topics.get_mut(topic) {
+                    topic.config = None;
+                }
+            }
+            KafkaZnode::Deletion(topic) => {
+                self.topics_to_be_deleted.remove(topic);
+                self.topology_version += 1;
+                self.changes.push(StateChange::TopicDeletionCompleted(topic.into()));
+            }
+        }
+    }
+
+    fn session_closed(&mut self, session: SessionId) {
+        self.controller.take_if(|(_, owner)| *owner == session);
+        let before = self.registered_brokers.len();
+        self.registered_brokers.retain(|_, owner| *owner != session);
+        if self.registered_brokers.len() != before {
+            self.registrations_changed();
+        }
+    }
+
+    fn registrations_changed(&mut self) {
+        let rack = |id: &BrokerId| self.racks.get(id).cloned().flatten();
+        let now = self.registered_brokers.keys().map(|id| (*id, rack(id))).collect();
+        self.registration_history.push((self.now, now));
+    }
+
+    /// `is_eligible`: the leader may be elected even if it was not in the ISR.
+    fn partition_state_changed(
+        &mut self,
+        partition: PartitionKey,
+        now: Arc<TopicPartitionState>,
+        is_eligible: bool,
+    ) {
+        let (leader, isr) = (self.broker_by_id(now.leader), self.broker_keys(&now.isr));
+        let is_allowed = self.allows_unclean_election(&self.partition(partition).name.topic);
+        let known = &mut self.partitions[partition.index()];
+        let was_in_sync = known.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));
+        let is_unclean = now.leader.is_some() && !was_in_sync && !is_eligible;
+        let was = known.state_changed(now.clone(), leader, isr, is_unclean && is_allowed);
+        if let Some(was) = was.clone().filter(|_| is_unclean && !is_allowed) {
+            self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });
+        }
+        self.changes.push(StateChange::PartitionStateChanged { partition, was, now });
+        self.update_confirmed_leader(partition);
+    }
+
+    fn assignment_changed(&mut self, topic: &str, now: Assignment) {
+        self.topology_version += 1;
+        for (number, replicas) in &now {
+            let key = self.key_or_insert(&TopicPartition::new(topic, *number));
+            self.partitions[key.index()].assigned_replicas.clone_from(replicas);
+        }
+        let (topic, now): (Arc<str>, _) = (topic.into(), Arc::new(now));
+        let known = self.topics.entry(topic.clone()).or_default();
+        known.exists = true;
+        let was = std::mem::replace(&mut known.assignment, now.clone());
+        self.changes.push(StateChange::AssignmentChanged { topic, was, now });
+    }
+
+    fn topic_removed(&mut self, topic: &str) {
+        let Some(known) = self.topics.get_mut(topic) else { return };
+        known.exists = false;
+        known.deletions += 1;
+        for number in std::mem::take(&mut known.assignment).keys() {
+            let key = self.key_or_insert(&TopicPartition::new(topic, *number));
+            self.topology_version += 1;
+            self.partitions[key.index()].topic_removed();
+            self.groups.partition_removed(key);
+        }
+        self.changes.push(StateChange::TopicRemoved(topic.into()));
+    }
+}

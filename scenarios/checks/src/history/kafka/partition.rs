@@ -1,0 +1,651 @@
+//! The state of one partition: its znode, its replicas, and its committed, acknowledged, consumed
+//! and lost records.
+//!
+//! A batch is committed when it is below the high watermark of the confirmed leader. When a new
+//! leader is confirmed, all committed and acknowledged batches that it does not have are lost.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use broker::event::RecoveredLog;
+use broker::zk::znode::TopicPartitionState;
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use scenario::expect::LossCause;
+
+use super::BrokerKey;
+use super::batches::{AckLevel, BatchInfo, Batches};
+use super::state_change::{DiskDamage, OpenedReplica};
+
+#[derive(Clone, Debug)]
+pub struct ObservedPartition {
+    pub name: TopicPartition,
+    /// By [`BrokerKey`].
+    pub replicas: Vec<ObservedReplica>,
+    /// The leader registered in ZooKeeper; `None` without a `state` znode.
+    pub state: Option<Arc<TopicPartitionState>>,
+    /// The brokers in `state.isr`.
+    pub isr: Vec<BrokerKey>,
+    /// The eligible leader replicas, and the last leader if the ISR is empty (KIP-966).
+    pub elr: Vec<BrokerKey>,
+    pub last_known_elr: Vec<BrokerKey>,
+    /// The first one is the preferred leader.
+    pub assigned_replicas: Vec<BrokerId>,
+    /// The replicas that the latest reassignment wants.
+    pub reassignment_target: Option<Arc<[BrokerId]>>,
+    /// The broker that is the leader both in its own view and in ZooKeeper, in the same epoch.
+    pub confirmed_leader: Option<BrokerKey>,
+    /// The committed batches, without lost ones.
+    pub committed: Batches,
+    /// The highest high watermark of any leader so far.
+    pub max_high_watermark: Offset,
+    pub loss_events: Vec<LossEvent>,
+    /// How many times its topic was deleted.
+    pub deletions: u32,
+    /// Acknowledged batches that are not committed yet, by base offset and checksum.
+    acked_uncommitted: BTreeMap<(Offset, u32), BatchInfo>,
+    /// Acknowledged batches that were lost.
+    lost_batches: BTreeSet<(Offset, u32)>,
+    /// All records below this offset were deleted by retention.
+    pub deleted_before: Offset,
+    /// Some replica has compacted its log up to this offset. The logs here stay as written.
+    pub cleaned_before: Offset,
+    /// The first checksums of compacted batches, by base offset and later checksum.
+    original_crcs: BTreeMap<(Offset, u32), u32>,
+    consumed: Batches,
+    /// Records that were consumed before, or in gaps of `consumed`: counts and checksums.
+    consumed_out_of_order: BTreeMap<Offset, (u32, u32)>,
+}
+
+/// An event that may cause the loss of acknowledged records: those of older epochs that end at or
+/// after this offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LossEvent {
+    pub cause: LossCause,
+    pub before_epoch: LeaderEpoch,
+    pub from_offset: Offset,
+}
+
+/// An acknowledged batch that is missing on a confirmed leader.
+pub(super) struct LostBatch {
+    pub(super) batch: BatchInfo,
+    pub(super) is_committed: bool,
+    pub(super) cause: Option<LossCause>,
+}
+
+/// The replica on one broker. Its role and epoch are those of the current incarnation.
+#[derive(Clone, Debug, Default)]
+pub struct ObservedReplica {
+    pub exists: bool,
+    pub role: ReplicaRole,
+    pub epoch: LeaderEpoch,
+    /// The log, including data that is only in the page cache.
+    pub log: Batches,
+    pub log_start: Offset,
+    pub high_watermark: Offset,
+    /// The highest values in this incarnation.
+    pub max_high_watermark: Offset,
+    pub max_log_end: Offset,
+    /// The base offsets of its latest segments.
+    pub segments: Vec<Offset>,
+    /// The ISR that it uses as leader.
+    pub isr: Option<Arc<[BrokerId]>>,
+    pub isr_keys: Vec<BrokerKey>,
+    /// Whether the partition is blocked until ZooKeeper replies.
+    pub isr_update_pending: bool,
+    /// The range that was lost with the disk's content, until the replica has caught up again.
+    pub lost_range: Option<LostRange>,
+    /// The number of committed batches that were compared with its log, and the log index reached.
+    compared: (usize, usize),
+    is_divergence_reported: bool,
+}
+
+/// The range of offsets that a replica lost: `from..to`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LostRange {
+    pub from: Offset,
+    pub to: Offset,
+    pub is_disk_corrupted: bool,
+    /// Whether the replica has been in the ISR, or otherwise electable, ever since.
+    pub still_in_isr: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReplicaRole {
+    #[default]
+    None,
+    Leading,
+    Following(BrokerId),
+}
+
+impl ObservedPartition {
+    pub(super) fn new(name: TopicPartition) -> Self {
+        Self {
+            name,
+            replicas: Vec::new(),
+            state: None,
+            isr: Vec::new(),
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            assigned_replicas: Vec::new(),
+            reassignment_target: None,
+            confirmed_leader: None,
+            committed: Batches::default(),
+            max_high_watermark: Offset::ZERO,
+            loss_events: Vec::new(),
+            deletions: 0,
+            acked_uncommitted: BTreeMap::new(),
+            lost_batches: BTreeSet::new(),
+            deleted_before: Offset::ZERO,
+            cleaned_before: Offset::ZERO,
+            original_crcs: BTreeMap::new(),
+            consumed: Batches::default(),
+            consumed_out_of_order: BTreeMap::new(),
+        }
+    }
+
+    pub fn replica(&self, broker: BrokerKey) -> Option<&ObservedReplica> {
+        self.replicas.get(broker.index()).filter(|replica| replica.exists)
+    }
+
+    /// Adds the replica if it is new.
+    pub(super) fn replica_mut(&mut self, broker: BrokerKey) -> &mut ObservedReplica {
+        if self.replicas.len() <= broker.index() {
+            self.replicas.resize_with(broker.index() + 1, ObservedReplica::default);
+        }
+        let replica = &mut self.replicas[broker.index()];
+        replica.exists = true;
+        replica
+    }
+
+    /// The replica of the confirmed leader.
+    pub fn leader_replica(&self) -> Option<&ObservedReplica> {
+        self.replica(self.confirmed_leader?)
+    }
+
+    /// Whether a broker has all records that `leader` has below `end`.
+    #[inline(always)]
+    pub fn has_all_of(&self, broker: BrokerKey, leader: &ObservedReplica, end: Offset) -> bool {
+        self.replica(broker).is_some_and(|replica| replica.contains(leader, end))
+    }
+
+    // -- topics and processes
+
+    /// Called when the topic is deleted. Acknowledged records no longer matter. Replicas remain
+    /// until their brokers delete them.
+    pub(super) fn topic_removed(&mut self) {
+        for replica in &mut self.replicas {
+            replica.compared = (0, 0);
+        }
+        *self = Self {
+            replicas: std::mem::take(&mut self.replicas),
+            max_high_watermark: self.max_high_watermark,
+            deletions: self.deletions + 1,
+            ..Self::new(self.name.clone())
+        };
+    }
+
+    pub(super) fn state_deleted(&mut self) {
+        self.state = None;
+        self.isr.clear();
+        self.confirmed_leader = None;
+    }
+
+    pub(super) fn broker_exited(&mut self, broker: BrokerKey) {
+        self.confirmed_leader.take_if(|leader| *leader == broker);
+        if let Some(replica) = self.replicas.get_mut(broker.index()) {
+            replica.role = ReplicaRole::None;
+            replica.epoch = LeaderEpoch::UNKNOWN;
+            replica.isr = None;
+            replica.isr_keys.clear();
+            replica.isr_update_pending = false;
+        }
+    }
+
+    // -- elections
+
+    /// Whether the controller may elect this broker although unclean elections are disabled.
+    pub fn is_electable(&self, broker: BrokerKey) -> bool {
+        [&self.isr, &self.elr, &self.last_known_elr].iter().any(|list| list.contains(&broker))
+    }
+
+    /// Called when the stored state changes. `leader` and `isr` are its brokers. `is_unclean` is
+    /// only true for an unclean election that is allowed. Any other is a defect, and does not
+    /// justify any loss.
+    pub(super) fn state_changed(
+        &mut self,
+        now: Arc<TopicPartitionState>,
+        leader: Option<BrokerKey>,
+        isr: Vec<BrokerKey>,
+        is_unclean: bool,
+    ) -> Option<Arc<TopicPartitionState>> {
+        let was = self.state.replace(now.clone());
+        if was.as_ref().is_some_and(|was| was.leader_epoch < now.leader_epoch) {
+            if let Some(leader) = leader {
+                self.add_lossy_leader(leader, now.leader_epoch);
+            }
+            if is_unclean {
+                self.loss_events.push(LossEvent {
+                    cause: LossCause::UncleanElection,
+                    before_epoch: now.leader_epoch,
+                    from_offset: Offset::ZERO,
+                });
+            }
+        }
+        self.isr = isr;
+        for (index, replica) in self.replicas.iter_mut().enumerate() {
+            // A replica that is added to the ISR again must have caught up.
+            if let Some(lost) = &mut replica.lost_range {
+                let mut electable = self.isr.iter().chain(&self.elr).chain(&self.last_known_elr);
+                lost.still_in_isr &= electable.any(|one| one.index() == index);
+            }
+        }
+        was
+    }
+
+    /// Called when a replica that had lost data is elected or remains the leader. This explains the
+    /// losses that it causes.
+    fn add_lossy_leader(&mut self, leader: BrokerKey, before_epoch: LeaderEpoch) {
+        let lost = self.replicas.get(leader.index()).and_then(|replica| replica.lost_range);
+        let Some(lost) = lost.filter(|lost| lost.still_in_isr) else { return };
+        let cause = match lost.is_disk_corrupted {
+            true => LossCause::ExternalDamage,
+            false => LossCause::LostDiskData,
+        };
+        let event = LossEvent { cause, before_epoch, from_offset: lost.from };
+        if !self.loss_events.contains(&event) {
+            self.loss_events.push(event);
+        }
+    }
+
+    /// Confirms a leader. Returns the committed and acknowledged batches that it does not have.
+    pub(super) fn leader_confirmed(&mut self, leader: BrokerKey) -> Vec<LostBatch> {
+        let epoch = self.replicas[leader.index()].epoch;
+        self.add_lossy_leader(leader, LeaderEpoch(epoch.0.saturating_add(1)));
+        let (skipped, start) = self.committed_before_log_of(leader);
+        self.find_divergence(leader, Offset(i64::MAX));
+        let common = self.replicas[leader.index()].compared.0;
+        let truncated = self.committed.truncate_at_index(common);
+        for replica in &mut self.replicas {
+            if replica.compared.0 > common {
+                replica.compared = (common, replica.log.index_of(self.committed.end()));
+            }
+        }
+        let log = &self.replicas[leader.index()].log;
+        let committed = skipped.into_iter().chain(truncated);
+        let committed = committed.filter(|one| one.acked.is_acked() && !log.has_records(one));
+        let committed: Vec<_> = committed.collect();
+        let acked = self.acked_uncommitted.extract_if(.., |_, batch| !log.has_records(batch));
+        let acked: Vec<_> = acked.map(|(_, batch)| batch).collect();
+        let mut lost = self.batches_lost(committed, true);
+        lost.extend(self.batches_lost(acked, false));
+        self.deleted_before = self.deleted_before.max(start);
+        lost
+    }
+
+    /// The committed batches before the start of a replica's log, except those deleted by
+    /// retention; and the start offset.
+    fn committed_before_log_of(&self, broker: BrokerKey) -> (Vec<BatchInfo>, Offset) {
+        let log = &self.replicas[broker.index()].log;
+        let start = log.get(0).map_or(log.end(), |batch| batch.base_offset);
+        let start = start.min(self.committed.end());
+        if start <= self.deleted_before {
+            return (Vec::new(), self.deleted_before);
+        }
+        let first = self.committed.index_of(self.deleted_before);
+        let last = self.committed.index_of(start);
+        (self.committed.from_index(first)[..last - first].to_vec(), start)
+    }
+
+    // -- committed, acknowledged and consumed records
+
+    /// Advances the committed records to the high watermark of the confirmed leader. Returns
+    /// acknowledged batches that were replaced by others.
+    pub(super) fn advance_committed(&mut self, leader: BrokerKey, to: Offset) -> Vec<LostBatch> {
+        let Some(replica) = self.replicas.get(leader.index()) else { return Vec::new() };
+        let mut lost = Vec::new();
+        let mut index = replica.log.index_of(self.committed.end());
+        while let Some(batch) = replica.log.get(index).filter(|batch| batch.next_offset() <= to) {
+            index += 1;
+            let mut batch = BatchInfo { acked: AckLevel::UNACKED, ..*batch };
+            if batch.base_offset < self.committed.end() {
+                continue;
+            }
+            let here = (batch.base_offset, 0)..=(batch.base_offset, u32::MAX);
+            while let Some(key) =
+                self.acked_uncommitted.range(here.clone()).next().map(|(key, _)| *key)
+            {
+                let acked = self.acked_uncommitted.remove(&key).expect("just found");
+                if acked.has_same_records(&batch) {
+                    batch.acked = batch.acked.union(acked.acked);
+                } else {
+                    lost.push(acked);
+                }
+            }
+            self.committed.push(batch);
+        }
+        self.batches_lost(lost, false)
+    }
+
+    /// Called when a leader acknowledges records. Returns whether it has them, and those that are
+    /// already lost, with the leader that does not have them.
+    pub(super) fn ack_sent(
+        &mut self,
+        broker: BrokerKey,
+        (base, last): (Offset, Offset),
+        level: AckLevel,
+    ) -> (bool, BrokerKey, Vec<LostBatch>) {
+        let other_leader = self.confirmed_leader.filter(|leader| *leader != broker);
+        let Some(replica) = self.replicas.get(broker.index()) else {
+            return (true, broker, Vec::new());
+        };
+        let mut lost = Vec::new();
+        let has_them = [base, last].iter().all(|offset| replica.log.containing(*offset).is_some());
+        let mut index = replica.log.index_of(base);
+        while let Some(batch) = replica.log.get(index).filter(|batch| batch.base_offset <= last) {
+            index += 1;
+            if self.committed.mark_acked(batch, level) {
+                continue;
+            }
+            let batch = BatchInfo { acked: level, ..*batch };
+            let is_missing =
+                other_leader.and_then(|leader| self.replica(leader)).is_some_and(|leader| {
+                    leader.epoch > batch.epoch && !leader.log.has_records(&batch)
+                });
+            if batch.base_offset < self.committed.end() || is_missing {
+                lost.push(batch);
+            } else {
+                let key = (batch.base_offset, batch.crc);
+                let pending = self.acked_uncommitted.entry(key).or_insert(batch);
+                pending.acked = pending.acked.union(level);
+            }
+        }
+        (has_them, other_leader.unwrap_or(broker), self.batches_lost(lost, false))
+    }
+
+    /// Whether any leader acknowledged this content at this offset.
+    pub(super) fn was_acked(&self, base: Offset, crc: u32) -> bool {
+        let committed = self.committed.containing(base);
+        committed
+            .is_some_and(|one| one.base_offset == base && one.crc == crc && one.acked.is_acked())
+            || self.acked_uncommitted.contains_key(&(base, crc))
+            || self.lost_batches.contains(&(base, crc))
+    }
+
+    /// Whether this acknowledged content is missing on a later leader, and not just deleted.
+    pub(super) fn was_lost(&self, base: Offset, crc: u32) -> bool {
+        base >= self.deleted_before && self.lost_batches.contains(&(base, crc))
+    }
+
+    /// Records lost batches with the cause of their loss. Batches deleted by retention are ignored.
+    fn batches_lost(&mut self, batches: Vec<BatchInfo>, is_committed: bool) -> Vec<LostBatch> {
+        let mut lost = Vec::new();
+        for batch in batches {
+            self.lost_batches.insert((batch.base_offset, batch.crc));
+            let is_committed = is_committed || batch.acked.is_all();
+            let cause = match self.loss_cause(&batch) {
+                Some(LossCause::RetentionOrDeletion) => continue,
+                _ if !is_committed => Some(LossCause::AcksOne),
+                cause => cause,
+            };
+            lost.push(LostBatch { batch, is_committed, cause });
+        }
+        lost
+    }
+
+    /// The reason why this batch may be lost; `None` for a defect.
+    pub fn loss_cause(&self, batch: &BatchInfo) -> Option<LossCause> {
+        if batch.next_offset() <= self.deleted_before {
+            return Some(LossCause::RetentionOrDeletion);
+        }
+        let applies = |one: &&LossEvent| {
+            batch.epoch < one.before_epoch
+                && batch.last_offset() >= one.from_offset
+                && batch.count > 0
+        };
+        match self.loss_events.iter().find(applies)?.cause {
+            LossCause::LostDiskData if batch.acked.is_all_with_single_isr() => {
+                Some(LossCause::LastReplica)
+            }
+            cause => Some(cause),
+        }
+    }
+
+    /// The first committed record from `from` on that was not deleted, if it is before `to`.
+    pub(super) fn first_committed(&self, from: Offset, to: Offset) -> Option<Offset> {
+        let from = from.max(self.deleted_before).max(self.cleaned_before);
+        let batch = self.committed.get(self.committed.index_of(from))?;
+        Some(batch.base_offset.max(from)).filter(|offset| *offset < to)
+    }
+
+    /// Called when a batch is consumed. Returns the offset at which a different one was consumed
+    /// before.
+    pub(super) fn record_consumed(
+        &mut self,
+        base: Offset,
+        last: Offset,
+        crc: u32,
+    ) -> Option<Offset> {
+        let batch = BatchInfo::new(base, last, crc, LeaderEpoch::default());
+        if base >= self.consumed.end() {
+            self.consumed.push(batch);
+            return None;
+        }
+        match self.consumed.containing(base) {
+            Some(before) if *before == batch => None,
+            Some(before) => {
+                let differs_at = before.base_offset.max(base);
+                self.consumed.push(batch);
+                Some(differs_at)
+            }
+            None => {
+                let now = (batch.count, crc);
+                let before = self.consumed_out_of_order.insert(base, now);
+                before.filter(|before| *before != now).map(|_| base)
+            }
+        }
+    }
+
+    /// Whether any replica has these records with a different epoch.
+    pub(super) fn has_batch_with_other_epoch(&self, batch: &BatchInfo) -> bool {
+        let logs = self.replicas.iter().map(|replica| &replica.log).chain([&self.committed]);
+        logs.filter_map(|log| log.containing(batch.base_offset))
+            .any(|one| one.has_same_records(batch) && one.epoch != batch.epoch)
+    }
+
+    // -- logs
+
+    pub(super) fn cleaned(&mut self, end: Offset, rewritten: &[(Offset, u32, u32)]) {
+        self.cleaned_before = self.cleaned_before.max(end);
+        for (base, was, now) in rewritten {
+            self.original_crcs.insert((*base, *now), self.original_crc(*base, *was));
+        }
+    }
+
+    /// The checksum that a batch had before any compaction.
+    pub(super) fn original_crc(&self, base: Offset, crc: u32) -> u32 {
+        self.original_crcs.get(&(base, crc)).copied().unwrap_or(crc)
+    }
+
+    pub(super) fn appended(&mut self, broker: BrokerKey, batch: BatchInfo) {
+        if batch.base_offset < self.cleaned_before {
+            // A follower does not lack the batches that compaction has removed.
+            let from = self.replica_mut(broker).log.end();
+            let later = self.committed.from_index(self.committed.index_of(from)).iter();
+            for removed in later.take_while(|it| it.next_offset() <= batch.base_offset) {
+                self.replicas[broker.index()].log.push(*removed);
+            }
+        }
+        let (replica, end) = (self.replica_mut(broker), batch.next_offset());
+        let overwrites = batch.base_offset < replica.log.end();
+        replica.log.push(batch);
+        replica.max_log_end = replica.max_log_end.max(end);
+        replica.lost_range.take_if(|lost| end >= lost.to);
+        if overwrites {
+            self.reset_comparison(broker);
+        }
+    }
+
+    /// Returns the previous log end offset.
+    pub(super) fn truncated(&mut self, broker: BrokerKey, to: Offset) -> Offset {
+        let replica = self.replica_mut(broker);
+        let was = replica.log.end();
+        replica.log.truncate(to);
+        replica.segments.retain(|base| *base <= to);
+        replica.log.extend_to(to);
+        replica.high_watermark = replica.high_watermark.min(to);
+        self.reset_comparison(broker);
+        was
+    }
+
+    /// Returns the previous high watermark.
+    pub(super) fn log_start_moved(&mut self, broker: BrokerKey, to: Offset) -> Offset {
+        let replica = self.replica_mut(broker);
+        let high_watermark = replica.high_watermark;
+        replica.log_start = to;
+        if to <= high_watermark {
+            self.deleted_before = self.deleted_before.max(to);
+            return high_watermark;
+        }
+        // The follower restarts from the leader's log start offset, or retention deleted too much.
+        replica.high_watermark = to;
+        replica.max_high_watermark = replica.max_high_watermark.max(to);
+        if to >= replica.log.end() {
+            replica.log = Batches::starting_at(to);
+            replica.max_log_end = replica.max_log_end.max(to);
+            self.reset_comparison(broker);
+        }
+        high_watermark
+    }
+
+    /// Called when a restarted broker has recovered the replica.
+    pub(super) fn replica_opened(
+        &mut self,
+        broker: BrokerKey,
+        disk_damage: DiskDamage,
+        clean_shutdown: bool,
+        recovered: &RecoveredLog,
+    ) -> OpenedReplica {
+        let was_known = self.replica(broker).is_some();
+        let replica = self.replica_mut(broker);
+        let (previous_log_end, max_log_end) = (replica.log.end(), replica.max_log_end);
+        let (start, end) = (recovered.start, recovered.end);
+        let inside = replica.log.containing(end).is_some_and(|batch| batch.base_offset != end);
+        if end < previous_log_end {
+            self.mark_lost_from(broker, disk_damage, end);
+        }
+        let replica = self.replica_mut(broker);
+        if replica.log.is_empty() {
+            replica.log = Batches::starting_at(start);
+        }
+        replica.log.extend_to(end);
+        replica.log_start = start;
+        replica.segments.clear();
+        replica.high_watermark = recovered.high_watermark;
+        replica.max_high_watermark = recovered.high_watermark;
+        replica.max_log_end = end;
+        // A follower may never have got the first records of an epoch.
+        let complete_from = start.max(self.cleaned_before);
+        let epochs = self.replica_mut(broker).log.epoch_start_offsets(complete_from);
+        self.reset_comparison(broker);
+        OpenedReplica {
+            clean_shutdown,
+            disk_damage,
+            was_known,
+            previous_log_end,
+            max_log_end,
+            ends_at_batch_boundary: end >= previous_log_end || !inside,
+            recovered: recovered.clone(),
+            epochs,
+        }
+    }
+
+    /// Called when a replica has lost all records from this offset on.
+    pub(super) fn mark_lost_from(&mut self, broker: BrokerKey, how: DiskDamage, from: Offset) {
+        let in_isr = self.is_electable(broker);
+        let Some(replica) = self.replicas.get_mut(broker.index()) else { return };
+        let to = replica.log.end();
+        if from < to {
+            let is_disk_corrupted = how == DiskDamage::Corrupted;
+            let now = LostRange { from, to, is_disk_corrupted, still_in_isr: in_isr };
+            let before = replica.lost_range.unwrap_or(now);
+            replica.lost_range = Some(LostRange {
+                from: from.min(before.from),
+                to: to.max(before.to),
+                is_disk_corrupted: is_disk_corrupted || before.is_disk_corrupted,
+                still_in_isr: in_isr && (before.still_in_isr || before.from >= from),
+            });
+        }
+        if from <= replica.log_start {
+            let lost_range = replica.lost_range.take();
+            *replica = ObservedReplica { lost_range, ..ObservedReplica::default() };
+        } else {
+            replica.log.extend_to(from);
+        }
+        self.reset_comparison(broker);
+    }
+
+    // -- comparison of replicas with the committed records
+
+    /// Continues to compare a replica's log with the committed batches, up to `end`. Returns the
+    /// first offset at which they differ, but reports it only once.
+    pub(super) fn new_divergence(&mut self, broker: BrokerKey, end: Offset) -> Option<Offset> {
+        let from = self.find_divergence(broker, end)?;
+        let reported = &mut self.replica_mut(broker).is_divergence_reported;
+        (!std::mem::replace(reported, true)).then_some(from)
+    }
+
+    fn find_divergence(&mut self, broker: BrokerKey, end: Offset) -> Option<Offset> {
+        let committed = &self.committed;
+        let replica = self.replicas.get_mut(broker.index())?;
+        let (mut common, mut index) = replica.compared;
+        let found = loop {
+            let (Some(ours), Some(theirs)) = (committed.get(common), replica.log.get(index)) else {
+                break None;
+            };
+            if ours.next_offset() > end {
+                break None;
+            }
+            if ours == theirs {
+                (common, index) = (common + 1, index + 1);
+            } else if ours.next_offset() <= theirs.base_offset {
+                common += 1;
+            } else if theirs.next_offset() <= ours.base_offset {
+                index += 1;
+            } else if theirs.contradicts(ours) {
+                break Some(ours.base_offset);
+            } else {
+                (common, index) = (committed.index_of(theirs.next_offset()), index + 1);
+            }
+        };
+        replica.compared = (common, index);
+        found
+    }
+
+    /// Called when a log is truncated. The part beyond its end must be compared again.
+    fn reset_comparison(&mut self, broker: BrokerKey) {
+        let Some(replica) = self.replicas.get_mut(broker.index()) else { return };
+        let index = replica.compared.1.min(replica.log.len());
+        let from = replica.log.get(index).map_or(replica.log.end(), |batch| batch.base_offset);
+        let common = self.committed.index_of(from).min(replica.compared.0);
+        replica.compared = (common, index);
+        replica.is_divergence_reported = false;
+    }
+}
+
+impl ObservedReplica {
+    /// Whether the replica has all records that `other` has below `end`. Comparing the last batch
+    /// is enough, because `log-matching` ensures that everything before it is equal as well.
+    fn contains(&self, other: &Self, end: Offset) -> bool {
+        if end <= self.log_start || end <= other.log_start {
+            return true;
+        }
+        let last = Offset(end.0 - 1);
+        match (self.log.containing(last), other.log.containing(last)) {
+            (Some(ours), Some(theirs)) => {
+                !ours.contradicts(theirs) || ours.has_same_records(theirs)
+            }
+            (None, Some(_)) => false,
+            (_, None) => true,
+        }
+    }
+}

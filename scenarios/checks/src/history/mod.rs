@@ -1,0 +1,241 @@
+//! The history: combines the events of all nodes into the actual state of the system. It is
+//! updated after every step.
+//!
+//! Nodes cannot access it. It is read by checks, conditions and reports, and built only from
+//! events, never from the internal state of a node.
+
+pub mod committed_state;
+pub mod kafka;
+pub mod raft;
+mod zk_client;
+pub mod zk_server;
+
+use std::borrow::Cow;
+
+use broker::event::BrokerEvent;
+use kraft::raft::RaftEvent;
+use machine::{Duration, Instant, SortedMap, SortedSet, WallTime};
+use sim::world::NodeId;
+use zookeeper::event::QuorumPeerEvent;
+use zookeeper::id::{ServerId, SessionId};
+use zookeeper::quorum::Voters;
+
+use crate::node_event::NodeEvent;
+pub use committed_state::CommittedState;
+pub use kafka::{DiskDamage, KafkaState};
+pub use raft::RaftState;
+pub use zk_client::ObservedZkClient;
+pub use zk_server::{ObservedServerState, ObservedZkServer};
+
+/// Queries about the simulated world.
+pub trait WorldQuery {
+    /// Whether the process is running and not paused.
+    fn is_up(&self, node: NodeId) -> bool;
+    /// Whether packets arrive in this direction.
+    fn can_reach(&self, from: NodeId, to: NodeId) -> bool;
+    /// Whether the node is up, its disk works and its CPU is not slowed down.
+    fn is_healthy(&self, node: NodeId) -> bool {
+        self.is_up(node)
+    }
+    /// Whether the latency is low and hardly any packets are lost, in this direction.
+    fn has_healthy_link(&self, from: NodeId, to: NodeId) -> bool {
+        self.can_reach(from, to)
+    }
+    /// [`Self::has_healthy_link`] in both directions.
+    fn has_healthy_connection(&self, a: NodeId, b: NodeId) -> bool {
+        self.has_healthy_link(a, b) && self.has_healthy_link(b, a)
+    }
+    /// The number of bytes of a file that would survive a power loss; `None` if the file does not
+    /// exist.
+    fn durable_len(&self, node: NodeId, path: &str) -> Option<u64>;
+    /// Whether a power loss would shorten this file.
+    fn has_unsynced_data(&self, _node: NodeId, _path: &str) -> bool {
+        false
+    }
+    /// The node's monotonic clock, which may drift; `None` if it shows the true time.
+    fn clock(&self, _node: NodeId) -> Option<Instant> {
+        None
+    }
+    /// The node's wall clock; `None` if it is unknown.
+    fn wall_time(&self, _node: NodeId) -> Option<WallTime> {
+        None
+    }
+    /// The difference between the node's wall clock and the true time.
+    fn clock_error(&self, _node: NodeId) -> Duration {
+        Duration::ZERO
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct History {
+    /// The nodes whose clocks have ever jumped or drifted.
+    pub changed_clocks: Vec<NodeId>,
+    /// The time of the last step.
+    pub now: Instant,
+    pub servers: SortedMap<NodeId, ObservedZkServer>,
+    /// ZooKeeper's clients.
+    pub clients: SortedMap<NodeId, ObservedZkClient>,
+    /// The ZooKeeper sessions of processes that have ended.
+    pub abandoned_sessions: SortedSet<SessionId>,
+    pub ensembles: Vec<CommittedState>,
+    pub raft: RaftState,
+    pub kafka: KafkaState,
+}
+
+impl History {
+    /// Must be called for every event, in order and before the checks.
+    pub fn apply_event(&mut self, now: Instant, node: NodeId, event: &NodeEvent) {
+        self.now = now;
+        self.kafka.begin_event(now);
+        match event {
+            NodeEvent::ZooKeeper(event) => self.apply_server_event(node, event),
+            NodeEvent::ZooKeeperClient(event) => {
+                if let Some(client) = self.clients.get_mut(&node) {
+                    client.apply_event(now, event);
+                }
+            }
+            NodeEvent::Broker(BrokerEvent::Raft(event)) => self.apply_raft_event(node, event),
+            NodeEvent::Broker(BrokerEvent::Controller(event)) => {
+                self.kafka.on_controller_event(node, event);
+            }
+            NodeEvent::Broker(event) => self.kafka.on_broker_event(node, event),
+            NodeEvent::KafkaClient(event) => self.kafka.on_client_event(node, event),
+            NodeEvent::Guest(_) => {}
+        }
+    }
+
+    #[inline(never)]
+    fn apply_raft_event(&mut self, node: NodeId, event: &RaftEvent) {
+        match self.raft.apply(self.now, node, event) {
+            Some(log) if log.is_rewritten => self.kafka.metadata_rewritten(log.batches),
+            Some(new) => self.kafka.metadata_committed(new.batches),
+            None => {}
+        }
+        if let RaftEvent::ImageUsed { end, checksum } = *event {
+            self.kafka.changes.push(kafka::StateChange::ImageUsed { node, end, checksum });
+        }
+        self.kafka.may_have_lost_metadata |= self.raft.has_lost_metadata();
+    }
+
+    #[inline(never)]
+    fn apply_server_event(&mut self, node: NodeId, event: &QuorumPeerEvent) {
+        let Some(ensemble) = self.servers.get(&node).map(|server| server.ensemble) else { return };
+        let installed = match event {
+            QuorumPeerEvent::SnapshotInstalled { leader, zxid, .. } => {
+                let leader = self.node_by_server_id(ensemble, *leader);
+                let leader = leader.and_then(|leader| self.servers.get(&leader));
+                let history = leader.map(|leader| leader.history.as_snapshot(*zxid));
+                Some((*zxid, history.unwrap_or_default()))
+            }
+            _ => None,
+        };
+        let server = self.servers.get_mut(&node).expect("looked up above");
+        if let Some((zxid, history)) = installed {
+            server.install_snapshot(zxid, history);
+        }
+        server.apply_event(event);
+        let committed = &mut self.ensembles[ensemble];
+        let known = committed.txns.len();
+        committed.apply_event(node, event, server);
+        if ensemble == self.kafka.ensemble {
+            for (zxid, _) in &committed.txns[known..] {
+                let record = committed.record(*zxid).expect("committed with its content");
+                self.kafka.apply_committed(record);
+            }
+        }
+    }
+
+    pub fn process_started(&mut self, node: NodeId) {
+        self.kafka.client_started(node);
+        if let Some(server) = self.servers.get_mut(&node) {
+            server.state = ObservedServerState::Recovering;
+            server.incarnation += 1;
+        }
+        self.kafka.process_started(node);
+    }
+
+    pub fn process_exited(&mut self, node: NodeId) {
+        if let Some(server) = self.servers.get_mut(&node) {
+            server.state = ObservedServerState::Down;
+        }
+        if let Some(client) = self.clients.get_mut(&node) {
+            self.abandoned_sessions.insert(client.session);
+            client.process_exited();
+        }
+        if let Some(broker) = self.kafka.brokers.iter().find(|broker| broker.node == node) {
+            self.abandoned_sessions.insert(broker.zk_session);
+        }
+        self.raft.process_exited(node);
+        self.kafka.process_exited(node);
+    }
+
+    /// The disk of a stopped node may have lost data.
+    pub fn disk_damaged(&mut self, node: NodeId, how: DiskDamage) {
+        if how == DiskDamage::Wiped {
+            if let Some(server) = self.servers.get_mut(&node) {
+                server.disk_wiped();
+            }
+            let ensemble = self.kafka.ensemble;
+            let wiped = self.members(ensemble).filter(|(_, one)| one.wipe_count > 0);
+            let wiped = wiped.map(|(_, one)| one.sid);
+            self.kafka.may_have_lost_metadata |= self.voters(ensemble).is_quorum(wiped);
+        }
+        if let Some(server) = self.servers.get_mut(&node) {
+            server.has_lost_power |= how == DiskDamage::PowerLoss;
+        }
+        if how >= DiskDamage::Corrupted {
+            self.raft.disk_damaged(node);
+        }
+        self.kafka.disk_damaged(node, how);
+    }
+
+    /// The committed state of a server's ensemble.
+    pub fn committed_state(&self, server: &ObservedZkServer) -> &CommittedState {
+        &self.ensembles[server.ensemble]
+    }
+
+    pub fn members(&self, ensemble: usize) -> impl Iterator<Item = (NodeId, &ObservedZkServer)> {
+        let members = self.servers.iter().filter(move |(_, server)| server.ensemble == ensemble);
+        members.map(|(node, server)| (*node, server))
+    }
+
+    /// The voting members of an ensemble: all members if their configuration is unknown.
+    pub fn voters(&self, ensemble: usize) -> Cow<'_, Voters> {
+        let configured = self.members(ensemble).map(|(_, one)| &one.ensemble_config.voters);
+        match configured.max_by_key(|voters| voters.len()).filter(|voters| !voters.is_empty()) {
+            Some(voters) => Cow::Borrowed(voters),
+            None => Cow::Owned(Voters::majority(self.members(ensemble).map(|(_, one)| one.sid))),
+        }
+    }
+
+    /// The leader of an ensemble that serves and is connected to a quorum, regardless of what other
+    /// nodes believe. A standalone server is its own leader.
+    pub fn leader(&self, ensemble: usize, world: &dyn WorldQuery) -> Option<NodeId> {
+        let members: Vec<_> = self.members(ensemble).collect();
+        let voters = self.voters(ensemble);
+        let leads = |node: NodeId, server: &ObservedZkServer| match server.state {
+            ObservedServerState::Standalone => world.is_up(node),
+            ObservedServerState::Leading { epoch, established: true } => {
+                let following = ObservedServerState::Following { leader: server.sid, epoch };
+                let followers = members.iter().filter(|(other, member)| {
+                    member.state == following
+                        && world.is_up(*other)
+                        && world.can_reach(node, *other)
+                        && world.can_reach(*other, node)
+                });
+                let followers = followers.map(|(_, follower)| follower.sid);
+                world.is_up(node) && voters.is_quorum(followers.chain([server.sid]))
+            }
+            _ => false,
+        };
+        // If two servers claim to be the leader, only the one with the higher epoch can have a
+        // quorum.
+        let leaders = members.iter().filter(|(node, server)| leads(*node, server));
+        leaders.max_by_key(|(_, server)| server.current_epoch).map(|(node, _)| *node)
+    }
+
+    /// The member with this `myid`.
+    pub fn node_by_server_id(&self, ensemble: usize, sid: ServerId) -> Option<NodeId> {
+        self.members(ensemble).find(|(_, server)| server.sid == sid).map(|(node, _)| node)
+    }
+}

@@ -1,0 +1,37 @@
+//! `scenarios/CHECKS.md` is generated from the declarations of the checks. With
+//! `INSTA_UPDATE=always` the test writes it.
+
+use std::collections::BTreeSet;
+
+use rehearsal::check_list;
+use reports::style::Style;
+use tests::{assert_generated, check_named, scenarios, stem};
+
+#[test]
+fn no_two_checks_have_the_same_name() {
+    let names: BTreeSet<_> = check_list::all().map(|check| check.name).collect();
+    assert_eq!(names.len(), check_list::all().count());
+}
+
+#[test]
+fn the_page_lists_every_check() {
+    let style = Style { colour: false, width: 100 };
+    let failing = scenarios("failing");
+    let mut page = String::from(
+        "# Checks\n\n\
+         Every run is judged by all of these. `rehearsal explain-code NAME` prints one of them.\n\
+         This page is generated from their declarations in `scenarios/checks`.\n",
+    );
+    for check in check_list::all() {
+        page += &format!("\n## {}\n\n", check.name);
+        page += &style.wrap_after("", &format!("**{}**", check.rule));
+        for paragraph in check.paragraphs() {
+            page += &format!("\n{}", style.wrap_after("", &paragraph));
+        }
+        let mut names = failing.iter().map(|path| stem(path));
+        if let Some(name) = names.find(|name| check_named(name) == check.name) {
+            page += &format!("\n[A scenario in which it fails](failing/{name}.toml)\n");
+        }
+    }
+    assert_generated("scenarios/CHECKS.md", &page);
+}
