@@ -35,6 +35,7 @@ pub struct Run {
     pub differences: Vec<String>,
     pub outages: Vec<Outage>,
     pub clients: Vec<ClientSummary>,
+    pub readers: Vec<ReaderSummary>,
     pub steps: Vec<ExecutedStep>,
     #[serde(skip)]
     pub expectations: Vec<Expectation>,
@@ -90,16 +91,85 @@ pub struct Outage {
     /// `None` if it lasted to the end of the run.
     #[serde(serialize_with = "optional_seconds")]
     pub to: Option<u64>,
+    pub symptom: Symptom,
+    /// The topic of the client, if it has one.
+    pub topic: Option<String>,
+    /// The partitions for which it waited (`orders-0`), those that it waited for last first.
+    pub partitions: Vec<String>,
     /// The matching expectation of the scenario, if there is one.
     pub expected: Option<String>,
 }
 
+/// What the application notices while it waits, the most severe first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Symptom {
+    /// Records or operations end with an error.
+    Fails,
+    /// A ZooKeeper client has no connection.
+    Disconnected,
+    /// Records, operations or the end of a transaction wait for their answer.
+    NoAnswer,
+    /// The producer accepts no records.
+    SendBlocks,
+    /// A consumer that has started has no assignment yet.
+    NotInGroup,
+    /// Fetches fail or are not answered.
+    CannotRead,
+    /// Fetches succeed, but the records that the leader has are not committed.
+    NothingCommitted,
+    /// Records are read more than a second after they were written.
+    ReadsLate,
+}
+
+impl Symptom {
+    /// Whether it is an interruption however short it is.
+    pub fn is_failure(self) -> bool {
+        matches!(self, Self::Fails | Self::Disconnected)
+    }
+
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Fails => "gets errors",
+            Self::Disconnected => "is disconnected",
+            Self::NoAnswer => "waits for answers",
+            Self::SendBlocks => "blocks in send",
+            Self::NotInGroup => "waits for its group",
+            Self::CannotRead => "cannot read",
+            Self::NothingCommitted => "nothing new is committed",
+            Self::ReadsLate => "reads late",
+        }
+    }
+}
+
+/// The books of a consumer group, or of a consumer without one, in records:
+/// `committed` = `read` + `skipped` + `unread`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct ReaderSummary {
+    /// The id of the group or of the client.
+    pub name: String,
+    pub is_group: bool,
+    pub topic: String,
+    /// `auto.offset.reset=latest`
+    pub resets_to_end: bool,
+    /// Since the place at which it first started.
+    pub committed: u64,
+    pub read: u64,
+    /// It has gone past them, and will never read them.
+    pub skipped: u64,
+    /// Still to read at the end of the run.
+    pub unread: u64,
+}
+
 /// What one client has done in the whole run. Kafka's clients count records, ZooKeeper's clients
-/// count operations.
+/// count operations: `offered` = `acknowledged` + `refused` + `given_up` + `stranded` + `waiting`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ClientSummary {
     /// `produce(p1)`
     pub operation: String,
+    /// Whether it is a client of Kafka.
+    #[serde(skip)]
+    pub counts_records: bool,
     /// Passed to `send`, or requested.
     pub offered: u64,
     pub acknowledged: u64,
@@ -107,13 +177,22 @@ pub struct ClientSummary {
     pub refused: u64,
     /// Without a response in time. They may have been stored.
     pub given_up: u64,
+    /// Those of `given_up` whose `delivery.timeout.ms` has passed.
+    pub expired: u64,
+    /// Still in the client when its process ended. They may have been stored.
+    pub stranded: u64,
+    /// Still without an answer at the end of the run.
+    pub waiting: u64,
+    /// The age of the oldest of those.
+    #[serde(serialize_with = "seconds")]
+    pub oldest_waiting: u64,
     /// Acknowledged, and lost later.
     pub lost: u64,
     /// Consumed, each counted once.
     pub read: u64,
     /// Stored or consumed more than once.
     pub duplicated: u64,
-    /// The longest time from a request to its response, or from the storage of a record to its
+    /// The longest time from `send` to the answer, or from the storage of a record to its
     /// consumption.
     #[serde(serialize_with = "seconds")]
     pub longest_wait: u64,

@@ -3,7 +3,7 @@
 
 use comfy_table::{ColumnConstraint, ContentArrangement, LineStyle, Row, Table, TableStyle, Width};
 
-use crate::run::{ClientSummary, Expectation, Outage, Run, Verdict, Violation};
+use crate::run::{ClientSummary, Expectation, Outage, ReaderSummary, Run, Verdict, Violation};
 use crate::style::{
     Paint, Style, escape_control_chars, format_seconds, group_digits, pad_to, pluralize,
 };
@@ -121,7 +121,11 @@ impl<'r> Page<'r> {
     fn new(run: &'r Run, style: &'r Style) -> Self {
         let word = verdict_text(run.verdict, style);
         let name = style.paint(Paint::Bold, &escape_control_chars(&run.title()));
-        let meaning = style.wrap_after("", &explain_verdict(run));
+        let mut meaning = style.wrap_after("", &explain_verdict(run));
+        let missing = missing_records(run);
+        if !missing.is_empty() {
+            meaning += &style.wrap_after("", &format!("{}.", missing.join(", ")));
+        }
         Self { run, style, text: format!("{word}  {name}  seed {}\n{meaning}", run.seed) }
     }
 
@@ -210,6 +214,9 @@ impl<'r> Page<'r> {
         for client in &self.run.clients {
             let name = pad_to(&escape_control_chars(&client.operation), width.unwrap_or(0));
             self.wrapped(&format!("  {name}  "), &client_summary(client));
+        }
+        for reader in &self.run.readers {
+            self.wrapped("  ", &reader_summary(reader));
         }
     }
 
@@ -308,7 +315,7 @@ impl<'r> Page<'r> {
     }
 }
 
-/// `1,200 acknowledged of 1,205, 5 given up, longest wait 18.765 s`
+/// `1,200 acknowledged of 1,205, 5 expired, longest wait 18.765 s`
 pub(crate) fn client_summary(client: &ClientSummary) -> String {
     let ClientSummary { offered, acknowledged, read, .. } = client;
     let mut parts = Vec::new();
@@ -322,14 +329,76 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
     let counts = [
         (*read, "read"),
         (client.refused, "refused"),
-        (client.given_up, "given up"),
+        (client.expired, "expired"),
+        (client.given_up - client.expired, "given up without an answer"),
+        (client.stranded, "stranded in a process that ended"),
         (client.lost, "LOST"),
         (client.duplicated, "duplicated"),
     ];
     let counts = counts.into_iter().filter(|(count, _)| *count > 0);
     parts.extend(counts.map(|(count, what)| format!("{} {what}", group_digits(count))));
+    if client.waiting > 0 {
+        let age = format_seconds(client.oldest_waiting);
+        parts
+            .push(format!("{} still waiting (the oldest for {age})", group_digits(client.waiting)));
+    }
     parts.push(format!("longest wait {}", format_seconds(client.longest_wait)));
     parts.join(", ")
+}
+
+fn reader_name(reader: &ReaderSummary) -> String {
+    format!("{} {}", if reader.is_group { "group" } else { "consumer" }, reader.name)
+}
+
+/// `group billing has read 507 of 655 committed records of orders, 2 are still to read`
+pub(crate) fn reader_summary(reader: &ReaderSummary) -> String {
+    let [committed, read, skipped, unread] =
+        [reader.committed, reader.read, reader.skipped, reader.unread].map(group_digits);
+    let share = if read == committed { "all".to_owned() } else { format!("{read} of") };
+    let (name, topic) = (reader_name(reader), &reader.topic);
+    let mut text = format!("{name} has read {share} {committed} committed records of {topic}");
+    if reader.unread > 0 {
+        text += &format!(", {unread} still to read");
+    }
+    if reader.skipped > 0 {
+        let why = if reader.resets_to_end {
+            "without a position it starts at the end of a partition (auto.offset.reset=latest)"
+        } else {
+            "they were deleted before it came to them (retention), or it was moved past them"
+        };
+        text += &format!(", {skipped} SKIPPED: {why}");
+    }
+    text
+}
+
+/// What became of records that did not arrive, whatever the verdict: `5 records expired`.
+pub(crate) fn missing_records(run: &Run) -> Vec<String> {
+    let sum = |count: fn(&ClientSummary) -> u64| {
+        run.clients.iter().filter(|client| client.counts_records).map(count).sum::<u64>()
+    };
+    let records = |count| pluralize(count, "record", "records");
+    let counts = [
+        (sum(|it| it.lost), "lost after the acknowledgement"),
+        (sum(|it| it.refused), "refused"),
+        (sum(|it| it.expired), "expired in a producer"),
+        (sum(|it| it.given_up - it.expired), "given up without an answer"),
+        (sum(|it| it.stranded), "stranded in a producer that ended"),
+        (
+            sum(|it| if it.oldest_waiting > IN_FLIGHT_MICROS { it.waiting } else { 0 }),
+            "still waiting in a producer",
+        ),
+    ];
+    let counts = counts.into_iter().filter(|(count, _)| *count > 0);
+    let mut parts: Vec<_> =
+        counts.map(|(count, what)| format!("{} {what}", records(count))).collect();
+    let skipping: Vec<_> = run.readers.iter().filter(|reader| reader.skipped > 0).collect();
+    let skipped = records(skipping.iter().map(|reader| reader.skipped).sum());
+    match skipping[..] {
+        [] => {}
+        [one] => parts.push(format!("{skipped} skipped by {}", reader_name(one))),
+        _ => parts.push(format!("{skipped} skipped by {} readers", skipping.len())),
+    }
+    parts
 }
 
 /// Explains the verdict in one sentence.

@@ -16,10 +16,11 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
 };
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::Preset;
+use kafka_wire::error::ErrorCode;
 use kafka_wire::fetch::{FetchResponse, PartitionData};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::{Request, Response, error, record_batch};
-use machine::{Input, Instant, SortedMap, SortedSet};
+use machine::{Duration, Input, Instant, SortedMap, SortedSet};
 
 use crate::event::{KafkaClientEvent, RequestFailure};
 use crate::metadata::Metadata;
@@ -34,6 +35,9 @@ use fetch_session::FetchSessionHandler;
 
 /// `max.in.flight.requests.per.connection`
 const IN_FLIGHT_MAX: usize = 100;
+
+/// How often [`KafkaClientEvent::FetchedNothing`] is emitted for a partition, at most.
+const EMPTY_FETCH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A request, with the partitions that wait for the response.
 #[derive(Debug)]
@@ -81,6 +85,8 @@ struct AssignedPartition {
     backoff_until: Instant,
     /// Whether the last request for it has failed.
     has_failed: bool,
+    /// When an event last told that a fetch of it has succeeded.
+    fetched_at: Instant,
 }
 
 impl AssignedPartition {
@@ -89,6 +95,7 @@ impl AssignedPartition {
         session_broker: None,
         backoff_until: Instant::ZERO,
         has_failed: false,
+        fetched_at: Instant::ZERO,
     };
 }
 
@@ -556,17 +563,21 @@ impl Consumer {
         cx.emit(KafkaClientEvent::FetchFailed { partition: self.partition(partition), reason });
     }
 
-    /// Reports the partitions of a successful response that had failed before.
+    /// Reports the partitions for which a successful response had no records.
     fn fetch_succeeded(&mut self, node: BrokerId, cx: &mut Cx<'_>) {
         let (topic, session) = (&self.config.topic, self.sessions.get(&node));
         for (partition, assigned) in &mut self.assigned {
-            if assigned.has_failed
+            let now = cx.now();
+            let is_due = assigned.has_failed || assigned.fetched_at + EMPTY_FETCH_INTERVAL <= now;
+            if is_due
                 && assigned.session_broker == Some(node)
                 && session.is_some_and(|session| session.fetch_offset(*partition).is_some())
             {
                 assigned.has_failed = false;
-                let partition = TopicPartition { topic: topic.clone(), partition: *partition };
-                cx.emit(KafkaClientEvent::FetchRecovered { partition });
+                if std::mem::replace(&mut assigned.fetched_at, now) < now {
+                    let partition = TopicPartition { topic: topic.clone(), partition: *partition };
+                    cx.emit(KafkaClientEvent::FetchedNothing { partition });
+                }
             }
         }
     }
@@ -575,7 +586,11 @@ impl Consumer {
         let Some(session) = self.sessions.get_mut(&node) else { return };
         session.handle_response(response.error_code, response.session_id);
         if response.error_code != error::NONE {
-            return self.fetch_failed(node, RequestFailure::Error(response.error_code), cx);
+            return self.fetch_failed(
+                node,
+                RequestFailure::Error(ErrorCode(response.error_code)),
+                cx,
+            );
         }
         // During a rebalance `poll` returns nothing: these records would miss the last commit.
         if self.group.as_ref().is_some_and(|group| !group.is_stable()) {
@@ -652,6 +667,7 @@ impl Consumer {
         if position.offset != before {
             let assigned = self.assigned.get_mut(&partition).expect("it is being fetched");
             assigned.fetch_state = FetchState::Fetching(position);
+            assigned.fetched_at = cx.now();
             if let Some(session) = self.sessions.get_mut(&node) {
                 session.add(partition);
             }
@@ -666,7 +682,7 @@ impl Consumer {
     }
 
     fn handle_partition_error(&mut self, partition: i32, code: i16, cx: &mut Cx<'_>) {
-        self.partition_failed(partition, RequestFailure::Error(code), cx);
+        self.partition_failed(partition, RequestFailure::Error(ErrorCode(code)), cx);
         if code == error::OFFSET_OUT_OF_RANGE {
             return self.reset_position(partition, cx);
         }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use machine::{Event, Level};
 use serde::Serialize;
@@ -12,8 +13,12 @@ use crate::Command;
 /// `batch` is the client's own number of a batch, `crc` the checksum of the batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum KafkaClientEvent {
-    /// The application called `send`, which starts the delivery timeout. A batch keeps its bytes
-    /// when it is retried.
+    /// `send` has returned: the records are in this batch. The first ones start its delivery timeout.
+    Offered { partition: TopicPartition, batch: u64, records: u32 },
+    /// `send` blocks until the next [`Self::Offered`]: there is no metadata, no producer id or no
+    /// room in the buffer, or a transaction is ending.
+    SendBlocked,
+    /// The batch is closed. It keeps its bytes when it is retried.
     Produced { partition: TopicPartition, batch: u64, records: u32, crc: u32 },
     /// The batch was sent to a broker, for the first time or again.
     Sent { partition: TopicPartition, batch: u64, to: BrokerId },
@@ -53,9 +58,9 @@ pub enum KafkaClientEvent {
     /// The consumer has these partitions from now on, and no others. It is a member of a group.
     PartitionsAssigned { group: Arc<str>, generation: i32, partitions: Arc<[TopicPartition]> },
     /// A request for a group was answered with this error code. `is_commit`: it was OffsetCommit.
-    GroupRequestRejected { group: Arc<str>, is_commit: bool, code: i16 },
-    /// After a failure, the partition can be fetched again.
-    FetchRecovered { partition: TopicPartition },
+    GroupRequestRejected { group: Arc<str>, is_commit: bool, code: ErrorCode },
+    /// A fetch of the partition has succeeded without records. Not repeated within 100 ms.
+    FetchedNothing { partition: TopicPartition },
     /// The partition could not be fetched, or its offset not be looked up. The consumer will retry.
     FetchFailed { partition: TopicPartition, reason: RequestFailure },
     /// A batch has a wrong checksum.
@@ -78,7 +83,7 @@ pub struct AdminCommandResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum RequestFailure {
     /// The broker responded with this error code.
-    Error(i16),
+    Error(ErrorCode),
     /// The connection was lost or could not be opened. The request may have been executed.
     Disconnected,
     /// No response arrived within `request.timeout.ms`. The request may have been executed.
@@ -90,7 +95,7 @@ pub enum RequestFailure {
 impl fmt::Display for RequestFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Error(code) => f.write_str(&kafka_wire::error::name(*code)),
+            Self::Error(code) => code.fmt(f),
             Self::Disconnected => f.write_str("disconnected"),
             Self::TimedOut => f.write_str("request timed out"),
             Self::Expired => f.write_str("delivery timeout"),
@@ -101,6 +106,10 @@ impl fmt::Display for RequestFailure {
 impl fmt::Display for KafkaClientEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Offered { partition, batch, records } => {
+                write!(f, "adds {records} records to batch {batch} for {partition}")
+            }
+            Self::SendBlocked => f.write_str("blocks in send"),
             Self::Produced { partition, batch, records, .. } => {
                 write!(f, "produces batch {batch} of {records} records for {partition}")
             }
@@ -138,7 +147,7 @@ impl fmt::Display for KafkaClientEvent {
             Self::GroupRequestRejected { group, is_commit, code } => {
                 let what =
                     if *is_commit { "cannot commit the offsets of" } else { "gets an error for" };
-                write!(f, "{what} group {group}: {}", RequestFailure::Error(*code))
+                write!(f, "{what} group {group}: {code}")
             }
             Self::Processed { source, offset, to, .. } => {
                 write!(f, "processes {source}:{offset} for {to}")
@@ -148,7 +157,7 @@ impl fmt::Display for KafkaClientEvent {
             }
             Self::TransactionEnding { result } => write!(f, "ends its transaction: {result:?}"),
             Self::TransactionEnded { result } => write!(f, "has ended its transaction: {result:?}"),
-            Self::FetchRecovered { partition } => write!(f, "can fetch {partition} again"),
+            Self::FetchedNothing { partition } => write!(f, "finds nothing new in {partition}"),
             Self::FetchFailed { partition, reason } => {
                 write!(f, "cannot fetch {partition}: {reason}")
             }

@@ -231,8 +231,6 @@ enum ClientRole {
 pub struct KafkaClientView {
     /// Batches not yet acknowledged or failed. For a tool: 1 while it is running.
     pub in_progress: u64,
-    /// Records not yet acknowledged or failed.
-    pub pending_records: u64,
     /// Acknowledged batches.
     pub acked: u64,
     /// Positions of a consumer.

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::{InitProducerIdRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::Preset;
+use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::set_checksum;
@@ -183,8 +184,6 @@ impl Producer {
     pub fn view(&self) -> KafkaClientView {
         KafkaClientView {
             in_progress: self.accumulator.incomplete_batches(),
-            pending_records: self.accumulator.incomplete_groups()
-                * u64::from(self.config.records_per_batch.max(1)),
             acked: self.acked,
             known_brokers: self.client.metadata.brokers().keys().map(|id| id.0).collect(),
             ..KafkaClientView::default()
@@ -205,7 +204,11 @@ impl Producer {
         if self.next_batch_at > now || self.is_done() {
             return;
         }
+        let was_blocked = self.is_blocked;
         self.is_blocked = self.send_records(cx).is_none();
+        if self.is_blocked && !was_blocked {
+            cx.emit(KafkaClientEvent::SendBlocked);
+        }
         if !self.is_blocked {
             let interval = self.config.interval.max(Duration::from_micros(1));
             self.next_batch_at += interval;
@@ -236,7 +239,13 @@ impl Producer {
         self.next_drain_at = Instant::ZERO;
         let group = RecordGroup { number: self.next_batch, wall_ms: cx.wall_time().as_millis() };
         self.next_batch += 1;
-        if self.accumulator.try_append(partition, group) {
+        let joined = self.accumulator.try_append(partition, group);
+        cx.emit(KafkaClientEvent::Offered {
+            partition: self.partition(partition),
+            batch: joined.unwrap_or(group.number),
+            records: self.config.records_per_batch.max(1),
+        });
+        if joined.is_some() {
             return Some((partition, group.number));
         }
         let mut batch = ProducerBatch {
@@ -348,8 +357,10 @@ impl Producer {
     ) {
         cx.emit(KafkaClientEvent::DeliveryFailed { partition: partition.clone(), batch, reason });
         if let Some(transactions) = &mut self.transactions {
-            transactions
-                .batch_failed(reason == RequestFailure::Error(error::INVALID_PRODUCER_EPOCH), cx);
+            transactions.batch_failed(
+                reason == RequestFailure::Error(ErrorCode::INVALID_PRODUCER_EPOCH),
+                cx,
+            );
         } else if let Some(manager) = &mut self.transaction_manager {
             manager.mark_sequence_unresolved(partition.partition);
         }
@@ -467,7 +478,7 @@ impl Producer {
             let batch = batches.swap_remove(place);
             match answer.error_code {
                 error::NONE => self.complete_batch(&batch, answer.base_offset, cx),
-                code => self.fail_batch(batch, RequestFailure::Error(code), cx),
+                code => self.fail_batch(batch, RequestFailure::Error(ErrorCode(code)), cx),
             }
         }
     }
@@ -503,11 +514,11 @@ impl Producer {
             // `TransactionManager.canRetry` only repeats a batch that does not follow the last
             // acknowledged one: usually an earlier batch has failed and will be sent again first.
             RequestFailure::Error(
-                error::OUT_OF_ORDER_SEQUENCE_NUMBER | error::UNKNOWN_PRODUCER_ID,
+                ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER | ErrorCode::UNKNOWN_PRODUCER_ID,
             ) if !self.accumulator.is_oldest(&batch) || is_overtaken => (true, false),
             // Retention has deleted the last batch: begin again with 0 (KAFKA-5793).
             // Later clients do the same if the leader has lost batches (KIP-360).
-            RequestFailure::Error(code)
+            RequestFailure::Error(ErrorCode(code))
                 if self.transactions.is_none()
                     && (code == error::UNKNOWN_PRODUCER_ID
                         || code == error::OUT_OF_ORDER_SEQUENCE_NUMBER
@@ -518,7 +529,7 @@ impl Producer {
                 }
                 (true, false)
             }
-            RequestFailure::Error(code) => {
+            RequestFailure::Error(ErrorCode(code)) => {
                 (errors::is_retriable(code), errors::is_invalid_metadata(code))
             }
             _ => (true, true),

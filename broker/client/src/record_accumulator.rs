@@ -3,7 +3,7 @@
 //!
 //! While a batch waits at the front of its queue, later groups are collected in further batches of
 //! up to `batch.size`, so that a backlog is sent in few requests. The first batch is closed at
-//! once, so that its event is emitted while it waits. A closed batch keeps its bytes when it is
+//! once. A closed batch keeps its bytes when it is
 //! retried.
 
 use std::collections::VecDeque;
@@ -118,19 +118,18 @@ impl RecordAccumulator {
         !self.queues.contains_key(&partition)
     }
 
-    /// Adds a group to the last batch of a queue, if that batch is open and has room.
-    pub fn try_append(&mut self, partition: i32, group: RecordGroup) -> bool {
+    /// Adds a group to the last batch of a queue, if that batch is open and has room. Returns its
+    /// number.
+    pub fn try_append(&mut self, partition: i32, group: RecordGroup) -> Option<u64> {
         let last = self.queues.get_mut(&partition).and_then(VecDeque::back_mut);
         let has_room = 1..self.config.groups_max;
-        let Some(batch) = last.filter(|batch| has_room.contains(&batch.groups.len())) else {
-            return false;
-        };
+        let batch = last.filter(|batch| has_room.contains(&batch.groups.len()))?;
         batch.groups.push(group);
         self.incomplete_groups += 1;
         if let Some(incomplete) = self.incomplete.get_mut(&batch.number) {
             incomplete.groups += 1;
         }
-        true
+        Some(batch.number)
     }
 
     /// Adds a new batch of one group.

@@ -1,11 +1,28 @@
 //! Error codes of the protocol and their names.
 
+/// An error code in an event. Messages keep the `i16` that is on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+pub struct ErrorCode(pub i16);
+
+impl std::fmt::Display for ErrorCode {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&name(self.0))
+    }
+}
+
 macro_rules! errors {
     ($($name:ident = $code:literal;)*) => {
         $(
             #[doc = concat!("`", stringify!($name), "`")]
             pub const $name: i16 = $code;
         )*
+
+        impl ErrorCode {
+            $(
+                #[doc = concat!("`", stringify!($name), "`")]
+                pub const $name: Self = Self($code);
+            )*
+        }
 
         /// The name of an error code, or `error N`.
         pub fn name(code: i16) -> std::borrow::Cow<'static, str> {

@@ -72,7 +72,7 @@ fn with_too_few_brokers_a_member_is_refused_every_100_ms() {
             let KafkaClientEvent::GroupRequestRejected { code, .. } = pair[1].2 else {
                 panic!("{pair:?}")
             };
-            assert_eq!(*code, error::COORDINATOR_NOT_AVAILABLE);
+            assert_eq!(*code, error::ErrorCode::COORDINATOR_NOT_AVAILABLE);
             assert!(is_near(pair[1].0 - pair[0].0, 100), "{pair:?}");
         }
         assert!(run.describe().contains("offsets.topic.replication.factor is 3"));

@@ -336,7 +336,11 @@ impl ConsumerCoordinator {
         if ![error::NONE, error::MEMBER_ID_REQUIRED].contains(&code) {
             let (group, is_commit) =
                 (self.config.id.clone(), request == GroupRequest::OffsetCommit);
-            cx.emit(KafkaClientEvent::GroupRequestRejected { group, is_commit, code });
+            cx.emit(KafkaClientEvent::GroupRequestRejected {
+                group,
+                is_commit,
+                code: error::ErrorCode(code),
+            });
         }
         match response {
             // An earlier commit, which lacks the latest positions.

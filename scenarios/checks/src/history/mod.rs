@@ -1,12 +1,14 @@
-//! The history: combines the events of all nodes into the actual state of the system. It is
-//! updated after every step.
+//! The history of a run: what the events of all nodes and the faults add up to, with the times in
+//! which it held. It is updated after every step.
 //!
-//! Nodes cannot access it. It is read by checks, conditions and reports, and built only from
-//! events, never from the internal state of a node.
+//! Nodes cannot access it, and it is never built from their internal state. Checks, conditions,
+//! diagnoses and reports ask it. It does not judge.
 
 pub mod committed_state;
+pub mod faults;
 pub mod kafka;
 pub mod raft;
+pub mod waits;
 mod zk_client;
 pub mod zk_server;
 
@@ -15,15 +17,17 @@ use std::borrow::Cow;
 use broker::event::BrokerEvent;
 use kraft::raft::RaftEvent;
 use machine::{Duration, Instant, SortedMap, SortedSet, WallTime};
-use sim::world::NodeId;
+use sim::world::{DiskFault, Fault, NodeId};
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{ServerId, SessionId};
 use zookeeper::quorum::Voters;
 
 use crate::node_event::NodeEvent;
 pub use committed_state::CommittedState;
+pub use faults::Faults;
 pub use kafka::{DiskDamage, KafkaState};
 pub use raft::RaftState;
+use waits::{Interruption, Moment, Wait, WaitLog};
 pub use zk_client::ObservedZkClient;
 pub use zk_server::{ObservedServerState, ObservedZkServer};
 
@@ -66,12 +70,24 @@ pub trait WorldQuery {
     }
 }
 
+/// What a client needs from the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Service {
+    /// Whatever its workload does: it produces, consumes, writes, or runs a command.
+    Operations,
+    /// The connection of a ZooKeeper client.
+    Session,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// The nodes whose clocks have ever jumped or drifted.
     pub changed_clocks: Vec<NodeId>,
     /// The time of the last step.
     pub now: Instant,
+    /// The number of the last step of the simulated world that had events.
+    pub step: u32,
+    pub faults: Faults,
     pub servers: SortedMap<NodeId, ObservedZkServer>,
     /// ZooKeeper's clients.
     pub clients: SortedMap<NodeId, ObservedZkClient>,
@@ -86,12 +102,12 @@ impl History {
     /// Must be called for every event, in order and before the checks.
     pub fn apply_event(&mut self, now: Instant, node: NodeId, event: &NodeEvent) {
         self.now = now;
-        self.kafka.begin_event(now);
+        self.kafka.begin_event(self.moment());
         match event {
             NodeEvent::ZooKeeper(event) => self.apply_server_event(node, event),
             NodeEvent::ZooKeeperClient(event) => {
                 if let Some(client) = self.clients.get_mut(&node) {
-                    client.apply_event(now, event);
+                    client.apply_event(Moment { at: now, step: self.step }, event);
                 }
             }
             NodeEvent::Broker(BrokerEvent::Raft(event)) => self.apply_raft_event(node, event),
@@ -145,7 +161,81 @@ impl History {
         }
     }
 
+    fn moment(&self) -> Moment {
+        Moment { at: self.now, step: self.step }
+    }
+
+    /// Must be called for every fault, after the processes that it ends have been reported.
+    pub fn apply_fault(&mut self, fault: &Fault, world: &dyn WorldQuery) {
+        let now = self.moment();
+        self.kafka.begin_event(now);
+        self.faults.apply(now.at, fault);
+        match *fault {
+            Fault::Pause { node } | Fault::Resume { node } => {
+                let is_paused = !world.is_up(node);
+                self.kafka.set_paused(node, is_paused);
+                match self.clients.get_mut(&node) {
+                    Some(client) if is_paused => client.paused(now),
+                    Some(client) => client.resumed(now.at),
+                    None => {}
+                }
+            }
+            Fault::Clock { node, .. } => self.changed_clocks.push(node),
+            Fault::Latency { .. }
+            | Fault::ServiceTime { .. }
+            | Fault::Disk { fault: DiskFault::SyncLatency { .. }, .. } => {
+                self.raft.has_slow_hardware = true
+            }
+            Fault::Wipe { node } => self.disk_damaged(node, DiskDamage::Wiped),
+            Fault::PowerLoss { host } => {
+                for node in self.faults.nodes_on(host) {
+                    self.disk_damaged(node, DiskDamage::PowerLoss);
+                }
+            }
+            Fault::Disk { node, fault: DiskFault::BitRot { .. } | DiskFault::LyingSync(true) } => {
+                self.disk_damaged(node, DiskDamage::Corrupted);
+            }
+            _ => {}
+        }
+    }
+
+    /// For what a client is waiting now.
+    pub fn open_waits(&self, node: NodeId, service: Service) -> Vec<Wait> {
+        match (self.clients.get(&node), service) {
+            (Some(client), Service::Operations) => client.open_waits(),
+            (Some(client), Service::Session) => client.open_session_waits(),
+            (None, Service::Operations) => {
+                self.kafka.client_on(node).map(|it| it.open_waits(self.now)).unwrap_or_default()
+            }
+            (None, Service::Session) => Vec::new(),
+        }
+    }
+
+    /// `None` if the node is no client with this service.
+    pub fn wait_log(&self, node: NodeId, service: Service) -> Option<&WaitLog> {
+        match (self.clients.get(&node), service) {
+            (Some(client), Service::Operations) => Some(&client.waits),
+            (Some(client), Service::Session) => Some(&client.session_waits),
+            (None, Service::Operations) => Some(&self.kafka.client_on(node)?.waits),
+            (None, Service::Session) => None,
+        }
+    }
+
+    /// All waits of a client so far.
+    pub fn waits(&self, node: NodeId, service: Service) -> impl Iterator<Item = Wait> {
+        let ended = self.wait_log(node, service).into_iter().flat_map(WaitLog::ended);
+        ended.copied().chain(self.open_waits(node, service))
+    }
+
+    pub fn interruptions(&self, node: NodeId, service: Service) -> Vec<Interruption> {
+        waits::interruptions(self.waits(node, service), &self.faults, self.now)
+    }
+
     pub fn process_started(&mut self, node: NodeId) {
+        self.kafka.begin_event(self.moment());
+        if let Some(client) = self.clients.get_mut(&node) {
+            client.process_started(self.now);
+        }
         self.kafka.client_started(node);
         if let Some(server) = self.servers.get_mut(&node) {
             server.state = ObservedServerState::Recovering;
@@ -155,12 +245,15 @@ impl History {
     }
 
     pub fn process_exited(&mut self, node: NodeId) {
+        let now = self.moment();
+        self.kafka.begin_event(now);
+        self.faults.process_exited(now.at, node);
         if let Some(server) = self.servers.get_mut(&node) {
             server.state = ObservedServerState::Down;
         }
         if let Some(client) = self.clients.get_mut(&node) {
             self.abandoned_sessions.insert(client.session);
-            client.process_exited();
+            client.process_exited(now);
         }
         if let Some(broker) = self.kafka.brokers.iter().find(|broker| broker.node == node) {
             self.abandoned_sessions.insert(broker.zk_session);

@@ -2,10 +2,13 @@
 use std::sync::Arc;
 
 use machine::{Duration, Instant, SortedMap};
+use reports::run::Symptom;
 use sim::world::NodeId;
 use zookeeper::client::SessionState;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome};
 use zookeeper::id::SessionId;
+
+use super::waits::{Moment, Wait, WaitLog};
 
 #[derive(Clone, Debug)]
 pub struct ObservedZkClient {
@@ -36,6 +39,14 @@ pub struct ObservedZkClient {
     longest_wait: Duration,
     pub watch_events: u64,
     pub expirations: u64,
+    /// The waits for operations, and for the connection.
+    pub waits: WaitLog,
+    pub session_waits: WaitLog,
+    /// Since when the process waits for its first connection.
+    starting_since: Option<Instant>,
+    /// When an operation was lost since the last one that succeeded.
+    failing_since: Option<Instant>,
+    disconnected_since: Option<Instant>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,6 +74,11 @@ impl ObservedZkClient {
             longest_wait: Duration::ZERO,
             watch_events: 0,
             expirations: 0,
+            waits: WaitLog::default(),
+            session_waits: WaitLog::default(),
+            starting_since: None,
+            failing_since: None,
+            disconnected_since: None,
         }
     }
 
@@ -77,8 +93,42 @@ impl ObservedZkClient {
         pending.unwrap_or(Duration::ZERO).max(self.longest_wait)
     }
 
-    pub(super) fn process_exited(&mut self) {
+    pub fn open_waits(&self) -> Vec<Wait> {
+        let since = [
+            (Symptom::NoAnswer, self.waiting_since().or(self.starting_since)),
+            (Symptom::Fails, self.failing_since),
+        ];
+        let open = |(symptom, since): (_, Option<_>)| self.waits.open(None, symptom, since?);
+        since.into_iter().filter_map(open).collect()
+    }
+
+    pub fn open_session_waits(&self) -> Vec<Wait> {
+        let open = |since| self.session_waits.open(None, Symptom::Disconnected, since);
+        self.disconnected_since.and_then(open).into_iter().collect()
+    }
+
+    pub(super) fn process_started(&mut self, now: Instant) {
+        self.starting_since = Some(now);
+        self.resumed(now);
+    }
+
+    pub(super) fn paused(&mut self, now: Moment) {
+        self.waits.stops(self.open_waits(), now);
+        self.session_waits.stops(self.open_session_waits(), now);
+    }
+
+    pub(super) fn resumed(&mut self, now: Instant) {
+        self.waits.runs(now);
+        self.session_waits.runs(now);
+    }
+
+    pub(super) fn process_exited(&mut self, now: Moment) {
+        self.paused(now);
+        self.waits.process_exited();
+        self.session_waits.process_exited();
         *self = Self {
+            waits: std::mem::take(&mut self.waits),
+            session_waits: std::mem::take(&mut self.session_waits),
             acked: self.acked,
             failed: self.failed,
             longest_wait: self.longest_wait,
@@ -88,7 +138,8 @@ impl ObservedZkClient {
         };
     }
 
-    pub(super) fn apply_event(&mut self, now: Instant, event: &ClientCnxnEvent) {
+    pub(super) fn apply_event(&mut self, moment: Moment, event: &ClientCnxnEvent) {
+        let now = moment.at;
         match event {
             ClientCnxnEvent::Connecting { server } => {
                 self.last_tried = self.server_addresses.get(server).copied();
@@ -99,9 +150,19 @@ impl ObservedZkClient {
                 self.state = SessionState::Connected;
                 self.server = Some(server.clone());
                 self.server_node = self.server_addresses.get(server).copied();
+                self.session_waits.succeeded(now);
+                if let Some(since) = self.disconnected_since.take() {
+                    self.session_waits.end(None, Symptom::Disconnected, since, moment);
+                }
+                if let Some(since) = self.starting_since.take() {
+                    self.waits.end(None, Symptom::NoAnswer, since, moment);
+                }
             }
             ClientCnxnEvent::Disconnected(_) => {
                 self.state = SessionState::Disconnected;
+                if self.session_waits.has_worked() {
+                    self.disconnected_since.get_or_insert(now);
+                }
                 (self.server, self.server_node) = (None, None);
             }
             ClientCnxnEvent::SessionExpired { .. } => {
@@ -118,12 +179,22 @@ impl ObservedZkClient {
                 if let Some((_, completed)) = &self.last_completed {
                     let waited = now.duration_since(completed.invoked_at);
                     self.longest_wait = self.longest_wait.max(waited);
+                    self.waits.end(None, Symptom::NoAnswer, completed.invoked_at, moment);
                 }
                 match outcome {
                     OperationOutcome::ConnectionLoss | OperationOutcome::SessionExpired => {
                         self.failed += 1;
+                        if self.waits.has_worked() {
+                            self.failing_since.get_or_insert(now);
+                        }
                     }
-                    _ => self.acked += 1,
+                    _ => {
+                        self.acked += 1;
+                        self.waits.succeeded(now);
+                        if let Some(since) = self.failing_since.take() {
+                            self.waits.end(None, Symptom::Fails, since, moment);
+                        }
+                    }
                 }
             }
             ClientCnxnEvent::WatchFired { .. } => self.watch_events += 1,

@@ -1,7 +1,7 @@
 //! Guarantees to producers and consumers: acknowledged records are at the reported offset, and
 //! consumed records do not change.
 
-use kafka_wire::error;
+use kafka_wire::error::ErrorCode;
 use kafka_wire::id::Offset;
 use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
@@ -123,7 +123,7 @@ impl Check for RefusedBatches {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::AppendedThoughRefused { batch, error } = change else { return };
         let (who, number, at) = describe(batch, &cx.state.kafka);
-        let error = error::name(*error);
+
         cx.fail(format!("{who} gets {error} for its batch {number}, which is at {at}"));
     }
 }
@@ -165,22 +165,22 @@ impl Check for RefusalReasons {
                 replica.log.len().saturating_sub(BATCHES_RETAINED)..batch.receiver_batches_before;
             let mut recent = recent.map_while(|index| replica.log.get(index));
             recent.any(|it| it.crc == batch.crc && it.base_offset >= replica.log_start)
-                && self.loaded_at.get(&(by.partition, by.broker)) < Some(&batch.created_at)
+                && self.loaded_at.get(&(by.partition, by.broker)) < batch.closed_at.as_ref()
                 // Producers expire by the wall clock.
                 && cx.state.changed_clocks.is_empty()
         };
         let although = match *error {
-            error::NOT_ENOUGH_REPLICAS | error::NOT_ENOUGH_REPLICAS_AFTER_APPEND
+            ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
                 if client.needs_only_leader =>
             {
                 "it does not ask for acks=all"
             }
-            error::OUT_OF_ORDER_SEQUENCE_NUMBER if is_remembered() => {
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_remembered() => {
                 "it repeats one of its last five batches"
             }
             _ => return,
         };
-        let (who, error, leader) = (&client.name, error::name(*error), kafka.describe_replica(*by));
+        let (who, leader) = (&client.name, kafka.describe_replica(*by));
         cx.fail(format!("{who} gets {error} from {leader}, although {although}"));
     }
 }

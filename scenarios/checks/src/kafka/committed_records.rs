@@ -572,7 +572,7 @@ impl Check for RetentionTime {
                     _ => {
                         let mut pending = kafka.clients.iter().flat_map(|it| it.pending_batches());
                         let pending = pending.find(|pending| pending.crc == batch.crc);
-                        let created = pending.map_or(Instant::ZERO, |it| it.created_at);
+                        let created = pending.map_or(Instant::ZERO, |it| it.offered_at);
                         appended.push_back((end, now, created));
                     }
                 }

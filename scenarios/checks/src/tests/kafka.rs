@@ -246,6 +246,7 @@ fn topics_only_grow_and_disappear_completely() {
 }
 
 fn send(kafka: &mut CheckHarness, batch: u64, crc: u32) {
+    kafka.client_event(KafkaClientEvent::Offered { partition: orders(), batch, records: 1 });
     kafka.client_event(KafkaClientEvent::Produced { partition: orders(), batch, records: 1, crc });
     kafka.client_event(KafkaClientEvent::Sent { partition: orders(), batch, to: BrokerId(1) });
 }
@@ -307,11 +308,10 @@ fn a_batch_with_new_sequence_numbers_is_still_the_same_batch() {
 
 #[test]
 fn refused_batches_are_not_in_the_log() {
-    const NOT_ENOUGH_REPLICAS: i16 = 19;
     let refuse = |kafka: &mut CheckHarness, reason| {
         kafka.client_event(KafkaClientEvent::Retrying { partition: orders(), batch: 2, reason });
     };
-    let refused = RequestFailure::Error(NOT_ENOUGH_REPLICAS);
+    let refused = RequestFailure::Error(kafka_wire::error::ErrorCode::NOT_ENOUGH_REPLICAS);
     let mut kafka = CheckHarness::kafka_with_records(1);
     send(&mut kafka, 2, 8);
     refuse(&mut kafka, refused);

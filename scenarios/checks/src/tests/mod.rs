@@ -12,6 +12,7 @@ use broker::event::{BrokerEvent, RecoveredLog};
 use broker::zk::znode::{self, TopicPartitionState};
 use bytes::Bytes;
 use kafka_client::event::KafkaClientEvent;
+use kafka_client::{ClientConfig, ClientKind, ProducerConfig};
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
@@ -189,7 +190,37 @@ impl CheckHarness {
             harness.state.kafka.add_broker(broker(id), &format!("kafka-{id}"), BrokerId(id));
             harness.state.process_started(broker(id));
         }
-        harness.state.kafka.add_client(KAFKA_CLIENT, "p1", true);
+        let producer = ProducerConfig {
+            topic: "orders".into(),
+            partition: None,
+            interval: Duration::ZERO,
+            records_per_batch: 1,
+            record_bytes: 1,
+            keys: None,
+            batches_max: None,
+            acks: -1,
+            idempotent: false,
+            transactions: None,
+            retries: 0,
+            retry_backoff: Duration::ZERO,
+            linger: Duration::ZERO,
+            batch_bytes: 0,
+            in_flight_max: 1,
+            request_timeout: Duration::ZERO,
+            delivery_timeout: Duration::ZERO,
+            buffer_bytes: 0,
+            metadata_age_max: Duration::ZERO,
+        };
+        let config = ClientConfig {
+            id: "p1".to_owned(),
+            bootstrap: Vec::new(),
+            preset: Preset::default(),
+            start_delay: Duration::ZERO,
+            kind: ClientKind::Producer(producer),
+            injected_defects: Default::default(),
+        };
+        harness.state.kafka.add_client(KAFKA_CLIENT, &config);
+        harness.state.process_started(KAFKA_CLIENT);
         harness.server_event(0, QuorumPeerEvent::StandaloneStarted);
         for id in 1..=3 {
             harness.set_znode(&znode::broker_path(BrokerId(id)), b"{}");

@@ -134,6 +134,8 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
     for node in cluster.brokers.iter().chain(&cluster.controllers) {
         deployment.add_kafka_node(node, plan, hosts[&*node.host]);
     }
+    let cluster_nodes = [&deployment.servers[..], &deployment.controllers, &deployment.brokers];
+    deployment.history.faults.set_cluster_nodes(cluster_nodes.concat());
     let Deployment { world, servers, controllers, brokers, .. } = &mut deployment;
     for (nodes, start_time) in [
         (servers, cluster.hardware.zookeeper_start_time),
@@ -475,8 +477,6 @@ impl Deployment {
             config.bootstrap.retain(is_observed);
         }
         config.injected_defects = self.client_defects;
-        let keeps_order =
-            matches!(&config.kind, ClientKind::Producer(producer) if producer.in_flight_max <= 1);
         let name = config.id.clone();
         let host = self.add_external_host(&name);
         let config = Rc::new(RefCell::new(config));
@@ -484,16 +484,7 @@ impl Deployment {
             let config = config.clone();
             move |_| Node::KafkaClient(Box::new(kafka_client::Client::new(config.borrow().clone())))
         });
-        self.history.kafka.add_client(node, &name, keeps_order);
-        let observed = self.history.kafka.clients.last_mut().expect("just added");
-        match &config.borrow().kind {
-            ClientKind::Producer(producer) => observed.needs_only_leader = producer.acks != -1,
-            ClientKind::Consumer(consumer) => {
-                observed.reads_committed = consumer.read_committed;
-                observed.fetch_timeout = consumer.request_timeout;
-            }
-            ClientKind::Admin(_) => {}
-        }
+        self.history.kafka.add_client(node, &config.borrow());
         self.client_configs.insert(node, config);
         node
     }
@@ -580,6 +571,7 @@ impl Deployment {
         make: impl Fn(&sim::world::ProcessStart) -> Node + 'static,
     ) -> NodeId {
         let node = self.world.add_node(name, host, make);
+        self.history.faults.add_node(node, host);
         self.nodes.insert(name.to_owned(), node);
         node
     }

@@ -403,7 +403,7 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn group_metric(&self, group: &str, metric: GroupMetric) -> Option<u64> {
-        self.kafka().groups.metric(group, metric, &self.kafka().partitions)
+        self.kafka().group_metric(group, metric)
     }
 
     fn controller(&self) -> Option<String> {

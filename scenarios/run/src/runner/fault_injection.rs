@@ -1,19 +1,13 @@
 //! Translates the actions of steps into faults of the simulated world.
 
-use machine::{Duration, SortedSet};
+use checks::history::faults::{DEFAULT_LINK_LATENCY, DEFAULT_SYNC_LATENCY};
+use machine::SortedSet;
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::plan::Plan;
 use scenario::selector::Selector;
 use sim::world::{ClockFault, DiskFault, Fault, HostId, NodeId};
 
 use crate::deploy::Deployment;
-
-/// The latency of a network link without a fault.
-const DEFAULT_LINK_LATENCY: (Duration, Duration) =
-    (Duration::from_micros(250), Duration::from_micros(750));
-/// The fsync latency of a disk without a fault.
-const DEFAULT_SYNC_LATENCY: (Duration, Duration) =
-    (Duration::from_millis(1), Duration::from_millis(4));
 
 /// The faults that apply an action to `targets`, with `peers` on the other side.
 pub fn faults_of(

@@ -12,7 +12,7 @@ pub(crate) mod cluster_view;
 mod expectations;
 mod fault_injection;
 pub(crate) mod interactive;
-mod outages;
+pub(crate) mod outages;
 mod recovery;
 mod restart_manager;
 mod run_log;
@@ -24,7 +24,6 @@ mod verdict;
 use std::io::Write;
 use std::sync::Arc;
 
-use checks::history::DiskDamage;
 use checks::{CheckFailure, CheckSet, NodeEvent};
 use cluster::Cluster;
 use machine::{Duration, Event, Instant, Level, SortedSet};
@@ -33,7 +32,7 @@ use reports::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Plan, Trigger};
 use sim::Trace;
-use sim::world::{DiskFault, Fault, NodeId, Output};
+use sim::world::{Fault, NodeId, Output};
 
 use crate::check_list;
 use crate::deploy::{self, Deployment, Node};
@@ -42,7 +41,8 @@ pub(crate) use cluster_view::SimWorldQuery;
 use cluster_view::{ClusterView, StepFiring, StepFirings};
 use expectations::ExpectationTracker;
 use fault_injection::Isolations;
-use outages::OutageTracker;
+
+use outages::JudgedOutages;
 use recovery::RecoveryTracker;
 use restart_manager::RestartManager;
 use run_log::RunLog;
@@ -103,7 +103,7 @@ pub(crate) struct Runner<'w> {
     firings: StepFirings,
     checks: CheckSet,
     expectations: ExpectationTracker,
-    outages: OutageTracker,
+
     recovery: RecoveryTracker,
     restart_manager: RestartManager,
     log: RunLog,
@@ -152,7 +152,7 @@ impl<'w> Runner<'w> {
             firings: StepFirings::new(),
             checks: CheckSet::default(),
             expectations: ExpectationTracker::new(&plan),
-            outages: OutageTracker::new(&plan, &deployment.clients),
+
             recovery: RecoveryTracker::new(&plan),
             restart_manager: RestartManager::new(&deployment.containers),
             log: RunLog::new(&plan),
@@ -242,7 +242,8 @@ impl<'w> Runner<'w> {
             self.on_time_advanced(at);
             return true;
         }
-        self.outages.current_step = self.log.timeline.current_step();
+        self.deployment.history.now = at;
+        self.deployment.history.step = self.log.timeline.current_step();
         let events = world.take_events();
         for event in &events {
             self.on_event(at, node, event);
@@ -278,7 +279,7 @@ impl<'w> Runner<'w> {
             let at = at.as_micros();
             self.log.timeline.add(TimelineEntry { at, kind, node, message, step, rule });
         }
-        self.log.add_service_changes(self.outages.on_event(at, node, event, history));
+
         let failures = self.checks.on_event(node, event, history, &SimWorldQuery(world));
         if !failures.is_empty() {
             self.add_failures(failures, at, true);
@@ -322,10 +323,7 @@ impl<'w> Runner<'w> {
     /// Checks time limits, if one can have passed.
     #[inline(always)]
     fn on_time_advanced(&mut self, now: Instant) {
-        if self.checks.is_tick_due(now)
-            || self.outages.is_check_due(now)
-            || self.recovery.is_due(now)
-            || now >= self.next_progress_at
+        if self.checks.is_tick_due(now) || self.recovery.is_due(now) || now >= self.next_progress_at
         {
             self.check_time_limits(now);
         }
@@ -335,13 +333,13 @@ impl<'w> Runner<'w> {
     fn check_time_limits(&mut self, now: Instant) {
         let Deployment { history, world, .. } = &self.deployment;
         let failures = self.checks.on_time_advanced(history, &SimWorldQuery(world));
-        let changes = self.outages.on_time_advanced(now, history);
+
         self.add_failures(failures, now, false);
-        self.log.add_service_changes(changes);
+
         if self.recovery.is_due(now) {
-            let Self { plan, deployment, firings, recovery, outages, .. } = self;
+            let Self { plan, deployment, firings, recovery, .. } = self;
             let view = ClusterView { plan, deployment, firings };
-            if let Some(message) = recovery.check(now, &view, outages) {
+            if let Some(message) = recovery.check(now, &view) {
                 self.log.add_violation(&check_list::RECOVERY, now, message, false);
             }
         }
@@ -383,7 +381,7 @@ impl<'w> Runner<'w> {
 
     fn process_exited(&mut self, node: NodeId, now: Instant) {
         self.deployment.history.process_exited(node);
-        self.log.add_service_changes(self.outages.process_exited(node, now));
+
         let Deployment { world, history, .. } = &self.deployment;
         if let Some(story) = &mut self.story {
             story.on_fault(now, None, history, world);
@@ -579,36 +577,16 @@ impl<'w> Runner<'w> {
             self.deployment.disk_wiped(*node);
         }
         self.deployment.world.apply(fault);
-        let state = &mut self.deployment.history;
+        let Deployment { history: state, world, .. } = &mut self.deployment;
+        state.now = now;
         for node in &killed {
             state.process_exited(*node);
-            self.log.add_service_changes(self.outages.process_exited(*node, now));
         }
-        match fault {
-            Fault::Pause { node } => {
-                self.log.add_service_changes(self.outages.paused(*node, now));
-            }
-            Fault::Resume { node } => self.outages.resumed(*node, now),
-            Fault::Clock { node, .. } => state.changed_clocks.push(*node),
-            Fault::Latency { .. }
-            | Fault::ServiceTime { .. }
-            | Fault::Disk { fault: DiskFault::SyncLatency { .. }, .. } => {
-                state.raft.has_slow_hardware = true
-            }
-            Fault::Wipe { node } => state.disk_damaged(*node, DiskDamage::Wiped),
-            Fault::PowerLoss { .. } => {
-                killed.iter().for_each(|node| state.disk_damaged(*node, DiskDamage::PowerLoss));
-            }
-            Fault::Disk { node, fault: DiskFault::BitRot { .. } | DiskFault::LyingSync(true) } => {
-                state.disk_damaged(*node, DiskDamage::Corrupted);
-            }
-            _ => {}
-        }
+        state.apply_fault(fault, &SimWorldQuery(world));
         if let Some((node, before)) = started
-            && self.deployment.world.incarnation(node) != before
+            && world.incarnation(node) != before
         {
             state.process_started(node);
-            self.outages.process_started(node, now);
         }
         let Deployment { world, history, .. } = &self.deployment;
         if let Some(story) = &mut self.story {
@@ -620,6 +598,7 @@ impl<'w> Runner<'w> {
 
     fn finish(mut self) -> (Run, Deployment) {
         let end = self.now();
+        self.deployment.history.now = end;
         let Deployment { history, world, .. } = &self.deployment;
         let failures = self.checks.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false);
@@ -635,14 +614,16 @@ impl<'w> Runner<'w> {
         for message in failed {
             self.log.add_unmet(end, message, false);
         }
-        let (outages, violations) =
-            self.outages.evaluate(end, &self.deployment.history, &self.plan, &self.firings);
-        for (at, message, has_never_worked) in violations {
-            match &mut self.log.differences {
-                Some(differences) if !has_never_worked => differences.push(message),
-                _ => self.log.add_violation(&check_list::OUTAGE, at, message, false),
-            }
+        let JudgedOutages { outages, timeline, never_worked, mut unexpected } =
+            outages::judge(&self.view());
+        timeline.into_iter().for_each(|entry| self.log.timeline.add(entry));
+        if let Some(differences) = &mut self.log.differences {
+            differences.extend(unexpected.drain(..).map(|(_, message)| message));
         }
+        for (at, message) in never_worked.into_iter().chain(unexpected) {
+            self.log.add_violation(&check_list::OUTAGE, at, message, false);
+        }
+
         let mut undecided = Vec::new();
         for step in &self.plan.steps {
             if !self.firings.contains_key(&step.id) && !self.recovery.ends_run(&self.plan) {
@@ -690,6 +671,7 @@ impl<'w> Runner<'w> {
             differences: self.log.differences.unwrap_or_default(),
             outages,
             clients: summary::clients(&self.plan, &self.deployment),
+            readers: summary::readers(&self.deployment.history.kafka),
             steps: self.log.steps,
             expectations: results.expectations,
             marks: self.log.marks.iter().map(|mark| (*mark).to_owned()).collect(),

@@ -1,55 +1,38 @@
-//! Tracks interruptions: times in which clients could not do their work, expected or not.
-//!
-//! - An interruption of an operation begins when an operation fails or has been pending for longer
-//!   than [`INTERRUPTION_MIN`]. It ends with the first success that is followed by [`STABLE_TIME`]
-//!   without another one.
-//! - An interruption of a session lasts from the loss of the connection until the next one is
-//!   established.
-//! - A client that starts together with its cluster may wait for it ([`STARTUP_TIME`]). If it does
-//!   not succeed in that time, it was interrupted from its first attempt on.
-//! - When the process of a client ends or is paused, its interruptions end as well, and pending
-//!   times are counted from its next start.
+//! Compares the interruptions in the history with those that the scenario expects.
 
-use broker::event::BrokerEvent;
-use checks::NodeEvent;
-use checks::history::History;
-use kafka_client::event::{KafkaClientEvent, RequestFailure};
+use checks::history::waits::{INTERRUPTION_MIN, Interruption};
+use checks::history::{History, Service};
 use machine::{Duration, Instant, SortedMap};
 use reports::run::Outage;
+use reports::timeline::{TimelineEntry, TimelineKind};
 use scenario::expect::OutageEnd;
 use scenario::plan::{ExpectedOutage, Plan};
 use scenario::time::{Anchor, TimePoint, Window};
 use sim::world::NodeId;
-use zookeeper::event::{ClientCnxnEvent, OperationOutcome};
 
-use super::cluster_view::StepFirings;
+use super::cluster_view::{ClusterView, StepFirings};
 
-/// Operations that are pending for longer count as interrupted.
-const INTERRUPTION_MIN: Duration = Duration::from_secs(1);
-/// An interruption that begins within this time after another one continues it.
-const STABLE_TIME: Duration = Duration::from_secs(5);
-/// How long the first success of a client may take.
-const STARTUP_TIME: Duration = Duration::from_secs(30);
-
-#[derive(Debug)]
-pub struct OutageTracker {
-    clients: SortedMap<NodeId, TrackedClient>,
-    /// The earliest time at which a pending operation can become an interruption, or an
-    /// interruption is over.
-    next_check_at: Instant,
-    /// The current step of the world.
-    pub current_step: u32,
+/// Something that a client of the scenario does.
+#[derive(Clone, Debug)]
+pub(crate) struct ClientService {
+    /// `write(w1)`, `session(w1)`
+    pub name: String,
+    pub node: NodeId,
+    pub service: Service,
 }
 
-/// A change of a service, for the timeline.
-#[derive(Debug)]
-pub struct ServiceChange {
-    pub at: Instant,
-    /// The step of the world in which it happened, as far as there was one.
-    pub step: u32,
-    /// `write(w1)`, `session(w1)`
-    pub service: String,
-    pub message: String,
+/// The services of all clients. `nodes` are those of the plan's clients, in the same order.
+pub(crate) fn services(plan: &Plan, nodes: &[NodeId]) -> Vec<ClientService> {
+    let mut services = Vec::new();
+    for (client, &node) in plan.clients.iter().zip(nodes) {
+        let name = format!("{}({})", client.work.keyword(), client.id);
+        services.push(ClientService { name, node, service: Service::Operations });
+        if client.work.topic().is_none() {
+            let name = format!("session({})", client.id);
+            services.push(ClientService { name, node, service: Service::Session });
+        }
+    }
+    services
 }
 
 /// A time in which the scenario expects a service to be interrupted, at the longest.
@@ -83,405 +66,122 @@ pub fn expected_interruptions(
     interruptions.collect()
 }
 
-#[derive(Debug)]
-struct TrackedClient {
-    operation: Service,
-    session: Service,
-    /// [`Instant::NEVER`] while the client is paused or does not run.
-    running_since: Instant,
-    /// Since the start of the process.
-    first_attempt_at: Option<Instant>,
+/// The clients that are waiting for too long now, by name, each with its service (`produce(p1)`).
+pub fn interrupted_now<'v>(view: &ClusterView<'v>) -> Vec<(&'v str, String)> {
+    let history = &view.deployment.history;
+    let mut services = services(view.plan, &view.deployment.clients);
+    services.retain(|one| {
+        history.open_waits(one.node, one.service).iter().any(|wait| wait.is_overdue(history.now))
+    });
+    services.into_iter().map(|one| (view.deployment.world.name_of(one.node), one.name)).collect()
 }
 
-#[derive(Debug)]
-struct Service {
-    name: String,
-    has_worked: bool,
-    outage: Option<OpenOutage>,
-    past_outages: Vec<(Instant, Option<Instant>)>,
+/// The interruptions of a run that has ended.
+#[derive(Debug, Default)]
+pub struct JudgedOutages {
+    pub outages: Vec<Outage>,
+    /// Their beginnings and ends.
+    pub timeline: Vec<TimelineEntry>,
+    /// Clients that never succeeded, which fails every scenario.
+    pub never_worked: Vec<(Instant, String)>,
+    /// Interruptions that the scenario does not expect, and expected ones that did not happen.
+    pub unexpected: Vec<(Instant, String)>,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct OpenOutage {
-    since: Instant,
-    /// The first success after it, while it is not certain yet that it is over.
-    recovered_at: Option<Instant>,
-    /// The step of that success.
-    recovered_step: u32,
-}
-
-impl Service {
-    fn new(work: &str, client: &str) -> Self {
-        let name = format!("{work}({client})");
-        Self { name, has_worked: false, outage: None, past_outages: Vec::new() }
-    }
-
-    fn change(&self, at: Instant, step: u32, message: String) -> ServiceChange {
-        ServiceChange { at, step, service: self.name.clone(), message }
-    }
-
-    fn interrupted(&mut self, since: Instant, why: impl FnOnce() -> String) -> Vec<ServiceChange> {
-        let mut changes = Vec::new();
-        if let Some(outage) = &mut self.outage {
-            match outage.recovered_at {
-                Some(recovered) if recovered + STABLE_TIME <= since => {
-                    changes.extend(self.close());
-                }
-                _ => {
-                    outage.recovered_at = None;
-                    return changes;
-                }
-            }
-        }
-        self.outage = Some(OpenOutage { since, recovered_at: None, recovered_step: 0 });
-        changes.push(self.change(since, 0, format!("interrupted: {}", why())));
-        changes
-    }
-
-    fn succeeded(&mut self, now: Instant, step: u32) {
-        self.has_worked = true;
-        if let Some(outage) = self.outage.as_mut().filter(|one| one.recovered_at.is_none()) {
-            (outage.recovered_at, outage.recovered_step) = (Some(now), step);
-        }
-    }
-
-    /// When it is certain that the interruption is over.
-    fn settles_at(&self) -> Option<Instant> {
-        Some(self.outage?.recovered_at? + STABLE_TIME + INTERRUPTION_MIN)
-    }
-
-    /// Ends an interruption after which something succeeded.
-    fn close(&mut self) -> Option<ServiceChange> {
-        let OpenOutage { since, recovered_at, recovered_step } = self.outage?;
-        let recovered = recovered_at?;
-        self.outage = None;
-        self.past_outages.push((since, Some(recovered)));
-        let length = Duration::from_millis(recovered.duration_since(since).as_millis());
-        Some(self.change(recovered, recovered_step, format!("works again after {length}")))
-    }
-
-    fn client_gone(&mut self, now: Instant, why: &str) -> Option<ServiceChange> {
-        if let Some(change) = self.close() {
-            return Some(change);
-        }
-        let OpenOutage { since, .. } = self.outage.take()?;
-        self.past_outages.push((since, Some(now)));
-        Some(self.change(now, 0, format!("no longer waiting: {why}")))
-    }
-}
-
-impl OutageTracker {
-    /// `nodes` are the nodes of the plan's clients, in the same order.
-    pub fn new(plan: &Plan, nodes: &[NodeId]) -> Self {
-        let clients = plan.clients.iter().zip(nodes).map(|(client, node)| {
-            let tracked = TrackedClient {
-                operation: Service::new(client.work.keyword(), &client.id),
-                session: Service::new("session", &client.id),
-                running_since: Instant::NEVER,
-                first_attempt_at: None,
-            };
-            (*node, tracked)
-        });
-        Self { clients: clients.collect(), next_check_at: Instant::NEVER, current_step: 0 }
-    }
-
-    pub fn process_started(&mut self, node: NodeId, now: Instant) {
-        if let Some(client) = self.clients.get_mut(&node) {
-            client.running_since = now;
-            self.next_check_at = self.next_check_at.min(now + STARTUP_TIME);
-        }
-    }
-
-    pub fn process_exited(&mut self, node: NodeId, now: Instant) -> Vec<ServiceChange> {
-        let changes = self.stop_waiting(node, now, "the client has exited");
-        if let Some(client) = self.clients.get_mut(&node) {
-            (client.running_since, client.first_attempt_at) = (Instant::NEVER, None);
-            (client.operation.has_worked, client.session.has_worked) = (false, false);
-        }
-        changes
-    }
-
-    pub fn paused(&mut self, node: NodeId, now: Instant) -> Vec<ServiceChange> {
-        let changes = self.stop_waiting(node, now, "the client is paused");
-        if let Some(client) = self.clients.get_mut(&node) {
-            client.running_since = Instant::NEVER;
-        }
-        changes
-    }
-
-    fn stop_waiting(&mut self, node: NodeId, now: Instant, why: &str) -> Vec<ServiceChange> {
-        let Some(client) = self.clients.get_mut(&node) else { return Vec::new() };
-        let services = [&mut client.operation, &mut client.session];
-        services.into_iter().filter_map(|service| service.client_gone(now, why)).collect()
-    }
-
-    pub fn resumed(&mut self, node: NodeId, now: Instant) {
-        if let Some(client) = self.clients.get_mut(&node)
-            && client.running_since == Instant::NEVER
-        {
-            client.running_since = now;
-            self.wait_started(now);
-        }
-    }
-
-    fn wait_started(&mut self, now: Instant) {
-        self.next_check_at = self.next_check_at.min(now + INTERRUPTION_MIN);
-    }
-
-    /// `state` already includes this event.
-    pub fn on_event(
-        &mut self,
-        now: Instant,
-        node: NodeId,
-        event: &NodeEvent,
-        state: &History,
-    ) -> Vec<ServiceChange> {
-        if let NodeEvent::Broker(event) = event {
-            if matches!(event, BrokerEvent::Appended { as_leader: true, .. }) {
-                self.wait_started(now);
-            }
-            return Vec::new();
-        }
-        let changes = self.changes_of_event(now, node, event, state);
-        if let Some(client) = self.clients.get(&node) {
-            let services = [&client.operation, &client.session];
-            let settles_at = services.into_iter().filter_map(Service::settles_at).min();
-            self.next_check_at = self.next_check_at.min(settles_at.unwrap_or(Instant::NEVER));
-        }
-        changes
-    }
-
-    fn changes_of_event(
-        &mut self,
-        now: Instant,
-        node: NodeId,
-        event: &NodeEvent,
-        state: &History,
-    ) -> Vec<ServiceChange> {
-        let is_attempt = matches!(
-            event,
-            NodeEvent::KafkaClient(
-                KafkaClientEvent::Produced { .. }
-                    | KafkaClientEvent::TransactionEnding { .. }
-                    | KafkaClientEvent::FetchFailed { .. }
-            ) | NodeEvent::ZooKeeperClient(ClientCnxnEvent::Invoked { .. })
-        );
-        if is_attempt {
-            self.wait_started(now);
-        }
-        let Some(client) = self.clients.get_mut(&node) else { return Vec::new() };
-        if is_attempt {
-            client.first_attempt_at.get_or_insert(now);
-            return Vec::new();
-        }
-        match event {
-            NodeEvent::KafkaClient(
-                KafkaClientEvent::Acknowledged { .. }
-                | KafkaClientEvent::Consumed { .. }
-                | KafkaClientEvent::TransactionEnded { .. }
-                | KafkaClientEvent::FetchRecovered { .. },
-            ) => {
-                // One partition may work while another one does not.
-                let waits = client.operation.outage.is_some()
-                    && client
-                        .waiting_since(node, state)
-                        .is_some_and(|since| since + INTERRUPTION_MIN <= now);
-                if !waits {
-                    client.operation.succeeded(now, self.current_step);
-                }
-            }
-            // A member without partitions has nothing to wait for.
-            NodeEvent::KafkaClient(KafkaClientEvent::PartitionsAssigned { partitions, .. })
-                if partitions.is_empty() =>
-            {
-                client.operation.succeeded(now, self.current_step);
-            }
-            NodeEvent::KafkaClient(KafkaClientEvent::PositionSet { partition, offset, reset }) => {
-                client.operation.has_worked = true;
-                // Nor has a member that is given partitions without unread records.
-                let end = state.kafka.log_end(&partition.topic, partition.partition);
-                if !reset
-                    && end.is_some_and(|end| end <= *offset)
-                    && client.waiting_since(node, state).is_none()
-                {
-                    client.operation.succeeded(now, self.current_step);
-                }
-            }
-            NodeEvent::KafkaClient(KafkaClientEvent::DeliveryFailed { reason, .. }) => {
-                let known = state.kafka.client_on(node);
-                let since = known.and_then(|client| client.last_failed_since).unwrap_or(now);
-                let since = since.max(client.running_since.min(now));
-                return client.operation.interrupted(since, || match reason {
-                    RequestFailure::Error(_) => format!("records were refused: {reason}"),
-                    _ => format!("records were given up: {reason}"),
-                });
-            }
-            NodeEvent::ZooKeeperClient(ClientCnxnEvent::Connected { .. }) => {
-                client.session.succeeded(now, self.current_step);
-            }
-            NodeEvent::ZooKeeperClient(ClientCnxnEvent::Disconnected(_))
-                if client.session.has_worked =>
-            {
-                // The event itself is already in the timeline.
-                client.session.interrupted(now, String::new);
-            }
-            NodeEvent::ZooKeeperClient(ClientCnxnEvent::Completed { outcome, .. }) => match outcome
-            {
-                OperationOutcome::ConnectionLoss | OperationOutcome::SessionExpired => {
-                    if client.operation.has_worked {
-                        return client
-                            .operation
-                            .interrupted(now, || "an operation was lost".to_owned());
-                    }
-                }
-                _ => client.operation.succeeded(now, self.current_step),
-            },
-            _ => {}
-        }
-        Vec::new()
-    }
-
-    /// Whether [`Self::on_time_advanced`] can have anything to report.
-    #[inline]
-    pub fn is_check_due(&self, now: Instant) -> bool {
-        now >= self.next_check_at
-    }
-
-    /// Reports operations that have been pending for too long, whose interruption began when they
-    /// were requested, and interruptions that are over.
-    pub fn on_time_advanced(&mut self, now: Instant, state: &History) -> Vec<ServiceChange> {
-        let mut changes = Vec::new();
-        if now < self.next_check_at {
-            return changes;
-        }
-        self.next_check_at = Instant::NEVER;
-        for (node, client) in &mut self.clients {
-            if let Some(since) = client.waiting_since(*node, state) {
-                let limit =
-                    if client.operation.has_worked { INTERRUPTION_MIN } else { STARTUP_TIME };
-                if since + limit > now {
-                    self.next_check_at = self.next_check_at.min(since + limit);
-                } else {
-                    let why = || format!("no response since {since}");
-                    changes.extend(client.operation.interrupted(since, why));
-                }
-            }
-            for service in [&mut client.operation, &mut client.session] {
-                match service.settles_at() {
-                    Some(at) if at <= now => changes.extend(service.close()),
-                    Some(at) => self.next_check_at = self.next_check_at.min(at),
-                    None => {}
-                }
-            }
-        }
-        changes
-    }
-
-    /// The clients that are interrupted, by name, each with its service (`produce(p1)`).
-    pub fn interrupted_now(&self) -> impl Iterator<Item = (&str, &str)> {
-        let services = self.clients.values().flat_map(|one| [&one.operation, &one.session]);
-        services.filter_map(|service| {
-            service.outage.filter(|outage| outage.recovered_at.is_none())?;
-            let client = service.name.split_once('(')?.1.strip_suffix(')')?;
-            Some((client, service.name.as_str()))
-        })
-    }
-
-    /// Evaluates the interruptions at the end of the run: each must be expected, and each expected
-    /// one must have happened unless it is optional. Returns all interruptions and the violations.
-    /// Without an `[expect]` table only clients that never succeeded are violations. Each says
-    /// whether it is of that kind.
-    pub fn evaluate(
-        &mut self,
-        end: Instant,
-        state: &History,
-        plan: &Plan,
-        firings: &StepFirings,
-    ) -> (Vec<Outage>, Vec<(Instant, String, bool)>) {
-        let (mut outages, mut failed) = (Vec::new(), Vec::new());
-        let expected: Vec<_> =
-            plan.expectations.outages.iter().map(|one| Expected::new(one, plan, firings)).collect();
-        let mut matched = vec![Vec::new(); expected.len()];
-        let mut never_worked = Vec::new();
-        for (node, client) in &mut self.clients {
-            // A client that does not even learn where its partitions are has no pending records.
-            let is_mute = !client.session.has_worked && client.running_since + STARTUP_TIME <= end;
-            let since = client.first_attempt_at.or(is_mute.then_some(client.running_since));
-            let Some(since) = since.filter(|since| {
-                !client.operation.has_worked
-                    && client.running_since != Instant::NEVER
-                    && *since + INTERRUPTION_MIN <= end
-            }) else {
-                continue;
-            };
-            client.operation.outage.get_or_insert(OpenOutage {
-                since,
-                recovered_at: None,
-                recovered_step: 0,
-            });
-            let error = state.kafka.client_on(*node).and_then(|client| client.last_error);
-            let error = error.map(|error| format!(": {error}")).unwrap_or_default();
-            never_worked.push((client.operation.name.clone(), error));
-        }
-        let services =
-            self.clients.values_mut().flat_map(|one| [&mut one.operation, &mut one.session]);
-        for service in services {
-            service.close();
-            service.past_outages.extend(service.outage.take().map(|open| (open.since, None)));
-            let name = &service.name;
-            for (from, to) in &service.past_outages {
-                let mut candidates = expected.iter().enumerate().filter(|(_, one)| one.names(name));
-                let found = candidates.clone().find(|(_, one)| one.matches(*from, *to, end));
-                if let Some((index, _)) = found {
+pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
+    let ClusterView { plan, deployment, firings } = *view;
+    let history = &deployment.history;
+    let mut judged = JudgedOutages::default();
+    let expected: Vec<_> =
+        plan.expectations.outages.iter().map(|one| Expected::new(one, plan, firings)).collect();
+    let mut matched = vec![Vec::new(); expected.len()];
+    for service in services(plan, &deployment.clients) {
+        let ClientService { name, node, .. } = &service;
+        let has_worked = history.wait_log(*node, service.service).is_some_and(|it| it.has_worked());
+        for interruption in history.interruptions(*node, service.service) {
+            let from = interruption.from;
+            let to = interruption.to.map(|to| to.at);
+            let mut candidates = expected.iter().enumerate().filter(|(_, one)| one.names(name));
+            let found = candidates.clone().find(|(_, one)| one.matches(from, to, history.now));
+            if let Some((index, _)) = found {
+                matched[index].push(name.clone());
+            } else if !has_worked && to.is_none() {
+                let error = history.kafka.client_on(*node).and_then(|client| client.last_error);
+                let error = error.map(|error| format!(": {error}")).unwrap_or_default();
+                judged.never_worked.push((from, format!("{name} never succeeded{error}")));
+            } else if plan.expectations.are_given {
+                let until = to.map_or("the end".to_owned(), |to| to.to_string());
+                let near = candidates.find(|(_, one)| one.opens_at(from));
+                if let (true, Some((index, _))) = (plan.is_moved, near) {
+                    // The expected interruption with other times is one difference, not two.
                     matched[index].push(name.clone());
-                } else if let Some((_, error)) =
-                    never_worked.iter().find(|(never, _)| never == name && to.is_none())
-                {
-                    failed.push((*from, format!("{name} never succeeded{error}"), true));
-                } else if plan.expectations.are_given {
-                    let until = to.map_or("the end".to_owned(), |to| to.to_string());
-                    let near = candidates.find(|(_, one)| one.opens_at(*from));
-                    if let Some((index, _)) = near.filter(|_| plan.is_moved) {
-                        // The expected interruption with other times is one difference, not two.
-                        matched[index].push(name.clone());
-                    }
-                    let why = match near {
-                        Some((_, one)) => format!("expected: {}", one.describe()),
-                        None => "not expected by the scenario".to_owned(),
-                    };
-                    let message = format!("{name} was interrupted from {from} to {until}: {why}");
-                    failed.push((*from, message, false));
                 }
-                outages.push(Outage {
-                    operation: name.clone(),
-                    from: from.as_micros(),
-                    to: to.map(|to| to.as_micros()),
-                    expected: found.map(|(_, one)| one.describe()),
-                });
+                let why = match near {
+                    Some((_, one)) => format!("expected: {}", one.describe()),
+                    None => "not expected by the scenario".to_owned(),
+                };
+                let message = format!("{name} was interrupted from {from} to {until}: {why}");
+                judged.unexpected.push((from, message));
             }
+            let outage = Outage {
+                operation: name.clone(),
+                from: from.as_micros(),
+                to: to.map(|to| to.as_micros()),
+                symptom: interruption.symptom(history.now),
+                topic: history
+                    .kafka
+                    .client_on(*node)
+                    .and_then(|it| Some(it.topic.as_ref()?.to_string())),
+                partitions: partitions_of(&interruption, history),
+                expected: found.map(|(_, one)| one.describe()),
+            };
+            judged.timeline.extend(timeline_entries(&outage, &interruption));
+            judged.outages.push(outage);
         }
-        for (one, matched) in expected.iter().zip(&matched) {
-            let missing = one.services.iter().filter(|name| !matched.contains(name));
-            for name in missing.filter(|_| one.outage.must && !one.opens.is_empty()) {
-                let message = format!("{name} was not interrupted; expected: {}", one.describe());
-                failed.push((end, message, false));
-            }
-        }
-        outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
-        failed.sort();
-        (outages, failed)
     }
+    for (one, matched) in expected.iter().zip(&matched) {
+        if !one.outage.must || one.opens.is_empty() {
+            continue;
+        }
+        for name in one.services.iter().filter(|name| !matched.contains(name)) {
+            let message = format!("{name} was not interrupted; expected: {}", one.describe());
+            judged.unexpected.push((history.now, message));
+        }
+    }
+    judged.outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
+    judged.unexpected.sort();
+    judged
 }
 
-impl TrackedClient {
-    fn waiting_since(&self, node: NodeId, state: &History) -> Option<Instant> {
-        let since = match state.kafka.client_on(node) {
-            Some(client) => client.waiting_since(),
-            None => state.clients.get(&node)?.waiting_since(),
-        };
-        let is_running = self.running_since != Instant::NEVER;
-        since.filter(|_| is_running).map(|since| since.max(self.running_since))
+/// The partitions for which the client waited, that which it waited for last first.
+fn partitions_of(interruption: &Interruption, history: &History) -> Vec<String> {
+    let mut ends = SortedMap::new();
+    for wait in &interruption.waits {
+        if let Some(partition) = wait.partition {
+            let end = ends.entry(partition).or_insert(Instant::ZERO);
+            *end = wait.to.map_or(Instant::NEVER, |to| to.at).max(*end);
+        }
     }
+    let mut ends: Vec<_> = ends.into_iter().collect();
+    ends.sort_by_key(|(_, end)| std::cmp::Reverse(*end));
+    ends.iter().map(|(index, _)| history.kafka.partitions[*index].name.to_string()).collect()
+}
+
+fn timeline_entries(outage: &Outage, interruption: &Interruption) -> Vec<TimelineEntry> {
+    let entry = |at: Instant, step, message| TimelineEntry {
+        at: at.as_micros(),
+        kind: TimelineKind::Outage,
+        node: outage.operation.clone(),
+        message,
+        step,
+        rule: None,
+    };
+    let begins = entry(interruption.from, 0, format!("interrupted: {}", outage.symptom.words()));
+    let ends = interruption.to.map(|to| {
+        let length = Duration::from_millis(to.at.duration_since(interruption.from).as_millis());
+        entry(to.at, to.step, format!("works again after {length}"))
+    });
+    [begins].into_iter().chain(ends).collect()
 }
 
 /// An expected outage with its windows: one for each execution of the step they are relative to.

@@ -19,7 +19,7 @@ use scenario::cluster_query::{ClusterQuery, KafkaQuery, NodeState};
 use scenario::plan::Plan;
 
 use super::cluster_view::ClusterView;
-use super::outages::OutageTracker;
+use super::outages;
 use crate::deploy::{Deployment, NodeView};
 
 /// Everything must have worked for this time.
@@ -58,12 +58,7 @@ impl RecoveryTracker {
     }
 
     /// Returns a violation when the time has passed. [`Self::is_due`] must be true.
-    pub fn check(
-        &mut self,
-        now: Instant,
-        view: &ClusterView<'_>,
-        outages: &OutageTracker,
-    ) -> Option<String> {
+    pub fn check(&mut self, now: Instant, view: &ClusterView<'_>) -> Option<String> {
         let recovery = view.plan.expectations.recovery.as_ref()?;
         self.next_check_at = now + CHECK_INTERVAL;
         let time = |moment| view.plan.time_of(moment, |step| view.last_fired_at(step));
@@ -71,7 +66,7 @@ impl RecoveryTracker {
         if now < from {
             return None;
         }
-        self.last = RecoveryStatus::new(view, outages);
+        self.last = RecoveryStatus::new(view);
         if self.last.broken.is_empty() {
             let since = *self.works_since.get_or_insert(now);
             if since + STABLE_TIME <= now {
@@ -104,7 +99,7 @@ impl RecoveryTracker {
 }
 
 impl RecoveryStatus {
-    fn new(view: &ClusterView<'_>, outages: &OutageTracker) -> Self {
+    fn new(view: &ClusterView<'_>) -> Self {
         let mut status = Self::default();
         let recovery = view.plan.expectations.recovery.as_ref();
         let nodes = recovery.map(|recovery| recovery.nodes.resolve(view)).unwrap_or_default();
@@ -156,7 +151,7 @@ impl RecoveryStatus {
             status.broken.push("Kafka has no controller".to_owned());
         }
         let limited_topics = status.add_partitions(view, &nodes);
-        status.add_clients(view, outages, &nodes, &limited_topics);
+        status.add_clients(view, &nodes, &limited_topics);
         status
     }
 
@@ -204,11 +199,11 @@ impl RecoveryStatus {
     fn add_clients(
         &mut self,
         view: &ClusterView<'_>,
-        outages: &OutageTracker,
+
         nodes: &SortedSet<String>,
         limited_topics: &SortedSet<String>,
     ) {
-        for (client, service) in outages.interrupted_now() {
+        for (client, service) in outages::interrupted_now(view) {
             let work = view.plan.clients.iter().find(|one| one.id == client).map(|one| &one.work);
             let topic = work.and_then(|work| work.topic());
             let offsets = work.and_then(|work| work.group()).map(|_| CONSUMER_OFFSETS);

@@ -7,7 +7,6 @@ use reports::timeline::{Timeline, TimelineEntry, TimelineKind};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
-use super::outages::ServiceChange;
 use crate::check_list::{self, CheckDescription};
 
 /// The number of timeline entries that are shown with a violation.
@@ -49,21 +48,6 @@ impl RunLog {
     ) {
         let (at, node, step) = (at.as_micros(), node.to_owned(), self.timeline.current_step());
         self.timeline.add(TimelineEntry { at, kind, node, message, step, rule: None });
-    }
-
-    #[inline(always)]
-    pub(super) fn add_service_changes(&mut self, changes: Vec<ServiceChange>) {
-        // Hardly any event has one.
-        if !changes.is_empty() {
-            self.add_new_service_changes(changes);
-        }
-    }
-
-    fn add_new_service_changes(&mut self, changes: Vec<ServiceChange>) {
-        for ServiceChange { at, step, service, message } in changes {
-            let (at, kind) = (at.as_micros(), TimelineKind::Outage);
-            self.timeline.add(TimelineEntry { at, kind, node: service, message, step, rule: None });
-        }
     }
 
     /// An expectation of the scenario is not met.

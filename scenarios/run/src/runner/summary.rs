@@ -1,10 +1,10 @@
 //! The final state of a run, for its report.
 
-use checks::history::kafka::{ClientRecordCounts, PartitionSummary};
+use checks::history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine};
-use reports::run::{ClientSummary, Statistics, Table};
+use reports::run::{ClientSummary, ReaderSummary, Statistics, Table};
 use scenario::plan::{Client, Plan};
 use sim::world::NodeId;
 
@@ -125,36 +125,27 @@ fn broker_table(deployment: &Deployment) -> Table {
 /// What each client has done and experienced.
 pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
     let (state, now) = (&deployment.history, deployment.world.now());
+    let age = |since: Option<Instant>| now.duration_since(since.unwrap_or(now)).as_micros();
     let summary = |(client, node): (&Client, &NodeId)| {
         let operation = format!("{}({})", client.work.keyword(), client.id);
         if let Some(known) = state.kafka.client_on(*node) {
-            let ClientRecordCounts {
-                offered,
-                acknowledged,
-                refused,
-                given_up,
-                lost,
-                read,
-                duplicated,
-            } = known.counts;
-            let longest_wait = known.longest_wait(now).as_micros();
-            // Records that wait in the producer for their batch have caused no event yet.
-            let offered = match deployment.world.machine(*node).map(Machine::view) {
-                Some(NodeView::KafkaClient(view)) if deployment.world.is_up(*node) => {
-                    offered.max(acknowledged + refused + given_up + view.pending_records)
-                }
-                _ => offered,
-            };
+            let counts = known.counts;
+            let oldest = known.pending_batches().map(|batch| batch.offered_at).min();
             return ClientSummary {
                 operation,
-                offered,
-                acknowledged,
-                refused,
-                given_up,
-                lost,
-                read,
-                duplicated,
-                longest_wait,
+                counts_records: true,
+                offered: counts.offered,
+                acknowledged: counts.acknowledged,
+                refused: counts.refused,
+                given_up: counts.given_up,
+                expired: counts.expired,
+                stranded: counts.stranded,
+                waiting: known.pending_records(),
+                oldest_waiting: age(oldest),
+                lost: counts.lost,
+                read: counts.read,
+                duplicated: counts.duplicated,
+                longest_wait: known.longest_wait(now).as_micros(),
             };
         }
         let known = state.clients.get(node);
@@ -165,11 +156,32 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
             offered: done + failed + pending,
             acknowledged: done,
             given_up: failed,
+            waiting: pending,
+            oldest_waiting: age(known.and_then(|known| known.waiting_since())),
             longest_wait: known.map_or(0, |known| known.longest_wait(now).as_micros()),
             ..ClientSummary::default()
         }
     };
     plan.clients.iter().zip(&deployment.clients).map(summary).collect()
+}
+
+/// The books of all readers that have started.
+pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
+    let summary = |reader: &Reader| {
+        let ReaderCounts { committed, read, skipped, unread } = kafka.reader_counts(reader);
+        assert_eq!(committed, read + skipped + unread, "the books of {} balance", reader.name);
+        ReaderSummary {
+            name: reader.name.to_string(),
+            is_group: reader.is_group,
+            topic: reader.topic.to_string(),
+            resets_to_end: reader.resets_to_end,
+            committed,
+            read,
+            skipped,
+            unread,
+        }
+    };
+    kafka.readers.iter().filter(|reader| reader.has_started).map(summary).collect()
 }
 
 /// Formats the topics like `kafka-topics --describe`.

@@ -5,6 +5,7 @@ use broker::event::StateChangeReason;
 use cluster::{Broker, Cluster, Origin, Property, ZooKeeper};
 use kafka_client::event::RequestFailure;
 use kafka_wire::api_versions::Preset;
+use kafka_wire::error::ErrorCode;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant};
 use serde::Serialize;
@@ -13,9 +14,10 @@ use super::experiment::{MIN_IN_SYNC, TestTopic};
 use super::measurement::{IsrChange, Measurement};
 use InterruptionCause as Cause;
 
-/// `NOT_ENOUGH_REPLICAS` and `NOT_ENOUGH_REPLICAS_AFTER_APPEND`.
-const NOT_ENOUGH_REPLICAS: [RequestFailure; 2] =
-    [RequestFailure::Error(19), RequestFailure::Error(20)];
+const NOT_ENOUGH_REPLICAS: [RequestFailure; 2] = [
+    RequestFailure::Error(ErrorCode::NOT_ENOUGH_REPLICAS),
+    RequestFailure::Error(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND),
+];
 /// Part of the error message of a broker whose old session still owns its znode.
 const OWN_ZNODE_EXISTS: &str = "exists and belongs to session";
 /// Events up to this long before an interruption can be its cause.

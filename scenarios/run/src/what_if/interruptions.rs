@@ -1,6 +1,7 @@
 //! The interruptions of all runs, grouped by the interrupted operation, by topics that behave
 //! alike, and by the step after which they began.
 
+use checks::history::waits::INTERRUPTION_MIN;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::client::Acks;
@@ -8,7 +9,7 @@ use serde::Serialize;
 
 use super::cause::{self, InterruptionCause};
 use super::experiment::Experiment;
-use super::measurement::{INTERRUPTION_MIN, Measurement, Wait};
+use super::measurement::{Measurement, Wait};
 
 /// An interruption that begins later than this after its step is reported with its beginning.
 const AT_ONCE: Duration = Duration::from_secs(3);

@@ -3,7 +3,7 @@
 use broker::event::{BrokerEvent, StateChangeReason};
 use broker::mechanism::HighWatermarkUnderMinIsr;
 use checks::NodeEvent;
-use checks::history::kafka::{KafkaState, ObservedKafkaClient};
+use checks::history::{History, Service, waits};
 use cluster::Cluster;
 use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
 use kafka_wire::id::{BrokerId, TopicPartition};
@@ -22,10 +22,6 @@ use super::question::FailureMode::{Kill, Restart, Stop};
 use crate::deploy::Deployment;
 use crate::runner::SimWorldQuery;
 
-/// A client that waits for longer than this is interrupted.
-pub const INTERRUPTION_MIN: Duration = Duration::from_secs(1);
-/// An interruption that begins within this time after another one continues it.
-const STABLE_TIME: Duration = Duration::from_secs(5);
 /// A client must have worked at least this long before the first loss to count as working.
 const STARTED_BEFORE_LOSS: Duration = Duration::from_secs(2);
 
@@ -121,8 +117,6 @@ pub struct MeasurementRecorder<'e> {
     needs_min_isr: bool,
     measurement: Measurement,
     session_owners: SortedMap<SessionId, String>,
-    /// The brokers that became the leader of a partition, each with the time.
-    leaders: SortedMap<TopicPartition, Vec<(Instant, String)>>,
 }
 
 impl<'e> MeasurementRecorder<'e> {
@@ -133,7 +127,7 @@ impl<'e> MeasurementRecorder<'e> {
             _ => unreachable!("the first loss has a time"),
         };
         let measurement = Measurement { seed: plan.seed, first_loss_at, ..Measurement::default() };
-        let (session_owners, leaders) = Default::default();
+        let session_owners = Default::default();
         let needs_min_isr = cluster.brokers.iter().any(|one| {
             plan.kafka_mechanisms(one.mechanisms()).high_watermark_under_min_isr
                 == HighWatermarkUnderMinIsr::Stays
@@ -145,7 +139,6 @@ impl<'e> MeasurementRecorder<'e> {
             needs_min_isr,
             measurement,
             session_owners,
-            leaders,
         }
     }
 
@@ -212,10 +205,6 @@ impl<'e> MeasurementRecorder<'e> {
             BrokerEvent::Controller(ControllerEvent::Activated { .. }) => {
                 self.measurement.activations.push((at, std::mem::take(&mut self.has_resigned)));
             }
-            BrokerEvent::BecameLeader { partition, .. } => {
-                let leaders = self.leaders.entry(partition.clone()).or_default();
-                leaders.push((at, broker.to_owned()));
-            }
             BrokerEvent::StartupFailed(why) => {
                 self.measurement.refused_starts.push((at, broker.to_owned(), why.clone()));
             }
@@ -242,8 +231,10 @@ impl<'e> MeasurementRecorder<'e> {
 
     /// Adds the final state at the end of the run.
     pub fn finish(self, run: &Run, deployment: &Deployment) -> Measurement {
-        let Self { experiment, mut measurement, leaders, needs_min_isr, .. } = self;
-        let (kafka, now) = (&deployment.history.kafka, deployment.world.now());
+        let Self { experiment, mut measurement, needs_min_isr, .. } = self;
+        let history = &deployment.history;
+        let kafka = &history.kafka;
+        let since = measurement.first_loss_at;
         let kafka_clients = run.clients.iter().filter(|one| one.operation.starts_with("produce("));
         (measurement.acknowledged, measurement.given_up) =
             kafka_clients.fold((0, 0), |(acknowledged, given_up), one| {
@@ -273,27 +264,9 @@ impl<'e> MeasurementRecorder<'e> {
                 measurement.isr_needed_to_commit.insert(name.clone(), needed);
             }
             let client = |name: &String| kafka.clients.iter().find(|client| client.name == *name);
-            let waits = |name| client(name).map(|client| waits_of(client, kafka));
+            let waits = |name| client(name).map(|client| waits_of(client.node, history, since));
             measurement.produce_waits.extend(waits(&topic.producer).into_iter().flatten());
             measurement.consume_waits.extend(waits(&topic.consumer).into_iter().flatten());
-            // Nobody can read a partition without a leader, even if its clients have not noticed.
-            let of_topic = leaders.iter().filter(|(key, _)| *key.topic == *topic.topic.name);
-            for (partition, leaders) in of_topic {
-                let waits = measurement.consume_waits.entry(partition.clone()).or_default();
-                for loss in &experiment.losses {
-                    let Some((at, nodes)) = measurement.steps.get(&loss.id) else { continue };
-                    let next = leaders.partition_point(|(since, _)| since <= at);
-                    let is_lost = next > 0 && nodes.contains(&leaders[next - 1].1);
-                    let next = leaders.get(next).map(|(since, _)| *since);
-                    let back = measurement.returned_at.into_iter().chain(next).min();
-                    waits.extend(is_lost.then_some((*at, back)));
-                }
-            }
-        }
-        let since = measurement.first_loss_at;
-        let produce_waits = measurement.produce_waits.values_mut();
-        for waits in produce_waits.chain(measurement.consume_waits.values_mut()) {
-            *waits = merge_waits(waits, since, now);
         }
         for loss in kafka.losses() {
             let rule = loss.cause.map_or("", |cause| cause.keyword());
@@ -310,37 +283,27 @@ impl<'e> MeasurementRecorder<'e> {
     }
 }
 
-/// The waits of this client for each of its partitions.
+/// The interruptions of a client after `since` for each of its partitions, and its shorter waits.
 fn waits_of(
-    client: &ObservedKafkaClient,
-    kafka: &KafkaState,
+    node: NodeId,
+    history: &History,
+    since: Instant,
 ) -> SortedMap<TopicPartition, Vec<Wait>> {
-    let mut all: SortedMap<TopicPartition, Vec<Wait>> = SortedMap::new();
-    for wait in client.partition_waits() {
-        let waits = all.entry(kafka.partition(wait.partition).name.clone()).or_default();
-        waits.push((wait.from, wait.to));
-    }
-    all
-}
-
-/// The waits after `since`. Interruptions with less than [`STABLE_TIME`] between them are one.
-fn merge_waits(waits: &[Wait], since: Instant, now: Instant) -> Vec<Wait> {
-    let is_long = |(from, to): Wait| from + INTERRUPTION_MIN < to.unwrap_or(now);
-    let later = waits.iter().filter(|(_, to)| to.is_none_or(|to| to > since));
-    let mut later: Vec<Wait> = later.map(|(from, to)| (since.max(*from), *to)).collect();
-    later.sort_unstable();
-    let mut merged: Vec<Wait> = Vec::new();
-    for (from, to) in later {
-        let last = merged.iter_mut().rfind(|known| is_long(**known));
-        let stable = if is_long((from, to)) { STABLE_TIME } else { Duration::ZERO };
-        match last {
-            Some((_, end)) if end.is_none_or(|end| from <= end + stable) => {
-                *end = end.zip(to).map(|(end, to)| end.max(to));
-            }
-            _ => merged.push((from, to)),
+    let mut by_partition: SortedMap<usize, Vec<waits::Wait>> = SortedMap::new();
+    for wait in history.waits(node, Service::Operations) {
+        if let Some(partition) = wait.partition.filter(|_| wait.to.is_none_or(|to| to.at > since)) {
+            by_partition.entry(partition).or_default().push(wait);
         }
     }
-    merged
+    let of_partition = |(partition, all): (usize, Vec<waits::Wait>)| {
+        let short = all.iter().filter(|wait| !wait.is_overdue(history.now));
+        let short: Vec<_> = short.map(|wait| (wait.from, wait.to)).collect();
+        let long = waits::interruptions(all, &history.faults, history.now);
+        let times = long.iter().map(|one| (one.from, one.to)).chain(short);
+        let times = times.map(|(from, to)| (from.max(since), to.map(|to| to.at)));
+        (history.kafka.partitions[partition].name.clone(), times.collect())
+    };
+    by_partition.into_iter().map(of_partition).collect()
 }
 
 impl FinalState {

@@ -1,15 +1,18 @@
-//! The state of one Kafka client, derived from its events: pending, acknowledged and consumed
-//! batches.
+//! The state of one Kafka client, derived from its events: its pending, acknowledged and consumed
+//! batches, and for what it waits.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use kafka_client::event::{AdminCommandResult, RequestFailure};
+use kafka_client::{ClientConfig, ClientKind};
 use kafka_wire::id::{BrokerId, Offset, TransactionResult};
 use machine::{Duration, Instant, SortedMap};
+use reports::run::Symptom;
 use sim::world::NodeId;
 
 use super::PartitionKey;
+use crate::history::waits::{INTERRUPTION_MIN, Moment, Wait, WaitLog};
 
 #[derive(Clone, Debug)]
 pub struct ObservedKafkaClient {
@@ -24,43 +27,43 @@ pub struct ObservedKafkaClient {
     pub needs_only_leader: bool,
     /// The `request.timeout.ms` of a consumer.
     pub fetch_timeout: Duration,
+    /// The `fetch.max.wait.ms` of a consumer.
+    fetch_wait: Duration,
+    /// The topic to which a producer sends, or from which a consumer reads.
+    pub topic: Option<Arc<str>>,
+    /// The group of a consumer.
+    pub group: Option<Arc<str>>,
+    pub transactional_id: Option<Arc<str>>,
+    /// The books in which the records that a consumer reads are entered.
+    pub(super) reader: Option<usize>,
+    pub waits: WaitLog,
     /// Acknowledged batches that follow a later one of this producer.
     pub reordered_batches: u64,
     /// The transactions that it has ended, by `TransactionResult`.
     pub ended_transactions: [u64; 2],
-    /// Since when it waits for the end of a transaction.
-    pub(super) ending_since: Option<Instant>,
-    /// The longest time from `send` to the response, from the append to the consumption, or in
-    /// which a partition could not be fetched.
+    /// Since when it waits for the end of a transaction, or for its admin command.
+    call_since: Option<Instant>,
+    /// Since when `send` blocks.
+    blocked_since: Option<Instant>,
+    /// Since when a consumer waits for its first partition.
+    starting_since: Option<Instant>,
+    /// The longest time from `send` to the answer, or from the append to the consumption.
     longest_wait: Duration,
     /// The results of its admin commands, by step id.
     pub admin_results: BTreeMap<Arc<str>, AdminCommandResult>,
     /// Why a batch was sent again or given up last, or the last error of a group.
     pub last_error: Option<RequestFailure>,
-    /// The creation time of the batch that was given up last.
-    pub last_failed_since: Option<Instant>,
     /// The number of partitions that its group has given to a consumer.
     pub assigned_partitions: u64,
     /// By partition: the high watermark when the client started.
     pub committed_at_start: Vec<Offset>,
     producing: SortedMap<PartitionKey, ProducerPartition>,
+    positions: SortedMap<PartitionKey, Offset>,
     consuming: SortedMap<PartitionKey, ConsumerPartition>,
-    past_waits: Vec<PartitionWait>,
 }
 
-/// A time in which a partition did not work for a client, although there was something to do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PartitionWait {
-    pub partition: PartitionKey,
-    pub from: Instant,
-    /// `None` if the client is still waiting.
-    pub to: Option<Instant>,
-}
-
-/// Shorter waits are not recorded.
-const PARTITION_WAIT_MIN: Duration = Duration::from_millis(100);
-
-/// Numbers of records.
+/// Numbers of records. `offered` is the sum of `acknowledged`, `refused`, `given_up`, `stranded`
+/// and those of the pending batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClientRecordCounts {
     /// Passed to `send`.
@@ -68,8 +71,12 @@ pub struct ClientRecordCounts {
     pub acknowledged: u64,
     /// The broker has refused them with an error that is not retried.
     pub refused: u64,
-    /// Not acknowledged within `delivery.timeout.ms`. They may have been appended.
+    /// Without an answer, and not sent again. They may have been appended.
     pub given_up: u64,
+    /// Those of `given_up` whose `delivery.timeout.ms` has passed.
+    pub expired: u64,
+    /// Still in the producer when its process ended. They may have been appended.
+    pub stranded: u64,
     /// Acknowledged, and missing on a later leader.
     pub lost: u64,
     /// Consumed, each counted once.
@@ -83,13 +90,13 @@ pub struct ClientRecordCounts {
 struct ProducerPartition {
     /// By the number that the client assigned to the batch.
     pending: SortedMap<u64, PendingBatch>,
-    last_response_at: Instant,
+
     /// The highest number of an acknowledged batch.
     last_acknowledged: Option<u64>,
     /// The number, base offset and CRC of the batch that was acknowledged last.
     last_acked: Option<(u64, Offset, u32)>,
-    /// Since when the batches waited that were given up after the last response.
-    given_up_since: Option<Instant>,
+    /// When the oldest batch was offered that has failed since the last acknowledgement.
+    failing_since: Option<Instant>,
     /// The number of records in each acknowledged batch that was not lost, by base offset and CRC.
     /// Two leaders may use the same offset.
     acknowledged: BTreeMap<(Offset, u32), u32>,
@@ -101,12 +108,15 @@ struct ProducerPartition {
 #[derive(Clone, Copy, Debug)]
 pub struct PendingBatch {
     pub partition: PartitionKey,
-    pub(super) records: u32,
+    pub records: u32,
+    /// 0 until the batch is closed.
     pub crc: u32,
     /// Differs from `crc` once the producer has given it other sequence numbers.
     pub(super) first_crc: u32,
     pub(super) attempts: u32,
-    pub created_at: Instant,
+    /// When the application sent its first record.
+    pub offered_at: Instant,
+    pub closed_at: Option<Instant>,
     pub first_sent_at: Option<Instant>,
     /// When the batch was last sent, and to which broker; `None` while it waits for a retry.
     pub last_sent: Option<(Instant, BrokerId)>,
@@ -114,104 +124,173 @@ pub struct PendingBatch {
     pub receiver_batches_before: usize,
 }
 
-/// The state of a consumer for one partition.
-#[derive(Clone, Debug, Default)]
+/// For what a consumer waits in one partition.
+#[derive(Clone, Debug)]
 struct ConsumerPartition {
-    position: Offset,
-    last_consumed_at: Instant,
-    /// Since when it cannot be fetched.
-    failing_since: Option<Instant>,
+    /// When the next fetch should have succeeded.
+    fetch_due_at: Instant,
+    /// Whether a request has failed since the last fetch that succeeded.
+    has_failed: bool,
+    /// When a fetch last found nothing to read.
+    empty_at: Instant,
     /// End offsets of records that the leader has appended and that were not consumed yet, each
     /// with the time of the append.
     unread: VecDeque<(Offset, Instant)>,
 }
 
-/// `request.timeout.ms`: a fetch that timed out was sent this long ago.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Appends within this interval are treated as one.
-const APPEND_GROUPING: Duration = Duration::from_millis(50);
-
 impl ObservedKafkaClient {
-    pub(super) fn new(node: NodeId, name: &str, keeps_order: bool) -> Self {
+    pub(super) fn new(node: NodeId, config: &ClientConfig) -> Self {
+        let (producer, consumer) = match &config.kind {
+            ClientKind::Producer(producer) => (Some(producer), None),
+            ClientKind::Consumer(consumer) => (consumer.output.as_deref(), Some(consumer)),
+            ClientKind::Admin(_) => (None, None),
+        };
+        let transactions = producer.and_then(|it| it.transactions.as_ref());
         Self {
             node,
-            name: name.to_owned(),
+            name: config.id.clone(),
             counts: ClientRecordCounts::default(),
-            keeps_order,
-            longest_wait: Duration::ZERO,
-            reads_committed: false,
-            needs_only_leader: false,
-            fetch_timeout: REQUEST_TIMEOUT,
+            keeps_order: consumer.is_none() && producer.is_some_and(|it| it.in_flight_max <= 1),
+            reads_committed: consumer.is_some_and(|it| it.read_committed),
+            needs_only_leader: producer.is_some_and(|it| it.acks != -1),
+            fetch_timeout: consumer.map(|it| it.request_timeout).unwrap_or_default(),
+            fetch_wait: consumer.map(|it| it.fetch_wait_max).unwrap_or_default(),
+            topic: consumer.map(|it| &it.topic).or(producer.map(|it| &it.topic)).cloned(),
+            group: consumer.and_then(|it| Some(it.group.as_ref()?.id.clone())),
+            transactional_id: transactions
+                .map(|it| it.id.as_ref().unwrap_or(&config.id)[..].into()),
+            reader: None,
+            waits: WaitLog::default(),
             reordered_batches: 0,
             ended_transactions: [0; 2],
-            ending_since: None,
+            call_since: None,
+            blocked_since: None,
+            starting_since: None,
+            longest_wait: Duration::ZERO,
             admin_results: BTreeMap::new(),
             last_error: None,
-            last_failed_since: None,
             assigned_partitions: 0,
             committed_at_start: Vec::new(),
             producing: SortedMap::new(),
+            positions: SortedMap::new(),
             consuming: SortedMap::new(),
-            past_waits: Vec::new(),
         }
     }
 
     pub(super) fn position(&self, partition: PartitionKey) -> Option<Offset> {
-        self.consuming.get(&partition).map(|one| one.position)
+        self.positions.get(&partition).copied()
     }
 
     pub fn positions(&self) -> impl Iterator<Item = (PartitionKey, Offset)> {
-        self.consuming.iter().map(|(partition, one)| (*partition, one.position))
+        self.positions.iter().map(|(partition, offset)| (*partition, *offset))
     }
 
-    pub(super) fn process_exited(&mut self) {
+    // -- the process
+
+    /// `partitions` are those that a consumer without a group is going to read.
+    pub(super) fn process_started(&mut self, partitions: &[PartitionKey], now: Instant) {
+        self.waits.runs(now);
+        self.starting_since = self.reader.map(|_| now);
+        for partition in partitions {
+            self.consuming_mut(*partition, now);
+        }
+    }
+
+    pub(super) fn paused(&mut self, now: Moment) {
+        self.waits.stops(self.open_waits(now.at), now);
+    }
+
+    pub(super) fn resumed(&mut self, now: Instant) {
+        self.waits.runs(now);
+    }
+
+    pub(super) fn process_exited(&mut self, now: Moment) {
+        self.longest_wait = self.longest_wait(now.at);
+        self.counts.stranded += self.pending_records();
+        self.paused(now);
+        self.waits.process_exited();
         for partition in self.producing.values_mut() {
             partition.pending.clear();
+            partition.failing_since = None;
             (partition.last_acknowledged, partition.last_acked) = (None, None);
         }
-        self.ending_since = None;
+        self.call_since = None;
+        self.blocked_since = None;
+        self.starting_since = None;
+        self.positions.clear();
         self.consuming.clear();
         self.assigned_partitions = 0;
     }
 
-    /// The time since which the client has been waiting. A producer waits for any response from a
-    /// partition with pending batches. A consumer waits for a partition that it cannot fetch, and
-    /// for the oldest record that a leader has appended and that it has not received.
-    ///
-    /// While a producer works through its backlog after an interruption, it does not count as
-    /// waiting.
-    pub fn waiting_since(&self) -> Option<Instant> {
-        let produced = self.producing.values().filter_map(|one| {
-            let (_, oldest) = one.pending.first_key_value()?;
-            Some(oldest.created_at.max(one.last_response_at))
-        });
-        let consuming = self.consuming.values().filter_map(ConsumerPartition::waiting_since);
-        produced.chain(consuming).chain(self.ending_since).min()
-    }
+    // -- waits
 
-    /// The longest time that a record has waited, including those that still wait at `now`.
-    pub fn longest_wait(&self, now: Instant) -> Duration {
-        let pending = self.pending_batches().map(|batch| batch.created_at);
-        let unread = self.consuming.values().filter_map(|one| Some(one.unread.front()?.1));
-        let waiting = pending.chain(unread).map(|since| now.duration_since(since)).max();
-        waiting.unwrap_or(Duration::ZERO).max(self.longest_wait)
-    }
-
-    /// The times in which single partitions did not work, those that are not over last.
-    pub fn partition_waits(&self) -> impl Iterator<Item = PartitionWait> {
-        let producing = self.producing.iter().map(|(key, one)| (*key, one.waiting_since()));
-        let consuming = self.consuming.iter().map(|(key, one)| (*key, one.waiting_since()));
-        let open = producing.chain(consuming).filter_map(|(partition, since)| {
-            Some(PartitionWait { partition, from: since?, to: None })
-        });
-        self.past_waits.iter().copied().chain(open)
-    }
-
-    fn wait_ended(&mut self, partition: PartitionKey, since: Option<Instant>, now: Instant) {
-        if let Some(from) = since.filter(|since| *since + PARTITION_WAIT_MIN <= now) {
-            self.past_waits.push(PartitionWait { partition, from, to: Some(now) });
+    /// The oldest wait of each kind for each partition.
+    pub fn open_waits(&self, now: Instant) -> Vec<Wait> {
+        let mut waits = Vec::new();
+        let mut add = |partition: Option<&PartitionKey>, symptom, since: Option<Instant>| {
+            let since = since.filter(|since| *since <= now);
+            let partition = partition.map(|key| key.index());
+            waits.extend(since.and_then(|since| self.waits.open(partition, symptom, since)));
+        };
+        add(None, Symptom::NoAnswer, self.call_since);
+        add(None, Symptom::SendBlocks, self.blocked_since);
+        add(None, self.starting_symptom(), self.starting_since);
+        for (key, one) in &self.producing {
+            let oldest = one.pending.values().next();
+            add(Some(key), Symptom::NoAnswer, oldest.map(|batch| batch.offered_at));
+            add(Some(key), Symptom::Fails, one.failing_since);
         }
+        for (key, one) in &self.consuming {
+            add(Some(key), Symptom::CannotRead, Some(one.fetch_due_at));
+            if let Some((symptom, since)) = one.oldest_unread() {
+                add(Some(key), symptom, Some(since));
+            }
+        }
+        waits
+    }
+
+    /// The longest time that a record has waited, including those that still wait at `now`, or for
+    /// which the client could do nothing after its first success.
+    pub fn longest_wait(&self, now: Instant) -> Duration {
+        let pending = self.pending_batches().map(|batch| batch.offered_at);
+        let of_records = pending.map(|since| now.duration_since(since));
+        let waits = self.waits.ended().iter().copied().chain(self.open_waits(now));
+        let others = waits.filter(|wait| !wait.is_startup && !wait.symptom.is_failure());
+        let lengths = of_records.chain(others.map(|wait| wait.length(now)));
+        lengths.fold(self.longest_wait, Duration::max)
+    }
+
+    /// Whether the client, if it waits for a partition, waits for a request that went to another
+    /// broker than this leader. Of a fetch it is only known that it has not failed yet.
+    pub fn awaits_other_broker(&self, partition: PartitionKey, leader: BrokerId) -> bool {
+        let pending = self.producing.get(&partition).and_then(|one| one.pending.values().next());
+        match pending {
+            Some(batch) => batch.last_sent.is_some_and(|(_, to)| to != leader),
+            None => self.consuming.get(&partition).is_some_and(|one| !one.has_failed),
+        }
+    }
+
+    /// The application calls `commitTransaction` or `abortTransaction`, or runs an admin command.
+    pub(super) fn call_began(&mut self, now: Instant) {
+        self.call_since.get_or_insert(now);
+    }
+
+    pub(super) fn call_ended(&mut self, now: Moment) {
+        if let Some(since) = self.call_since.take() {
+            self.record_waited(None, Symptom::NoAnswer, since, now);
+        }
+    }
+
+    #[inline]
+    fn record_waited(
+        &mut self,
+        partition: Option<PartitionKey>,
+        symptom: Symptom,
+        since: Instant,
+        now: Moment,
+    ) {
+        self.longest_wait = self.longest_wait.max(now.at.duration_since(since));
+        self.waits.end(partition.map(PartitionKey::index), symptom, since, now);
     }
 
     // -- as a producer
@@ -228,15 +307,57 @@ impl ObservedKafkaClient {
         self.producing.get_mut(&partition)?.pending.get_mut(&number)
     }
 
-    /// An idempotent producer may create a batch again, with other sequence numbers.
-    pub(super) fn batch_created(&mut self, number: u64, batch: PendingBatch) {
-        let pending = &mut self.producing.entry(batch.partition).or_default().pending;
-        let PendingBatch { created_at, first_crc, attempts, .. } =
-            *pending.get(&number).unwrap_or(&batch);
-        let batch = PendingBatch { created_at, first_crc, attempts, ..batch };
-        if pending.insert(number, batch).is_none() {
-            self.counts.offered += u64::from(batch.records);
+    pub fn pending_records(&self) -> u64 {
+        self.pending_batches().map(|batch| u64::from(batch.records)).sum()
+    }
+
+    pub(super) fn send_blocked(&mut self, now: Instant) {
+        self.blocked_since.get_or_insert(now);
+    }
+
+    pub(super) fn offered(
+        &mut self,
+        partition: PartitionKey,
+        number: u64,
+        records: u32,
+        now: Moment,
+    ) {
+        if let Some(since) = self.blocked_since.take() {
+            self.waits.end(None, Symptom::SendBlocks, since, now);
         }
+        self.counts.offered += u64::from(records);
+        let pending = &mut self.producing.entry(partition).or_default().pending;
+        let batch = pending.entry(number).or_insert(PendingBatch {
+            partition,
+            records: 0,
+            crc: 0,
+            first_crc: 0,
+            attempts: 0,
+            offered_at: now.at,
+            closed_at: None,
+            first_sent_at: None,
+            last_sent: None,
+            receiver_batches_before: 0,
+        });
+        batch.records += records;
+    }
+
+    /// An idempotent producer may close a batch again, with other sequence numbers.
+    pub(super) fn batch_closed(
+        &mut self,
+        partition: PartitionKey,
+        number: u64,
+        crc: u32,
+        now: Instant,
+    ) {
+        let Some(batch) = self.pending_batch(partition, number) else { return };
+        if batch.closed_at.is_none() {
+            batch.closed_at = Some(now);
+            batch.first_crc = crc;
+        }
+        batch.crc = crc;
+        batch.first_sent_at = None;
+        batch.last_sent = None;
     }
 
     pub(super) fn last_acked(&self, partition: PartitionKey) -> Option<(u64, Offset, u32)> {
@@ -252,11 +373,11 @@ impl ObservedKafkaClient {
         (number, base, crc): (u64, Offset, u32),
         copies: u64,
         is_lost: bool,
-        now: Instant,
+        now: Moment,
     ) -> Option<u64> {
-        let since = self.producing.get(&partition).and_then(ProducerPartition::waiting_since);
         let batch = self.batch_done(partition, number, now)?;
-        self.wait_ended(partition, since, now);
+        self.stop_failing(partition, now);
+        self.waits.succeeded(now.at);
         let records = u64::from(batch.records);
         self.counts.acknowledged += records;
         self.counts.duplicated += records * copies.saturating_sub(1);
@@ -264,7 +385,7 @@ impl ObservedKafkaClient {
             self.counts.lost += records;
         }
         let partition = self.producing.get_mut(&partition)?;
-        (partition.last_response_at, partition.given_up_since) = (now, None);
+
         self.reordered_batches +=
             u64::from(partition.last_acked.is_some_and(|(last, at, _)| last > number && at < base));
         partition.last_acked = Some((number, base, crc));
@@ -280,34 +401,42 @@ impl ObservedKafkaClient {
         partition: PartitionKey,
         number: u64,
         reason: RequestFailure,
-        now: Instant,
+        now: Moment,
     ) {
-        if let Some(partition) = self.producing.get_mut(&partition) {
-            partition.given_up_since = partition.waiting_since();
-        }
         let Some(batch) = self.batch_done(partition, number, now) else { return };
+        let records = u64::from(batch.records);
         match reason {
-            RequestFailure::Error(_) => self.counts.refused += u64::from(batch.records),
-            _ => self.counts.given_up += u64::from(batch.records),
+            RequestFailure::Error(_) => self.counts.refused += records,
+            _ => self.counts.given_up += records,
         }
-        self.last_failed_since = Some(batch.created_at);
+        if reason == RequestFailure::Expired {
+            self.counts.expired += records;
+        }
+        let since = &mut self.producing.entry(partition).or_default().failing_since;
+        *since = Some(since.unwrap_or(Instant::NEVER).min(batch.offered_at));
     }
 
-    fn batch_done(
-        &mut self,
-        partition: PartitionKey,
-        number: u64,
-        now: Instant,
-    ) -> Option<PendingBatch> {
-        let batch = self.producing.get_mut(&partition)?.pending.remove(&number)?;
-        self.longest_wait = self.longest_wait.max(now.duration_since(batch.created_at));
+    /// The partitions whose last batches have failed.
+    pub(super) fn failing_partitions(&self) -> impl Iterator<Item = PartitionKey> {
+        let failing = self.producing.iter().filter(|(_, one)| one.failing_since.is_some());
+        failing.map(|(key, _)| *key)
+    }
+
+    pub(super) fn stop_failing(&mut self, key: PartitionKey, now: Moment) {
+        if let Some(since) = self.producing.get_mut(&key).and_then(|it| it.failing_since.take()) {
+            self.waits.end(Some(key.index()), Symptom::Fails, since, now);
+        }
+    }
+
+    fn batch_done(&mut self, key: PartitionKey, number: u64, now: Moment) -> Option<PendingBatch> {
+        let batch = self.producing.get_mut(&key)?.pending.remove(&number)?;
+        self.record_waited(Some(key), Symptom::NoAnswer, batch.offered_at, now);
         Some(batch)
     }
 
-    pub(super) fn transaction_ended(&mut self, result: TransactionResult, now: Instant) {
+    pub(super) fn transaction_ended(&mut self, result: TransactionResult, now: Moment) {
         self.ended_transactions[result as usize] += 1;
-        let since = self.ending_since.take().unwrap_or(now);
-        self.longest_wait = self.longest_wait.max(now.duration_since(since));
+        self.call_ended(now);
     }
 
     /// A batch is missing on a new leader.
@@ -321,17 +450,66 @@ impl ObservedKafkaClient {
 
     // -- as a consumer
 
-    /// The group has given the other partitions to other members.
-    pub(super) fn assigned(&mut self, partitions: &[PartitionKey]) {
-        self.consuming.retain(|partition, _| partitions.contains(partition));
-        self.assigned_partitions = partitions.len() as u64;
+    fn starting_symptom(&self) -> Symptom {
+        if self.group.is_some() { Symptom::NotInGroup } else { Symptom::CannotRead }
     }
 
-    /// Sets the position. Returns the previous one.
-    pub(super) fn set_position(&mut self, partition: PartitionKey, to: Offset) -> Option<Offset> {
-        let before = self.position(partition);
-        self.consuming.entry(partition).or_default().set_position(to);
-        before
+    /// The consumer has its first position, or knows that it has nothing to read.
+    fn has_started(&mut self, now: Moment) {
+        if let Some(since) = self.starting_since.take() {
+            self.waits.end(None, self.starting_symptom(), since, now);
+        }
+        self.waits.succeeded(now.at);
+    }
+
+    fn consuming_mut(&mut self, key: PartitionKey, now: Instant) -> &mut ConsumerPartition {
+        let fetch_due_at = now + self.fetch_wait;
+        self.consuming.entry(key).or_insert_with(|| ConsumerPartition {
+            fetch_due_at,
+            has_failed: false,
+            empty_at: Instant::ZERO,
+            unread: VecDeque::new(),
+        })
+    }
+
+    /// The group has given the other partitions to other members.
+    pub(super) fn assigned(&mut self, partitions: &[PartitionKey], now: Moment) {
+        let revoked: Vec<_> = self.consuming.keys().copied().collect();
+        for key in revoked.into_iter().filter(|key| !partitions.contains(key)) {
+            self.stop_consuming(key, now);
+        }
+        for key in partitions {
+            self.consuming_mut(*key, now.at);
+        }
+        self.assigned_partitions = partitions.len() as u64;
+        self.has_started(now);
+    }
+
+    fn stop_consuming(&mut self, key: PartitionKey, now: Moment) {
+        self.fetch_succeeded(key, now);
+        self.move_to(key, Offset(i64::MAX), now);
+        self.positions.remove(&key);
+        self.consuming.remove(&key);
+    }
+
+    pub(super) fn set_position(&mut self, key: PartitionKey, to: Offset, now: Moment) {
+        self.consuming_mut(key, now.at);
+        self.move_to(key, to, now);
+        self.has_started(now);
+    }
+
+    /// Ends the wait for the records before this offset. Returns the previous position.
+    fn move_to(&mut self, key: PartitionKey, to: Offset, now: Moment) -> Option<Offset> {
+        let partition = self.consuming_mut(key, now.at);
+        let oldest = partition.oldest_unread();
+        let mut has_passed = false;
+        while partition.unread.pop_front_if(|(end, _)| *end <= to).is_some() {
+            has_passed = true;
+        }
+        if let (true, Some((symptom, since))) = (has_passed, oldest) {
+            self.record_waited(Some(key), symptom, since, now);
+        }
+        self.positions.insert(key, to)
     }
 
     /// Returns the previous position.
@@ -339,70 +517,55 @@ impl ObservedKafkaClient {
         &mut self,
         partition: PartitionKey,
         (base, next): (Offset, Offset),
-        now: Instant,
+        now: Moment,
     ) -> Option<Offset> {
-        let before = self.position(partition);
+        self.fetch_succeeded(partition, now);
+        let before = self.move_to(partition, next, now);
         let again = before.map_or(0, |before| (next.min(before).0 - base.0).max(0));
         let all = (next.0 - base.0).max(0);
         self.counts.duplicated += u64::try_from(again).unwrap_or_default();
         self.counts.read += u64::try_from(all - again).unwrap_or_default();
-        self.fetch_recovered(partition, now);
-        let consumed = self.consuming.entry(partition).or_default();
-        let since = consumed.unread.front().map(|(_, since)| *since);
-        if let Some(since) = since {
-            self.longest_wait = self.longest_wait.max(now.duration_since(since));
-        }
-        consumed.set_position(next);
-        consumed.last_consumed_at = now;
-        self.wait_ended(partition, since, now);
         before
     }
 
-    pub(super) fn fetch_failed(
-        &mut self,
-        partition: PartitionKey,
-        reason: RequestFailure,
-        now: Instant,
-    ) {
-        let partition = self.consuming.entry(partition).or_default();
-        let since = match reason {
-            RequestFailure::TimedOut => partition.last_consumed_at.max(now - REQUEST_TIMEOUT),
-            _ => now,
-        };
-        partition.failing_since.get_or_insert(since);
+    pub(super) fn fetch_failed(&mut self, key: PartitionKey, now: Instant) {
+        let partition = self.consuming_mut(key, now);
+        partition.fetch_due_at = partition.fetch_due_at.min(now);
+        partition.has_failed = true;
     }
 
-    pub(super) fn fetch_recovered(&mut self, partition: PartitionKey, now: Instant) {
-        let failing = self.consuming.get_mut(&partition);
-        if let Some(since) = failing.and_then(|failing| failing.failing_since.take()) {
-            self.longest_wait = self.longest_wait.max(now.duration_since(since));
-            self.wait_ended(partition, Some(since), now);
-        }
+    pub(super) fn fetched_nothing(&mut self, key: PartitionKey, now: Moment) {
+        self.fetch_succeeded(key, now);
+        self.consuming_mut(key, now.at).empty_at = now.at;
     }
 
-    /// The leader's log now ends at this offset.
-    pub(super) fn appended(&mut self, partition: PartitionKey, end: Offset, now: Instant) {
-        let Some(partition) = self.consuming.get_mut(&partition) else { return };
-        if end <= partition.position {
-            return;
-        }
-        match partition.unread.back_mut() {
-            Some((last, since)) if now.duration_since(*since) < APPEND_GROUPING => {
-                *last = end.max(*last);
-            }
-            Some((last, _)) if *last >= end => {}
-            _ => partition.unread.push_back((end, now)),
+    fn fetch_succeeded(&mut self, key: PartitionKey, now: Moment) {
+        let next = now.at + self.fetch_wait;
+        let partition = self.consuming_mut(key, now.at);
+        partition.has_failed = false;
+        let due_at = std::mem::replace(&mut partition.fetch_due_at, next);
+        self.waits.end(Some(key.index()), Symptom::CannotRead, due_at, now);
+    }
+
+    /// The log of the confirmed leader now ends at this offset.
+    pub(super) fn appended(&mut self, key: PartitionKey, end: Offset, now: Instant) {
+        if self.position(key).is_some_and(|position| position < end) {
+            self.consuming_mut(key, now).unread.push_back((end, now));
         }
     }
 
-    /// The log of a new leader ends at this offset.
-    pub(super) fn truncated(&mut self, partition: PartitionKey, log_end: Offset) {
-        if let Some(partition) = self.consuming.get_mut(&partition) {
-            for (end, _) in &mut partition.unread {
-                *end = log_end.min(*end);
-            }
-            partition.set_position(partition.position);
+    /// The log of a new leader ends at this offset. Nobody waits for what it lacks.
+    pub(super) fn truncated(&mut self, key: PartitionKey, log_end: Offset, now: Moment) {
+        let Some(position) = self.position(key) else { return };
+        for (end, _) in &mut self.consuming_mut(key, now.at).unread {
+            *end = log_end.min(*end);
         }
+        self.move_to(key, position, now);
+    }
+
+    /// Nobody waits for the records of a deleted topic. Its fetches fail.
+    pub(super) fn partition_removed(&mut self, key: PartitionKey, now: Moment) {
+        self.truncated(key, Offset::ZERO, now);
     }
 }
 
@@ -411,26 +574,14 @@ impl ProducerPartition {
         self.acknowledged.extend(self.recently_acknowledged.drain(..));
         self.acknowledged.remove(&(base, crc))
     }
-
-    /// Since when there has been no response although batches are pending.
-    fn waiting_since(&self) -> Option<Instant> {
-        let oldest = self.pending.values().next();
-        let pending = oldest.map(|oldest| oldest.created_at.max(self.last_response_at));
-        pending.into_iter().chain(self.given_up_since).min()
-    }
 }
 
 impl ConsumerPartition {
-    /// Since when it cannot be fetched, or a record that the leader has appended is missing.
-    fn waiting_since(&self) -> Option<Instant> {
-        let unread = self.unread.front().map(|(_, since)| *since);
-        unread.into_iter().chain(self.failing_since).min()
-    }
-
-    fn set_position(&mut self, to: Offset) {
-        self.position = to;
-        while self.unread.front().is_some_and(|(end, _)| *end <= to) {
-            self.unread.pop_front();
-        }
+    /// Since when a record that the leader has appended is missing. If a fetch has found nothing
+    /// long after that, the record was not committed.
+    fn oldest_unread(&self) -> Option<(Symptom, Instant)> {
+        let (_, since) = *self.unread.front()?;
+        let is_withheld = self.empty_at > since + INTERRUPTION_MIN.divided_by(2);
+        Some((if is_withheld { Symptom::NothingCommitted } else { Symptom::ReadsLate }, since))
     }
 }

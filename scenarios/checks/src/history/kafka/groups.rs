@@ -21,17 +21,18 @@ pub struct ObservedGroups {
 struct ObservedGroup {
     generation: i32,
     members: u32,
+    is_rebalancing: bool,
     committed: SortedMap<TopicPartition, Offset>,
     /// The furthest position of any member so far.
     reached: SortedMap<PartitionKey, Offset>,
     redelivered: u64,
-    skipped: u64,
+
     rejected_commits: u64,
 }
 
 impl ObservedGroups {
     /// A partition without a committed offset lags by its whole log.
-    pub fn metric(
+    pub(super) fn metric(
         &self,
         group: &str,
         metric: GroupMetric,
@@ -51,9 +52,13 @@ impl ObservedGroups {
             GroupMetric::Generation => group.generation.unsigned_abs().into(),
             GroupMetric::Members => group.members.into(),
             GroupMetric::Redelivered => group.redelivered,
-            GroupMetric::Skipped => group.skipped,
+            GroupMetric::Skipped => unreachable!("the books of readers have it"),
             GroupMetric::RejectedCommits => group.rejected_commits,
         })
+    }
+
+    pub fn is_rebalancing(&self, group: &str) -> bool {
+        self.groups.get(group).is_some_and(|group| group.is_rebalancing)
     }
 
     pub(super) fn ids(&self) -> impl Iterator<Item = &Arc<str>> {
@@ -73,6 +78,8 @@ impl ObservedGroups {
             GroupEvent::GenerationStarted { generation, members } => {
                 (group.generation, group.members) = (*generation, *members);
             }
+            GroupEvent::RebalanceStarted { .. } => group.is_rebalancing = true,
+            GroupEvent::Stable { .. } => group.is_rebalancing = false,
             GroupEvent::OffsetCommitted(partition, offset) => {
                 group.committed.insert(partition.clone(), *offset);
             }
@@ -101,17 +108,9 @@ impl ObservedGroups {
         }
     }
 
-    pub(super) fn position_set(
-        &mut self,
-        client: ClientKey,
-        (key, name): (PartitionKey, &TopicPartition),
-        to: Offset,
-    ) {
+    pub(super) fn position_set(&mut self, client: ClientKey, key: PartitionKey, to: Offset) {
         let Some(group) = self.group_of(client) else { return };
         let reached = group.reached.entry(key).or_insert(to);
-        // A committed offset is also behind transaction markers, which nobody receives.
-        let committed = group.committed.get(name).copied().unwrap_or_default();
-        group.skipped += distance(committed.max(*reached), to);
         *reached = to.max(*reached);
     }
 

@@ -20,6 +20,7 @@ mod groups;
 mod metadata_log;
 mod partition;
 mod queries;
+mod readers;
 mod state_change;
 mod transactions;
 mod znodes;
@@ -27,8 +28,9 @@ use std::sync::Arc;
 
 use broker::event::{BrokerEvent, RecoveredLog};
 use broker::zk::znode::{self, BrokerInfo, TopicPartitionState};
-use kafka_client::Command;
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
+use kafka_client::{ClientConfig, ClientKind, Command};
+use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::partition_map::PartitionMap;
 use kraft::metadata::MetadataImage;
@@ -38,6 +40,7 @@ use sim::world::NodeId;
 use zookeeper::id::SessionId;
 use zookeeper::txn::{Txn, TxnLogEntry};
 
+use super::waits::Moment;
 use batches::{AckLevel, BatchInfo};
 pub use brokers::ObservedBroker;
 pub use clients::{ClientRecordCounts, ObservedKafkaClient, PendingBatch};
@@ -46,6 +49,7 @@ pub use metadata_log::ObservedController;
 use partition::LostBatch;
 pub use partition::{ObservedPartition, ObservedReplica, ReplicaRole};
 pub use queries::{PartitionSummary, TopicSummary};
+pub use readers::{Reader, ReaderCounts};
 pub use state_change::{
     Assignment, ClientBatch, ConsumedBatch, ControlRequest, ControllerChange, DiskDamage,
     OpenedReplica, ReplicaKey, RoleChange, StateChange, StoredTransaction, ZkState,
@@ -105,6 +109,7 @@ pub struct KafkaState {
     /// Replicas of topics that were deleted on KRaft, each with the partition that has taken it.
     pub retired_replicas: SortedMap<(BrokerKey, PartitionKey), PartitionKey>,
     pub clients: Vec<ObservedKafkaClient>,
+    pub readers: Vec<Reader>,
     pub transactions: ObservedTransactions,
     pub groups: groups::ObservedGroups,
     /// All partitions that ever existed.
@@ -138,8 +143,9 @@ pub struct KafkaState {
     partition_keys: PartitionMap<PartitionKey>,
     topology_version: u64,
     last_lookup: Option<(TopicPartition, PartitionKey)>,
-    /// The time of the event that is being applied.
+    /// The time of the event that is being applied, and its step.
     now: Instant,
+    step: u32,
 }
 
 /// Acknowledged or committed records of one partition that are missing on a confirmed leader.
@@ -158,9 +164,14 @@ pub struct LostRecords {
     pub leader: BrokerId,
 }
 
-/// Errors that guarantee that the request appended nothing: unknown topic, record too large, not
-/// enough replicas, invalid acks, out-of-order sequence.
-const NOT_APPENDED: [i16; 5] = [3, 10, 19, 21, 45];
+/// Errors that guarantee that the request appended nothing.
+const NOT_APPENDED: [ErrorCode; 5] = [
+    ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+    ErrorCode::MESSAGE_TOO_LARGE,
+    ErrorCode::NOT_ENOUGH_REPLICAS,
+    ErrorCode::INVALID_REQUIRED_ACKS,
+    ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
+];
 
 /// How many batches before the end of a log are searched for copies of a retried batch.
 const RETRY_SEARCH_MAX: usize = 10_000;
@@ -182,11 +193,30 @@ impl KafkaState {
         }
     }
 
-    /// `keeps_order`: a producer that sends one request at a time.
-    pub fn add_client(&mut self, node: NodeId, name: &str, keeps_order: bool) {
+    pub fn add_client(&mut self, node: NodeId, config: &ClientConfig) {
         let key = ClientKey(u16::try_from(self.clients.len()).expect("far fewer clients"));
         self.set_role(node, NodeRole::Client(key));
-        self.clients.push(ObservedKafkaClient::new(node, name, keeps_order));
+        let mut client = ObservedKafkaClient::new(node, config);
+        if let ClientKind::Consumer(consumer) = &config.kind {
+            let new = Reader::new(&config.id, consumer);
+            let is_same = |it: &Reader| it.is_group && it.name == new.name && it.topic == new.topic;
+            client.reader = self.readers.iter().position(is_same).or(Some(self.readers.len()));
+            if client.reader == Some(self.readers.len()) {
+                self.readers.push(new);
+            }
+        }
+        self.clients.push(client);
+    }
+
+    fn moment(&self) -> Moment {
+        Moment { at: self.now, step: self.step }
+    }
+
+    pub(super) fn set_paused(&mut self, node: NodeId, is_paused: bool) {
+        let NodeRole::Client(key) = self.role_of(node) else { return };
+        let now = self.moment();
+        let client = &mut self.clients[usize::from(key.0)];
+        if is_paused { client.paused(now) } else { client.resumed(now.at) }
     }
 
     fn set_role(&mut self, node: NodeId, role: NodeRole) {
@@ -216,7 +246,8 @@ impl KafkaState {
                 self.partitions.iter_mut().for_each(|partition| partition.broker_exited(key));
             }
             NodeRole::Client(key) => {
-                self.clients[usize::from(key.0)].process_exited();
+                let now = self.moment();
+                self.clients[usize::from(key.0)].process_exited(now);
                 self.transactions.process_exited(key);
             }
             NodeRole::Other => {}
@@ -344,8 +375,9 @@ impl KafkaState {
 
     // -- events of brokers
 
-    pub(super) fn begin_event(&mut self, now: Instant) {
-        self.now = now;
+    pub(super) fn begin_event(&mut self, now: Moment) {
+        self.now = now.at;
+        self.step = now.step;
         self.changes.clear();
     }
 
@@ -458,8 +490,10 @@ impl KafkaState {
                 let crc = self.partition(at.partition).original_crc(*base, *crc);
                 let batch = BatchInfo::new(*base, *last, crc, *epoch);
                 self.partitions[at.partition.index()].appended(by, batch);
-                for client in self.clients.iter_mut().filter(|_| as_leader) {
-                    client.appended(at.partition, batch.next_offset(), now);
+                if as_leader && self.partition(at.partition).confirmed_leader == Some(by) {
+                    for client in &mut self.clients {
+                        client.appended(at.partition, batch.next_offset(), now);
+                    }
                 }
                 self.changes.push(StateChange::Appended { at, batch, as_leader });
             }
@@ -476,13 +510,9 @@ impl KafkaState {
                 let is_all = *acks == -1;
                 self.changes.push(StateChange::AckSent { at, base, last, is_all, is_in_log });
             }
-            BrokerEvent::BecameLeader {
-                partition, epoch, isr, log_end, high_watermark, ..
-            } => {
+            BrokerEvent::BecameLeader { partition, epoch, isr, high_watermark, .. } => {
                 let (at, isr_keys) = (self.replica_key(by, partition), self.broker_keys(isr));
-                for client in &mut self.clients {
-                    client.truncated(at.partition, *log_end);
-                }
+
                 let partition = &mut self.partitions[at.partition.index()];
                 partition.max_high_watermark = partition.max_high_watermark.max(*high_watermark);
                 let replica = partition.replica_mut(by);
@@ -724,7 +754,15 @@ impl KafkaState {
         if let Some((leader, high_watermark)) = leader
             && before != Some(leader)
         {
+            let committed_before = partition.committed.end();
             let lost = partition.leader_confirmed(leader);
+            let committed = partition.committed.end();
+            let log_end = partition.replicas[leader.index()].log.end();
+            if committed < committed_before {
+                self.readers.iter_mut().for_each(|reader| reader.truncated(key, committed));
+            }
+            let now = self.moment();
+            self.clients.iter_mut().for_each(|client| client.truncated(key, log_end, now));
             self.record_losses(key, leader, lost);
             let lost = self.partitions[key.index()].advance_committed(leader, high_watermark);
             self.record_losses(key, leader, lost);
@@ -791,27 +829,41 @@ impl KafkaState {
             let leaders = partition.replicas.iter().filter(|one| one.role == ReplicaRole::Leading);
             leaders.map(|leader| leader.high_watermark).min().unwrap_or_default()
         };
-        self.clients[usize::from(client.0)].committed_at_start =
-            self.partitions.iter().map(lowest).collect();
+        let index = usize::from(client.0);
+        self.clients[index].committed_at_start = self.partitions.iter().map(lowest).collect();
+        let mut assigned = Vec::new();
+        if let Some(reader) = self.clients[index].reader {
+            let keys = self.partitions_of(&self.readers[reader]);
+            let reader = &mut self.readers[reader];
+            if !std::mem::replace(&mut reader.has_started, true) {
+                for key in &keys {
+                    let ObservedPartition { committed, deleted_before, .. } =
+                        &self.partitions[key.index()];
+                    let start =
+                        if reader.resets_to_end { committed.end() } else { *deleted_before };
+                    reader.finds(*key, start);
+                }
+            }
+            if !reader.is_group {
+                assigned = keys;
+            }
+        }
+        self.clients[index].process_started(&assigned, self.now);
     }
 
     pub(super) fn on_client_event(&mut self, node: NodeId, event: &KafkaClientEvent) {
         let NodeRole::Client(client) = self.role_of(node) else { return };
-        let (now, index) = (self.now, usize::from(client.0));
+        let now = self.moment();
+        let index = usize::from(client.0);
         match event {
-            KafkaClientEvent::Produced { partition, batch, records, crc } => {
-                let pending = PendingBatch {
-                    partition: self.key_or_insert(partition),
-                    records: *records,
-                    crc: *crc,
-                    first_crc: *crc,
-                    attempts: 0,
-                    created_at: now,
-                    first_sent_at: None,
-                    last_sent: None,
-                    receiver_batches_before: 0,
-                };
-                self.clients[index].batch_created(*batch, pending);
+            KafkaClientEvent::Offered { partition, batch, records } => {
+                let partition = self.key_or_insert(partition);
+                self.clients[index].offered(partition, *batch, *records, now);
+            }
+            KafkaClientEvent::SendBlocked => self.clients[index].send_blocked(now.at),
+            KafkaClientEvent::Produced { partition, batch, crc, .. } => {
+                let partition = self.key_or_insert(partition);
+                self.clients[index].batch_closed(partition, *batch, *crc, now.at);
             }
             KafkaClientEvent::Sent { partition, batch, to } => {
                 let partition = self.key_or_insert(partition);
@@ -821,8 +873,8 @@ impl KafkaState {
                 });
                 if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
                     pending.attempts += 1;
-                    pending.first_sent_at.get_or_insert(now);
-                    pending.last_sent = Some((now, *to));
+                    pending.first_sent_at.get_or_insert(now.at);
+                    pending.last_sent = Some((now.at, *to));
                     pending.receiver_batches_before = batches.unwrap_or(usize::MAX);
                 }
             }
@@ -859,6 +911,9 @@ impl KafkaState {
                 }
                 let (client_state, batch) = (&mut self.clients[index], (number, base, *crc));
                 let overtaken_by = client_state.batch_acked(partition, batch, copies, is_lost, now);
+                if self.partition(partition).deletions > 0 {
+                    self.stop_failing_at_removed(index);
+                }
                 if *acks != 0 {
                     let known = self.partition(partition);
                     let is_known = known.deletions == 0 && known.state.is_some();
@@ -877,6 +932,16 @@ impl KafkaState {
                 let range = (Offset(last.0 + 1 - i64::from(*records)), Offset(last.0 + 1));
                 self.groups.consumed(client, partition, range);
                 let position = self.clients[index].consumed(partition, range, now);
+                if let Some(reader) = self.clients[index].reader {
+                    let reader = &mut self.readers[reader];
+                    reader.consumed(partition, base..range.1);
+                    let from = position.unwrap_or(base);
+                    if from < range.0
+                        && range.0 <= self.partitions[partition.index()].cleaned_before
+                    {
+                        reader.passed_compacted(partition, from..range.0);
+                    }
+                }
                 let skipped = position
                     .and_then(|position| self.partition(partition).first_committed(position, base));
                 let batch =
@@ -892,16 +957,18 @@ impl KafkaState {
                 if let Some(offset) = self.clients[index].position(partition).filter(|_| *reset) {
                     self.changes.push(StateChange::PositionRejected { client, partition, offset });
                 }
-                self.clients[index].set_position(partition, *offset);
-                let name = &self.partitions[partition.index()].name;
-                self.groups.position_set(client, (partition, name), *offset);
+                self.clients[index].set_position(partition, *offset, now);
+                self.groups.position_set(client, partition, *offset);
+                if let Some(reader) = self.clients[index].reader {
+                    self.readers[reader].position_set(partition, *offset, now.at);
+                }
                 let offset = *offset;
                 self.changes.push(StateChange::PositionSet { client, partition, offset });
             }
             KafkaClientEvent::PartitionsAssigned { group, generation, partitions } => {
                 let partitions: Vec<_> =
                     partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
-                self.clients[index].assigned(&partitions);
+                self.clients[index].assigned(&partitions, now);
                 self.groups.joined(client, group);
                 let (group, generation) = (group.clone(), *generation);
                 self.changes.push(StateChange::Assigned { client, group, generation, partitions });
@@ -921,7 +988,7 @@ impl KafkaState {
                 self.transactions.begin(client, transactional_id.clone(), *producer);
             }
             KafkaClientEvent::TransactionEnding { result } => {
-                self.clients[index].ending_since.get_or_insert(now);
+                self.clients[index].call_began(now.at);
                 self.transactions.ending(client, *result);
             }
             KafkaClientEvent::TransactionEnded { result } => {
@@ -936,9 +1003,11 @@ impl KafkaState {
             KafkaClientEvent::AdminCommandStarted { command, .. } => {
                 self.unclean_election_requested |=
                     matches!(**command, Command::ElectLeaders { unclean: true, .. });
+                self.clients[index].call_began(now.at);
                 self.changes.push(StateChange::CommandStarted(client, command.clone()));
             }
             KafkaClientEvent::AdminCommandFinished { id, result } => {
+                self.clients[index].call_ended(now);
                 self.clients[index].admin_results.insert(id.clone(), result.clone());
                 if result.exit_code == 0 {
                     self.changes.push(StateChange::CommandSucceeded(client));
@@ -946,15 +1015,25 @@ impl KafkaState {
             }
             KafkaClientEvent::FetchFailed { partition, reason } => {
                 let partition = self.key_or_insert(partition);
-                self.clients[index].fetch_failed(partition, *reason, now);
+                self.clients[index].fetch_failed(partition, now.at);
                 if *reason == RequestFailure::TimedOut {
                     self.changes.push(StateChange::FetchTimedOut(client));
                 }
             }
-            KafkaClientEvent::FetchRecovered { partition } => {
+            KafkaClientEvent::FetchedNothing { partition } => {
                 let partition = self.key_or_insert(partition);
-                self.clients[index].fetch_recovered(partition, now);
+                self.clients[index].fetched_nothing(partition, now);
             }
+        }
+    }
+
+    /// A topic that was created again may have fewer partitions. A producer that succeeds in it will
+    /// never do so in the others.
+    fn stop_failing_at_removed(&mut self, client: usize) {
+        let failing: Vec<_> = self.clients[client].failing_partitions().collect();
+        let now = self.moment();
+        for key in failing.into_iter().filter(|key| self.partitions[key.index()].state.is_none()) {
+            self.clients[client].stop_failing(key, now);
         }
     }
 
@@ -1206,6 +1285,9 @@ impl KafkaState {
             self.topology_version += 1;
             self.partitions[key.index()].topic_removed();
             self.groups.partition_removed(key);
+            self.readers.iter_mut().for_each(|reader| reader.partition_removed(key));
+            let now = self.moment();
+            self.clients.iter_mut().for_each(|client| client.partition_removed(key, now));
         }
         self.changes.push(StateChange::TopicRemoved(topic.into()));
     }

@@ -1,14 +1,18 @@
 //! Read-only queries about a Kafka cluster by names and ids.
 
+use scenario::cluster_query::GroupMetric;
+use std::ops::Range;
+
 use broker::topic_names::{CONSUMER_OFFSETS, partition_for};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
 use sim::world::NodeId;
 
 use super::partition::{ObservedPartition, ObservedReplica};
+use super::readers::{ReadPartition, Reader, ReaderCounts};
 use super::{
-    BrokerKey, KafkaState, NodeRole, ObservedBroker, ObservedController, ObservedKafkaClient,
-    PartitionKey,
+    BatchOutcome, BrokerKey, KafkaState, NodeRole, ObservedBroker, ObservedController,
+    ObservedKafkaClient, PartitionKey,
 };
 
 /// The expected output of `kafka-topics --describe`.
@@ -213,6 +217,75 @@ impl KafkaState {
 
     pub fn log_end(&self, topic: &str, partition: i32) -> Option<Offset> {
         Some(self.find_partition(topic, partition)?.leader_replica()?.log.end())
+    }
+
+    // -- readers
+
+    pub fn group_metric(&self, group: &str, metric: GroupMetric) -> Option<u64> {
+        if metric != GroupMetric::Skipped {
+            return self.groups.metric(group, metric, &self.partitions);
+        }
+        let readers = self.readers.iter().filter(|it| it.is_group && *it.name == *group);
+        Some(readers.map(|reader| self.skipped_records(reader)).sum())
+    }
+
+    pub fn reader_counts(&self, reader: &Reader) -> ReaderCounts {
+        let mut counts =
+            ReaderCounts { skipped: self.skipped_records(reader), ..ReaderCounts::default() };
+        let untouched = ReadPartition::default();
+        for key in self.partitions_of(reader) {
+            let books = reader.partition(key).unwrap_or(&untouched);
+            let records = |offsets: &Range<Offset>| {
+                self.committed_records(reader, key, offsets.start.max(books.start)..offsets.end)
+            };
+            let end = self.partition(key).committed.end();
+            let compacted: u64 = books.compacted.0.iter().map(records).sum();
+            counts.committed += records(&(books.start..end)) - compacted;
+            counts.read += books.passed.0.iter().map(records).sum::<u64>() - compacted;
+            counts.unread += records(&(books.reached..end));
+        }
+        counts
+    }
+
+    fn skipped_records(&self, reader: &Reader) -> u64 {
+        let mut skipped = 0;
+        for key in self.partitions_of(reader) {
+            let Some(books) = reader.partition(key) else { continue };
+            for gap in books.passed.gaps(books.start..books.reached) {
+                skipped += self.committed_records(reader, key, gap);
+            }
+        }
+        skipped
+    }
+
+    /// The existing partitions that a reader is meant to read.
+    pub(super) fn partitions_of(&self, reader: &Reader) -> Vec<PartitionKey> {
+        let topic = self.topics.get(&reader.topic);
+        let numbers = topic.into_iter().flat_map(|topic| topic.assignment.keys());
+        let only = reader.only_partitions.as_ref();
+        let numbers = numbers.filter(|number| only.is_none_or(|only| only.contains(number)));
+        numbers.filter_map(|number| self.find_partition_key(&reader.topic, *number)).collect()
+    }
+
+    /// The number of committed records at these offsets that are meant for a reader.
+    fn committed_records(&self, reader: &Reader, key: PartitionKey, offsets: Range<Offset>) -> u64 {
+        let partition = self.partition(key);
+        let batches = partition.committed.from_index(partition.committed.index_of(offsets.start));
+        let mut records = 0;
+        for batch in batches.iter().take_while(|batch| batch.base_offset < offsets.end) {
+            let outcome = self.transactions.outcome((key, batch.base_offset, batch.crc), partition);
+            let is_meant = match outcome {
+                BatchOutcome::Committed => true,
+                BatchOutcome::Open | BatchOutcome::Aborted => !reader.reads_committed,
+                BatchOutcome::Marker => false,
+            };
+            let from = batch.base_offset.max(offsets.start);
+            let to = batch.next_offset().min(offsets.end);
+            if is_meant && from < to {
+                records += to.0.abs_diff(from.0);
+            }
+        }
+        records
     }
 
     // -- nodes and partitions

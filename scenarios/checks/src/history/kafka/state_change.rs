@@ -8,6 +8,7 @@ use broker::event::{
 };
 use broker::zk::znode::TopicPartitionState;
 use kafka_client::Command;
+use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{
     BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, ProducerIdAndEpoch, TopicPartition,
 };
@@ -76,9 +77,9 @@ pub enum StateChange {
     NotOnceInOrder { batch: ClientBatch, copies: u64 },
     // The only attempt of a producer failed with an error that excludes an append, but the batch
     // was appended.
-    AppendedThoughRefused { batch: ClientBatch, error: i16 },
+    AppendedThoughRefused { batch: ClientBatch, error: ErrorCode },
     // This replica has answered a producer with an error.
-    BatchRefused { client: ClientKey, by: ReplicaKey, batch: Box<PendingBatch>, error: i16 },
+    BatchRefused { client: ClientKey, by: ReplicaKey, batch: Box<PendingBatch>, error: ErrorCode },
     Consumed(ConsumedBatch),
     // A consumer got no answer within its `request.timeout.ms`.
     FetchTimedOut(ClientKey),

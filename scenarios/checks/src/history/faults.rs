@@ -1,0 +1,244 @@
+//! Every fault of a run as an interval on its node: what was wrong where, when, and by how much.
+
+use machine::{Duration, Instant};
+use sim::world::{ClockFault, DiskFault, Fault, HostId, NodeId};
+
+/// What is wrong with a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultKind {
+    /// Killed or stopped, until it is started again.
+    Down,
+    /// Until it is started again.
+    PowerLoss,
+    Paused,
+    /// Its packets to this host are lost.
+    Cut(HostId),
+    /// Its packets to this host take up to this long.
+    Latency(HostId, Duration),
+    /// Some of its packets to this host are lost, or the link is narrow.
+    BadLink(HostId),
+    /// Its syncs take up to this long.
+    SyncLatency(Duration),
+    /// Each of its inputs takes this long, with a kilobyte of data.
+    ServiceTime(Duration),
+    /// Its syncs make nothing durable.
+    IgnoredSyncs,
+    /// Its wall clock has jumped by this much, forwards or backwards.
+    ClockJump(Duration),
+    /// Its clocks run fast or slow by this many parts per million.
+    ClockDrift(u64),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultInterval {
+    pub node: NodeId,
+    pub kind: FaultKind,
+    pub from: Instant,
+    /// [`Instant::NEVER`] while it lasts.
+    pub to: Instant,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Faults {
+    /// By node.
+    hosts: Vec<HostId>,
+    /// ZooKeeper servers, controllers and brokers.
+    cluster_nodes: Vec<NodeId>,
+    active: Vec<FaultInterval>,
+    ended: Vec<FaultInterval>,
+}
+
+/// The shortest and the longest latency of a network link without a fault.
+pub const DEFAULT_LINK_LATENCY: (Duration, Duration) =
+    (Duration::from_micros(250), Duration::from_micros(750));
+
+/// The same for the syncs of a disk.
+pub const DEFAULT_SYNC_LATENCY: (Duration, Duration) =
+    (Duration::from_millis(1), Duration::from_millis(4));
+
+impl Faults {
+    /// Nodes are added in the order of their ids.
+    pub fn add_node(&mut self, node: NodeId, host: HostId) {
+        assert_eq!(node.0 as usize, self.hosts.len(), "nodes are numbered from 0");
+        self.hosts.push(host);
+    }
+
+    pub fn set_cluster_nodes(&mut self, nodes: Vec<NodeId>) {
+        self.cluster_nodes = nodes;
+    }
+
+    pub fn cluster_nodes(&self) -> &[NodeId] {
+        &self.cluster_nodes
+    }
+
+    pub(super) fn nodes_on(&self, host: HostId) -> Vec<NodeId> {
+        let nodes = (0..).map(NodeId).zip(&self.hosts);
+        nodes.filter(|(_, on)| **on == host).map(|(node, _)| node).collect()
+    }
+
+    pub(super) fn apply(&mut self, now: Instant, fault: &Fault) {
+        use FaultKind::*;
+        match *fault {
+            Fault::Boot { node } | Fault::Restart { node } => {
+                self.end(now, node, |kind| matches!(kind, Down | PowerLoss));
+            }
+            Fault::Kill { node } | Fault::Stop { node } => self.begin(now, node, Down),
+            Fault::PowerLoss { host } => self.begin_on(now, host, PowerLoss),
+            Fault::Pause { node } => self.begin(now, node, Paused),
+            Fault::Resume { node } => self.end(now, node, |kind| kind == Paused),
+            Fault::Cut { from, to } => self.begin_on(now, from, Cut(to)),
+            Fault::Heal { from, to } => self.end_on(now, from, |kind| kind == Cut(to)),
+            Fault::HealAll => self.end_all(now, |fault| matches!(fault.kind, Cut(_))),
+            Fault::Latency { from, to, high, .. } => {
+                self.end_on(now, from, |kind| matches!(kind, Latency(peer, _) if peer == to));
+                if high > DEFAULT_LINK_LATENCY.1 {
+                    self.begin_on(now, from, Latency(to, high));
+                }
+            }
+            Fault::Loss { from, to, per_million: 0 }
+            | Fault::Bandwidth { from, to, bytes_per_second: 0 } => {
+                self.end_on(now, from, |kind| kind == BadLink(to));
+            }
+            Fault::Loss { from, to, .. } | Fault::Bandwidth { from, to, .. } => {
+                self.begin_on(now, from, BadLink(to));
+            }
+            Fault::Disk { node, fault: DiskFault::SyncLatency { high, .. } } => {
+                self.end(now, node, |kind| matches!(kind, SyncLatency(_)));
+                if high > DEFAULT_SYNC_LATENCY.1 {
+                    self.begin(now, node, SyncLatency(high));
+                }
+            }
+            Fault::Disk { node, fault: DiskFault::LyingSync(true) } => {
+                self.begin(now, node, IgnoredSyncs);
+            }
+            Fault::Disk { node, fault: DiskFault::LyingSync(false) } => {
+                self.end(now, node, |kind| kind == IgnoredSyncs);
+            }
+            Fault::ServiceTime { node, per_input, per_byte_nanos } => {
+                self.end(now, node, |kind| matches!(kind, ServiceTime(_)));
+                let time = per_input + Duration::from_micros(per_byte_nanos);
+                if time > Duration::ZERO {
+                    self.begin(now, node, ServiceTime(time));
+                }
+            }
+            Fault::Clock { node, change: ClockFault::Step { micros } } => {
+                let kind = ClockJump(Duration::from_micros(micros.unsigned_abs()));
+                self.ended.push(FaultInterval { node, kind, from: now, to: now });
+            }
+            Fault::Clock { node, change: ClockFault::Drift { ppm } } => {
+                self.end(now, node, |kind| matches!(kind, ClockDrift(_)));
+                if ppm != 0 {
+                    self.begin(now, node, ClockDrift(ppm.unsigned_abs()));
+                }
+            }
+            // The world tells whether a disk works, and the logs record what they have lost.
+            Fault::Disk { .. } | Fault::Wipe { .. } | Fault::CorruptPacket { .. } => {}
+        }
+    }
+
+    /// A process that has ended is no longer paused.
+    pub(super) fn process_exited(&mut self, now: Instant, node: NodeId) {
+        self.end(now, node, |kind| kind == FaultKind::Paused);
+    }
+
+    fn begin(&mut self, now: Instant, node: NodeId, kind: FaultKind) {
+        if !self.active_on(node).any(|active| active == kind) {
+            self.active.push(FaultInterval { node, kind, from: now, to: Instant::NEVER });
+        }
+    }
+
+    fn begin_on(&mut self, now: Instant, host: HostId, kind: FaultKind) {
+        for node in self.nodes_on(host) {
+            self.begin(now, node, kind);
+        }
+    }
+
+    fn end(&mut self, now: Instant, node: NodeId, ends: impl Fn(FaultKind) -> bool) {
+        self.end_all(now, |fault| fault.node == node && ends(fault.kind));
+    }
+
+    fn end_on(&mut self, now: Instant, host: HostId, ends: impl Fn(FaultKind) -> bool) {
+        let nodes = self.nodes_on(host);
+        self.end_all(now, |fault| nodes.contains(&fault.node) && ends(fault.kind));
+    }
+
+    fn end_all(&mut self, now: Instant, ends: impl Fn(&FaultInterval) -> bool) {
+        let ended = self.active.extract_if(.., |fault| ends(fault));
+        self.ended.extend(ended.map(|fault| FaultInterval { to: now, ..fault }));
+    }
+
+    // -- questions
+
+    /// What is wrong with a node now.
+    pub fn active_on(&self, node: NodeId) -> impl Iterator<Item = FaultKind> {
+        self.active.iter().filter(move |fault| fault.node == node).map(|fault| fault.kind)
+    }
+
+    /// The faults that lasted at some time from `from` to `to`.
+    pub fn between(&self, from: Instant, to: Instant) -> impl Iterator<Item = &FaultInterval> {
+        let all = self.ended.iter().chain(&self.active);
+        all.filter(move |fault| fault.from <= to && from <= fault.to)
+    }
+
+    /// Whether a node of the cluster was down, paused or cut off at some time from `from` to `to`.
+    pub fn was_cluster_disrupted(&self, from: Instant, to: Instant) -> bool {
+        use FaultKind::{Cut, Down, Paused, PowerLoss};
+        self.between(from, to).any(|fault| {
+            matches!(fault.kind, Down | PowerLoss | Paused | Cut(_))
+                && self.cluster_nodes.contains(&fault.node)
+        })
+    }
+
+    /// The most by which a node's wall clock can have gained or lost from `from` to `to`.
+    pub fn clock_shift(&self, node: NodeId, from: Instant, to: Instant) -> Duration {
+        let mut shift = Duration::ZERO;
+        for fault in self.between(from, to).filter(|fault| fault.node == node) {
+            shift = shift
+                + match fault.kind {
+                    FaultKind::ClockJump(by) => by,
+                    FaultKind::ClockDrift(ppm) => {
+                        let time = fault.to.min(to).duration_since(fault.from.max(from));
+                        Duration::from_micros((time.as_millis() + 1).saturating_mul(ppm) / 1_000)
+                    }
+                    _ => Duration::ZERO,
+                };
+        }
+        shift
+    }
+
+    /// How long the node's faults now delay this work with the slowest of `peers`.
+    pub fn delay(&self, node: NodeId, peers: &[NodeId], work: Work) -> Duration {
+        let mut local = Duration::ZERO;
+        let mut link = Duration::ZERO;
+        for kind in self.active_on(node) {
+            match kind {
+                FaultKind::ServiceTime(time) => local = local + time.saturating_mul(work.inputs),
+                FaultKind::SyncLatency(time) => local = local + time.saturating_mul(work.syncs),
+                FaultKind::Latency(to, time) if self.is_on(to, peers) => link = link.max(time),
+                _ => {}
+            }
+        }
+        local + link.saturating_mul(work.packets)
+    }
+
+    /// Whether the node, its disk, or one of its links to `peers` is slowed down at all.
+    pub fn is_slow(&self, node: NodeId, peers: &[NodeId]) -> bool {
+        self.active_on(node).any(|kind| match kind {
+            FaultKind::ServiceTime(_) | FaultKind::SyncLatency(_) => true,
+            FaultKind::Latency(to, _) | FaultKind::BadLink(to) => self.is_on(to, peers),
+            _ => false,
+        })
+    }
+
+    fn is_on(&self, host: HostId, nodes: &[NodeId]) -> bool {
+        nodes.iter().any(|node| self.hosts[node.0 as usize] == host)
+    }
+}
+
+/// The steps of an exchange between nodes, for [`Faults::delay`].
+#[derive(Clone, Copy, Debug)]
+pub struct Work {
+    pub inputs: u64,
+    pub syncs: u64,
+    pub packets: u64,
+}
