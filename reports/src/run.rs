@@ -36,6 +36,8 @@ pub struct Run {
     pub outages: Vec<Outage>,
     pub clients: Vec<ClientSummary>,
     pub readers: Vec<ReaderSummary>,
+    /// When checks did not apply, in order.
+    pub suspensions: Vec<Suspension>,
     pub steps: Vec<ExecutedStep>,
     #[serde(skip)]
     pub expectations: Vec<Expectation>,
@@ -79,6 +81,25 @@ pub struct Violation {
     /// The events that led to the violation, oldest first.
     #[serde(skip)]
     pub preceding_steps: Vec<String>,
+}
+
+/// A time in which some checks did not apply to a node, a partition or the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Suspension {
+    /// The name of the exemption (`slow-quorum`).
+    pub exemption: &'static str,
+    /// `controller-1`, `orders-0`; `None` for the whole cluster.
+    pub subject: Option<String>,
+    pub reason: &'static str,
+    #[serde(serialize_with = "seconds")]
+    pub from: u64,
+    /// `None` if it lasted to the end of the run.
+    #[serde(serialize_with = "optional_seconds")]
+    pub to: Option<u64>,
+    pub checks: Vec<&'static str>,
+    /// Whether it only means that nothing is demanded of a node that is broken.
+    #[serde(skip)]
+    pub is_routine: bool,
 }
 
 /// A period in which a client could not do its work.

@@ -3,7 +3,9 @@
 
 use comfy_table::{ColumnConstraint, ContentArrangement, LineStyle, Row, Table, TableStyle, Width};
 
-use crate::run::{ClientSummary, Expectation, Outage, ReaderSummary, Run, Verdict, Violation};
+use crate::run::{
+    ClientSummary, Expectation, Outage, ReaderSummary, Run, Suspension, Verdict, Violation,
+};
 use crate::style::{
     Paint, Style, escape_control_chars, format_seconds, group_digits, pad_to, pluralize,
 };
@@ -29,6 +31,7 @@ pub fn answer(run: &Run, style: &Style) -> String {
     page.violations(&run.violations, false);
     page.list("Could not be judged", &run.inconclusive_reasons);
     page.list(DIFFERENCES, &run.differences);
+    page.list(SUSPENDED, &suspensions(run, false));
     page.decisive_events();
     let verdict = verdict_text(run.verdict, style);
     let hint = style.paint(Paint::Dim, "(--verbose shows every event)");
@@ -46,6 +49,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     page.outages(|expected| expected.unwrap_or(NOT_EXPECTED).to_owned());
     page.clients();
     page.losses();
+    page.list(SUSPENDED, &suspensions(run, true));
     page.heading("Timeline", "! fault   ~ clients are interrupted, or work again   x failure");
     page.text.push_str(&timeline(&run.timeline, style));
     page.final_state();
@@ -93,6 +97,8 @@ impl Run {
 }
 
 pub(crate) const DIFFERENCES: &str = "Not as on the platform that the scenario is written for";
+pub(crate) const SUSPENDED: &str = "Checks that were suspended";
+
 pub(crate) const NOT_EXPECTED: &str = "not expected by the scenario";
 
 pub(crate) fn verdict_text(verdict: Verdict, style: &Style) -> String {
@@ -344,6 +350,47 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
     }
     parts.push(format!("longest wait {}", format_seconds(client.longest_wait)));
     parts.join(", ")
+}
+
+/// `a, b and 7 more`
+pub fn first_names<T: AsRef<str>>(names: &[T], max: usize) -> String {
+    let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
+    match &names[..] {
+        [] => String::new(),
+        [only] => (*only).to_owned(),
+        _ if names.len() > max + 1 => {
+            format!("{} and {} more", names[..max].join(", "), names.len() - max)
+        }
+        [others @ .., last] => format!("{} and {last}", others.join(", ")),
+    }
+}
+
+/// One sentence for each suspension. Unless `is_complete`, those with the same reason and checks
+/// share one, and routine ones are left out.
+pub(crate) fn suspensions(run: &Run, is_complete: bool) -> Vec<String> {
+    let mut groups: Vec<Vec<&Suspension>> = Vec::new();
+    for one in run.suspensions.iter().filter(|one| is_complete || !one.is_routine) {
+        let is_alike = |group: &&mut Vec<&Suspension>| {
+            !is_complete && group[0].exemption == one.exemption && group[0].checks == one.checks
+        };
+        match groups.iter_mut().find(is_alike) {
+            Some(group) => group.push(one),
+            None => groups.push(vec![one]),
+        }
+    }
+    let sentence = |group: &Vec<&Suspension>| {
+        let Suspension { reason, from, checks, .. } = group[0];
+        let mut subjects: Vec<_> = group.iter().filter_map(|one| one.subject.as_ref()).collect();
+        subjects.sort();
+        subjects.dedup();
+        let subjects =
+            if subjects.is_empty() { "the cluster".to_owned() } else { first_names(&subjects, 3) };
+        let to = group.iter().map(|one| one.to.unwrap_or(u64::MAX)).max().unwrap_or(u64::MAX);
+        let to = if to == u64::MAX { "the end".to_owned() } else { format_seconds(to) };
+        let (from, checks) = (format_seconds(*from), first_names(checks, 3));
+        format!("for {subjects}, between {from} and {to}: {reason} ({checks})")
+    };
+    groups.iter().map(sentence).collect()
 }
 
 fn reader_name(reader: &ReaderSummary) -> String {

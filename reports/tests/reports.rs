@@ -31,6 +31,9 @@ fn passed() -> Run {
         operation: operation.to_owned(),
         from,
         to,
+        symptom: reports::run::Symptom::NoAnswer,
+        topic: None,
+        partitions: Vec::new(),
         expected: Some(expected.to_owned()),
     };
     Run {
@@ -42,6 +45,8 @@ fn passed() -> Run {
         inconclusive_reasons: Vec::new(),
         platform: None,
         differences: Vec::new(),
+        readers: Vec::new(),
+        suspensions: Vec::new(),
         clients: vec![ClientSummary {
             operation: "write(w1)".to_owned(),
             offered: 1_205,

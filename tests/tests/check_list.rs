@@ -22,11 +22,25 @@ fn the_page_lists_every_check() {
          Every run is judged by all of these. `rehearsal explain-code NAME` prints one of them.\n\
          This page is generated from their declarations in `scenarios/checks`.\n",
     );
+    page += "\nA check does not apply to a node, a partition or the cluster while one of its exemptions does.\n\
+        Reports say when that was.\n\n| exemption | reason |\n|---|---|\n";
+    let exemptions: BTreeSet<_> = check_list::all().flat_map(|check| check.exemptions).collect();
+    for exemption in exemptions {
+        page += &format!("| `{}` | {} |\n", exemption.name(), exemption.reason());
+    }
     for check in check_list::all() {
         page += &format!("\n## {}\n\n", check.name);
         page += &style.wrap_after("", &format!("**{}**", check.rule));
         for paragraph in check.paragraphs() {
             page += &format!("\n{}", style.wrap_after("", &paragraph));
+        }
+        if !check.exemptions.is_empty() {
+            let names: Vec<_> =
+                check.exemptions.iter().map(|it| format!("`{}`", it.name())).collect();
+            page += &format!(
+                "\n{}",
+                style.wrap_after("", &format!("Exemptions: {}.", names.join(", ")))
+            );
         }
         let mut names = failing.iter().map(|path| stem(path));
         if let Some(name) = names.find(|name| check_named(name) == check.name) {

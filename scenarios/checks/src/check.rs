@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use kraft::raft::RaftEvent;
-use machine::Instant;
+use machine::{Duration, Instant};
 use scenario::expect::LossCause;
 use sim::world::NodeId;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
 use zookeeper::id::{SessionId, Zxid};
 
+use crate::exemption::{Exemption, Scope, Suspension};
 use crate::history::kafka::StateChange;
 use crate::history::raft::RaftReplica;
 use crate::history::{CommittedState, History, ObservedZkClient, ObservedZkServer, WorldQuery};
@@ -23,6 +24,8 @@ pub struct CheckDescription {
     pub rule: &'static str,
     /// Why it matters, how to break it, and its limits. Paragraphs end with an empty line.
     pub explanation: &'static str,
+    /// When it does not apply.
+    pub exemptions: &'static [Exemption],
 }
 
 impl CheckDescription {
@@ -57,7 +60,7 @@ pub(crate) enum Subscription {
     Ticks,
 }
 
-/// Declares a type as a check, with its name, its rule and its [`Subscription`]. The documentation
+/// Declares a type as a check, with its name, its rule, its [`Subscription`] and the [`Exemption`]s that it honours. The documentation
 /// becomes the explanation that users read.
 macro_rules! declare_check {
     (
@@ -66,6 +69,7 @@ macro_rules! declare_check {
             name: $name:literal,
             rule: $rule:literal,
             subscription: $subscription:ident $(($changes:pat $(,)?))?,
+            $(exemptions: [$($exemption:ident),+],)?
         }
     ) => {
         impl $check {
@@ -75,6 +79,7 @@ macro_rules! declare_check {
                     name: $name,
                     rule: $rule,
                     explanation: concat!($($line, "\n"),+),
+                    exemptions: &[$($($crate::exemption::Exemption::$exemption),+)?],
                 },
                 subscription: $crate::check::Subscription::$subscription $((|change| {
                     use $crate::history::kafka::StateChange::*;
@@ -142,9 +147,60 @@ pub struct CheckContext<'a> {
     pub stability: &'a StabilityTracker,
     pub unsettled: &'a UnsettledPartitions,
     pub(crate) failures: Vec<String>,
+    /// The check that is being called.
+    pub(crate) check: &'static CheckDescription,
+    pub(crate) excuses: Vec<Suspension>,
 }
 
 impl CheckContext<'_> {
+    /// Whether the check does not apply now. It must have declared the exemption.
+    #[inline]
+    pub fn is_exempt(&self, exemption: Exemption, scope: Scope) -> bool {
+        let applies = exemption.applies(scope, self.state, self.world);
+        if applies {
+            self.assert_declared(exemption);
+        }
+        applies
+    }
+
+    #[inline]
+    pub fn is_metadata_lost(&self) -> bool {
+        self.is_exempt(Exemption::LostMetadata, Scope::Cluster)
+    }
+
+    /// Whether the wall clocks of these nodes have together been changed by `difference` or more
+    /// since then. Ask only about what would otherwise be a violation: the excuse is reported.
+    pub fn do_clocks_explain(
+        &mut self,
+        nodes: &[NodeId],
+        since: Instant,
+        difference: Duration,
+    ) -> bool {
+        self.assert_declared(Exemption::ClockMoved);
+        let now = self.state.now;
+        let shifts =
+            nodes.iter().map(|node| (self.state.faults.clock_shift(*node, since, now), *node));
+        let sum = shifts.clone().fold(Duration::ZERO, |sum, (shift, _)| sum + shift);
+        if sum == Duration::ZERO || sum < difference {
+            return false;
+        }
+        let (_, node) = shifts.max().expect("some clock has moved");
+        self.excuses.push(Suspension {
+            exemption: Exemption::ClockMoved,
+            scope: Scope::Node(node),
+            from: now,
+            to: Some(now),
+            only: Some(self.check.name),
+        });
+        true
+    }
+
+    #[cold]
+    fn assert_declared(&self, exemption: Exemption) {
+        let CheckDescription { name, exemptions, .. } = self.check;
+        assert!(exemptions.contains(&exemption), "{name} does not declare {exemption:?}");
+    }
+
     /// Reports a violation, if `violation` is `Some`.
     #[inline]
     pub fn fail(&mut self, message: impl Into<Option<String>>) {

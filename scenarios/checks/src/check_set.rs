@@ -11,6 +11,7 @@ use crate::check::{
     Check, CheckContext, CheckDefinition, CheckDescription, ClientEvent, ClientReply,
     PermissibleLoss, RaftReplicaEvent, ServerEvent, Subscription,
 };
+use crate::exemption::{Suspension, SuspensionLog};
 use crate::history::kafka::StateChange::{self, Appended, HighWatermarkMoved};
 use crate::history::{History, WorldQuery};
 use crate::node_event::NodeEvent;
@@ -51,6 +52,7 @@ pub struct CheckSet {
     on_change: Vec<(ChangeKind, CheckIndexSet)>,
     stability: StabilityTracker,
     unsettled: UnsettledPartitions,
+    suspensions: SuspensionLog,
     next_tick_at: Instant,
 }
 
@@ -113,6 +115,7 @@ impl CheckSet {
             on_change: Vec::new(),
             stability: StabilityTracker::default(),
             unsettled: UnsettledPartitions::default(),
+            suspensions: SuspensionLog::default(),
             next_tick_at: Instant::ZERO,
         }
     }
@@ -235,6 +238,7 @@ impl CheckSet {
         self.next_tick_at = state.now + TICK_INTERVAL;
         self.stability.update(state, world);
         self.unsettled.update(&state.kafka, world);
+        self.suspensions.update(state, world);
         self.call(self.all(), state, world, |check, cx| check.on_tick(cx))
     }
 
@@ -257,17 +261,43 @@ impl CheckSet {
         call: impl Fn(&mut dyn Check, &mut CheckContext<'_>),
     ) -> Vec<CheckFailure> {
         let (stability, unsettled) = (&self.stability, &self.unsettled);
-        let mut cx = CheckContext { state, world, stability, unsettled, failures: Vec::new() };
+        let mut cx = CheckContext {
+            state,
+            world,
+            stability,
+            unsettled,
+            failures: Vec::new(),
+            check: &ALL_CHECKS[0].description,
+            excuses: Vec::new(),
+        };
         let mut failures = Vec::new();
         let checks = &mut self.checks[..];
         wanted.for_each(|index| {
             let registered = &mut checks[index];
+            cx.check = &registered.definition.description;
             call(&mut *registered.check, &mut cx);
             if !cx.failures.is_empty() {
                 registered.report(&mut cx.failures, &mut failures);
             }
         });
+        if !cx.excuses.is_empty() {
+            self.suspensions.add_excuses(cx.excuses);
+        }
         failures
+    }
+
+    /// When checks did not apply, in order, each with the names of these checks.
+    pub fn suspensions(&self) -> Vec<(Suspension, Vec<&'static str>)> {
+        let with_checks = |suspension: Suspension| {
+            let checks = self.checks.iter().map(|one| &one.definition.description);
+            let checks = checks.filter(|check| {
+                check.exemptions.contains(&suspension.exemption)
+                    && suspension.only.is_none_or(|only| only == check.name)
+            });
+            let names = checks.map(|check| check.name).collect();
+            (suspension, names)
+        };
+        self.suspensions.all().into_iter().map(with_checks).collect()
     }
 
     /// Violations that Kafka's own rules allow, each with its cause.

@@ -7,6 +7,7 @@
 mod check;
 mod check_set;
 mod event_rules;
+mod exemption;
 pub mod history;
 mod kafka;
 mod liveness;
@@ -20,5 +21,6 @@ mod zk;
 
 pub use check::{CheckDefinition, CheckDescription, PermissibleLoss};
 pub use check_set::{CheckFailure, CheckSet};
+pub use exemption::{Exemption, Scope, Suspension};
 pub use node_event::NodeEvent;
 pub use registry::ALL_CHECKS;

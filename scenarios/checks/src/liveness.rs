@@ -28,6 +28,7 @@ declare_check! {
         name: "zookeeper-elects-leader",
         rule: "A connected quorum of ZooKeeper servers elects a leader in time.",
         subscription: Ticks,
+        exemptions: [Disturbed],
     }
 }
 
@@ -131,6 +132,7 @@ declare_check! {
         name: "partition-gets-leader",
         rule: "A partition with a living in-sync replica gets a leader in time.",
         subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 
@@ -230,6 +232,7 @@ declare_check! {
         name: "batch-gets-answer",
         rule: "Producers get an answer for every batch in time.",
         subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 
@@ -293,6 +296,7 @@ declare_check! {
         name: "broker-rejoins",
         rule: "A restarted broker registers and takes part again in time.",
         subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 
@@ -362,6 +366,7 @@ declare_check! {
         name: "isr-follows-replicas",
         rule: "Followers join the ISR when they have caught up, and leave it when dead.",
         subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 
@@ -444,6 +449,7 @@ declare_check! {
         name: "leader-answers-producer",
         rule: "A leader with enough in-sync replicas answers producers at once.",
         subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 
@@ -504,6 +510,7 @@ declare_check! {
         name: "preferred-leader-returns",
         rule: "Preferred replicas become leaders again in time.",
         subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 
@@ -565,6 +572,7 @@ declare_check! {
         name: "isolated-zookeeper-steps-down",
         rule: "A ZooKeeper server without a quorum gives up its role in time.",
         subscription: Ticks,
+        exemptions: [Disturbed],
     }
 }
 

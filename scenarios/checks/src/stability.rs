@@ -25,10 +25,7 @@ impl StabilityTracker {
         if state.kafka.brokers.is_empty() {
             return;
         }
-        let leader = match state.kafka.is_kraft() {
-            true => state.raft.leader(world),
-            false => state.leader(state.kafka.ensemble, world),
-        };
+        let leader = state.quorum_leader(world);
         let connected = leader
             .filter(|_| !state.kafka.may_have_lost_metadata)
             .map_or_else(Vec::new, |leader| healthy_connected_nodes(leader, state, world));
@@ -178,6 +175,11 @@ impl ConditionTimers {
         let exceeded = applies && !held.is_reported && now.duration_since(held.since) >= limit;
         held.is_reported |= exceeded;
         exceeded
+    }
+
+    /// For how long a condition has been true, if it is now.
+    pub fn held_for(&self, condition: (usize, usize), now: Instant) -> Duration {
+        self.0.get(&condition).map_or(Duration::ZERO, |held| now.duration_since(held.since))
     }
 
     /// Removes conditions that were not true at this tick.

@@ -75,6 +75,12 @@ fn render_check(check: &CheckDescription, style: &Style) -> String {
     for paragraph in check.paragraphs() {
         text.push_str(&format!("\n{}", style.wrap_after("", &paragraph)));
     }
+    if !check.exemptions.is_empty() {
+        text.push_str("\nIt does not apply to a node, a partition or the cluster if\n");
+    }
+    for exemption in check.exemptions {
+        text.push_str(&style.wrap_after("  - ", exemption.reason()));
+    }
     text
 }
 

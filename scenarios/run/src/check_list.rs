@@ -9,6 +9,7 @@ pub const EXPECT: CheckDescription = CheckDescription {
     rule: "The expectations of the scenario are met.",
     explanation: "These are `eventually`, `always`, `never` and `finally` in the `[expect]` table, \
         and what a step expects of an admin tool.",
+    exemptions: &[],
 };
 
 /// The check of `[expect]`'s `outage`.
@@ -18,6 +19,7 @@ pub const OUTAGE: CheckDescription = CheckDescription {
     explanation: "In a scenario with an `[expect]` table, each interruption must be listed in \
         `outage`, and each listed one must happen. `rehearsal accept` writes these entries. A \
         client that never succeeds fails every scenario.",
+    exemptions: &[],
 };
 
 /// The check of `[expect]`'s `recovers`.
@@ -27,6 +29,7 @@ pub const RECOVERY: CheckDescription = CheckDescription {
     explanation: "The quorum has a leader, all brokers take part, all partitions have a leader and \
         a full ISR, and no client is interrupted. What cannot recover by design is named in the \
         report: for example, a partition whose last in-sync replica is lost for good.",
+    exemptions: &[],
 };
 
 /// The check of a test's own programs.
@@ -35,6 +38,7 @@ pub const GUEST: CheckDescription = CheckDescription {
     rule: "The programs of a test succeed.",
     explanation: "A guest is a test's own async code in the simulation. It fails the run if it \
         returns an error or panics.",
+    exemptions: &[],
 };
 
 /// The check of the simulated nodes themselves.
@@ -43,6 +47,7 @@ pub const PANIC: CheckDescription = CheckDescription {
     rule: "Nodes never panic.",
     explanation: "An assertion in a simulated server or client has failed. That is a bug of the \
         simulator, unless the scenario injects a defect.",
+    exemptions: &[],
 };
 
 /// The invariants, in the order in which they are evaluated.

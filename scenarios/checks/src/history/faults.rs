@@ -189,6 +189,14 @@ impl Faults {
         })
     }
 
+    /// Whether the node's disk has ignored syncs since the power loss before the one at `now`.
+    pub(super) fn has_ignored_syncs(&self, node: NodeId, now: Instant) -> bool {
+        let own = || self.between(Instant::ZERO, now).filter(|fault| fault.node == node);
+        let losses = own().filter(|fault| fault.kind == FaultKind::PowerLoss && fault.from < now);
+        let since = losses.map(|fault| fault.from).max().unwrap_or(Instant::ZERO);
+        own().any(|fault| fault.kind == FaultKind::IgnoredSyncs && fault.to > since)
+    }
+
     /// The most by which a node's wall clock can have gained or lost from `from` to `to`.
     pub fn clock_shift(&self, node: NodeId, from: Instant, to: Instant) -> Duration {
         let mut shift = Duration::ZERO;

@@ -16,7 +16,7 @@ use std::borrow::Cow;
 
 use broker::event::BrokerEvent;
 use kraft::raft::RaftEvent;
-use machine::{Duration, Instant, SortedMap, SortedSet, WallTime};
+use machine::{Instant, SortedMap, SortedSet, WallTime};
 use sim::world::{DiskFault, Fault, NodeId};
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{ServerId, SessionId};
@@ -25,7 +25,7 @@ use zookeeper::quorum::Voters;
 use crate::node_event::NodeEvent;
 pub use committed_state::CommittedState;
 pub use faults::Faults;
-pub use kafka::{DiskDamage, KafkaState};
+pub use kafka::{DiskDamage, KafkaState, MetadataOwner};
 pub use raft::RaftState;
 use waits::{Interruption, Moment, Wait, WaitLog};
 pub use zk_client::ObservedZkClient;
@@ -64,10 +64,6 @@ pub trait WorldQuery {
     fn wall_time(&self, _node: NodeId) -> Option<WallTime> {
         None
     }
-    /// The difference between the node's wall clock and the true time.
-    fn clock_error(&self, _node: NodeId) -> Duration {
-        Duration::ZERO
-    }
 }
 
 /// What a client needs from the cluster.
@@ -81,8 +77,6 @@ pub enum Service {
 
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// The nodes whose clocks have ever jumped or drifted.
-    pub changed_clocks: Vec<NodeId>,
     /// The time of the last step.
     pub now: Instant,
     /// The number of the last step of the simulated world that had events.
@@ -150,6 +144,7 @@ impl History {
             server.install_snapshot(zxid, history);
         }
         server.apply_event(event);
+        server.is_empty_since_wipe &= !server.is_serving();
         let committed = &mut self.ensembles[ensemble];
         let known = committed.txns.len();
         committed.apply_event(node, event, server);
@@ -180,20 +175,19 @@ impl History {
                     None => {}
                 }
             }
-            Fault::Clock { node, .. } => self.changed_clocks.push(node),
-            Fault::Latency { .. }
-            | Fault::ServiceTime { .. }
-            | Fault::Disk { fault: DiskFault::SyncLatency { .. }, .. } => {
-                self.raft.has_slow_hardware = true
-            }
-            Fault::Wipe { node } => self.disk_damaged(node, DiskDamage::Wiped),
+            Fault::Wipe { node } => self.disk_damaged(node, DiskDamage::Wiped, ""),
             Fault::PowerLoss { host } => {
                 for node in self.faults.nodes_on(host) {
-                    self.disk_damaged(node, DiskDamage::PowerLoss);
+                    let has_lied = self.faults.has_ignored_syncs(node, now.at);
+                    let how = if has_lied { DiskDamage::Corrupted } else { DiskDamage::PowerLoss };
+                    self.disk_damaged(node, how, "");
+                    if let Some(server) = self.servers.get_mut(&node) {
+                        server.has_lost_power = true;
+                    }
                 }
             }
-            Fault::Disk { node, fault: DiskFault::BitRot { .. } | DiskFault::LyingSync(true) } => {
-                self.disk_damaged(node, DiskDamage::Corrupted);
+            Fault::Disk { node, fault: DiskFault::BitRot { ref path_contains } } => {
+                self.disk_damaged(node, DiskDamage::Corrupted, path_contains);
             }
             _ => {}
         }
@@ -249,6 +243,10 @@ impl History {
         self.kafka.begin_event(now);
         self.faults.process_exited(now.at, node);
         if let Some(server) = self.servers.get_mut(&node) {
+            // What a power loss has taken is found by the first recovery that succeeds.
+            server.has_lost_power &= server.state == ObservedServerState::Recovering
+                || server.state == ObservedServerState::Down
+                || server.startup_failure.is_some();
             server.state = ObservedServerState::Down;
         }
         if let Some(client) = self.clients.get_mut(&node) {
@@ -262,24 +260,23 @@ impl History {
         self.kafka.process_exited(node);
     }
 
-    /// The disk of a stopped node may have lost data.
-    pub fn disk_damaged(&mut self, node: NodeId, how: DiskDamage) {
+    /// A disk may have lost data, in the files whose paths contain `path`.
+    pub(crate) fn disk_damaged(&mut self, node: NodeId, how: DiskDamage, path: &str) {
         if how == DiskDamage::Wiped {
             if let Some(server) = self.servers.get_mut(&node) {
                 server.disk_wiped();
             }
             let ensemble = self.kafka.ensemble;
-            let wiped = self.members(ensemble).filter(|(_, one)| one.wipe_count > 0);
+            let wiped = self.members(ensemble).filter(|(_, one)| one.is_empty_since_wipe);
             let wiped = wiped.map(|(_, one)| one.sid);
             self.kafka.may_have_lost_metadata |= self.voters(ensemble).is_quorum(wiped);
         }
-        if let Some(server) = self.servers.get_mut(&node) {
-            server.has_lost_power |= how == DiskDamage::PowerLoss;
-        }
+
         if how >= DiskDamage::Corrupted {
-            self.raft.disk_damaged(node);
+            self.raft.disk_damaged(node, how);
+            self.kafka.may_have_lost_metadata |= self.raft.has_lost_metadata();
         }
-        self.kafka.disk_damaged(node, how);
+        self.kafka.disk_damaged(node, how, path);
     }
 
     /// The committed state of a server's ensemble.
@@ -325,6 +322,14 @@ impl History {
         // quorum.
         let leaders = members.iter().filter(|(node, server)| leads(*node, server));
         leaders.max_by_key(|(_, server)| server.current_epoch).map(|(node, _)| *node)
+    }
+
+    /// The leader of the quorum that owns Kafka's metadata.
+    pub fn quorum_leader(&self, world: &dyn WorldQuery) -> Option<NodeId> {
+        match self.kafka.metadata_owner() {
+            MetadataOwner::ZooKeeper => self.leader(self.kafka.ensemble, world),
+            MetadataOwner::KRaft => self.raft.leader(world),
+        }
     }
 
     /// The member with this `myid`.

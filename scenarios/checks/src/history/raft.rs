@@ -11,7 +11,7 @@ use kraft::raft::{Batch, OffsetAndEpoch, RaftConfig, RaftEvent, RaftRole, Replic
 use machine::{Instant, SortedMap};
 use sim::world::NodeId;
 
-use super::WorldQuery;
+use super::{DiskDamage, WorldQuery};
 
 /// A controller or a broker. All but its state is kept while it is down.
 #[derive(Clone, Debug)]
@@ -33,8 +33,9 @@ pub struct RaftReplica {
     pub state_since: Instant,
     /// When it first appended records in its state.
     pub appends_since: Option<Instant>,
-    /// Whether its disk was ever replaced, corrupted or dishonest.
+    /// Whether its disk was corrupted, or was replaced and lacks committed records since.
     pub is_damaged: bool,
+    is_corrupted: bool,
     /// Whether its timer stands still because its clock was set back.
     pub is_timer_stalled: bool,
 }
@@ -93,8 +94,6 @@ pub struct RaftState {
     is_committed_replaced: bool,
     last_leader: Option<(LeaderEpoch, NodeId)>,
     has_lost_metadata: bool,
-    /// Whether a disk, a link or a processor was ever slowed down. Elections may then never end.
-    pub has_slow_hardware: bool,
 }
 
 impl RaftState {
@@ -118,6 +117,7 @@ impl RaftState {
             state_since: Instant::ZERO,
             appends_since: None,
             is_damaged: false,
+            is_corrupted: false,
             is_timer_stalled: false,
         };
         self.replicas.insert(node, replica);
@@ -163,7 +163,11 @@ impl RaftState {
                 replica.set_end(*end);
                 replica.appends_since.get_or_insert(now);
             }
-            RaftEvent::Flushed => replica.flushed = end,
+            RaftEvent::Flushed => {
+                replica.flushed = end;
+                let has_caught_up = end >= self.committed && end.offset > Offset::ZERO;
+                replica.is_damaged &= replica.is_corrupted || !has_caught_up;
+            }
             RaftEvent::Truncated { end } => replica.set_end(*end),
             RaftEvent::SnapshotFetched(id) => {
                 replica.flushed = *id;
@@ -228,9 +232,10 @@ impl RaftState {
     }
 
     /// Nobody promises anything once the disks of a majority are damaged.
-    pub(crate) fn disk_damaged(&mut self, node: NodeId) {
+    pub(crate) fn disk_damaged(&mut self, node: NodeId, how: DiskDamage) {
         if let Some(replica) = self.replicas.get_mut(&node) {
             replica.is_damaged = true;
+            replica.is_corrupted = how == DiskDamage::Corrupted;
             self.has_lost_metadata |= self.is_majority(self.voter_keys(), &|_, it| it.is_damaged);
         }
     }

@@ -28,7 +28,9 @@ pub struct ObservedZkServer {
     pub last_processed: Zxid,
     /// How many times its disk was wiped.
     pub wipe_count: u64,
-    /// Whether its machine has ever lost power.
+    /// Whether it has not served since its disk was wiped.
+    pub is_empty_since_wipe: bool,
+    /// Whether its machine has lost power since its last process that could read its files.
     pub has_lost_power: bool,
     /// Why it did not start, until it does.
     pub startup_failure: Option<String>,
@@ -90,6 +92,7 @@ impl ObservedZkServer {
             history_before_recovery: TxnHistory::default(),
             last_processed: Zxid::ZERO,
             wipe_count: 0,
+            is_empty_since_wipe: false,
             has_lost_power: false,
             startup_failure: None,
             ensemble_config: EnsembleConfig::default(),
@@ -133,8 +136,12 @@ impl ObservedZkServer {
     pub(super) fn disk_wiped(&mut self) {
         let wipe_count = self.wipe_count + 1;
         let ensemble_config = std::mem::take(&mut self.ensemble_config);
-        *self =
-            Self { wipe_count, ensemble_config, ..Self::new(&self.name, self.sid, self.ensemble) };
+        *self = Self {
+            wipe_count,
+            is_empty_since_wipe: true,
+            ensemble_config,
+            ..Self::new(&self.name, self.sid, self.ensemble)
+        };
     }
 
     pub(super) fn apply_event(&mut self, event: &QuorumPeerEvent) {

@@ -9,6 +9,8 @@ use kafka_wire::id::{BrokerEpoch, ControllerEpoch};
 use machine::{Duration, Instant, SortedMap};
 
 use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
+use crate::history::MetadataOwner;
 use crate::history::kafka::{
     BrokerKey, ClientKey, KafkaState, ObservedTopic, PartitionKey, ReplicaRole, StateChange,
     ZkState,
@@ -46,6 +48,7 @@ declare_check! {
         name: "admin-command-takes-effect",
         rule: "An admin command that succeeds has its effect on the metadata.",
         subscription: Kafka(CommandStarted(..) | CommandSucceeded(_)),
+        exemptions: [LostMetadata, ForeignBrokers],
     }
 }
 
@@ -67,7 +70,7 @@ impl Check for CommandEffects {
         match change {
             StateChange::CommandStarted(client, command) => {
                 let Some(topic) = changed_topic(command) else { return };
-                let is_checked = !kafka.has_foreign_brokers
+                let is_checked = !cx.is_exempt(Exemption::ForeignBrokers, Scope::Cluster)
                     && !has_stale_controller(kafka)
                     && !kafka.topics_to_be_deleted.contains(topic);
                 let mut before =
@@ -80,7 +83,7 @@ impl Check for CommandEffects {
                 let (client, command) = (*client, command.clone());
                 self.unacknowledged.push(StartedCommand { client, command, before });
             }
-            StateChange::CommandSucceeded(client) if !kafka.may_have_lost_metadata => {
+            StateChange::CommandSucceeded(client) if !cx.is_metadata_lost() => {
                 let index = self.unacknowledged.iter().rposition(|it| it.client == *client);
                 let missing =
                     index.and_then(|it| self.unacknowledged.remove(it).missing_effect(kafka));
@@ -160,6 +163,7 @@ declare_check! {
         name: "admin-operation-completes",
         rule: "Reassignments and deletions of topics complete in time.",
         subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 
@@ -333,7 +337,8 @@ impl Check for BrokerCleanup {
         let kafka = &cx.state.kafka;
         self.leftovers.retain(|it| {
             let (broker, topic, limit) = (kafka.broker(it.broker), &it.topic, time_limit(kafka));
-            let is_told = kafka.is_kraft() || it.epochs == Some(control_epochs(it.broker, kafka));
+            let is_told = kafka.metadata_owner() == MetadataOwner::KRaft
+                || it.epochs == Some(control_epochs(it.broker, kafka));
             let is_back = match it.partition {
                 Some(number) => kafka.replicas(topic, number).contains(&broker.id),
                 None => kafka.topic_exists(topic),

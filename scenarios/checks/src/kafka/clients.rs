@@ -8,9 +8,10 @@ use scenario::expect::LossCause;
 
 use super::committed_records::PermissibleLosses;
 use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
+use crate::exemption::{Exemption, Scope};
 use crate::history::kafka::{
     BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, ObservedBroker, PartitionKey,
-    StateChange,
+    ReceivedAck, StateChange,
 };
 
 declare_check! {
@@ -19,7 +20,7 @@ declare_check! {
     AckedOffset {
         name: "acknowledged-offset",
         rule: "Acknowledged records are at the offset that the producer was given.",
-        subscription: Kafka(AckSent { .. } | AckReceived { .. }),
+        subscription: Kafka(AckSent { .. } | AckReceived(_)),
     }
 }
 
@@ -30,7 +31,12 @@ impl Check for AckedOffset {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
-            StateChange::AckReceived { batch, was_sent: false, .. } => {
+            StateChange::AckReceived(ReceivedAck { batch, crc, .. }) => {
+                let partition = kafka.partition(batch.partition);
+                let is_known = partition.deletions == 0 && partition.state.is_some();
+                if !is_known || partition.was_acked(batch.base, *crc) {
+                    return;
+                }
                 let (who, number, at) = describe(batch, kafka);
                 cx.fail(format!(
                     "{who} is told that its batch {number} is at {at}, but no leader has \
@@ -54,7 +60,7 @@ declare_check! {
     ProducerOrder {
         name: "producer-order",
         rule: "Records of a producer with one request in flight are in its order.",
-        subscription: Kafka(AckReceived { .. }),
+        subscription: Kafka(AckReceived(_)),
     }
 }
 
@@ -63,7 +69,8 @@ pub struct ProducerOrder;
 
 impl Check for ProducerOrder {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let StateChange::AckReceived { batch, overtaken_by: Some(later), .. } = change else {
+        let StateChange::AckReceived(ReceivedAck { batch, overtaken_by: Some(later), .. }) = change
+        else {
             return;
         };
         if cx.state.kafka.client(batch.client).keeps_order {
@@ -81,7 +88,7 @@ declare_check! {
     OnceInOrder {
         name: "idempotent-once-in-order",
         rule: "The records of an idempotent producer are in the log once and in order.",
-        subscription: Kafka(NotOnceInOrder { .. }),
+        subscription: Kafka(AckReceived(_)),
     }
 }
 
@@ -90,7 +97,12 @@ pub struct OnceInOrder;
 
 impl Check for OnceInOrder {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let StateChange::NotOnceInOrder { batch, copies } = change else { return };
+        let StateChange::AckReceived(ack @ ReceivedAck { batch, copies, .. }) = change else {
+            return;
+        };
+        if !ack.is_idempotent || *copies == 1 && is_in_order(ack, &cx.state.kafka) {
+            return;
+        }
         let (who, number, at) = describe(batch, &cx.state.kafka);
         cx.fail(match copies {
             2.. => {
@@ -99,6 +111,16 @@ impl Check for OnceInOrder {
             _ => format!("{who} is idempotent, but its batch {number} is out of order, at {at}"),
         });
     }
+}
+
+/// Whether a batch is on the right side of the previous one, or that one is no longer in the log.
+fn is_in_order(ReceivedAck { batch, previous, .. }: &ReceivedAck, kafka: &KafkaState) -> bool {
+    let Some((number, base, crc)) = *previous else { return true };
+    let partition = kafka.partition(batch.partition);
+    (batch.number > number) == (batch.base > base)
+        || partition.deletions > 0
+        || base < partition.deleted_before
+        || partition.was_lost(base, crc)
 }
 
 declare_check! {
@@ -112,17 +134,36 @@ declare_check! {
     RefusedBatches {
         name: "refused-batch-appended",
         rule: "Refused batches are not in the log.",
-        subscription: Kafka(AppendedThoughRefused { .. }),
+        subscription: Kafka(BatchRefused { .. }),
     }
 }
 
 #[derive(Default)]
 pub struct RefusedBatches;
 
+/// Errors that guarantee that the request appended nothing.
+const NOT_APPENDED: [ErrorCode; 5] = [
+    ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+    ErrorCode::MESSAGE_TOO_LARGE,
+    ErrorCode::NOT_ENOUGH_REPLICAS,
+    ErrorCode::INVALID_REQUIRED_ACKS,
+    ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
+];
+
 impl Check for RefusedBatches {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let StateChange::AppendedThoughRefused { batch, error } = change else { return };
-        let (who, number, at) = describe(batch, &cx.state.kafka);
+        let StateChange::BatchRefused { client, by, number, ref batch, error } = *change else {
+            return;
+        };
+        let Some(replica) = cx.state.kafka.replica(by) else { return };
+        if batch.attempts > 1 || !NOT_APPENDED.contains(&error) {
+            return;
+        }
+        let since = replica.log.from_index(batch.receiver_batches_before);
+        let Some(found) = since.iter().find(|appended| appended.crc == batch.crc) else { return };
+        let batch =
+            ClientBatch { client, partition: by.partition, number, base: found.base_offset };
+        let (who, number, at) = describe(&batch, &cx.state.kafka);
 
         cx.fail(format!("{who} gets {error} for its batch {number}, which is at {at}"));
     }
@@ -140,6 +181,7 @@ declare_check! {
         name: "batch-wrongly-refused",
         rule: "Batches are refused only for a reason that applies to them.",
         subscription: Kafka(BatchRefused { .. } | ReplicaOpened(..) | Truncated { .. }),
+        exemptions: [ClockMoved],
     }
 }
 
@@ -157,7 +199,7 @@ impl Check for RefusalReasons {
         if let StateChange::ReplicaOpened(at, _) | StateChange::Truncated { at, .. } = change {
             self.loaded_at.insert((at.partition, at.broker), cx.state.now);
         }
-        let StateChange::BatchRefused { client, by, batch, error } = change else { return };
+        let StateChange::BatchRefused { client, by, batch, error, .. } = change else { return };
         let kafka = &cx.state.kafka;
         let (client, Some(replica)) = (kafka.client(*client), kafka.replica(*by)) else { return };
         let is_remembered = || {
@@ -166,16 +208,23 @@ impl Check for RefusalReasons {
             let mut recent = recent.map_while(|index| replica.log.get(index));
             recent.any(|it| it.crc == batch.crc && it.base_offset >= replica.log_start)
                 && self.loaded_at.get(&(by.partition, by.broker)) < batch.closed_at.as_ref()
-                // Producers expire by the wall clock.
-                && cx.state.changed_clocks.is_empty()
         };
+        // Producers expire by the wall clock.
+        let clocks = [client.node, kafka.broker(by.broker).node];
+        let until_expiry = kafka
+            .limits
+            .producer_expiration
+            .saturating_sub(cx.state.now.duration_since(batch.offered_at));
         let although = match *error {
             ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
                 if client.needs_only_leader =>
             {
                 "it does not ask for acks=all"
             }
-            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_remembered() => {
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
+                if is_remembered()
+                    && !cx.do_clocks_explain(&clocks, Instant::ZERO, until_expiry) =>
+            {
                 "it repeats one of its last five batches"
             }
             _ => return,
@@ -290,6 +339,7 @@ declare_check! {
         name: "consumer-position",
         rule: "Consumers start at an end of the log, and keep a position that exists.",
         subscription: Kafka(PositionSet { .. } | PositionRejected { .. }),
+        exemptions: [LostRecords, LostMetadata],
     }
 }
 
@@ -305,9 +355,9 @@ impl Check for ConsumerPositions {
         };
         let kafka = &cx.state.kafka;
         let (client, partition) = (kafka.client(client), kafka.partition(key));
-        let may_have_changed = !partition.loss_events.is_empty()
+        let may_have_changed = cx.is_exempt(Exemption::LostRecords, Scope::Partition(key))
             || partition.deletions > 0
-            || kafka.may_have_lost_metadata
+            || cx.is_metadata_lost()
             || partition.replicas.iter().any(|replica| replica.lost_range.is_some());
         let is_retained = partition.replicas.iter().all(|replica| replica.log_start < offset);
         if may_have_changed || !is_retained || client.assigned_partitions > 0 {
@@ -338,6 +388,7 @@ declare_check! {
         name: "fetch-answered-in-time",
         rule: "A healthy broker answers a fetch in time, also without records.",
         subscription: Kafka(FetchTimedOut(_)),
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 

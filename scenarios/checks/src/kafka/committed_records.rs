@@ -7,6 +7,7 @@ use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
 use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
+use crate::history::MetadataOwner;
 use crate::history::kafka::{
     BrokerKey, KafkaState, ObservedReplica, PartitionKey, ReplicaKey, ReplicaRole, StateChange,
 };
@@ -132,6 +133,7 @@ declare_check! {
                 | LeaderIsrChanged(_)
                 | PartitionStateChanged { .. }
         ),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -143,7 +145,7 @@ impl Check for IsrCompleteness {
         let kafka = &cx.state.kafka;
         let Some((at, to, _)) = committed_up_to(change, kafka) else { return };
         // The ISR is then an older one.
-        if cx.state.raft.has_lost_metadata() {
+        if cx.is_metadata_lost() {
             return;
         }
         let partition = kafka.partition(at.partition);
@@ -364,6 +366,7 @@ declare_check! {
         name: "committed-record-truncated",
         rule: "In-sync replicas never truncate committed records.",
         subscription: Kafka(Truncated { .. }),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -386,8 +389,7 @@ impl Check for CommittedTruncation {
         }
         let truncated = committed.from_index(committed.index_of(*to)).iter();
         let mut truncated = truncated.take_while(|batch| batch.base_offset < *was);
-        if !kafka.may_have_lost_metadata && truncated.any(|one| partition.loss_cause(one).is_none())
-        {
+        if !cx.is_metadata_lost() && truncated.any(|one| partition.loss_cause(one).is_none()) {
             let who = kafka.describe_replica(*at);
             cx.fail(format!(
                 "{who} is in sync and truncates from {was} to {to}, although {end} is committed"
@@ -405,6 +407,7 @@ declare_check! {
         name: "leader-waits-for-isr",
         rule: "A leader waits for every replica in the stored ISR.",
         subscription: Kafka(LeaderIsrChanged(_) | PartitionStateChanged { .. }),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -429,13 +432,13 @@ impl Check for MaximalIsr {
             && let Some(isr) = leader.isr.as_deref()
             && isr != last
             // A KRaft controller shrinks the ISR within an epoch, and the leader learns it late.
-            && !(kafka.is_kraft() && last.iter().all(|id| isr.contains(id)))
-            && !kafka.may_have_lost_metadata
+            && !(kafka.metadata_owner() == MetadataOwner::KRaft && last.iter().all(|id| isr.contains(id)))
+            && !cx.is_metadata_lost()
         {
             let who = kafka.describe_replica(*at);
             cx.fail(format!("{who} was replaced, and uses an ISR that was never stored"));
         }
-        if partition.confirmed_leader != Some(at.broker) || kafka.may_have_lost_metadata {
+        if partition.confirmed_leader != Some(at.broker) || cx.is_metadata_lost() {
             return;
         }
         if let Some(one) = partition.isr.iter().find(|one| !leader.isr_keys.contains(one)) {
@@ -539,6 +542,7 @@ declare_check! {
         name: "retention-time",
         rule: "Retention never deletes records before their time.",
         subscription: Kafka(Appended { as_leader: true, .. } | LogStartMoved { .. }),
+        exemptions: [ClockMoved],
     }
 }
 
@@ -551,7 +555,7 @@ pub struct RetentionTime {
 
 /// Appends within this interval are treated as one.
 const APPEND_GROUPING: Duration = Duration::from_secs(1);
-/// The tolerated error of the clocks of producers and brokers.
+/// The error of the clocks of producers and brokers that needs no excuse.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
 impl Check for RetentionTime {
@@ -589,7 +593,11 @@ impl Check for RetentionTime {
                     && let Some(retention) = kafka.retention(topic)
                     && age + APPEND_GROUPING + CLOCK_ERROR_MAX < retention
                     && kafka.knows_topic_config(at.broker, topic)
-                    && cx.world.clock_error(kafka.broker(at.broker).node) < CLOCK_ERROR_MAX
+                    && !cx.do_clocks_explain(
+                        &[kafka.broker(at.broker).node],
+                        Instant::ZERO,
+                        retention.saturating_sub(age + APPEND_GROUPING),
+                    )
                 {
                     let who = kafka.describe_replica(at);
                     cx.fail(format!(

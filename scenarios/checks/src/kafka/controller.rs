@@ -8,6 +8,7 @@ use machine::{Duration, SortedMap, SortedSet};
 
 use crate::check::{Check, CheckContext, declare_check};
 use crate::history::History;
+use crate::history::MetadataOwner;
 use crate::history::kafka::{
     Assignment, BrokerKey, ControlRequest, ControllerChange, DiskDamage, KafkaState, ObservedTopic,
     PartitionKey, RackedBroker, ReplicaKey, StateChange,
@@ -74,6 +75,7 @@ declare_check! {
         name: "newest-controller-decides",
         rule: "Each new controller gets a new epoch, and only the newest one decides.",
         subscription: Kafka(PartitionStateChanged { .. } | ControllerChanged(_)),
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 
@@ -120,7 +122,7 @@ impl Check for ControllerEpochs {
                 let kafka = &cx.state.kafka;
                 let (epoch, newest) = (now.controller_epoch, kafka.controller_epoch());
                 // A new KRaft leader also commits what its predecessor has left uncommitted.
-                if elects && epoch < newest && !kafka.is_kraft() {
+                if elects && epoch < newest && kafka.metadata_owner() == MetadataOwner::ZooKeeper {
                     let name = &kafka.partition(*partition).name;
                     cx.fail(format!(
                         "a controller of epoch {epoch} decides about {name} in epoch {newest}"
@@ -177,7 +179,7 @@ fn wrong_assignment(
     if !was.is_empty() || state.kafka.manually_assigned_topics.contains(topic) {
         return None;
     }
-    if state.kafka.is_kraft() {
+    if state.kafka.metadata_owner() == MetadataOwner::KRaft {
         return uneven_stripes(topic, now, &state.kafka);
     }
     let history = &state.kafka.registration_history;
@@ -288,6 +290,7 @@ declare_check! {
         name: "topic-stays-deleted",
         rule: "A deleted topic leaves nothing behind and does not come back.",
         subscription: Kafka(ReplicaOpened(..) | RoleChanged(..) | TopicDeletionCompleted(_)),
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 
@@ -315,7 +318,7 @@ impl Check for TopicDeletion {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
-            _ if kafka.is_kraft() => {}
+            _ if kafka.metadata_owner() == MetadataOwner::KRaft => {}
             StateChange::TopicDeletionCompleted(topic) => cx.fail(leftovers(topic, kafka)),
             StateChange::RoleChanged(at, role) if !role.topic_exists => {
                 cx.fail(reappears(*at, "takes over", kafka));

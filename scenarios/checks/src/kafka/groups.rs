@@ -10,6 +10,7 @@ use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
 use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
 use crate::history::kafka::{
     BrokerKey, ClientKey, KafkaState, ObservedPartition, PartitionKey, ReplicaRole, StateChange,
 };
@@ -18,17 +19,20 @@ use crate::stability::ConditionTimers;
 /// The partition that stores a group, unless it has lost records or may drop them by retention. A
 /// loss is judged by `committed-record-lost` and `acks-one-record-lost`, and explains whatever the
 /// group forgets, unless it is due to an acks=1 that nobody has configured.
-fn intact_partition<'a>(group: &str, kafka: &'a KafkaState) -> Option<&'a ObservedPartition> {
+fn intact_partition<'a>(group: &str, cx: &CheckContext<'a>) -> Option<&'a ObservedPartition> {
+    let kafka = &cx.state.kafka;
     let partition = kafka.offsets_partition(group)?;
+    let scope =
+        Scope::Partition(kafka.find_partition_key(CONSUMER_OFFSETS, partition.name.partition)?);
     let mut losses = kafka.losses().iter().filter(|loss| {
         *loss.topic == *CONSUMER_OFFSETS
             && !(loss.cause == Some(LossCause::AcksOne) && kafka.limits.replicates_commits)
     });
     let is_damaged = losses.any(|loss| loss.partition == partition.name.partition)
-        || !partition.loss_events.is_empty()
+        || cx.is_exempt(Exemption::LostRecords, scope)
         || partition.deletions > 0
-        || kafka.may_have_lost_metadata
-        || kafka.brokers.iter().any(|broker| broker.was_disk_corrupted);
+        || cx.is_metadata_lost()
+        || cx.is_exempt(Exemption::CorruptDisk, scope);
     (!is_damaged && is_compacted(kafka)).then_some(partition)
 }
 
@@ -47,6 +51,7 @@ declare_check! {
         name: "group-commits-and-owners",
         rule: "A group keeps its commits, and a partition has one owner per generation.",
         subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. }),
+        exemptions: [CorruptDisk, LostRecords, LostMetadata],
     }
 }
 
@@ -77,7 +82,7 @@ impl Check for GroupProgress {
                     && let Some(bounds) = self.commits.get(&(group.clone(), name.clone()))
                     && let Some(lowest) =
                         bounds.lowest.filter(|lowest| is_current && found < lowest)
-                    && intact_partition(group, kafka).is_some()
+                    && intact_partition(group, cx).is_some()
                 {
                     let who = &kafka.broker(*by).name;
                     cx.fail(format!(
@@ -94,7 +99,7 @@ impl Check for GroupProgress {
                         offsets.filter(|(it, _)| it == name).map(|(_, offset)| *offset).next();
                     if let Some(lowest) = bounds.lowest.filter(|_| found < bounds.lowest)
                         && loaded.confirmed_leader == Some(at.broker)
-                        && intact_partition(group, kafka).is_some_and(|it| it.name == loaded.name)
+                        && intact_partition(group, cx).is_some_and(|it| it.name == loaded.name)
                     {
                         let who = &kafka.broker(at.broker).name;
                         let found = found.map_or("nothing".to_owned(), |it| it.to_string());
@@ -105,7 +110,7 @@ impl Check for GroupProgress {
                 }
             }
             StateChange::Assigned { client, group, generation, partitions }
-                if intact_partition(group, kafka).is_some() =>
+                if intact_partition(group, cx).is_some() =>
             {
                 let one = &kafka.client(*client).name;
                 let when = format!("in generation {generation} of {group}");
@@ -170,6 +175,7 @@ declare_check! {
         name: "group-generations",
         rule: "Generations increase, and members of older ones cannot commit.",
         subscription: Kafka(GroupChanged { .. }),
+        exemptions: [CorruptDisk, LostRecords, LostMetadata],
     }
 }
 
@@ -185,7 +191,7 @@ impl Check for GenerationFencing {
         let (who, stored) =
             (&kafka.broker(*by).name, self.stored.entry(group.clone()).or_default());
         let is_current =
-            intact_partition(group, kafka).is_some_and(|it| it.confirmed_leader == Some(*by));
+            intact_partition(group, cx).is_some_and(|it| it.confirmed_leader == Some(*by));
         match **event {
             GroupEvent::Removed => *stored = 0,
             _ if !is_current => {}
@@ -394,6 +400,7 @@ declare_check! {
         name: "join-group-answered",
         rule: "JoinGroup is answered when the rebalance ends or the coordinator resigns.",
         subscription: Kafka(GroupChanged { .. } | JoinAnswered { .. }),
+        exemptions: [Disturbed],
     }
 }
 

@@ -21,6 +21,7 @@ declare_check! {
         name: "metadata-reaches-brokers",
         rule: "All brokers learn of new leaders and ISRs in time.",
         subscription: Kafka(MetadataUpdated(..)),
+        exemptions: [Disturbed, LostMetadata],
     }
 }
 

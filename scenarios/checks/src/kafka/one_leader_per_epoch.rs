@@ -4,6 +4,8 @@ use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset
 use machine::{Instant, SortedMap, SortedSet};
 
 use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
+use crate::history::MetadataOwner;
 use crate::history::kafka::batches::BatchInfo;
 use crate::history::kafka::{
     BrokerKey, ControlRequest, KafkaState, PartitionKey, ReplicaKey, ReplicaRole, StateChange,
@@ -203,6 +205,7 @@ declare_check! {
         name: "leader-epoch-bump",
         rule: "Decisions that a leader must learn of come with a new leader epoch.",
         subscription: Kafka(PartitionStateChanged { .. } | IsrShrinkRequested(_)),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -224,13 +227,13 @@ impl Check for NewLeaderEpochs {
             return;
         };
         let (name, epoch) = (&kafka.partition(*partition).name, now.leader_epoch);
-        if was.leader_epoch != epoch || kafka.may_have_lost_metadata {
+        if was.leader_epoch != epoch || cx.is_metadata_lost() {
             return;
         }
         if was.leader != now.leader {
             cx.fail(format!("{name} changes its leader within epoch {epoch}"));
         } else if now.isr.len() < was.isr.len()
-            && !kafka.is_kraft()
+            && kafka.metadata_owner() == MetadataOwner::ZooKeeper
             && !self.shrinking.contains(&(*partition, epoch))
         {
             cx.fail(format!("the controller shrinks the ISR of {name} within epoch {epoch}"));
@@ -249,6 +252,7 @@ declare_check! {
         name: "stale-leader-commits",
         rule: "A replaced leader commits nothing that the ISR lacks.",
         subscription: Kafka(RoleChanged(..) | HighWatermarkMoved { as_leader: true, .. }),
+        exemptions: [LostRecords, LostMetadata],
     }
 }
 
@@ -262,7 +266,7 @@ impl Check for StaleLeader {
                 cx.fail(second_leader(at, &cx.state.kafka));
             }
             StateChange::HighWatermarkMoved { at, to, as_leader: true, .. } => {
-                cx.fail(commits_beyond_isr(at, to, &cx.state.kafka));
+                cx.fail(commits_beyond_isr(at, to, cx));
             }
             _ => {}
         }
@@ -280,11 +284,15 @@ fn second_leader(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
     Some(format!("{who} leads in epoch {epoch}, and so does {other}"))
 }
 
-fn commits_beyond_isr(at: ReplicaKey, to: Offset, kafka: &KafkaState) -> Option<String> {
+fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &CheckContext<'_>) -> Option<String> {
+    let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
     let leader = partition.replica(at.broker)?;
     let (epoch, newest) = (leader.epoch, partition.state.as_ref()?.leader_epoch);
-    if epoch >= newest || !partition.loss_events.is_empty() || kafka.may_have_lost_metadata {
+    if epoch >= newest
+        || cx.is_exempt(Exemption::LostRecords, Scope::Partition(at.partition))
+        || cx.is_metadata_lost()
+    {
         return None;
     }
     let lacks = |member: &&BrokerKey| {
@@ -325,7 +333,8 @@ impl Check for LeaderFromIsr {
             return;
         };
         let (name, leader) = (&cx.state.kafka.partition(*partition).name, now.leader);
-        if was.leader_epoch < now.leader_epoch || was.leader != leader {
+        let is_election = was.leader_epoch < now.leader_epoch || was.leader != leader;
+        if is_election && !cx.state.kafka.allows_unclean_election(name) {
             let isr: Vec<_> = was.isr.iter().map(ToString::to_string).collect();
             let isr = isr.join(", ");
             cx.fail(format!("broker {leader} is elected for {name}, but the ISR was {isr}"));

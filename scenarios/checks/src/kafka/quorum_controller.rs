@@ -128,6 +128,7 @@ declare_check! {
         name: "broker-epochs",
         rule: "A broker registers with a new epoch, and serves only once it is unfenced.",
         subscription: Kafka(RecordCommitted(..) | BeganServing(_)),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -143,7 +144,7 @@ impl Check for BrokerEpochs {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
-            _ if kafka.may_have_lost_metadata => {}
+            _ if cx.is_metadata_lost() => {}
             StateChange::RecordCommitted(offset, record) => match &**record {
                 MetadataRecord::RegisterBroker(broker) => {
                     let (id, epoch) = (broker.broker_id, broker.broker_epoch);
@@ -257,6 +258,7 @@ declare_check! {
         name: "bootstrap-records-once",
         rule: "The metadata log begins with the bootstrap records, and has them once.",
         subscription: Kafka(RecordCommitted(..)),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -270,7 +272,7 @@ impl Check for BootstrapRecords {
         let StateChange::RecordCommitted(offset, record) = change else { return };
         let is_first = !std::mem::replace(&mut self.has_records, true);
         match (is_first, matches!(**record, MetadataRecord::BeginTransaction(_))) {
-            _ if cx.state.kafka.may_have_lost_metadata => {}
+            _ if cx.is_metadata_lost() => {}
             (true, false) => cx.fail("the metadata log has no bootstrap records".to_owned()),
             (false, true) => {
                 cx.fail(format!("the bootstrap records are repeated at offset {offset}"))
@@ -291,6 +293,7 @@ declare_check! {
         name: "eligible-replicas-stay",
         rule: "Replicas stay eligible leaders while nothing can be committed.",
         subscription: Kafka(RecordCommitted(..)),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -309,7 +312,7 @@ impl LastingEligibility {
         now.merge(change);
         let config = |key| self.image.dynamic_config(topic, key);
         let min_isr = was.replicas.len().min(config("min.insync.replicas")?.parse().ok()?);
-        let may_be_unclean = kafka.allows_unclean_election(topic)
+        let may_be_unclean = kafka.allows_unclean_election(&name)
             || config("unclean.leader.election.enable")
                 .map_or(kafka.limits.unclean_leader_election, |it| it.eq_ignore_ascii_case("true"));
         if now.isr.len() >= min_isr || (may_be_unclean && now.leader != was.leader) {
@@ -334,7 +337,7 @@ impl Check for LastingEligibility {
         let StateChange::RecordCommitted(_, record) = change else { return };
         if let MetadataRecord::PartitionChange(change) = &**record
             && self.image.is_elr_enabled()
-            && !cx.state.kafka.may_have_lost_metadata
+            && !cx.is_metadata_lost()
         {
             cx.fail(self.violation(change, &cx.state.kafka));
         }
@@ -352,6 +355,7 @@ declare_check! {
         name: "partition-epoch-fencing",
         rule: "The controller accepts no ISR with an outdated partition epoch.",
         subscription: Kafka(ControllerActed { .. }),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -366,7 +370,7 @@ impl Check for PartitionEpochFencing {
         let controller = &kafka.controllers[*by];
         // A replaced controller accepts anything that fits its own state, but cannot commit it.
         if controller.active_epoch == Some(kafka.controller_epoch())
-            && !kafka.may_have_lost_metadata
+            && !cx.is_metadata_lost()
             && let Some(latest) = kafka.metadata.partition(partition).map(|it| it.partition_epoch)
             && *partition_epoch < latest
         {

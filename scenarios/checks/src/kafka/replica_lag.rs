@@ -26,6 +26,7 @@ declare_check! {
                 | IsrExpansionRequested { .. }
                 | IsrShrinkRequested(_)
         ),
+        exemptions: [Disturbed, ClockMoved, LostMetadata],
     }
 }
 
@@ -115,7 +116,8 @@ impl Check for ReplicaLag {
                 }
                 let Some(since) = progress.and_then(|it| it.caught_up_at) else { return };
                 let (lag, limit) = (now.duration_since(since), kafka.limits.replica_lag_max.0);
-                if lag < limit && !cx.state.changed_clocks.contains(&kafka.broker(at.broker).node) {
+                let leader = [kafka.broker(at.broker).node];
+                if lag < limit && !cx.do_clocks_explain(&leader, since, limit.saturating_sub(lag)) {
                     let who = kafka.describe_replica(at);
                     cx.fail(format!(
                         "{who} shrinks its ISR after {lag}, but may only after {limit}"
@@ -151,10 +153,16 @@ impl Check for ReplicaLag {
             if partition.confirmed_leader == Some(at.broker)
                 && cx.world.is_healthy(broker.node)
                 && !broker.is_stopping
-                && !cx.state.changed_clocks.contains(&broker.node)
                 && !hosted.any(|replica| replica.isr_update_pending)
-                && self.overdue.has_exceeded((at.partition.index(), 0), limit, true, now)
             {
+                // The time at which a follower caught up is that of the leader's wall clock.
+                let condition = (at.partition.index(), 0);
+                let late = self.overdue.held_for(condition, now).saturating_sub(limit);
+                let applies = late > Duration::ZERO
+                    && !cx.do_clocks_explain(&[broker.node], Instant::ZERO, late);
+                if !self.overdue.has_exceeded(condition, limit, applies, now) {
+                    continue;
+                }
                 let who = kafka.describe_replica(at);
                 cx.fail(format!("{who} keeps a follower in its ISR that has lagged for {limit}"));
             }

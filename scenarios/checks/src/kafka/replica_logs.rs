@@ -7,6 +7,8 @@ use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
 use machine::{Instant, SortedMap, SortedSet};
 
 use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
+use crate::history::MetadataOwner;
 use crate::history::kafka::{
     BrokerKey, DiskDamage, KafkaState, ObservedReplica, OpenedReplica, PartitionKey, ReplicaKey,
     ReplicaRole, StateChange,
@@ -26,6 +28,7 @@ declare_check! {
         name: "replicas-agree",
         rule: "Replicas hold the same records below their high watermarks.",
         subscription: Kafka(Diverged { .. }),
+        exemptions: [CorruptDisk],
     }
 }
 
@@ -107,6 +110,7 @@ declare_check! {
         name: "leader-epoch-cache",
         rule: "Epochs increase along a log, and the epoch cache says where they start.",
         subscription: Kafka(ReplicaOpened(..) | Appended { .. } | Truncated { .. }),
+        exemptions: [CorruptDisk],
     }
 }
 
@@ -238,6 +242,7 @@ declare_check! {
         name: "checkpoint-ahead-of-log",
         rule: "Checkpoints are never ahead of the log.",
         subscription: Kafka(CheckpointWritten { .. }),
+        exemptions: [IgnoredSyncs],
     }
 }
 
@@ -271,7 +276,9 @@ impl Check for Checkpoints {
             let partition = kafka.find_partition(&name.topic, name.partition);
             // A KRaft broker may replace a topic by a new one of the same name in one step, while
             // a checkpoint of the old one is still being written.
-            let partition = partition.filter(|one| one.deletions == 0 || !kafka.is_kraft());
+            let partition = partition.filter(|one| {
+                one.deletions == 0 || kafka.metadata_owner() == MetadataOwner::ZooKeeper
+            });
             let Some(replica) = partition.and_then(|one| one.replica(*by)) else { continue };
             let (what, limit) = match kind {
                 CheckpointKind::HighWatermark => ("high watermark", replica.max_high_watermark),
@@ -314,7 +321,8 @@ fn unsynced_segment(
 fn is_unsynced(by: BrokerKey, name: &TopicPartition, base: Offset, cx: &CheckContext<'_>) -> bool {
     let broker = cx.state.kafka.broker(by);
     let path = format!("{}/{name}/{:020}.log", broker.log_dir, base.0);
-    !broker.was_disk_corrupted && cx.world.has_unsynced_data(broker.node, &path)
+    cx.world.has_unsynced_data(broker.node, &path)
+        && !cx.is_exempt(Exemption::IgnoredSyncs, Scope::Node(broker.node))
 }
 
 declare_check! {
@@ -328,6 +336,7 @@ declare_check! {
         name: "flush-before-ack",
         rule: "With a flush after every record, acknowledged records are on disk.",
         subscription: Kafka(AckSent { .. } | Appended { .. }),
+        exemptions: [IgnoredSyncs],
     }
 }
 
@@ -417,6 +426,7 @@ declare_check! {
         name: "corrupt-batch-served",
         rule: "Consumers never get corrupt batches.",
         subscription: Kafka(CorruptBatch { .. }),
+        exemptions: [CorruptDisk],
     }
 }
 
@@ -427,7 +437,7 @@ impl Check for RecordChecksums {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::CorruptBatch { client, partition, base } = change else { return };
         let kafka = &cx.state.kafka;
-        if !kafka.brokers.iter().any(|broker| broker.was_disk_corrupted) {
+        if !cx.is_exempt(Exemption::CorruptDisk, Scope::Partition(*partition)) {
             let (who, name) = (&kafka.client(*client).name, &kafka.partition(*partition).name);
             cx.fail(format!("{who} gets a corrupt batch at {name}:{base}"));
         }
@@ -445,6 +455,7 @@ declare_check! {
         name: "assigned-log-deleted",
         rule: "A broker keeps the logs of the partitions that are assigned to it.",
         subscription: Kafka(ReplicaDeleted(_) | ReassignmentStarted { .. }),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -465,7 +476,7 @@ impl Check for LogDeletion {
             && partition.deletions == 0
             && !kafka.topics_to_be_deleted.contains(&name.topic)
             && !self.reassigned.contains(&at.partition)
-            && !kafka.may_have_lost_metadata
+            && !cx.is_metadata_lost()
         {
             cx.fail(format!("{who} deletes its log of {name}, which is still assigned to it"));
         }

@@ -9,19 +9,37 @@ use kafka_wire::id::Offset;
 use kafka_wire::id::TransactionResult::Commit;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
+use sim::world::NodeId;
 
 use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
 use crate::history::kafka::{
     BatchKey, BatchOutcome, BrokerKey, KafkaState, PartitionKey, StateChange, StoredTransaction,
 };
 use crate::stability::ConditionTimers;
 
-fn fail_unless_data_was_lost(message: String, cx: &mut CheckContext<'_>) {
+/// Fails unless one of these partitions or the log of the coordinators may have lost records.
+fn fail_unless_data_was_lost(
+    message: String,
+    partitions: &[PartitionKey],
+    cx: &mut CheckContext<'_>,
+) {
     let kafka = &cx.state.kafka;
-    let is_intact = !kafka.may_have_lost_metadata
-        && kafka.partitions.iter().all(|partition| partition.loss_events.is_empty())
-        && kafka.brokers.iter().all(|broker| !broker.was_disk_corrupted);
-    cx.fail(is_intact.then_some(message));
+    let mut involved = kafka.partition_keys().filter(|key| {
+        partitions.contains(key) || *kafka.partition(*key).name.topic == *TRANSACTION_STATE
+    });
+    let is_damaged = involved.any(|key| {
+        cx.is_exempt(Exemption::LostRecords, Scope::Partition(key))
+            || cx.is_exempt(Exemption::CorruptDisk, Scope::Partition(key))
+    });
+    if !is_damaged && !cx.is_metadata_lost() {
+        cx.fail(message);
+    }
+}
+
+/// Any of them may have been the coordinator that stamped a marker or the start of a transaction.
+fn all_brokers(kafka: &KafkaState) -> Vec<NodeId> {
+    kafka.brokers.iter().map(|broker| broker.node).collect()
 }
 
 /// `orders-0:7`
@@ -38,6 +56,7 @@ declare_check! {
         name: "read-committed",
         rule: "With read_committed, consumers get exactly the committed transactions.",
         subscription: Kafka(Filtered { .. }),
+        exemptions: [CorruptDisk, LostRecords, LostMetadata],
     }
 }
 
@@ -59,7 +78,11 @@ impl Check for ReadCommitted {
             _ => return,
         };
         let (who, does) = (&kafka.client(client).name, if is_dropped { "drops" } else { "gets" });
-        fail_unless_data_was_lost(format!("{who} {does} {}, {what}", describe(batch, kafka)), cx);
+        fail_unless_data_was_lost(
+            format!("{who} {does} {}, {what}", describe(batch, kafka)),
+            &[batch.0],
+            cx,
+        );
     }
 }
 
@@ -73,6 +96,7 @@ declare_check! {
         name: "transaction-is-atomic",
         rule: "A transaction ends in the same way in all partitions and for its producer.",
         subscription: Kafka(TransactionEnded(_)),
+        exemptions: [CorruptDisk, LostRecords, LostMetadata],
     }
 }
 
@@ -100,7 +124,9 @@ impl Check for Atomicity {
             _ => return,
         };
         if self.reported.insert(index) {
-            fail_unless_data_was_lost(message, cx);
+            let batches = known.committed.into_iter().chain(known.aborted);
+            let partitions: Vec<_> = batches.map(|(partition, ..)| partition).collect();
+            fail_unless_data_was_lost(message, &partitions, cx);
         }
     }
 }
@@ -114,7 +140,8 @@ declare_check! {
     ZombieFencing {
         name: "zombie-is-fenced",
         rule: "A fenced producer can neither commit nor append.",
-        subscription: Kafka(TransactionEnded(_) | AppendedThoughFenced { .. }),
+        subscription: Kafka(TransactionEnded(_) | TransactionalAppend { .. }),
+        exemptions: [ClockMoved, CorruptDisk, LostRecords, LostMetadata],
     }
 }
 
@@ -123,17 +150,24 @@ pub struct ZombieFencing;
 
 impl Check for ZombieFencing {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        if let StateChange::AppendedThoughFenced { at, producer, marker } = *change {
-            let kafka = &cx.state.kafka;
-            let may_be_forgotten = kafka.replica(at).is_some_and(|it| it.log_start > Offset::ZERO)
+        let kafka = &cx.state.kafka;
+        if let StateChange::TransactionalAppend { at, producer } = *change
+            && let Some(replica) = kafka.replica(at)
+            && let Some(marker) =
+                kafka.transactions.fencing_marker(producer, at.partition, &replica.log)
+        {
+            // Producers expire by the wall clock.
+            let until_expiry =
+                (Instant::ZERO + kafka.limits.producer_expiration).duration_since(cx.state.now);
+            let may_be_forgotten = replica.log_start > Offset::ZERO
                 || kafka.partition(at.partition).cleaned_before > marker
-                || cx.state.now >= Instant::ZERO + kafka.limits.producer_expiration
-                || !cx.state.changed_clocks.is_empty();
+                || until_expiry == Duration::ZERO
+                || cx.do_clocks_explain(&all_brokers(kafka), Instant::ZERO, until_expiry);
             if !may_be_forgotten {
                 let who = kafka.describe_replica(at);
                 let message =
                     format!("{who} accepts {producer}, which is fenced at offset {marker}");
-                fail_unless_data_was_lost(message, cx);
+                fail_unless_data_was_lost(message, &[at.partition], cx);
             }
         }
         let StateChange::TransactionEnded(index) = *change else { return };
@@ -144,6 +178,7 @@ impl Check for ZombieFencing {
             let who = &cx.state.kafka.client(known.client).name;
             fail_unless_data_was_lost(
                 format!("{who} commits, although it is fenced by {later}"),
+                &[],
                 cx,
             );
         }
@@ -161,6 +196,7 @@ declare_check! {
         name: "transactional-id-state",
         rule: "Coordinators keep the state of a transactional id; its epoch only increases.",
         subscription: Kafka(ProducerReplaced { .. } | RecordsLost { .. }),
+        exemptions: [CorruptDisk, LostRecords, LostMetadata],
     }
 }
 
@@ -184,6 +220,7 @@ impl Check for ProducerEpochs {
         if !is_later {
             fail_unless_data_was_lost(
                 format!("the coordinator of {id} has {now}, after {was}"),
+                &[],
                 cx,
             );
         }
@@ -196,18 +233,18 @@ declare_check! {
     ///
     /// The limit, while all brokers are healthy and all partitions have enough in-sync replicas:
     /// the timeout of the transaction, the interval in which that is checked, a failover, and one
-    /// request timeout between brokers. Not judged once the clock of a broker was wrong.
+    /// request timeout between brokers.
     TransactionCompletion {
         name: "transaction-ends-in-time",
         rule: "A transaction is completed in time, also if its producer is dead.",
         subscription: Ticks,
+        exemptions: [Disturbed, ClockMoved, CorruptDisk, LostRecords, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct TransactionCompletion {
     overdue: ConditionTimers,
-    was_clock_wrong: bool,
 }
 
 impl Check for TransactionCompletion {
@@ -215,8 +252,6 @@ impl Check for TransactionCompletion {
         let (state, kafka) = (cx.state, &cx.state.kafka);
         for (index, (id, known)) in kafka.transactions.ids.iter().enumerate() {
             let mut brokers = kafka.brokers.iter().map(|broker| broker.node);
-            self.was_clock_wrong |=
-                brokers.clone().any(|node| cx.world.clock_error(node) > Duration::from_secs(2));
             let is_stuck =
                 matches!(known.state, TransactionState::Ongoing | TransactionState::Prepare(_))
                     && state.now > known.changed_at + known.timeout
@@ -228,11 +263,14 @@ impl Check for TransactionCompletion {
             let limit = kafka.limits.transaction_abort_interval
                 + kafka.limits.socket_timeout
                 + kafka.limits.max_failover_time();
-            if is_stuck
-                && self.overdue.has_exceeded((index, 0), limit, !self.was_clock_wrong, state.now)
-            {
+            let late = self.overdue.held_for((index, 0), state.now).saturating_sub(limit);
+            let applies = is_stuck
+                && late > Duration::ZERO
+                && !cx.do_clocks_explain(&all_brokers(kafka), Instant::ZERO, late);
+            if is_stuck && self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
                 fail_unless_data_was_lost(
                     format!("the transaction of {id} is open {limit} after its timeout"),
+                    &[],
                     cx,
                 );
             }
@@ -250,6 +288,7 @@ declare_check! {
         name: "unique-producer-ids",
         rule: "No producer id is handed out twice.",
         subscription: Kafka(ProducerIdGenerated { .. }),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -263,7 +302,7 @@ impl Check for UniqueProducerIds {
         let StateChange::ProducerIdGenerated { by, id } = *change else { return };
         let kafka = &cx.state.kafka;
         if let Some(first) = self.generated_by.insert(id, by)
-            && !kafka.may_have_lost_metadata
+            && !cx.is_metadata_lost()
         {
             let (who, first) = (&kafka.broker(by).name, &kafka.broker(first).name);
             cx.fail(format!("{who} hands out the producer id {id}, as {first} did before"));
@@ -281,6 +320,7 @@ declare_check! {
         name: "markers-before-completion",
         rule: "A transaction is complete only when all its partitions have their markers.",
         subscription: Kafka(TransactionStored(_)),
+        exemptions: [CorruptDisk, LostRecords, LostMetadata],
     }
 }
 
@@ -315,7 +355,7 @@ impl Check for MarkersBeforeCompletion {
                         let (who, name) = (&kafka.broker(stored.by).name, &partition.name);
                         let message =
                             format!("{who} ends the transaction of {id}, which is open in {name}");
-                        fail_unless_data_was_lost(message, cx);
+                        fail_unless_data_was_lost(message, &[key], cx);
                     }
                 }
             }
@@ -334,6 +374,7 @@ declare_check! {
         name: "transaction-timeout",
         rule: "A transaction does not time out early, and then its producer is fenced.",
         subscription: Kafka(TransactionStored(_) | ProducerFenced { .. }),
+        exemptions: [ClockMoved],
     }
 }
 
@@ -360,7 +401,13 @@ impl Check for CoordinatorAborts {
         let age = cx.state.now.duration_since(*idle_at);
         if *epoch <= stored.producer.epoch {
             cx.fail(format!("{who} aborts the transaction of {id} without fencing its producer"));
-        } else if *has_timed_out && age < timeout && cx.state.changed_clocks.is_empty() {
+        } else if *has_timed_out && age < timeout {
+            let kafka = &cx.state.kafka;
+            let is_own = *idle_at > Instant::ZERO;
+            let clocks = if is_own { vec![kafka.broker(*by).node] } else { all_brokers(kafka) };
+            if cx.do_clocks_explain(&clocks, *idle_at, timeout.saturating_sub(age)) {
+                return;
+            }
             cx.fail(format!(
                 "{who} aborts the transaction of {id} within {age}, not after {timeout}"
             ));

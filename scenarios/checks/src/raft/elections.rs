@@ -20,6 +20,7 @@ declare_check! {
         name: "one-quorum-leader-per-epoch",
         rule: "An epoch of the quorum has one leader, elected by a majority.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -55,6 +56,7 @@ declare_check! {
         name: "one-vote-per-epoch",
         rule: "Epochs never decrease, and a controller votes once in each.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -97,6 +99,7 @@ declare_check! {
         name: "one-voter-change-at-a-time",
         rule: "The voters change one at a time, and through the log.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -158,6 +161,7 @@ declare_check! {
         name: "pre-vote-majority",
         rule: "With pre-vote, no election begins without a majority.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -190,6 +194,7 @@ declare_check! {
         name: "stable-quorum-leader",
         rule: "With pre-vote, a leader stays while a majority fetches from it.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 

@@ -4,6 +4,7 @@
 use machine::Duration;
 
 use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
 use crate::history::raft::RaftReplica;
 use crate::stability::ConditionTimers;
 
@@ -27,6 +28,7 @@ declare_check! {
         name: "isolated-quorum-leader-resigns",
         rule: "A leader of the quorum without a majority resigns in time.",
         subscription: Ticks,
+        exemptions: [Disturbed],
     }
 }
 
@@ -69,6 +71,7 @@ declare_check! {
         name: "quorum-makes-progress",
         rule: "A connected majority of the voters elects a leader and commits in time.",
         subscription: Ticks,
+        exemptions: [Disturbed, SlowQuorum, LostMetadata],
     }
 }
 
@@ -84,9 +87,10 @@ impl Check for QuorumProgress {
         let Some(round) = running().map(|(_, it)| election_round(it)).max() else { return };
         let leader = raft.leader(world).and_then(|node| raft.replica(node));
         let is_stuck = leader.is_none_or(|it| it.log_end > raft.high_watermark())
-            && !(raft.has_slow_hardware || raft.has_lost_metadata())
+            && !cx.is_metadata_lost()
             && running().all(|(a, replica)| {
                 world.is_healthy(a)
+                    && !cx.is_exempt(Exemption::SlowQuorum, Scope::Node(a))
                     && replica.state.is_some()
                     && replica.log_end.0 > 0
                     && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
@@ -111,6 +115,7 @@ declare_check! {
         name: "voter-catches-up",
         rule: "A voter that reaches the leader catches up in time.",
         subscription: Ticks,
+        exemptions: [Disturbed, SlowQuorum, LostMetadata],
     }
 }
 
@@ -122,13 +127,18 @@ pub struct VoterCatchUp {
 impl Check for VoterCatchUp {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let (raft, world, now) = (&cx.state.raft, cx.world, cx.state.now);
-        let applies = !(raft.has_slow_hardware || raft.has_lost_metadata());
-        if let Some(leader) = raft.leader(world).filter(|it| applies && world.is_healthy(*it)) {
+        let is_fast = |node, cx: &CheckContext<'_>| {
+            world.is_healthy(node) && !cx.is_exempt(Exemption::SlowQuorum, Scope::Node(node))
+        };
+        if let Some(leader) = raft.leader(world)
+            && is_fast(leader, cx)
+            && !cx.is_metadata_lost()
+        {
             for (node, voter) in raft.controllers() {
                 let lags = (1..raft.high_watermark().0).contains(&voter.log_end.0)
                     && voter.state.is_some()
                     && !voter.is_timer_stalled
-                    && world.is_healthy(node)
+                    && is_fast(node, cx)
                     && world.has_healthy_connection(node, leader)
                     && raft.voters().contains(&node);
                 let progress = (node.0 as usize, voter.log_end.0 as usize);

@@ -18,6 +18,7 @@ declare_check! {
         name: "committed-metadata-lost",
         rule: "A new leader of the quorum has all committed metadata.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -55,6 +56,7 @@ declare_check! {
         name: "metadata-on-a-majority",
         rule: "Committed metadata is on the disks of a majority of the voters.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -86,6 +88,7 @@ declare_check! {
         name: "metadata-high-watermark",
         rule: "The high watermark of the metadata only rises, in the leader's own epoch.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -114,6 +117,7 @@ declare_check! {
         name: "metadata-log-matching",
         rule: "Metadata logs with the same record are the same up to that record.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -145,6 +149,7 @@ declare_check! {
         name: "committed-metadata-truncated",
         rule: "No node removes metadata that it knows to be committed.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -174,6 +179,7 @@ declare_check! {
         name: "metadata-snapshot-at-log-start",
         rule: "A metadata log starts at a snapshot of committed records.",
         subscription: Raft,
+        exemptions: [LostMetadata],
     }
 }
 
@@ -223,6 +229,7 @@ declare_check! {
         name: "metadata-image-matches-log",
         rule: "The metadata of every node is the result of the committed records.",
         subscription: Kafka(RecordCommitted(..) | ImageUsed { .. } | ControllerActed { .. }),
+        exemptions: [LostMetadata],
     }
 }
 
@@ -254,7 +261,7 @@ impl Check for StateMachineSafety {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let raft = &cx.state.raft;
         match change {
-            _ if raft.has_lost_metadata() => {}
+            _ if cx.is_metadata_lost() => {}
             StateChange::RecordCommitted(offset, record) => {
                 self.records.push((*offset, (**record).clone()));
             }

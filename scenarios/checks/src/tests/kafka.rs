@@ -81,7 +81,7 @@ fn the_last_in_sync_replica_may_lose_what_its_disk_lost() {
     kafka.change_isr(1, 0, &[1]);
     kafka.replicate(1, &[], 0, 10);
     kafka.replicate(1, &[], 0, 11);
-    kafka.state.disk_damaged(broker(1), DiskDamage::PowerLoss);
+    kafka.state.disk_damaged(broker(1), DiskDamage::PowerLoss, "");
     kafka.kill_broker(1);
     kafka.set_partition_state(-1, 1, &[1]);
     kafka.restart_broker(1, 4);
@@ -94,7 +94,7 @@ fn the_last_in_sync_replica_may_lose_what_its_disk_lost() {
 #[test]
 fn a_replica_that_rejoined_the_isr_must_have_what_it_lost() {
     let mut kafka = CheckHarness::kafka_with_records(3);
-    kafka.state.disk_damaged(broker(2), DiskDamage::PowerLoss);
+    kafka.state.disk_damaged(broker(2), DiskDamage::PowerLoss, "");
     kafka.kill_broker(2);
     kafka.restart_broker(2, 1);
     kafka.change_isr(1, 0, &[1, 3]);

@@ -18,7 +18,7 @@ fn batches_of_one_epoch_at_one_offset_are_equal() {
 fn only_a_corrupt_disk_may_change_the_epoch_of_a_batch() {
     let mut kafka = CheckHarness::kafka_with_records(3);
     kafka.append(1, 0, 10, true);
-    kafka.state.disk_damaged(broker(1), DiskDamage::Corrupted);
+    kafka.state.disk_damaged(broker(1), DiskDamage::Corrupted, "");
     kafka.append(2, 0, 10, false);
     kafka.append(3, 1 << 20, 10, false);
     kafka.set_high_watermark(1, 4, true);
@@ -31,7 +31,7 @@ fn only_a_corrupt_disk_may_change_the_epoch_of_a_batch() {
 
     // No other replica has these records.
     let mut kafka = CheckHarness::kafka_with_records(3);
-    kafka.state.disk_damaged(broker(1), DiskDamage::Corrupted);
+    kafka.state.disk_damaged(broker(1), DiskDamage::Corrupted, "");
     kafka.append(3, 2, 10, false);
     kafka.append(3, 0, 11, false);
     kafka.expect(&["leader-epoch-cache"]);

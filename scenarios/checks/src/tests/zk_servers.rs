@@ -115,7 +115,7 @@ fn epochs_are_lost_only_with_the_whole_disk() {
     let mut zk = Ensemble::new([0; 3]);
     zk.enter_epoch(1, 4);
     zk.log(1, &[z(4, 1)]);
-    zk.0.state.disk_damaged(NodeId(1), DiskDamage::Wiped);
+    zk.0.state.disk_damaged(NodeId(1), DiskDamage::Wiped, "");
     zk.recover(1, Zxid::ZERO, &[], 0, 0);
     zk.expect(&[]);
     zk.enter_epoch(1, 5);

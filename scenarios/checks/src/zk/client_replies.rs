@@ -3,6 +3,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use machine::Duration;
 use machine::{SortedMap, SortedSet};
 use sim::world::NodeId;
 use zookeeper::error_code;
@@ -522,6 +523,7 @@ declare_check! {
         name: "znode-times",
         rule: "Znodes carry the time of the leader's wall clock.",
         subscription: Servers,
+        exemptions: [ClockMoved],
     }
 }
 
@@ -536,7 +538,11 @@ impl Check for TransactionTimes {
         if let QuorumPeerEvent::Proposed(record) = event.kind
             && let Some(now) = cx.world.wall_time(event.node).map(|now| now.as_millis())
             && now.abs_diff(record.header.time_ms) > PROPOSAL_DELAY_MS
-            && !cx.state.changed_clocks.contains(&event.node)
+            && !cx.do_clocks_explain(
+                &[event.node],
+                cx.state.now - Duration::from_millis(PROPOSAL_DELAY_MS),
+                Duration::from_millis(now.abs_diff(record.header.time_ms) - PROPOSAL_DELAY_MS),
+            )
         {
             let (name, TxnHeader { zxid, time_ms, .. }) = (&event.server.name, record.header);
             cx.fail(format!("{name} gives {zxid} the time {time_ms}, but its clock shows {now}"));

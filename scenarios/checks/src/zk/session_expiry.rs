@@ -98,19 +98,20 @@ declare_check! {
         name: "session-expires-on-time",
         rule: "A session expires after its timeout, neither before nor much later.",
         subscription: Servers,
+        exemptions: [Disturbed, ClockMoved],
     }
 }
 
 #[derive(Default)]
 pub struct SessionExpiry {
     leaders: SortedMap<NodeId, LeaderSessions>,
-    /// Clients that, like any of the servers, have ever had a fault or a bad connection.
-    disturbed_clients: SortedSet<NodeId>,
+    /// When each client, or any of the servers, last had a fault or a bad connection.
+    disturbed_at: SortedMap<NodeId, Instant>,
 }
 
 struct LeaderSessions {
     leads_since: Instant,
-    /// When it was last paused, or had a slow disk or a wrong clock.
+    /// When it was last paused, or had a slow disk.
     disturbed_at: Instant,
     last_heard: SortedMap<SessionId, Instant>,
     /// For how long it has kept hearing from sessions whose processes have ended.
@@ -160,16 +161,13 @@ impl Check for SessionExpiry {
                 cx.world.is_healthy(one)
                     && involved().all(|other| cx.world.has_healthy_link(one, other))
             };
-            if client.session != SessionId::NONE
-                && !self.disturbed_clients.contains(node)
-                && !involved().all(is_well)
-            {
-                self.disturbed_clients.insert(*node);
+            if client.session != SessionId::NONE && !involved().all(is_well) {
+                self.disturbed_at.insert(*node, cx.state.now);
             }
         }
         let state = cx.state;
         for (node, leader) in &mut self.leaders {
-            if !cx.world.is_healthy(*node) || cx.world.clock_error(*node) > Duration::ZERO {
+            if !cx.world.is_healthy(*node) {
                 leader.disturbed_at = cx.world.clock(*node).unwrap_or(cx.state.now);
             }
             let is_due = |(_, at): &mut (SessionId, Instant)| *at + EXPIRY_SLACK < state.now;
@@ -225,11 +223,14 @@ impl Check for SessionExpiry {
                     return cx.fail(format!("{name} expires session {session} but does not lead"));
                 };
                 let mut owners = cx.state.clients.iter().filter(|(_, it)| it.session == *session);
-                if let Some((node, client)) = owners.find(|(_, it)| it.server_node.is_some())
-                    && !self.disturbed_clients.contains(node)
-                    && cx.state.changed_clocks.is_empty()
-                    && Duration::from_millis(timeout_ms)
-                        >= server.ensemble_config.tick_time + HEARTBEAT_DELAY
+                let timeout = Duration::from_millis(timeout_ms);
+                // A session that was silent during a fault may still expire a timeout after it.
+                let calm_since = cx.state.now - (timeout.saturating_mul(2) + HEARTBEAT_DELAY);
+                // A client pings after a third of the timeout.
+                if let Some((owner, client)) = owners.find(|(_, it)| it.server_node.is_some())
+                    && self.disturbed_at.get(owner).is_none_or(|at| *at < calm_since)
+                    && timeout >= server.ensemble_config.tick_time + HEARTBEAT_DELAY
+                    && !cx.do_clocks_explain(&[node, *owner], calm_since, timeout.divided_by(3))
                 {
                     let client = &client.name;
                     cx.fail(format!("{name} expires the session of {client}, which is connected"));
@@ -238,8 +239,10 @@ impl Check for SessionExpiry {
                 let heard = leader.last_heard.remove(session);
                 let idle = now.duration_since(heard.unwrap_or(leader.leads_since));
                 let limit = Duration::from_millis(timeout_ms) + server.ensemble_config.tick_time;
+                let watched = idle.min(now.duration_since(leader.disturbed_at));
+                let late = watched.saturating_sub(limit + EXPIRY_SLACK);
                 let is_late =
-                    idle.min(now.duration_since(leader.disturbed_at)) > limit + EXPIRY_SLACK;
+                    late > Duration::ZERO && !cx.do_clocks_explain(&[node], Instant::ZERO, late);
                 if is_late || idle.as_micros() < timeout_ms * 990 {
                     let since = if heard.is_some() { "hearing from it" } else { "becoming leader" };
                     cx.fail(format!(
@@ -406,12 +409,13 @@ declare_check! {
     /// (Programmer's Guide, "ZooKeeper Sessions"). Only a server that it has left is refused.
     ///
     /// Two clients with one id own each other's locks. To break it: begin with the same id after
-    /// every restart. Ids come from the wall clock, so they are only checked while no clock was
-    /// changed.
+    /// every restart. Ids come from the wall clock, so a server whose clock was changed may
+    /// repeat them.
     SessionOwnership {
         name: "one-client-per-session",
         rule: "A session has an id of its own, and can move to any server.",
         subscription: Servers,
+        exemptions: [ClockMoved],
     }
 }
 
@@ -421,6 +425,9 @@ pub struct SessionOwnership {
     owners: SortedMap<(NodeId, Epoch, SessionId), ServerId>,
 }
 
+/// The least time in which a server can begin to number its sessions twice.
+const RESTART_TIME_MIN: Duration = Duration::from_millis(100);
+
 impl Check for SessionOwnership {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
         let name = &event.server.name;
@@ -428,7 +435,7 @@ impl Check for SessionOwnership {
         match *event.kind {
             QuorumPeerEvent::SessionCreated { session, .. }
                 if cx.state.committed_state(event.server).sessions.contains_key(&session)
-                    && cx.state.changed_clocks.is_empty() =>
+                    && !cx.do_clocks_explain(&[event.node], Instant::ZERO, RESTART_TIME_MIN) =>
             {
                 cx.fail(format!("{name} opens session {session} for the second time"));
             }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use broker::mechanism::{InjectedDefect, Mechanisms};
 use broker::topic_names::CONSUMER_OFFSETS;
 use checks::history::zk_server::EnsembleConfig;
-use checks::history::{CommittedState, History, ObservedZkClient, ObservedZkServer};
+use checks::history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
 use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command};
 use kafka_wire::api_versions::Preset;
@@ -133,6 +133,9 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
     deployment.observe_ensembles(&ensembles);
     for node in cluster.brokers.iter().chain(&cluster.controllers) {
         deployment.add_kafka_node(node, plan, hosts[&*node.host]);
+    }
+    if cluster.is_kraft() {
+        deployment.history.kafka.hand_metadata_to(MetadataOwner::KRaft);
     }
     let cluster_nodes = [&deployment.servers[..], &deployment.controllers, &deployment.brokers];
     deployment.history.faults.set_cluster_nodes(cluster_nodes.concat());

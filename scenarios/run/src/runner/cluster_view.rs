@@ -7,11 +7,11 @@ use std::cmp::Reverse;
 use checks::history::kafka::{KafkaState, ObservedKafkaClient, ObservedReplica, ReplicaRole};
 use checks::history::raft::RaftReplica;
 use checks::history::{
-    History, ObservedServerState, ObservedZkClient, ObservedZkServer, WorldQuery,
+    History, MetadataOwner, ObservedServerState, ObservedZkClient, ObservedZkServer, WorldQuery,
 };
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use kraft::raft::RaftRole;
-use machine::{Duration, Instant, SortedMap, WallTime};
+use machine::{Instant, SortedMap, WallTime};
 use scenario::cluster_query::{ClusterQuery, GroupMetric, KafkaQuery, ProducerMetric};
 use scenario::plan::Plan;
 use scenario::selector::NodeState;
@@ -72,9 +72,6 @@ impl WorldQuery for SimWorldQuery<'_> {
     fn wall_time(&self, node: NodeId) -> Option<WallTime> {
         Some(self.0.wall_time_of(node))
     }
-    fn clock_error(&self, node: NodeId) -> Duration {
-        self.0.clock_error(node)
-    }
 }
 
 impl ClusterView<'_> {
@@ -84,6 +81,10 @@ impl ClusterView<'_> {
 
     fn kafka(&self) -> &KafkaState {
         &self.deployment.history.kafka
+    }
+
+    pub(crate) fn metadata_owner(&self) -> MetadataOwner {
+        self.kafka().metadata_owner()
     }
 
     fn node(&self, name: &str) -> Option<NodeId> {
@@ -194,7 +195,7 @@ impl ClusterQuery for ClusterView<'_> {
         let server = self.server(name);
         let state = server.map(|server| server.state);
         let raft = self.raft_replica(name).and_then(|replica| replica.state);
-        let is_controller = self.plan.is_kraft && self.plan.servers.iter().any(|one| one == name);
+        let is_controller = server.is_none() && self.plan.servers.iter().any(|one| one == name);
         let has_leader = matches!(raft, Some(RaftRole::Leader | RaftRole::Follower));
         match role {
             NodeState::Up => up,
@@ -242,9 +243,9 @@ impl ClusterQuery for ClusterView<'_> {
 
     fn leader(&self) -> Option<String> {
         let world = SimWorldQuery(&self.deployment.world);
-        let leader = match self.plan.is_kraft {
-            true => self.state().raft.leader(&world),
-            false => self.state().leader(self.main_ensemble(), &world),
+        let leader = match self.metadata_owner() {
+            MetadataOwner::KRaft => self.state().raft.leader(&world),
+            MetadataOwner::ZooKeeper => self.state().leader(self.main_ensemble(), &world),
         };
         leader.map(|node| self.name(node))
     }
@@ -270,7 +271,7 @@ impl ClusterQuery for ClusterView<'_> {
     }
 
     fn epoch(&self) -> u64 {
-        if self.plan.is_kraft {
+        if self.metadata_owner() == MetadataOwner::KRaft {
             return u64::try_from(self.state().raft.epoch().0).unwrap_or(0);
         }
         let committed = &self.state().ensembles[self.main_ensemble()];
@@ -407,7 +408,7 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn controller(&self) -> Option<String> {
-        if self.plan.is_kraft {
+        if self.metadata_owner() == MetadataOwner::KRaft {
             return active_controller(self.state(), &self.deployment.world)
                 .map(|node| self.name(node));
         }
@@ -415,7 +416,7 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn controller_seen_by(&self, broker: &str) -> Option<String> {
-        if self.plan.is_kraft {
+        if self.metadata_owner() == MetadataOwner::KRaft {
             return self.leader_seen_by(broker);
         }
         let epoch = self.kafka().broker_on(self.node(broker)?)?.controller_epoch;

@@ -24,6 +24,7 @@ mod verdict;
 use std::io::Write;
 use std::sync::Arc;
 
+use checks::history::MetadataOwner;
 use checks::{CheckFailure, CheckSet, NodeEvent};
 use cluster::Cluster;
 use machine::{Duration, Event, Instant, Level, SortedSet};
@@ -296,7 +297,7 @@ impl<'w> Runner<'w> {
 
     /// Adds a line when a KRaft cluster loses its active controller, or the reason changes.
     fn note_missing_controller(&mut self, now: Instant) {
-        if !self.plan.is_kraft {
+        if self.view().metadata_owner() != MetadataOwner::KRaft {
             return;
         }
         let problem = self.view().why_no_controller();
@@ -672,6 +673,7 @@ impl<'w> Runner<'w> {
             outages,
             clients: summary::clients(&self.plan, &self.deployment),
             readers: summary::readers(&self.deployment.history.kafka),
+            suspensions: summary::suspensions(&self.checks, &self.deployment),
             steps: self.log.steps,
             expectations: results.expectations,
             marks: self.log.marks.iter().map(|mark| (*mark).to_owned()).collect(),

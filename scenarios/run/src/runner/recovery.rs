@@ -11,6 +11,7 @@
 //!   nothing.
 
 use broker::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use checks::history::MetadataOwner;
 use kafka_wire::id::BrokerId;
 use machine::{Duration, Instant, Machine, SortedSet};
 use scenario::action::{ActionKind, DiskAction};
@@ -111,7 +112,7 @@ impl RecoveryStatus {
             }
         }
         let is_back = |node: &String| nodes.contains(node);
-        if view.plan.is_kraft {
+        if view.metadata_owner() == MetadataOwner::KRaft {
             let Deployment { history, world, .. } = view.deployment;
             let why = view.why_no_controller();
             // An only voter that is lost goes on leading, and fences all brokers.
@@ -139,12 +140,15 @@ impl RecoveryStatus {
                 let exit = view.exit_reason(node).map(|why| format!(": {why}"));
                 status.broken.push(format!("{node} does not serve{}", exit.unwrap_or_default()));
             } else if view.plan.brokers.contains(node) && !view.is_registered(node) {
-                let state =
-                    if view.plan.is_kraft { "fenced" } else { "not registered in ZooKeeper" };
+                let state = if view.metadata_owner() == MetadataOwner::KRaft {
+                    "fenced"
+                } else {
+                    "not registered in ZooKeeper"
+                };
                 status.broken.push(format!("{node} is {state}"));
             }
         }
-        if !view.plan.is_kraft
+        if view.metadata_owner() == MetadataOwner::ZooKeeper
             && !view.plan.brokers.is_empty()
             && view.controller().is_none_or(|one| !is_back(&one))
         {

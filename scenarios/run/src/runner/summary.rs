@@ -1,21 +1,25 @@
 //! The final state of a run, for its report.
 
+use checks::history::MetadataOwner;
 use checks::history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
+use checks::{CheckSet, Exemption, Scope};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine};
-use reports::run::{ClientSummary, ReaderSummary, Statistics, Table};
+use reports::run::{ClientSummary, ReaderSummary, Statistics, Suspension, Table};
 use scenario::plan::{Client, Plan};
 use sim::world::NodeId;
 
 use crate::deploy::{Deployment, NodeView};
 
 pub fn final_state(plan: &Plan, deployment: &Deployment) -> Vec<Table> {
-    let mut tables = vec![if plan.is_kraft {
-        controller_table(plan, deployment)
-    } else {
-        zookeeper_table(deployment)
-    }];
+    let mut tables = Vec::new();
+    if !deployment.servers.is_empty() {
+        tables.push(zookeeper_table(deployment));
+    }
+    if deployment.history.kafka.metadata_owner() == MetadataOwner::KRaft {
+        tables.push(controller_table(plan, deployment));
+    }
     if !deployment.brokers.is_empty() {
         tables.push(broker_table(deployment));
     }
@@ -182,6 +186,23 @@ pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
         }
     };
     kafka.readers.iter().filter(|reader| reader.has_started).map(summary).collect()
+}
+
+pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension> {
+    let summary = |(suspension, checks): (checks::Suspension, _)| Suspension {
+        exemption: suspension.exemption.name(),
+        subject: match suspension.scope {
+            Scope::Cluster => None,
+            Scope::Node(node) => Some(deployment.world.name_of(node).to_owned()),
+            Scope::Partition(key) => Some(deployment.history.kafka.partition(key).name.to_string()),
+        },
+        reason: suspension.exemption.reason(),
+        from: suspension.from.as_micros(),
+        to: suspension.to.map(Instant::as_micros),
+        checks,
+        is_routine: suspension.exemption == Exemption::Disturbed,
+    };
+    checks.suspensions().into_iter().map(summary).collect()
 }
 
 /// Formats the topics like `kafka-topics --describe`.

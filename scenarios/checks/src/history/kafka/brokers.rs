@@ -40,7 +40,7 @@ pub struct ObservedBroker {
     pub log_dir: String,
     /// What happened to its disk since it last loaded its logs.
     pub disk_damage: DiskDamage,
-    /// Whether its disk was ever corrupted. The records it serves may then be corrupt as well.
+    /// Whether its present disk has corrupted data, which any later recovery may find.
     pub was_disk_corrupted: bool,
 }
 
@@ -85,7 +85,9 @@ impl ObservedBroker {
 
     pub(super) fn disk_damaged(&mut self, how: DiskDamage) {
         self.disk_damage = self.disk_damage.max(how);
-        self.was_disk_corrupted |= how == DiskDamage::Corrupted;
+        if how >= DiskDamage::Corrupted {
+            self.was_disk_corrupted = how == DiskDamage::Corrupted;
+        }
     }
 
     pub(super) fn apply_session_event(&mut self, event: &ClientCnxnEvent, now: Instant) {

@@ -113,7 +113,7 @@ pub struct PendingBatch {
     pub crc: u32,
     /// Differs from `crc` once the producer has given it other sequence numbers.
     pub(super) first_crc: u32,
-    pub(super) attempts: u32,
+    pub attempts: u32,
     /// When the application sent its first record.
     pub offered_at: Instant,
     pub closed_at: Option<Instant>,

@@ -30,7 +30,7 @@ use broker::event::{BrokerEvent, RecoveredLog};
 use broker::zk::znode::{self, BrokerInfo, TopicPartitionState};
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_client::{ClientConfig, ClientKind, Command};
-use kafka_wire::error::ErrorCode;
+
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::partition_map::PartitionMap;
 use kraft::metadata::MetadataImage;
@@ -52,7 +52,7 @@ pub use queries::{PartitionSummary, TopicSummary};
 pub use readers::{Reader, ReaderCounts};
 pub use state_change::{
     Assignment, ClientBatch, ConsumedBatch, ControlRequest, ControllerChange, DiskDamage,
-    OpenedReplica, ReplicaKey, RoleChange, StateChange, StoredTransaction, ZkState,
+    OpenedReplica, ReceivedAck, ReplicaKey, RoleChange, StateChange, StoredTransaction, ZkState,
 };
 pub use transactions::{BatchKey, BatchOutcome, ObservedTransactionalId, ObservedTransactions};
 use znodes::KafkaZnode;
@@ -88,6 +88,13 @@ enum NodeRole {
     Other,
     Broker(BrokerKey),
     Client(ClientKey),
+}
+
+/// The system whose committed state says who leads, and which brokers and topics exist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetadataOwner {
+    ZooKeeper,
+    KRaft,
 }
 
 /// A broker with its rack (`broker.rack`), if it has one.
@@ -137,7 +144,10 @@ pub struct KafkaState {
     controller_epoch: Option<ControllerEpoch>,
     /// The racks in the last registrations.
     racks: SortedMap<BrokerId, Option<Arc<str>>>,
-    unclean_election_requested: bool,
+    /// Unclean elections that an operator has asked for, and that have not been confirmed.
+    unclean_requests: Vec<(ClientKey, Arc<Command>)>,
+    /// Who has owned the metadata since when. Before the first entry it is ZooKeeper.
+    owners: Vec<(Instant, MetadataOwner)>,
     losses: Vec<LostRecords>,
     node_roles: Vec<NodeRole>,
     partition_keys: PartitionMap<PartitionKey>,
@@ -164,20 +174,18 @@ pub struct LostRecords {
     pub leader: BrokerId,
 }
 
-/// Errors that guarantee that the request appended nothing.
-const NOT_APPENDED: [ErrorCode; 5] = [
-    ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
-    ErrorCode::MESSAGE_TOO_LARGE,
-    ErrorCode::NOT_ENOUGH_REPLICAS,
-    ErrorCode::INVALID_REQUIRED_ACKS,
-    ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
-];
-
 /// How many batches before the end of a log are searched for copies of a retried batch.
 const RETRY_SEARCH_MAX: usize = 10_000;
 
 impl KafkaState {
     // -- nodes
+
+    /// From now on, what this owner commits is the state of the cluster.
+    pub fn hand_metadata_to(&mut self, owner: MetadataOwner) {
+        if self.metadata_owner() != owner {
+            self.owners.push((self.now, owner));
+        }
+    }
 
     pub fn add_broker(&mut self, node: NodeId, name: &str, id: BrokerId) {
         let key = BrokerKey(u16::try_from(self.brokers.len()).expect("far fewer brokers"));
@@ -254,9 +262,20 @@ impl KafkaState {
         }
     }
 
-    pub(super) fn disk_damaged(&mut self, node: NodeId, how: DiskDamage) {
-        if let NodeRole::Broker(key) = self.role_of(node) {
-            self.brokers[key.index()].disk_damaged(how);
+    pub(super) fn disk_damaged(&mut self, node: NodeId, how: DiskDamage, path: &str) {
+        let NodeRole::Broker(key) = self.role_of(node) else { return };
+        self.brokers[key.index()].disk_damaged(how);
+        if how != DiskDamage::Corrupted {
+            return;
+        }
+        // The folder of a partition has its name.
+        let is_named = |partition: &ObservedPartition| {
+            let folder = format!("/{}/", partition.name);
+            folder.contains(path) || path.contains(&folder[1..])
+        };
+        let names_any = self.partitions.iter().any(is_named) && path.contains('-');
+        for partition in self.partitions.iter_mut().filter(|it| it.replica(key).is_some()) {
+            partition.may_be_corrupt |= !names_any || is_named(partition);
         }
     }
 
@@ -291,6 +310,10 @@ impl KafkaState {
 
     pub fn partition(&self, key: PartitionKey) -> &ObservedPartition {
         &self.partitions[key.index()]
+    }
+
+    pub fn partition_keys(&self) -> impl Iterator<Item = PartitionKey> + use<> {
+        (0..).map(PartitionKey).take(self.partitions.len())
     }
 
     pub fn replica(&self, at: ReplicaKey) -> Option<&ObservedReplica> {
@@ -364,8 +387,8 @@ impl KafkaState {
     /// Whether disk corruption may have changed the epoch of this batch. The checksum does not
     /// cover the epoch, so replicas that fetch the batch also get the wrong epoch.
     pub fn may_have_corrupt_epoch(&self, partition: PartitionKey, batch: &BatchInfo) -> bool {
-        self.brokers.iter().any(|broker| broker.was_disk_corrupted)
-            && self.partition(partition).has_batch_with_other_epoch(batch)
+        let partition = self.partition(partition);
+        partition.may_be_corrupt && partition.has_batch_with_other_epoch(batch)
     }
 
     /// In the order in which they were first seen.
@@ -452,7 +475,8 @@ impl KafkaState {
                 self.changes.push(StateChange::MetadataUpdated(by, partitions.clone()));
             }
             // On KRaft, the committed record has already told this.
-            BrokerEvent::ReassignmentStarted { .. } if !self.controllers.is_empty() => {}
+            BrokerEvent::ReassignmentStarted { .. }
+                if self.metadata_owner() == MetadataOwner::KRaft => {}
             BrokerEvent::ReassignmentStarted { partition, target, change } => {
                 let (at, target, change) =
                     (self.key_or_insert(partition), target.clone(), change.clone());
@@ -566,13 +590,8 @@ impl KafkaState {
             BrokerEvent::TransactionalAppend { partition, base, crc, producer, marker } => {
                 let key = self.key_or_insert(partition);
                 let (batch, partition) = ((key, *base, *crc), &self.partitions[key.index()]);
-                if let Some(replica) = partition.replica(by)
-                    && let Some(marker) =
-                        self.transactions.fencing_marker(*producer, key, &replica.log)
-                {
-                    let (at, producer) = (ReplicaKey { broker: by, partition: key }, *producer);
-                    self.changes.push(StateChange::AppendedThoughFenced { at, producer, marker });
-                }
+                let at = ReplicaKey { broker: by, partition: key };
+                self.changes.push(StateChange::TransactionalAppend { at, producer: *producer });
                 let ended = self.transactions.appended(batch, *producer, *marker, partition);
                 self.changes.extend(ended.into_iter().map(StateChange::TransactionEnded));
             }
@@ -880,7 +899,7 @@ impl KafkaState {
             }
             KafkaClientEvent::Retrying { partition, batch, reason } => {
                 let partition = self.key_or_insert(partition);
-                self.check_refused_batch(client, partition, *batch, *reason);
+                self.attempt_failed(client, partition, *batch, *reason);
                 self.clients[index].last_error = Some(*reason);
                 if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
                     pending.last_sent = None;
@@ -888,7 +907,7 @@ impl KafkaState {
             }
             KafkaClientEvent::DeliveryFailed { partition, batch, reason } => {
                 let partition = self.key_or_insert(partition);
-                self.check_refused_batch(client, partition, *batch, *reason);
+                self.attempt_failed(client, partition, *batch, *reason);
                 self.clients[index].last_error = Some(*reason);
                 self.clients[index].batch_failed(partition, *batch, *reason, now);
             }
@@ -906,20 +925,21 @@ impl KafkaState {
                 self.transactions.batch_acked(client, (partition, base, *crc), number, *records);
                 let copies = self.copies_of_retried_batch(client, partition, number);
                 let is_lost = self.partition(partition).was_lost(base, *crc);
-                if *idempotent {
-                    self.check_order(ClientBatch { client, partition, number, base }, copies);
-                }
+                let previous = self.clients[index].last_acked(partition);
                 let (client_state, batch) = (&mut self.clients[index], (number, base, *crc));
                 let overtaken_by = client_state.batch_acked(partition, batch, copies, is_lost, now);
                 if self.partition(partition).deletions > 0 {
                     self.stop_failing_at_removed(index);
                 }
                 if *acks != 0 {
-                    let known = self.partition(partition);
-                    let is_known = known.deletions == 0 && known.state.is_some();
-                    let was_sent = !is_known || known.was_acked(base, *crc);
-                    let batch = ClientBatch { client, partition, number, base };
-                    self.changes.push(StateChange::AckReceived { batch, was_sent, overtaken_by });
+                    self.changes.push(StateChange::AckReceived(ReceivedAck {
+                        batch: ClientBatch { client, partition, number, base },
+                        crc: *crc,
+                        is_idempotent: *idempotent,
+                        copies,
+                        previous,
+                        overtaken_by,
+                    }));
                 }
             }
             KafkaClientEvent::Consumed { partition, base, last, crc, records } => {
@@ -1001,8 +1021,9 @@ impl KafkaState {
                 self.changes.push(StateChange::CorruptBatch { client, partition, base });
             }
             KafkaClientEvent::AdminCommandStarted { command, .. } => {
-                self.unclean_election_requested |=
-                    matches!(**command, Command::ElectLeaders { unclean: true, .. });
+                if matches!(**command, Command::ElectLeaders { unclean: true, .. }) {
+                    self.unclean_requests.push((client, command.clone()));
+                }
                 self.clients[index].call_began(now.at);
                 self.changes.push(StateChange::CommandStarted(client, command.clone()));
             }
@@ -1010,6 +1031,7 @@ impl KafkaState {
                 self.clients[index].call_ended(now);
                 self.clients[index].admin_results.insert(id.clone(), result.clone());
                 if result.exit_code == 0 {
+                    self.unclean_requests.retain(|(by, _)| *by != client);
                     self.changes.push(StateChange::CommandSucceeded(client));
                 }
             }
@@ -1037,21 +1059,6 @@ impl KafkaState {
         }
     }
 
-    /// Checks an acknowledged batch of an idempotent producer against the previous one, unless that
-    /// one is no longer in the log.
-    fn check_order(&mut self, batch: ClientBatch, copies: u64) {
-        let ClientBatch { client, partition, number, base } = batch;
-        let previous = self.clients[usize::from(client.0)].last_acked(partition);
-        let known = self.partition(partition);
-        let is_in_order = previous.is_none_or(|(earlier, at, crc)| {
-            let is_gone = at < known.deleted_before || known.was_lost(at, crc);
-            (number > earlier) == (base > at) || known.deletions > 0 || is_gone
-        });
-        if copies > 1 || !is_in_order {
-            self.changes.push(StateChange::NotOnceInOrder { batch, copies });
-        }
-    }
-
     /// How often the log of the receiver contains an acknowledged batch that was sent repeatedly.
     fn copies_of_retried_batch(
         &mut self,
@@ -1071,9 +1078,8 @@ impl KafkaState {
         copies.max(1)
     }
 
-    /// An attempt to send a batch has failed. If it was the first, and its error guarantees that
-    /// nothing was appended, checks whether that is true.
-    fn check_refused_batch(
+    /// An attempt to send a batch has failed, perhaps with an error from a broker.
+    fn attempt_failed(
         &mut self,
         client: ClientKey,
         partition: PartitionKey,
@@ -1088,16 +1094,13 @@ impl KafkaState {
             return;
         };
         let by = ReplicaKey { broker, partition };
-        self.changes.push(StateChange::BatchRefused { client, by, batch: pending.into(), error });
-        let Some(replica) = self.replica(by) else { return };
-        let since = replica.log.from_index(pending.receiver_batches_before);
-        if pending.attempts == 1
-            && NOT_APPENDED.contains(&error)
-            && let Some(batch) = since.iter().find(|batch| batch.crc == pending.crc)
-        {
-            let batch = ClientBatch { client, partition, number, base: batch.base_offset };
-            self.changes.push(StateChange::AppendedThoughRefused { batch, error });
-        }
+        self.changes.push(StateChange::BatchRefused {
+            client,
+            by,
+            number,
+            batch: pending.into(),
+            error,
+        });
     }
 
     // -- transactions of ZooKeeper
@@ -1251,12 +1254,12 @@ impl KafkaState {
         is_eligible: bool,
     ) {
         let (leader, isr) = (self.broker_by_id(now.leader), self.broker_keys(&now.isr));
-        let is_allowed = self.allows_unclean_election(&self.partition(partition).name.topic);
+        let is_allowed = self.allows_unclean_election(&self.partition(partition).name);
         let known = &mut self.partitions[partition.index()];
         let was_in_sync = known.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));
         let is_unclean = now.leader.is_some() && !was_in_sync && !is_eligible;
         let was = known.state_changed(now.clone(), leader, isr, is_unclean && is_allowed);
-        if let Some(was) = was.clone().filter(|_| is_unclean && !is_allowed) {
+        if is_unclean && let Some(was) = was.clone() {
             self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });
         }
         self.changes.push(StateChange::PartitionStateChanged { partition, was, now });

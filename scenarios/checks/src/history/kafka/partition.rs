@@ -39,6 +39,8 @@ pub struct ObservedPartition {
     /// The highest high watermark of any leader so far.
     pub max_high_watermark: Offset,
     pub loss_events: Vec<LossEvent>,
+    /// Whether a replica was on a disk when that corrupted data. Other replicas may have copied it.
+    pub may_be_corrupt: bool,
     /// How many times its topic was deleted.
     pub deletions: u32,
     /// Acknowledged batches that are not committed yet, by base offset and checksum.
@@ -132,6 +134,7 @@ impl ObservedPartition {
             committed: Batches::default(),
             max_high_watermark: Offset::ZERO,
             loss_events: Vec::new(),
+            may_be_corrupt: false,
             deletions: 0,
             acked_uncommitted: BTreeMap::new(),
             lost_batches: BTreeSet::new(),
@@ -363,7 +366,7 @@ impl ObservedPartition {
     }
 
     /// Whether any leader acknowledged this content at this offset.
-    pub(super) fn was_acked(&self, base: Offset, crc: u32) -> bool {
+    pub fn was_acked(&self, base: Offset, crc: u32) -> bool {
         let committed = self.committed.containing(base);
         committed
             .is_some_and(|one| one.base_offset == base && one.crc == crc && one.acked.is_acked())
@@ -372,7 +375,7 @@ impl ObservedPartition {
     }
 
     /// Whether this acknowledged content is missing on a later leader, and not just deleted.
-    pub(super) fn was_lost(&self, base: Offset, crc: u32) -> bool {
+    pub fn was_lost(&self, base: Offset, crc: u32) -> bool {
         base >= self.deleted_before && self.lost_batches.contains(&(base, crc))
     }
 

@@ -1,5 +1,6 @@
 //! Read-only queries about a Kafka cluster by names and ids.
 
+use kafka_client::Command;
 use scenario::cluster_query::GroupMetric;
 use std::ops::Range;
 
@@ -11,8 +12,8 @@ use sim::world::NodeId;
 use super::partition::{ObservedPartition, ObservedReplica};
 use super::readers::{ReadPartition, Reader, ReaderCounts};
 use super::{
-    BatchOutcome, BrokerKey, KafkaState, NodeRole, ObservedBroker, ObservedController,
-    ObservedKafkaClient, PartitionKey,
+    BatchOutcome, BrokerKey, KafkaState, MetadataOwner, NodeRole, ObservedBroker,
+    ObservedController, ObservedKafkaClient, PartitionKey,
 };
 
 /// The expected output of `kafka-topics --describe`.
@@ -40,8 +41,13 @@ const CONFIG_CHANGE_TIME: Duration = Duration::from_secs(30);
 impl KafkaState {
     // -- in ZooKeeper or the metadata log
 
-    pub fn is_kraft(&self) -> bool {
-        !self.controllers.is_empty()
+    pub fn metadata_owner(&self) -> MetadataOwner {
+        self.metadata_owned_since().1
+    }
+
+    /// Since when the metadata has had its present owner, and who that is.
+    pub fn metadata_owned_since(&self) -> (Instant, MetadataOwner) {
+        self.owners.last().copied().unwrap_or((Instant::ZERO, MetadataOwner::ZooKeeper))
     }
 
     pub fn leader(&self, topic: &str, partition: i32) -> Option<BrokerId> {
@@ -135,10 +141,13 @@ impl KafkaState {
         self.racks.contains_key(&id) && !self.is_id_registered(id)
     }
 
-    pub fn allows_unclean_election(&self, topic: &str) -> bool {
-        let own = self.topic_config(topic, "unclean.leader.election.enable");
-        self.unclean_election_requested
-            || own.map_or(self.limits.unclean_leader_election, |value| value == "true")
+    pub fn allows_unclean_election(&self, partition: &TopicPartition) -> bool {
+        let own = self.topic_config(&partition.topic, "unclean.leader.election.enable");
+        let is_requested = self.unclean_requests.iter().any(|(_, command)| {
+            matches!(&**command, Command::ElectLeaders { partitions, .. }
+                if partitions.as_ref().is_none_or(|named| named.contains(partition)))
+        });
+        is_requested || own.map_or(self.limits.unclean_leader_election, |value| value == "true")
     }
 
     pub fn min_insync_replicas(&self, topic: &str) -> usize {
@@ -319,7 +328,7 @@ impl KafkaState {
         Some(self.partition(self.find_partition_key(topic, partition)?))
     }
 
-    pub(super) fn find_partition_key(&self, topic: &str, partition: i32) -> Option<PartitionKey> {
+    pub fn find_partition_key(&self, topic: &str, partition: i32) -> Option<PartitionKey> {
         self.partition_keys.get_by_name(topic, partition).copied()
     }
 }

@@ -40,57 +40,128 @@ pub enum StateChange {
     RoleChanged(ReplicaKey, RoleChange),
     // A broker has deleted the log of a partition that it was leading or following.
     ReplicaDeleted(ReplicaKey),
-    Appended { at: ReplicaKey, batch: BatchInfo, as_leader: bool },
-    HighWatermarkMoved { at: ReplicaKey, was: Offset, to: Offset, as_leader: bool },
+    Appended {
+        at: ReplicaKey,
+        batch: BatchInfo,
+        as_leader: bool,
+    },
+    HighWatermarkMoved {
+        at: ReplicaKey,
+        was: Offset,
+        to: Offset,
+        as_leader: bool,
+    },
     // A replica has a batch below its high watermark that differs from the committed one.
-    Diverged { at: ReplicaKey, from: Offset },
-    Truncated { at: ReplicaKey, was: Offset, to: Offset, last_epoch_start: Option<Offset> },
+    Diverged {
+        at: ReplicaKey,
+        from: Offset,
+    },
+    Truncated {
+        at: ReplicaKey,
+        was: Offset,
+        to: Offset,
+        last_epoch_start: Option<Offset>,
+    },
     // `high_watermark` is the value before the change.
-    LogStartMoved { at: ReplicaKey, high_watermark: Offset, to: Offset },
+    LogStartMoved {
+        at: ReplicaKey,
+        high_watermark: Offset,
+        to: Offset,
+    },
     // A leader asks ZooKeeper to add this broker to the ISR.
-    IsrExpansionRequested { at: ReplicaKey, joining: BrokerKey },
+    IsrExpansionRequested {
+        at: ReplicaKey,
+        joining: BrokerKey,
+    },
     // A leader asks ZooKeeper for a smaller ISR.
     IsrShrinkRequested(ReplicaKey),
     // A leader uses a new ISR.
     LeaderIsrChanged(ReplicaKey),
     // A leader acknowledged records to a producer, with acks=all if `is_all`.
-    AckSent { at: ReplicaKey, base: Offset, last: Offset, is_all: bool, is_in_log: bool },
+    AckSent {
+        at: ReplicaKey,
+        base: Offset,
+        last: Offset,
+        is_all: bool,
+        is_in_log: bool,
+    },
     // Acknowledged or committed records were lost: the loss at `index` increased by `records`.
-    RecordsLost { index: usize, records: u64 },
-    ReassignmentStarted { at: PartitionKey, target: Arc<[BrokerId]>, change: Arc<Reassignment> },
-    GroupsLoaded { at: ReplicaKey, groups: Arc<[LoadedGroup]> },
-    GroupChanged { by: BrokerKey, group: Arc<str>, event: Box<GroupEvent> },
-    JoinAnswered { by: BrokerKey, request: u64 },
+    RecordsLost {
+        index: usize,
+        records: u64,
+    },
+    ReassignmentStarted {
+        at: PartitionKey,
+        target: Arc<[BrokerId]>,
+        change: Arc<Reassignment>,
+    },
+    GroupsLoaded {
+        at: ReplicaKey,
+        groups: Arc<[LoadedGroup]>,
+    },
+    GroupChanged {
+        by: BrokerKey,
+        group: Arc<str>,
+        event: Box<GroupEvent>,
+    },
+    JoinAnswered {
+        by: BrokerKey,
+        request: u64,
+    },
     // A controller sent a request to a broker.
-    ControlSent { by: BrokerKey, epoch: ControllerEpoch, to: BrokerId, api: &'static str },
+    ControlSent {
+        by: BrokerKey,
+        epoch: ControllerEpoch,
+        to: BrokerId,
+        api: &'static str,
+    },
     // A broker accepted a request of a controller.
     ControlApplied(ControlRequest),
     MetadataUpdated(BrokerKey, PartitionLeaders),
-    CheckpointWritten { by: BrokerKey, kind: CheckpointKind, offsets: PartitionOffsets },
+    CheckpointWritten {
+        by: BrokerKey,
+        kind: CheckpointKind,
+        offsets: PartitionOffsets,
+    },
 
     // -- by clients
-    // A producer received an acknowledgement. `was_sent`: a leader sent it for this batch and
-    // offset. `overtaken_by`: the number of a later batch that was acknowledged before.
-    AckReceived { batch: ClientBatch, was_sent: bool, overtaken_by: Option<u64> },
-    // An acknowledged batch of an idempotent producer is in the log several times, or before an
-    // earlier one.
-    NotOnceInOrder { batch: ClientBatch, copies: u64 },
-    // The only attempt of a producer failed with an error that excludes an append, but the batch
-    // was appended.
-    AppendedThoughRefused { batch: ClientBatch, error: ErrorCode },
+    AckReceived(ReceivedAck),
     // This replica has answered a producer with an error.
-    BatchRefused { client: ClientKey, by: ReplicaKey, batch: Box<PendingBatch>, error: ErrorCode },
+    BatchRefused {
+        client: ClientKey,
+        by: ReplicaKey,
+        number: u64,
+        batch: Box<PendingBatch>,
+        error: ErrorCode,
+    },
     Consumed(ConsumedBatch),
     // A consumer got no answer within its `request.timeout.ms`.
     FetchTimedOut(ClientKey),
     // A member of a group has these partitions, and no others.
-    Assigned { client: ClientKey, group: Arc<str>, generation: i32, partitions: Vec<PartitionKey> },
+    Assigned {
+        client: ClientKey,
+        group: Arc<str>,
+        generation: i32,
+        partitions: Vec<PartitionKey>,
+    },
     // A consumer starts or continues at this offset.
-    PositionSet { client: ClientKey, partition: PartitionKey, offset: Offset },
+    PositionSet {
+        client: ClientKey,
+        partition: PartitionKey,
+        offset: Offset,
+    },
     // A consumer was told that this position does not exist.
-    PositionRejected { client: ClientKey, partition: PartitionKey, offset: Offset },
+    PositionRejected {
+        client: ClientKey,
+        partition: PartitionKey,
+        offset: Offset,
+    },
     // A consumer received a batch with a wrong checksum.
-    CorruptBatch { client: ClientKey, partition: PartitionKey, base: Offset },
+    CorruptBatch {
+        client: ClientKey,
+        partition: PartitionKey,
+        base: Offset,
+    },
 
     // -- administration
     CommandStarted(ClientKey, Arc<Command>),
@@ -105,32 +176,70 @@ pub enum StateChange {
     ShutdownAnswered(BrokerKey),
 
     // -- transactions
-    ProducerIdGenerated { by: BrokerKey, id: i64 },
+    ProducerIdGenerated {
+        by: BrokerKey,
+        id: i64,
+    },
     TransactionStored(Box<StoredTransaction>),
     // A coordinator begins to abort a transaction in this producer epoch, without being asked.
-    ProducerFenced { by: BrokerKey, id: Arc<str>, epoch: i16, has_timed_out: bool },
-    // A leader appends for a producer, although its log has a marker of a later epoch.
-    AppendedThoughFenced { at: ReplicaKey, producer: ProducerIdAndEpoch, marker: Offset },
+    ProducerFenced {
+        by: BrokerKey,
+        id: Arc<str>,
+        epoch: i16,
+        has_timed_out: bool,
+    },
+    // A leader has appended a batch or a marker of a transaction.
+    TransactionalAppend {
+        at: ReplicaKey,
+        producer: ProducerIdAndEpoch,
+    },
     // A marker of the transaction with this index was appended, or its producer was told the end.
     TransactionEnded(usize),
     // A coordinator has stored or loaded another producer than the one that was stored last.
-    ProducerReplaced { id: Arc<str>, was: ProducerIdAndEpoch, now: ProducerIdAndEpoch },
+    ProducerReplaced {
+        id: Arc<str>,
+        was: ProducerIdAndEpoch,
+        now: ProducerIdAndEpoch,
+    },
     // A consumer drops a batch, or gets it with `read_committed`.
-    Filtered { client: ClientKey, batch: (PartitionKey, Offset, u32), is_dropped: bool },
+    Filtered {
+        client: ClientKey,
+        batch: (PartitionKey, Offset, u32),
+        is_dropped: bool,
+    },
 
     // -- on KRaft
     // `by` is an index into the controllers.
-    ControllerActed { by: usize, event: Box<ControllerEvent> },
+    ControllerActed {
+        by: usize,
+        event: Box<ControllerEvent>,
+    },
     // Any record of the metadata log but a NoOp.
     RecordCommitted(Offset, Box<MetadataRecord>),
     // A node builds on its image of the records below `end`.
-    ImageUsed { node: NodeId, end: Offset, checksum: u32 },
+    ImageUsed {
+        node: NodeId,
+        end: Offset,
+        checksum: u32,
+    },
 
     // -- in ZooKeeper or the metadata log
-    // The leader was not electable before this change, and unclean elections are not allowed.
-    LedFromOutsideIsr { partition: PartitionKey, was: ZkState, now: ZkState },
-    PartitionStateChanged { partition: PartitionKey, was: Option<ZkState>, now: ZkState },
-    AssignmentChanged { topic: Arc<str>, was: Arc<Assignment>, now: Arc<Assignment> },
+    // The leader was not electable before this change.
+    LedFromOutsideIsr {
+        partition: PartitionKey,
+        was: ZkState,
+        now: ZkState,
+    },
+    PartitionStateChanged {
+        partition: PartitionKey,
+        was: Option<ZkState>,
+        now: ZkState,
+    },
+    AssignmentChanged {
+        topic: Arc<str>,
+        was: Arc<Assignment>,
+        now: Arc<Assignment>,
+    },
     // `/brokers/topics/T` was deleted.
     TopicRemoved(Arc<str>),
     // `/admin/delete_topics/T` was deleted.
@@ -161,6 +270,20 @@ pub struct ClientBatch {
     pub partition: PartitionKey,
     pub number: u64,
     pub base: Offset,
+}
+
+/// An acknowledgement that a producer has received.
+#[derive(Clone, Copy, Debug)]
+pub struct ReceivedAck {
+    pub batch: ClientBatch,
+    pub crc: u32,
+    pub is_idempotent: bool,
+    /// How often the log of the leader has the batch.
+    pub copies: u64,
+    /// The number, base offset and CRC of the batch that was acknowledged before.
+    pub previous: Option<(u64, Offset, u32)>,
+    /// The highest number of a later batch that was acknowledged before.
+    pub overtaken_by: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -119,7 +119,7 @@ impl ObservedTransactions {
     }
 
     /// The offset of a marker in this log that has a later epoch than the producer.
-    pub(super) fn fencing_marker(
+    pub fn fencing_marker(
         &self,
         producer: ProducerIdAndEpoch,
         partition: PartitionKey,
