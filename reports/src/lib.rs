@@ -4,7 +4,9 @@
 //! All reports are based on [`run::Run`]. [`text`] formats a single run, [`summary`] many of them.
 
 pub mod compare;
+pub mod diagnosis;
 pub mod explain;
+pub mod headline;
 pub mod html;
 pub mod inspect;
 pub mod origin;

@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::diagnosis::Diagnosis;
 use crate::story::Story;
 use crate::timeline::Timeline;
 
@@ -36,6 +37,9 @@ pub struct Run {
     pub outages: Vec<Outage>,
     pub clients: Vec<ClientSummary>,
     pub readers: Vec<ReaderSummary>,
+    /// One for each interruption and for each check that failed, if reasons were asked for.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub diagnoses: Vec<Diagnosis>,
     /// When checks did not apply, in order.
     pub suspensions: Vec<Suspension>,
     pub steps: Vec<ExecutedStep>,
@@ -112,13 +116,32 @@ pub struct Outage {
     /// `None` if it lasted to the end of the run.
     #[serde(serialize_with = "optional_seconds")]
     pub to: Option<u64>,
+    pub work: Work,
     pub symptom: Symptom,
     /// The topic of the client, if it has one.
     pub topic: Option<String>,
     /// The partitions for which it waited (`orders-0`), those that it waited for last first.
     pub partitions: Vec<String>,
+    /// How many partitions the topic has at the end.
+    pub topic_partitions: usize,
     /// The matching expectation of the scenario, if there is one.
     pub expected: Option<String>,
+}
+
+/// What a client does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Work {
+    Produce,
+    Consume,
+    ZooKeeper,
+}
+
+impl Violation {
+    /// Whether it only says that an interruption was not as expected.
+    pub fn is_about_outages(&self) -> bool {
+        self.check == "outage"
+    }
 }
 
 /// What the application notices while it waits, the most severe first.
@@ -280,17 +303,21 @@ impl Run {
     /// Whether an interruption is a failure. It is not in a scenario without expectations.
     pub(crate) fn is_failure(&self, outage: &Outage) -> bool {
         outage.expected.is_none()
-            && self.violations.iter().any(|one| one.check == "outage" && one.at <= outage.from)
+            && self.violations.iter().any(|one| one.is_about_outages() && one.at <= outage.from)
+    }
+
+    pub fn length_of(&self, outage: &Outage) -> u64 {
+        outage.to.unwrap_or(self.end()).saturating_sub(outage.from)
     }
 
     /// When the run ended.
-    pub(crate) fn end(&self) -> u64 {
+    pub fn end(&self) -> u64 {
         (self.statistics.simulated_seconds * 1e6).round() as u64
     }
 }
 
 /// An `f64` has microsecond precision for the first 285 years.
-fn seconds<S: Serializer>(micros: &u64, serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn seconds<S: Serializer>(micros: &u64, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_f64(*micros as f64 / 1e6)
 }
 

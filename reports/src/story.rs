@@ -250,6 +250,8 @@ pub struct Events {
     /// Indices into `rules`, with -1 for none.
     rule: Vec<i64>,
     rules: Vec<String>,
+    /// Indices into `names` of the partitions that they are about, with -1 for none.
+    partition: Vec<i64>,
     /// The events from which each one follows directly: how many places before it each one is.
     causes: Vec<Vec<usize>>,
 }
@@ -270,6 +272,8 @@ impl Events {
             events.texts.push(line.message.clone());
             let rule = line.rule.map(|rule| index_of(&mut events.rules, rule) as i64);
             events.rule.push(rule.unwrap_or(-1));
+            let partition = line.partition.as_ref().map(|name| index_of(&mut events.names, name));
+            events.partition.push(partition.map_or(-1, |index| index as i64));
             let before = causes.into_iter().filter_map(|cause| index.checked_sub(cause));
             events.causes.push(before.filter(|distance| *distance > 0).collect());
         }

@@ -112,3 +112,26 @@ pub(crate) fn group_digits(number: u64) -> String {
 pub(crate) fn pluralize(number: u64, one: &str, many: &str) -> String {
     format!("{} {}", group_digits(number), if number == 1 { one } else { many })
 }
+
+/// `66 s`, `4.5 s`, `0 s`, from µs
+pub fn format_length(micros: u64) -> String {
+    let tenths = (micros + 50_000) / 100_000;
+    match (tenths / 10, tenths % 10) {
+        (0, 0) => "0 s".to_owned(),
+        (seconds, _) if seconds >= 10 => format!("{} s", (micros + 500_000) / 1_000_000),
+        (seconds, tenth) => format!("{seconds}.{tenth} s"),
+    }
+}
+
+/// `a, b and 7 more`
+pub fn first_names<T: AsRef<str>>(names: &[T], max: usize) -> String {
+    let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
+    match &names[..] {
+        [] => String::new(),
+        [only] => (*only).to_owned(),
+        _ if names.len() > max + 1 => {
+            format!("{} and {} more", names[..max].join(", "), names.len() - max)
+        }
+        [others @ .., last] => format!("{} and {last}", others.join(", ")),
+    }
+}

@@ -3,11 +3,14 @@
 
 use comfy_table::{ColumnConstraint, ContentArrangement, LineStyle, Row, Table, TableStyle, Width};
 
+use crate::diagnosis::{Diagnosis, Label, Subject};
+use crate::headline;
 use crate::run::{
     ClientSummary, Expectation, Outage, ReaderSummary, Run, Suspension, Verdict, Violation,
 };
 use crate::style::{
-    Paint, Style, escape_control_chars, format_seconds, group_digits, pad_to, pluralize,
+    Paint, Style, escape_control_chars, first_names, format_length, format_seconds, group_digits,
+    pad_to, pluralize,
 };
 use crate::timeline::{TimelineEntry, TimelineKind};
 
@@ -18,7 +21,13 @@ const DECISIVE_EVENTS_MAX: usize = 25;
 const TEST_VIOLATIONS_MAX: usize = 3;
 /// The maximum width of the name column in the timeline.
 const NODE_WIDTH_MAX: usize = 24;
-/// The maximum age in µs of an operation that was in flight when a fault occurred.
+/// More interruptions are grouped.
+const OUTAGES_MAX: usize = 8;
+
+/// How many partitions the decisive events are about, if there are too many.
+const DECISIVE_PARTITIONS_MAX: usize = 2;
+
+/// The maximum age in µs of a record that is merely on its way.
 const IN_FLIGHT_MICROS: u64 = 1_000_000;
 
 /// The short report: the verdict, interruptions, failures, decisive events, and how to reproduce
@@ -31,6 +40,7 @@ pub fn answer(run: &Run, style: &Style) -> String {
     page.violations(&run.violations, false);
     page.list("Could not be judged", &run.inconclusive_reasons);
     page.list(DIFFERENCES, &run.differences);
+    page.main_diagnosis();
     page.list(SUSPENDED, &suspensions(run, false));
     page.decisive_events();
     let verdict = verdict_text(run.verdict, style);
@@ -49,6 +59,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     page.outages(|expected| expected.unwrap_or(NOT_EXPECTED).to_owned());
     page.clients();
     page.losses();
+    page.main_diagnosis();
     page.list(SUSPENDED, &suspensions(run, true));
     page.heading("Timeline", "! fault   ~ clients are interrupted, or work again   x failure");
     page.text.push_str(&timeline(&run.timeline, style));
@@ -128,6 +139,9 @@ impl<'r> Page<'r> {
         let word = verdict_text(run.verdict, style);
         let name = style.paint(Paint::Bold, &escape_control_chars(&run.title()));
         let mut meaning = style.wrap_after("", &explain_verdict(run));
+        if let Some(headline) = headline::interruptions(run) {
+            meaning += &style.wrap_after("", &headline);
+        }
         let missing = missing_records(run);
         if !missing.is_empty() {
             meaning += &style.wrap_after("", &format!("{}.", missing.join(", ")));
@@ -186,28 +200,52 @@ impl<'r> Page<'r> {
         }
     }
 
-    /// Lists each interruption with the fault that caused it. `expected` describes the expectation.
+    /// Lists the interruptions, those that last first. If there are many, alike ones share a row.
+    /// `expected` describes the expectation.
     fn outages(&mut self, expected: impl Fn(Option<&str>) -> String) {
-        if self.run.outages.is_empty() {
+        let run = self.run;
+        if run.outages.is_empty() {
             return;
         }
         self.heading("Clients were interrupted", "");
-        let rows = self.run.outages.iter().map(|outage| {
-            let Outage { operation, from, to, .. } = outage;
-            let length = to.unwrap_or(self.run.end()).saturating_sub(*from);
-            let to = to.map_or_else(|| "the end".to_owned(), format_seconds);
-            let expected = expected(outage.expected.as_deref());
-            vec![
-                escape_control_chars(operation),
-                format_seconds(*from),
-                to,
-                format_seconds(length),
-                escape_control_chars(self.fault_at(*from).unwrap_or("-")),
-                escape_control_chars(&expected),
-            ]
-        });
-        let columns = ["operation", "from", "to", "length", "because of", "expected"];
-        self.text.push_str(&table(columns, rows.collect(), self.style));
+        let mut groups: Vec<(Vec<String>, Vec<&Outage>)> = Vec::new();
+        for (index, outage) in run.outages.iter().enumerate() {
+            let cause = run.diagnosis(Subject::Outage(index)).map(|one| one.short_cause(run));
+            let shared = [
+                Some(outage.symptom.words().to_owned()),
+                cause,
+                Some(expected(outage.expected.as_deref())),
+            ];
+            let shared: Vec<_> = shared.into_iter().flatten().collect();
+            let is_alike = |(cells, group): &&mut (Vec<String>, Vec<&Outage>)| {
+                run.outages.len() > OUTAGES_MAX
+                    && *cells == shared
+                    && group[0].to.is_none() == outage.to.is_none()
+            };
+            match groups.iter_mut().find(is_alike) {
+                Some((_, group)) => group.push(outage),
+                None => groups.push((shared, vec![outage])),
+            }
+        }
+        groups.sort_by_key(|(_, group)| group[0].to.is_some());
+        let row = |(shared, group): (Vec<String>, Vec<&Outage>)| {
+            let from = format_seconds(group[0].from);
+            let own = [operations(&group), from, lengths(run, &group)];
+            own.iter().chain(&shared).map(|cell| escape_control_chars(cell)).collect()
+        };
+        let mut columns = vec!["operation", "from", "length", "noticed", "expected"];
+        if !run.diagnoses.is_empty() {
+            columns.insert(4, "because of");
+        }
+        self.text.push_str(&table(columns, groups.into_iter().map(row).collect(), self.style));
+    }
+
+    fn main_diagnosis(&mut self) {
+        let run = self.run;
+        if let Some(diagnosis) = run.main_subject().and_then(|subject| run.diagnosis(subject)) {
+            self.heading(&escape_control_chars(&diagnosis.heading(run)), "");
+            self.text.push_str(&diagnosis_text(run, diagnosis, self.style));
+        }
     }
 
     /// One line for each client.
@@ -224,12 +262,6 @@ impl<'r> Page<'r> {
         for reader in &self.run.readers {
             self.wrapped("  ", &reader_summary(reader));
         }
-    }
-
-    /// The last fault before an interruption that began at `from`.
-    fn fault_at(&self, from: u64) -> Option<&'r str> {
-        let steps = self.run.steps.iter().filter(|step| step.at <= from + IN_FLIGHT_MICROS);
-        steps.min_by_key(|step| step.at.abs_diff(from)).map(|step| step.action.as_str())
     }
 
     fn losses(&mut self) {
@@ -249,7 +281,12 @@ impl<'r> Page<'r> {
         let is_decisive = |line: &&TimelineEntry| {
             matches!(line.kind, TimelineKind::Fault | TimelineKind::KeyEvent)
         };
-        let lines: Vec<_> = self.run.timeline.iter().filter(is_decisive).cloned().collect();
+        let mut lines: Vec<_> = self.run.timeline.iter().filter(is_decisive).cloned().collect();
+        let all = lines.len();
+        if all > DECISIVE_EVENTS_MAX {
+            let shown = main_partitions(self.run, &lines);
+            lines.retain(|line| line.partition.as_ref().is_none_or(|it| shown.contains(it)));
+        }
         if lines.is_empty() {
             return;
         }
@@ -262,7 +299,7 @@ impl<'r> Page<'r> {
         };
         let start = start.min(lines.len().saturating_sub(DECISIVE_EVENTS_MAX));
         let end = lines.len().min(start + DECISIVE_EVENTS_MAX);
-        let left_out = match lines.len() - (end - start) {
+        let left_out = match all - (end - start) {
             0 => String::new(),
             count => format!("{count} more are not shown"),
         };
@@ -321,6 +358,57 @@ impl<'r> Page<'r> {
     }
 }
 
+/// The cause, the deciding settings and the remedies, one paragraph each.
+pub(crate) fn diagnosis_text(run: &Run, diagnosis: &Diagnosis, style: &Style) -> String {
+    let line = |(label, text): (Label, String)| {
+        style.wrap_after(&format!("  {:10}  ", label.words()), &text)
+    };
+    diagnosis.lines(run).into_iter().map(line).collect()
+}
+
+/// The client of an interruption, or the topics of several.
+fn operations(group: &[&Outage]) -> String {
+    let mut names: Vec<_> =
+        group.iter().map(|one| one.topic.as_ref().unwrap_or(&one.operation)).collect();
+    names.sort();
+    names.dedup();
+    match group {
+        [only] => only.operation.clone(),
+        _ => format!("{} times: {}", group.len(), first_names(&names, 2)),
+    }
+}
+
+fn lengths(run: &Run, group: &[&Outage]) -> String {
+    let lengths = || group.iter().map(|one| run.length_of(one));
+    match (group, lengths().min(), lengths().max()) {
+        _ if group[0].to.is_none() => "to the end".to_owned(),
+        ([_, _, ..], Some(min), Some(max)) => {
+            format!("{} to {}", format_length(min), format_length(max))
+        }
+        _ => format_seconds(run.length_of(group[0])),
+    }
+}
+
+/// The partitions whose events are worth reading: those of the main diagnosis, then those that
+/// clients waited for, then the user's own before Kafka's.
+fn main_partitions(run: &Run, lines: &[TimelineEntry]) -> Vec<String> {
+    let main = match run.main_subject() {
+        Some(Subject::Outage(index)) => &run.outages[index].partitions[..],
+        _ => &[],
+    };
+    let failed = run.timeline.iter().filter(|line| line.kind == TimelineKind::Violation);
+    let failed = failed.filter_map(|line| line.partition.as_ref());
+    let mut others: Vec<_> = lines.iter().filter_map(|line| line.partition.as_ref()).collect();
+    others.sort_by_key(|name| name.starts_with("__"));
+    let mut shown: Vec<String> = Vec::new();
+    for name in failed.chain(main).chain(others) {
+        if shown.len() < DECISIVE_PARTITIONS_MAX && !shown.contains(name) {
+            shown.push(name.clone());
+        }
+    }
+    shown
+}
+
 /// `1,200 acknowledged of 1,205, 5 expired, longest wait 18.765 s`
 pub(crate) fn client_summary(client: &ClientSummary) -> String {
     let ClientSummary { offered, acknowledged, read, .. } = client;
@@ -350,19 +438,6 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
     }
     parts.push(format!("longest wait {}", format_seconds(client.longest_wait)));
     parts.join(", ")
-}
-
-/// `a, b and 7 more`
-pub fn first_names<T: AsRef<str>>(names: &[T], max: usize) -> String {
-    let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
-    match &names[..] {
-        [] => String::new(),
-        [only] => (*only).to_owned(),
-        _ if names.len() > max + 1 => {
-            format!("{} and {} more", names[..max].join(", "), names.len() - max)
-        }
-        [others @ .., last] => format!("{} and {last}", others.join(", ")),
-    }
 }
 
 /// One sentence for each suspension. Unless `is_complete`, those with the same reason and checks

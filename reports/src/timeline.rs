@@ -20,6 +20,27 @@ pub struct TimelineEntry {
     pub step: u32,
     /// The rule of Kafka or ZooKeeper behind it.
     pub rule: Option<&'static str>,
+    /// The partition that it is about (`orders-0`).
+    pub partition: Option<String>,
+    /// The nodes to which a step of the scenario was applied.
+    pub targets: Vec<String>,
+}
+
+impl TimelineEntry {
+    /// An entry without a step, a rule or a subject.
+    pub fn new(at: u64, kind: TimelineKind, node: &str, message: String) -> Self {
+        let node = node.to_owned();
+        Self { at, kind, node, message, step: 0, rule: None, partition: None, targets: Vec::new() }
+    }
+
+    pub fn is_event(&self) -> bool {
+        matches!(self.kind, TimelineKind::Event | TimelineKind::KeyEvent)
+    }
+
+    /// Whether it is not about another partition than this one.
+    pub fn may_concern(&self, partition: Option<&str>) -> bool {
+        self.partition.as_deref().zip(partition).is_none_or(|(own, wanted)| own == wanted)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,8 +76,6 @@ pub struct Timeline {
     steps: Vec<StepLinks>,
     /// The last step with an entry, by node.
     last_notable: Vec<u32>,
-    /// The names of all topics, to recognise partitions in messages.
-    topics: BTreeSet<String>,
 }
 
 /// Where a step comes from. Steps are numbered from 1; 0 stands for none.
@@ -97,10 +116,6 @@ impl FromIterator<TimelineEntry> for Timeline {
 }
 
 impl Timeline {
-    pub fn new(topics: impl IntoIterator<Item = String>) -> Self {
-        Self { topics: topics.into_iter().collect(), ..Self::default() }
-    }
-
     /// Adds the next step of the simulated world.
     #[inline]
     pub fn add_step(&mut self, node: u32, cause: Option<u64>) {
@@ -139,45 +154,29 @@ impl Timeline {
         }
     }
 
-    /// What led to the step `from` at the time `at`, oldest first: the events on the way back along
-    /// its causes, and the faults that hit their nodes. Only what concerns the partitions that
-    /// `message` mentions, if it does. Without a step, the last such entries before `at`.
+    /// What led to the step `from` at the time `at`, oldest first and by index: the events on the
+    /// way back along its causes, and the faults that hit their nodes. Events about other
+    /// partitions than `partition` are left out. Without a step, the last entries before `at`.
     pub fn lead_up(
         &self,
         from: Option<u32>,
         at: u64,
-        message: &str,
+        partition: Option<&str>,
         max: usize,
-    ) -> Vec<&TimelineEntry> {
-        let partitions = self.partitions_in(message);
-        let is_related = |line: &&TimelineEntry| {
-            let others = self.partitions_in(&line.message);
-            partitions.is_empty() || others.is_empty() || !partitions.is_disjoint(&others)
-        };
-        let is_event = |line: &&TimelineEntry| {
-            matches!(line.kind, TimelineKind::Event | TimelineKind::KeyEvent)
-        };
-        let related: Vec<_> =
-            self.entries[..self.index_after(at)].iter().filter(is_related).collect();
-        let lines: Vec<_> = if let Some(from) = from {
-            let events = || related.iter().copied().filter(is_event);
+    ) -> Vec<usize> {
+        let before = self.entries[..self.index_after(at)].iter().enumerate();
+        let mut lines: Vec<_> = before.filter(|(_, line)| line.may_concern(partition)).collect();
+        if let Some(from) = from {
+            let events = || lines.iter().map(|(_, line)| *line).filter(|line| line.is_event());
             let found = self.steps_behind(from, max, &events().map(|line| line.step).collect());
-            let is_found = |line: &TimelineEntry| found.contains(&line.step);
-            let nodes: BTreeSet<&str> =
-                events().filter(|line| is_found(line)).map(|line| line.node.as_str()).collect();
-            let hits_them = |line: &TimelineEntry| {
-                let mut names = line.message.split([' ', ',']);
-                names.any(|name| nodes.contains(name) || (name.len() > 1 && message.contains(name)))
-            };
-            let is_wanted = |line: &&TimelineEntry| match line.kind {
-                TimelineKind::Fault => hits_them(line),
-                _ => is_event(line) && is_found(line),
-            };
-            related.into_iter().filter(is_wanted).collect()
-        } else {
-            related
-        };
-        lines[lines.len().saturating_sub(max)..].to_vec()
+            let on_the_way = events().filter(|line| found.contains(&line.step));
+            let nodes: BTreeSet<&String> = on_the_way.map(|line| &line.node).collect();
+            lines.retain(|(_, line)| match line.kind {
+                TimelineKind::Fault => line.targets.iter().any(|node| nodes.contains(node)),
+                _ => line.is_event() && found.contains(&line.step),
+            });
+        }
+        lines[lines.len().saturating_sub(max)..].iter().map(|(index, _)| *index).collect()
     }
 
     /// The events from which each entry follows directly, by index: the first ones on the way back
@@ -232,17 +231,5 @@ impl Timeline {
             open.extend([*cause, *notable_before]);
         }
         found
-    }
-
-    /// The partitions (`orders-0`) that a text mentions.
-    fn partitions_in<'t>(&self, text: &'t str) -> BTreeSet<&'t str> {
-        let is_part = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-        let words = text.split(|letter| !is_part(letter));
-        let is_partition = |word: &&str| {
-            word.rsplit_once('-').is_some_and(|(topic, number)| {
-                number.parse::<u32>().is_ok() && self.topics.contains(topic)
-            })
-        };
-        words.filter(is_partition).collect()
     }
 }

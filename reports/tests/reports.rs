@@ -13,7 +13,7 @@ use serde_json::json;
 
 fn line(at: u64, kind: TimelineKind, node: &str, message: &str) -> TimelineEntry {
     let (node, message) = (node.to_owned(), message.to_owned());
-    TimelineEntry { at, kind, node, message, step: 0, rule: None }
+    TimelineEntry::new(at, kind, &node, message)
 }
 
 fn expectation(condition: &str, held: Option<bool>, explanation: &str) -> Expectation {
@@ -32,7 +32,9 @@ fn passed() -> Run {
         from,
         to,
         symptom: reports::run::Symptom::NoAnswer,
+        work: reports::run::Work::ZooKeeper,
         topic: None,
+        topic_partitions: 0,
         partitions: Vec::new(),
         expected: Some(expected.to_owned()),
     };
@@ -46,6 +48,7 @@ fn passed() -> Run {
         platform: None,
         differences: Vec::new(),
         readers: Vec::new(),
+        diagnoses: Vec::new(),
         suspensions: Vec::new(),
         clients: vec![ClientSummary {
             operation: "write(w1)".to_owned(),

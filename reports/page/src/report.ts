@@ -92,6 +92,8 @@ export interface Events {
   texts: string[];
   rule: number[];
   rules: string[];
+  /** An index into `names`, or -1 for an event that is about no partition. */
+  partition: number[];
   /** How many places before each event its causes are. */
   causes: number[][];
 }
@@ -132,6 +134,8 @@ export interface Report {
   story: Story;
   lanes: Lane[];
   headline: string;
+  /** The events from the cause of each interruption and failure to its end, if known. */
+  chains: number[][];
 }
 
 /** Adds up times and columns, which are differences in JSON. */

@@ -1,4 +1,4 @@
-// Why something happened: the way back along the causes of an event.
+// Why something happened: the chain of its diagnosis, or else the way back along its causes.
 
 import type { Events, Report } from "./report";
 
@@ -11,22 +11,20 @@ const SAME_MOMENT = 100_000;
 const BEFORE_INTERRUPTION = 1_000_000;
 
 /** The events that led to another one, oldest first. */
-export function why({ story }: Report, subject: number): number[] {
+export function why({ story, chains }: Report, subject: number): number[] {
   const { events } = story;
-  const text = `${name(events, subject)} ${events.texts[subject]}`;
+  const isDiagnosed = "~x".includes(events.kinds[subject]!);
+  const chain = isDiagnosed && chains.find((one) => one.includes(subject));
+  if (chain) return chain.filter((event) => !"~x".includes(events.kinds[event]!));
   // An interruption is explained by what ended it.
   const isClient = events.kinds[subject] === "~";
   const end = isClient ? otherEvent(events, subject, 1, true) : subject;
   const earliest = isClient
     ? events.at[otherEvent(events, subject, -1, false)]! - BEFORE_INTERRUPTION
     : 0;
-  const partitions = story.partitions.map((one) => one.name);
-  const mentioned = partitions.filter((one) => mentions(text, one));
-  const isRelated = (event: number) => {
-    const others = partitions.filter((one) => mentions(events.texts[event]!, one));
-    const shared = others.filter((one) => mentioned.includes(one));
-    return mentioned.length === 0 || others.length === 0 || shared.length > 0;
-  };
+  const partition = events.partition[subject]!;
+  const isRelated = (event: number) =>
+    partition === -1 || [-1, partition].includes(events.partition[event]!);
 
   const found = new Set<number>();
   const seen = new Set<number>();
@@ -46,7 +44,7 @@ export function why({ story }: Report, subject: number): number[] {
     const step = story.steps.find(
       (one) => one.at === events.at[event] && one.id === name(events, event),
     );
-    const isHit = (node: string) => nodes.has(node) || mentions(text, node);
+    const isHit = (node: string) => nodes.has(node);
     if (found.size === 0 || step?.nodes.some(isHit)) found.add(event);
   }
   const told: number[] = [];
@@ -79,9 +77,4 @@ function otherEvent(events: Events, from: number, by: 1 | -1, isEnd: boolean): n
     if (isSame && events.causes[event]!.length > 0 === isEnd) return event;
   }
   return from;
-}
-
-function mentions(text: string, word: string): boolean {
-  const at = text.indexOf(word);
-  return at >= 0 && !/[\w.-]/.test(text[at + word.length] ?? " ");
 }

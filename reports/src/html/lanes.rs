@@ -7,6 +7,7 @@ use crate::run::{Outage, Run};
 use crate::story::{
     Broker, BrokerState, Ensemble, Loss, Partition, Server, ServerState, Step, StepKind, Story,
 };
+use crate::style::format_length;
 
 /// Lanes for steps that last at the same time.
 const STEP_LANES_MAX: usize = 6;
@@ -162,7 +163,7 @@ fn clients(run: &Run, story: &Story) -> Vec<Lane> {
         let stopped = |outage: &Outage| {
             let to = outage.to.unwrap_or(story.end);
             let look = if run.is_failure(outage) { "unexpected" } else { "stopped" };
-            Bar::new((outage.from, to), look, "stopped {0}").with(length(to - outage.from))
+            Bar::new((outage.from, to), look, "stopped {0}").with(format_length(to - outage.from))
         };
         let outages = run.outages.iter().filter(|one| one.operation == name).map(stopped);
         lane("Clients", name, works.into_iter().chain(expected).chain(outages).collect())
@@ -246,14 +247,4 @@ fn partition(partition: &Partition, story: &Story) -> Lane {
     }
     let minimum = Some(partition.min_insync_replicas as f64 / replicas);
     Lane { group: "Partitions", name: partition.name.clone(), bars, minimum }
-}
-
-/// `66 s`, `4.5 s`, `0 s`
-pub fn length(micros: u64) -> String {
-    let tenths = (micros + 50_000) / 100_000;
-    match (tenths / 10, tenths % 10) {
-        (0, 0) => "0 s".to_owned(),
-        (seconds, _) if seconds >= 10 => format!("{} s", (micros + 500_000) / 1_000_000),
-        (seconds, tenth) => format!("{seconds}.{tenth} s"),
-    }
 }

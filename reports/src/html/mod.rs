@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use crate::run::{Outage, Run, Verdict};
 use crate::story::Story;
-use crate::style::format_seconds;
+use crate::style::{format_length, format_seconds};
 use crate::text;
 use crate::timeline::{TimelineEntry, TimelineKind};
 use lanes::{Lane, lanes};
@@ -31,14 +31,17 @@ pub struct PageData<'r> {
     story: &'r Story,
     lanes: Vec<Lane>,
     headline: String,
+    /// The chains of the diagnoses, as indices of events.
+    chains: Vec<&'r [usize]>,
 }
 
 impl<'r> PageData<'r> {
     /// `None` if the story of the run was not recorded.
     pub fn new(run: &'r Run) -> Option<Self> {
         let story = run.story.as_deref()?;
-        let headline = findings::findings(run, story).headline;
-        Some(Self { story, lanes: lanes(run, story), headline })
+        let headline = findings::findings(run).headline;
+        let chains = run.diagnoses.iter().map(|diagnosis| &diagnosis.chain[..]).collect();
+        Some(Self { story, lanes: lanes(run, story), headline, chains })
     }
 }
 
@@ -131,7 +134,7 @@ impl Writer<'_> {
     }
 
     fn verdict(&mut self) {
-        let (run, findings) = (self.run, findings::findings(self.run, self.story));
+        let (run, findings) = (self.run, findings::findings(self.run));
         let (word, name) = (word(run.verdict), escape(&run.title()));
         // "Passed" alone is puzzling above a sentence about an outage.
         let meaning = match run.outages.first().filter(|_| run.verdict == Verdict::Pass) {
@@ -195,9 +198,9 @@ impl Writer<'_> {
             None if self.run.is_failure(outage) => ("unexpected", ", not expected"),
             None => ("stopped", ""),
         };
-        let end = outage.to.map_or("the end".to_owned(), lanes::length);
+        let end = outage.to.map_or("the end".to_owned(), format_length);
         let (seconds, length, from) =
-            (from as f64 / 1e6, lanes::length(to - from), lanes::length(from));
+            (from as f64 / 1e6, format_length(to - from), format_length(from));
         format!(
             "<a class=\"{class}\" href=\"#t={seconds}\">stopped for {length}</a>, from {from} to \
              {end}{expected}"

@@ -1,7 +1,8 @@
 //! Draws the lanes of the timeline as SVG, for readers without JavaScript and for documents.
 
 use super::escape;
-use super::lanes::{Bar, Lane, length};
+use super::lanes::{Bar, Lane};
+use crate::style::format_length;
 
 const WIDTH: f64 = 1000.0;
 /// The smallest and the largest width of the column with names.
@@ -53,7 +54,7 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
             "<text class=\"tick\" x=\"{:.0}\" y=\"{:.0}\" text-anchor=\"{anchor}\">{}</text>",
             scale(at),
             y + 20.0,
-            length(at)
+            format_length(at)
         ));
     }
     let height = y + 26.0;

@@ -12,6 +12,7 @@ pub mod history;
 mod kafka;
 mod liveness;
 mod node_event;
+pub mod obstacles;
 mod raft;
 mod registry;
 mod stability;

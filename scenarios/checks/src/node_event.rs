@@ -2,6 +2,8 @@
 
 use broker::event::BrokerEvent;
 use kafka_client::event::KafkaClientEvent;
+use kafka_wire::id::TopicPartition;
+use kraft::controller::ControllerEvent;
 use machine::{Event, Level};
 use serde::Serialize;
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
@@ -14,6 +16,44 @@ pub enum NodeEvent {
     KafkaClient(KafkaClientEvent),
     /// A log line of a guest program.
     Guest(String),
+}
+
+impl NodeEvent {
+    /// The partition that an event of the timeline is about.
+    pub fn partition(&self) -> Option<&TopicPartition> {
+        use BrokerEvent::*;
+        use KafkaClientEvent::{CorruptBatch, DeliveryFailed, PositionSet};
+        match self {
+            Self::Broker(
+                Controller(ControllerEvent::ElrChanged { partition, .. })
+                | LeaderAndIsrWritten { partition, .. }
+                | ReassignmentStarted { partition, .. }
+                | ReassignmentCompleted { partition }
+                | BecameLeader { partition, .. }
+                | BecameFollower { partition, .. }
+                | ReplicaStopped { partition, .. }
+                | Truncated { partition, .. }
+                | LogStartOffsetUpdated { partition, .. }
+                | IsrUpdateRequested { partition, .. }
+                | IsrUpdated { partition, .. }
+                | IsrUpdateRejected { partition, .. }
+                | IsrUpdatePending { partition }
+                | IsrUpdateDone { partition }
+                | RequestRejected { partition, .. }
+                | GroupsLoaded { partition, .. }
+                | LogCleaned { partition, .. }
+                | RecordsDeleted { partition, .. }
+                | SegmentRolled { partition, .. }
+                | CorruptRecords { partition, .. },
+            )
+            | Self::KafkaClient(
+                DeliveryFailed { partition, .. }
+                | PositionSet { partition, .. }
+                | CorruptBatch { partition, .. },
+            ) => Some(partition),
+            _ => None,
+        }
+    }
 }
 
 impl std::fmt::Display for NodeEvent {

@@ -5,7 +5,7 @@ use clap_complete::engine::ArgValueCompleter;
 use cluster::import::ImportOptions;
 use machine::Duration;
 use rehearsal::runner::{self, RunObserver};
-use rehearsal::{Run, ScenarioError, what_if};
+use rehearsal::{Run, ScenarioError, check_list, diagnosis, shrink, what_if};
 use reports::{compare, explain, text};
 use scenario::plan;
 
@@ -68,7 +68,9 @@ pub struct ExplainArgs {
 
 pub fn explain(args: &ExplainArgs) -> Exit {
     exit_of(args.run.load().map(|(loaded, seed)| {
-        let run = run_once(&loaded, seed);
+        let is_random = args.run.chaos || loaded.script.fingerprint.is_some();
+        let shrunk = if is_random && args.at.is_none() { shrunk(&loaded, seed) } else { None };
+        let run = run_with_reasons(shrunk.as_ref().unwrap_or(&loaded), seed);
         let at = args.at.map(Duration::as_micros);
         match explain::explain(&run, at, &terminal::stdout_style()) {
             Some(text) => terminal::print(&text),
@@ -78,6 +80,25 @@ pub fn explain(args: &ExplainArgs) -> Exit {
         };
         Exit::Pass
     }))
+}
+
+/// The few steps with which a random run breaks a guarantee; `None` if it breaks none.
+fn shrunk(loaded: &LoadedScenario, seed: u64) -> Option<LoadedScenario> {
+    let first = run_once(loaded, seed).violations.into_iter().next()?;
+    if first.is_about_outages() || first.check == check_list::EXPECT.name {
+        return None;
+    }
+    let shrunk = shrink::shrink(&loaded.script, &loaded.cluster, seed, &mut |_| {}).ok()?;
+    let (before, after) = shrunk.steps;
+    terminal::print(&format!(
+        "The run was first shrunk from {before} steps to {after}; `rehearsal shrink` writes it.\n\n"
+    ));
+    Some(LoadedScenario { script: shrunk.script, cluster: shrunk.cluster, ..loaded.clone() })
+}
+
+fn run_with_reasons(loaded: &LoadedScenario, seed: u64) -> Run {
+    let plan = plan::make_plan(&loaded.script, &loaded.cluster, seed);
+    diagnosis::run(&plan, &loaded.cluster, &mut RunObserver::default())
 }
 
 const REPLAY_EXAMPLES: &str = "\
@@ -100,7 +121,7 @@ pub fn replay(args: &ReplayArgs) -> Exit {
             let help = "save one with `rehearsal run SCENARIO --save-plan FILE`";
             return Err(ScenarioError::new(&args.file, "this is not a saved run", help));
         };
-        let mut run = run_once(&loaded, seed);
+        let mut run = run_with_reasons(&loaded, seed);
         run.reproduce = crate::run::rerun_command(&args.file, seed, false, &Default::default());
         terminal::print(&text::answer(&run, &terminal::stdout_style()));
         if run.fingerprint == *saved {

@@ -55,6 +55,10 @@ pub struct Plan {
     pub guests: Vec<String>,
     /// All steps. The repetitions of a step share its id.
     pub steps: Vec<Step>,
+    /// The ids of steps that fire and do nothing, to see what the run is without them. Other steps
+    /// can still refer to their times and nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<String>,
     pub expectations: Expectations,
 }
 
@@ -202,6 +206,7 @@ pub fn make_plan(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Plan {
         clients: script.clients.iter().map(client).collect(),
         guests: names.guests.clone(),
         steps: script.steps.iter().flat_map(|step| planner.step(step)).collect(),
+        left_out: Vec::new(),
         expectations: planner.expectations(),
     }
 }

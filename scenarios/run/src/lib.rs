@@ -14,6 +14,7 @@ pub mod build;
 pub mod chaos;
 pub mod check_list;
 pub mod deploy;
+pub mod diagnosis;
 pub mod inspect;
 pub mod lesson;
 pub mod playground;

@@ -343,6 +343,10 @@ impl RaftState {
         sources.find(|replica| !replica.voters.is_empty()).map_or(&[], |replica| &replica.voters)
     }
 
+    pub fn voter_count(&self) -> usize {
+        self.voter_keys().len()
+    }
+
     /// In a dynamic quorum, a controller with a new disk is not one of them.
     pub fn voters(&self) -> Vec<NodeId> {
         let keys = self.voter_keys();

@@ -112,7 +112,11 @@ impl WaitLog {
         self.running_since.is_some()
     }
 
-    /// Whether the current process has had any success.
+    /// The first success of the current process.
+    pub fn worked_at(&self) -> Option<Instant> {
+        self.worked_at
+    }
+
     pub fn has_worked(&self) -> bool {
         self.worked_at.is_some()
     }

@@ -406,7 +406,7 @@ impl Check for FetchWait {
         let StateChange::FetchTimedOut(key) = *change else { return };
         let (state, kafka) = (cx.state, &cx.state.kafka);
         let client = kafka.client(key);
-        let (who, timeout) = (&client.name, client.fetch_timeout);
+        let (who, timeout) = (&client.name, client.request_timeout);
         let limit = timeout + kafka.limits.max_failover_time();
         let is_stable = |it: &ObservedBroker| cx.stability.stable_for(it.node, state) > Some(limit);
         let since = self.connected_since.entry(key).or_insert(state.now);

@@ -10,7 +10,7 @@ use std::thread;
 
 use machine::Instant;
 use rehearsal::runner::{self, RunObserver};
-use rehearsal::{add_cluster_errors, record};
+use rehearsal::{add_cluster_errors, diagnosis, record};
 use reports::run::{Expectation, Run, Statistics};
 use scenario::plan;
 
@@ -95,7 +95,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     };
     let mut on_progress = |at: Instant| advance(at.as_micros() / 1_000);
     let cpu_before = thread_cpu_micros();
-    let mut run = runner::run(
+    let (mut run, deployment) = runner::run_with_deployment(
         &plan,
         cluster,
         &mut RunObserver {
@@ -113,6 +113,9 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     );
     add_cost(&mut run.statistics, thread_cpu_micros().saturating_sub(cpu_before));
     advance(script.duration.value.as_millis());
+    if args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
+        diagnosis::diagnose(&mut run, &plan, cluster, deployment);
+    }
     let repeat = || runner::run(&plan, cluster, &mut RunObserver::default()).fingerprint;
     let second_fingerprint = args.twice.then(repeat);
     add_cluster_errors(&mut run, cluster);

@@ -13,6 +13,7 @@ use broker::mechanism::{InjectedDefect, Mechanisms};
 use broker::topic_names::CONSUMER_OFFSETS;
 use checks::history::zk_server::EnsembleConfig;
 use checks::history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
+use checks::obstacles::ObstacleLog;
 use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command};
 use kafka_wire::api_versions::Preset;
@@ -45,6 +46,8 @@ pub struct Deployment {
     pub nodes: SortedMap<String, NodeId>,
     /// The history, to be updated with the events of the nodes.
     pub history: History,
+    /// Why clients have waited.
+    pub obstacles: ObstacleLog,
     /// ZooKeeper servers, in the order of the cluster.
     pub servers: Vec<NodeId>,
     /// Dedicated KRaft controllers, in the order of the cluster.
@@ -103,6 +106,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
         world,
         nodes: SortedMap::new(),
         history: History::default(),
+        obstacles: ObstacleLog::default(),
         servers: Vec::new(),
         controllers: Vec::new(),
         brokers: Vec::new(),

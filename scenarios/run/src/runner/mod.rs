@@ -274,11 +274,10 @@ impl<'w> Runner<'w> {
             Level::Notice => Some(TimelineKind::KeyEvent),
         };
         if let Some(kind) = kind {
-            let step = self.log.timeline.current_step();
-            let (node, message, rule) =
-                (world.name_of(node).to_owned(), event.to_string(), event.rule());
-            let at = at.as_micros();
-            self.log.timeline.add(TimelineEntry { at, kind, node, message, step, rule });
+            let entry =
+                TimelineEntry::new(at.as_micros(), kind, world.name_of(node), event.to_string());
+            let partition = event.partition().map(ToString::to_string);
+            self.log.add_entry(TimelineEntry { rule: event.rule(), partition, ..entry });
         }
 
         let failures = self.checks.on_event(node, event, history, &SimWorldQuery(world));
@@ -332,7 +331,10 @@ impl<'w> Runner<'w> {
 
     #[inline(never)]
     fn check_time_limits(&mut self, now: Instant) {
-        let Deployment { history, world, .. } = &self.deployment;
+        let Deployment { history, world, obstacles, .. } = &mut self.deployment;
+        if self.checks.is_tick_due(now) {
+            obstacles.update(history, &SimWorldQuery(world));
+        }
         let failures = self.checks.on_time_advanced(history, &SimWorldQuery(world));
 
         self.add_failures(failures, now, false);
@@ -458,8 +460,13 @@ impl<'w> Runner<'w> {
     fn run_step(&mut self, index: usize, now: Instant) {
         let plan = self.plan.clone();
         let step = &plan.steps[index];
-        let firing = self.execute(&step.id, &step.action, now);
-        if let Some((after, undo)) = &step.undo {
+        let is_left_out = plan.left_out.contains(&step.id);
+        let firing = if is_left_out {
+            self.resolve(&step.action, now)
+        } else {
+            self.execute(&step.id, &step.action, now)
+        };
+        if !is_left_out && let Some((after, undo)) = &step.undo {
             // Undo the action on the same nodes, even if the selector would now match others.
             let undo = fault_injection::with_fixed_targets(undo, &firing.targets, &firing.peers);
             self.schedule(now + *after, ScheduledAction::UndoStep(step.id.clone(), Box::new(undo)));
@@ -482,7 +489,7 @@ impl<'w> Runner<'w> {
         }
         // Start the admin tool, or restart it if it was already used.
         let mut admins = self.deployment.step_admins.iter();
-        if let Some((_, node)) = admins.find(|(step, _)| *step == index) {
+        if !is_left_out && let Some((_, node)) = admins.find(|(step, _)| *step == index) {
             let node = *node;
             if !step.action.kind.changes_voters()
                 || self.deployment.choose_voter(node, &target).is_some()
@@ -492,18 +499,24 @@ impl<'w> Runner<'w> {
         }
     }
 
-    /// Applies an action to the nodes that its selectors match now.
-    fn execute(&mut self, id: &str, action: &Action, now: Instant) -> StepFiring {
+    /// The nodes that the selectors of an action match now.
+    fn resolve(&self, action: &Action, now: Instant) -> StepFiring {
         let view = self.view();
         let mut targets = action.targets.resolve(&view);
         if action.kind.changes_voters() {
             targets.retain(|node| self.plan.servers.contains(node));
             targets.truncate(1);
         }
+        let peers = action.peers.as_ref().map(|peers| peers.resolve(&view)).unwrap_or_default();
+        StepFiring { at: now, targets, peers }
+    }
+
+    /// Applies an action to these nodes.
+    fn execute(&mut self, id: &str, action: &Action, now: Instant) -> StepFiring {
+        let StepFiring { targets, peers, .. } = self.resolve(action, now);
         if let (ActionKind::ForceStandalone, [survivor]) = (&action.kind, &targets[..]) {
             self.deployment.kraft_nodes.force_standalone(self.deployment.nodes[survivor]);
         }
-        let peers = action.peers.as_ref().map(|peers| peers.resolve(&view)).unwrap_or_default();
         let mut faults = fault_injection::faults_of(
             &action.kind,
             &targets,
@@ -517,8 +530,10 @@ impl<'w> Runner<'w> {
             self.apply_fault(fault);
         }
         let text = fault_injection::describe_action(&action.kind, &targets, &peers);
-        self.log.add_line(now, TimelineKind::Fault, id, text.clone());
+
         let nodes: Vec<_> = targets.iter().chain(&peers).cloned().collect();
+        let entry = TimelineEntry::new(now.as_micros(), TimelineKind::Fault, id, text.clone());
+        self.log.add_entry(TimelineEntry { targets: nodes.clone(), ..entry });
         if let Some(story) = &mut self.story {
             story.on_step(now, (id, &text), &action.kind, &nodes);
         }
@@ -600,7 +615,8 @@ impl<'w> Runner<'w> {
     fn finish(mut self) -> (Run, Deployment) {
         let end = self.now();
         self.deployment.history.now = end;
-        let Deployment { history, world, .. } = &self.deployment;
+        let Deployment { history, world, obstacles, .. } = &mut self.deployment;
+        obstacles.update(history, &SimWorldQuery(world));
         let failures = self.checks.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false);
         let (losses, violations) = verdict::judge_losses(&self.plan, &mut self.checks);
@@ -673,6 +689,7 @@ impl<'w> Runner<'w> {
             outages,
             clients: summary::clients(&self.plan, &self.deployment),
             readers: summary::readers(&self.deployment.history.kafka),
+            diagnoses: Vec::new(),
             suspensions: summary::suspensions(&self.checks, &self.deployment),
             steps: self.log.steps,
             expectations: results.expectations,

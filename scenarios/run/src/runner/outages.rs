@@ -3,8 +3,9 @@
 use checks::history::waits::{INTERRUPTION_MIN, Interruption};
 use checks::history::{History, Service};
 use machine::{Duration, Instant, SortedMap};
-use reports::run::Outage;
+use reports::run::{Outage, Work};
 use reports::timeline::{TimelineEntry, TimelineKind};
+use scenario::client::ClientWorkload;
 use scenario::expect::OutageEnd;
 use scenario::plan::{ExpectedOutage, Plan};
 use scenario::time::{Anchor, TimePoint, Window};
@@ -19,17 +20,27 @@ pub(crate) struct ClientService {
     pub name: String,
     pub node: NodeId,
     pub service: Service,
+    work: Work,
+    topic: Option<String>,
 }
 
 /// The services of all clients. `nodes` are those of the plan's clients, in the same order.
 pub(crate) fn services(plan: &Plan, nodes: &[NodeId]) -> Vec<ClientService> {
     let mut services = Vec::new();
     for (client, &node) in plan.clients.iter().zip(nodes) {
-        let name = format!("{}({})", client.work.keyword(), client.id);
-        services.push(ClientService { name, node, service: Service::Operations });
-        if client.work.topic().is_none() {
-            let name = format!("session({})", client.id);
-            services.push(ClientService { name, node, service: Service::Session });
+        let work = match client.work {
+            ClientWorkload::Produce(_) => Work::Produce,
+            ClientWorkload::Consume(_) => Work::Consume,
+            _ => Work::ZooKeeper,
+        };
+        let mut add = |keyword: &str, service| {
+            let name = format!("{keyword}({})", client.id);
+            let topic = client.work.topic().map(str::to_owned);
+            services.push(ClientService { name, node, service, work, topic });
+        };
+        add(client.work.keyword(), Service::Operations);
+        if work == Work::ZooKeeper {
+            add("session", Service::Session);
         }
     }
     services
@@ -123,15 +134,15 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
                 let message = format!("{name} was interrupted from {from} to {until}: {why}");
                 judged.unexpected.push((from, message));
             }
+            let topic = service.topic.as_ref().and_then(|name| history.kafka.topics.get(&name[..]));
             let outage = Outage {
                 operation: name.clone(),
                 from: from.as_micros(),
                 to: to.map(|to| to.as_micros()),
                 symptom: interruption.symptom(history.now),
-                topic: history
-                    .kafka
-                    .client_on(*node)
-                    .and_then(|it| Some(it.topic.as_ref()?.to_string())),
+                work: service.work,
+                topic: service.topic.clone(),
+                topic_partitions: topic.map_or(0, |topic| topic.assignment.len()),
                 partitions: partitions_of(&interruption, history),
                 expected: found.map(|(_, one)| one.describe()),
             };
@@ -169,12 +180,9 @@ fn partitions_of(interruption: &Interruption, history: &History) -> Vec<String> 
 
 fn timeline_entries(outage: &Outage, interruption: &Interruption) -> Vec<TimelineEntry> {
     let entry = |at: Instant, step, message| TimelineEntry {
-        at: at.as_micros(),
-        kind: TimelineKind::Outage,
-        node: outage.operation.clone(),
-        message,
         step,
-        rule: None,
+        partition: outage.partitions.first().cloned(),
+        ..TimelineEntry::new(at.as_micros(), TimelineKind::Outage, &outage.operation, message)
     };
     let begins = entry(interruption.from, 0, format!("interrupted: {}", outage.symptom.words()));
     let ends = interruption.to.map(|to| {

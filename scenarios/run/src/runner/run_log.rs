@@ -4,7 +4,7 @@
 use machine::{Instant, SortedSet};
 use reports::run::{ExecutedStep, Violation};
 use reports::timeline::{Timeline, TimelineEntry, TimelineKind};
-use scenario::action::ActionKind;
+
 use scenario::plan::Plan;
 
 use crate::check_list::{self, CheckDescription};
@@ -26,16 +26,7 @@ pub(super) struct RunLog {
 
 impl RunLog {
     pub(super) fn new(plan: &Plan) -> Self {
-        let created = plan.steps.iter().filter_map(|step| match &step.action.kind {
-            ActionKind::Admin(admin) => admin.command.topic(),
-            _ => None,
-        });
-        let topics = plan.topics.iter().map(|topic| topic.name.as_str()).chain(created);
-        Self {
-            timeline: Timeline::new(topics.map(str::to_owned)),
-            differences: plan.is_moved.then(Vec::new),
-            ..Self::default()
-        }
+        Self { differences: plan.is_moved.then(Vec::new), ..Self::default() }
     }
 
     /// Adds a line about something that happens in the current step.
@@ -46,8 +37,12 @@ impl RunLog {
         node: &str,
         message: String,
     ) {
-        let (at, node, step) = (at.as_micros(), node.to_owned(), self.timeline.current_step());
-        self.timeline.add(TimelineEntry { at, kind, node, message, step, rule: None });
+        let entry = TimelineEntry::new(at.as_micros(), kind, node, message);
+        self.add_entry(entry);
+    }
+
+    pub(super) fn add_entry(&mut self, entry: TimelineEntry) {
+        self.timeline.add(TimelineEntry { step: self.timeline.current_step(), ..entry });
     }
 
     /// An expectation of the scenario is not met.
@@ -71,9 +66,12 @@ impl RunLog {
             return;
         }
         let step = is_event.then(|| self.timeline.current_step());
-        let trail = self.timeline.lead_up(step, at.as_micros(), &message, TRAIL_LENGTH);
-        let preceding_steps = trail.into_iter().map(trail_line).collect();
-        self.add_line(at, TimelineKind::Violation, check, message.clone());
+        let trail = self.timeline.lead_up(step, at.as_micros(), None, TRAIL_LENGTH);
+        let preceding_steps =
+            trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
+        let entry =
+            TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
+        self.timeline.add(TimelineEntry { step: step.unwrap_or(0), ..entry });
         self.violations.push(Violation {
             check: check.to_owned(),
             property: rule.to_owned(),

@@ -1,21 +1,20 @@
 //! The answer to a question: which operations are interrupted and for how long, what keeps working,
 //! which records are lost, and which settings decide that.
 
-use broker::event::StateChangeReason;
 use broker::mechanism::Mechanisms;
-use cluster::{Cluster, Severity};
+use cluster::{Cluster, Origin, Severity};
 use machine::{SortedMap, SortedSet};
+use reports::diagnosis::{DecidingSetting, Remedy};
 use reports::run::Verdict;
 use scenario::client::Acks;
+use scenario::expect::LossCause;
 use serde::Serialize;
 
-use super::cause::{self, DecidingSetting, InterruptionCause};
-use super::experiment::{Experiment, MIN_IN_SYNC, PlannedLoss, TestTopic};
-use super::interruptions::{
-    self, ClientWork, Interruption, InterruptionCauses, ObservedCause, Operation, list_topics,
-};
+use super::experiment::{Experiment, PlannedLoss, TestTopic};
+use super::interruptions::{self, ClientWork, Interruption, Operation, list_topics};
 use super::measurement::{FinalState, Measurement};
 use super::question::{FailureMode, Question};
+use crate::diagnosis::rules::{self, MIN_IN_SYNC, UNCLEAN_ELECTION};
 
 /// Clients that keep working may notice waits from this length on.
 const NOTICED_WAIT_MS: u64 = 200;
@@ -46,6 +45,8 @@ pub struct Answer {
     pub records: RecordCounts,
     /// The settings that decide the outcome.
     pub deciding_settings: Vec<DecidingSetting>,
+    /// Changes that shorten the worst interruption, as tried with the first seed.
+    pub remedies: Vec<Remedy>,
     /// Warnings, the most severe first.
     pub warnings: Vec<String>,
     /// The first and the last seed.
@@ -103,27 +104,25 @@ impl Answer {
         runs: &[Measurement],
     ) -> Self {
         let acks = question.acks;
-        let (mut interruptions, mut causes) =
+        let (interruptions, mut deciding_settings) =
             interruptions::find_interruptions(acks, experiment, runs);
         let victims = victims(experiment, runs);
         let lost_broker = cluster.brokers.iter().any(|broker| victims.contains(&broker.name));
         let lost_server = cluster.zookeepers.iter().any(|server| victims.contains(&server.name))
             || cluster.controllers.iter().any(|one| victims.contains(&one.name));
         let records = RecordCounts::new(runs, acks != Acks::All && lost_broker);
-        add_silent_causes(runs, records.is_at_risk, lost_server, &mut causes);
-        let mut known = SortedSet::new();
-        let setting = |found: &ObservedCause| {
-            let topic = experiment.topics.get(found.topic.unwrap_or(0));
-            cause::deciding_setting(&found.cause, &runs[found.run], topic, cluster)
-        };
-        for one in &mut interruptions {
-            let settings = one.causes.0.iter().filter_map(|cause| Some(setting(cause)?.setting));
-            one.decided_by = settings.collect();
-            one.decided_by.dedup();
+        let stops_broker =
+            lost_broker && matches!(question.how, FailureMode::Stop | FailureMode::Restart);
+        if deciding_settings.is_empty() && stops_broker {
+            let effect = "other brokers take over before this one stops";
+            deciding_settings.push(rules::fact("controlled.shutdown.enable=true", effect));
+        } else if deciding_settings.is_empty() && lost_server {
+            let end = &runs[0].final_state;
+            let left = format!("{} are left", end.servers_up.len());
+            deciding_settings.push(rules::quorum(end.owner, end.voters, &left, cluster));
         }
-        let deciding_settings = causes.0.iter().filter_map(setting);
-        let deciding_settings =
-            deciding_settings.filter(|one| known.insert(one.setting.clone())).collect();
+        deciding_settings.splice(..0, settings_that_lose(&records, experiment, cluster));
+
         let (started, never_started): (Vec<Operation>, Vec<_>) =
             Operation::all(experiment).iter().partition(|one| one.had_started(experiment, runs));
         let name = |topic: usize| experiment.topics[topic].topic.name.clone();
@@ -149,6 +148,7 @@ impl Answer {
             interruptions,
             records,
             deciding_settings,
+            remedies: Vec::new(),
             warnings: find_warnings(acks, experiment, runs, cluster),
             seeds: (*question.seeds.start(), *question.seeds.end()),
             observed_seconds: experiment.observed_for.as_micros() / 1_000_000,
@@ -218,25 +218,39 @@ fn victims(experiment: &Experiment, runs: &[Measurement]) -> SortedSet<String> {
     steps.flat_map(|(_, nodes)| nodes.iter().cloned()).collect()
 }
 
-/// Adds causes that affect the outcome without interrupting a client.
-fn add_silent_causes(
-    runs: &[Measurement],
-    is_at_risk: bool,
-    lost_server: bool,
-    causes: &mut InterruptionCauses,
-) {
-    if is_at_risk {
-        let cause = InterruptionCause::AcksNotAll;
-        causes.0.insert(0, ObservedCause { cause, run: 0, topic: None });
+/// The settings by which acknowledged records are or may be lost.
+fn settings_that_lose(
+    records: &RecordCounts,
+    experiment: &Experiment,
+    cluster: &Cluster,
+) -> Vec<DecidingSetting> {
+    let mut settings = Vec::new();
+    if records.is_at_risk {
+        let origin = Some(Origin::Derived("set by the producer".to_owned()));
+        let effect = "records that followers had not fetched are lost with the leader";
+        settings.push(DecidingSetting { origin, ..rules::fact("acks=1", effect) });
     }
-    let mut changes = runs[0].isr_changes.values().flatten();
-    let is_controlled =
-        changes.any(|change| change.decision == Some(StateChangeReason::ControlledShutdown));
-    if causes.0.is_empty() && is_controlled {
-        causes.add(InterruptionCause::ControlledShutdown, 0, None);
-    } else if causes.0.is_empty() && lost_server {
-        causes.add(InterruptionCause::NoQuorum, 0, None);
+    let mut topics = experiment.topics.iter();
+    if records.lost.contains_key(LossCause::UncleanElection.keyword())
+        && let Some(tested) = topics.find(|it| records.lost_by_topic.contains_key(&it.topic.name))
+    {
+        let effect =
+            "a replica that was not in sync leads: the records that it did not have are lost";
+        settings.push(topic_setting(UNCLEAN_ELECTION, tested, cluster).decides(effect));
     }
+    settings
+}
+
+fn topic_setting(
+    key: &'static str,
+    TestTopic { topic, .. }: &TestTopic,
+    cluster: &Cluster,
+) -> rules::Setting {
+    rules::topic_setting(key, &topic.name, topic.config.get(key).map(String::as_str), cluster)
+}
+
+fn min_in_sync(topic: &TestTopic, cluster: &Cluster) -> Option<usize> {
+    topic_setting(MIN_IN_SYNC, topic, cluster).value.parse().ok()
 }
 
 impl RecordCounts {
@@ -292,7 +306,7 @@ pub(super) fn group_warning(cluster: &Cluster, brokers_up: usize) -> Option<Stri
     let mut configs = cluster.brokers.iter().map(|one| one.config(Mechanisms::of(one.preset)));
     let (config, _) = configs.find_map(Result::ok)?;
     let factor = config.group.offsets_topic_replication_factor as usize;
-    let deciding = cause::deciding_node(MIN_IN_SYNC, cluster)?;
+    let deciding = rules::deciding_node(MIN_IN_SYNC, cluster)?;
     let config = deciding.config(deciding.mechanisms()).map_or(config, |(config, _)| config);
     let min = config.topic_defaults.min_insync_replicas as usize;
     let down = factor.checked_sub(min)? + 1;
@@ -321,14 +335,7 @@ fn find_warnings(
         let starts_once = cluster.findings.iter().filter(|finding| finding.rule == "K32");
         warnings.extend(starts_once.map(|finding| finding.message.clone()));
     }
-    // A container may start later, by its restart policy.
-    let refused = runs.iter().flat_map(|run| {
-        let is_up = |node: &String| {
-            run.final_state.brokers_up.contains(node) || run.final_state.servers_up.contains(node)
-        };
-        run.refused_starts.iter().filter(move |(_, node, _)| !is_up(node))
-    });
-    if let Some((_, node, why)) = refused.into_iter().next() {
+    if let Some((node, why)) = runs.iter().flat_map(|run| &run.refused_starts).next() {
         warnings.push(format!("{node} does not start: {why}"));
     }
     let state = &runs[0].final_state;
@@ -355,7 +362,7 @@ fn find_warnings(
     }
     warnings.extend(group_warning(cluster, state.brokers_up.len()));
     let is_at_limit = |tested: &&TestTopic| {
-        let min = cause::min_in_sync(tested, cluster);
+        let min = min_in_sync(tested, cluster);
         let of_topic = state.isr.iter().filter(|(key, _)| *key.topic == *tested.topic.name);
         let in_sync = || of_topic.clone().map(|(_, isr)| isr.len());
         in_sync().min() == min
@@ -368,7 +375,7 @@ fn find_warnings(
         && state.quorum
         && state.leaderless_partitions() == 0
     {
-        let left = cause::min_in_sync(first, cluster).unwrap_or_default();
+        let left = min_in_sync(first, cluster).unwrap_or_default();
         let names: Vec<_> = at_limit.iter().map(|tested| tested.topic.name.as_str()).collect();
         let of_topics = match at_limit.len() == experiment.topics.len() {
             true => String::new(),

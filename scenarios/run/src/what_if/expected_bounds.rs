@@ -18,7 +18,10 @@ const OTHER_SEEDS_SECONDS: u64 = 20;
 /// The expectations that all these runs meet.
 pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measurement]) -> Expected {
     let exits = experiment.admin_steps.iter().map(|admin| {
-        common(runs, |run| run.admins.get(&admin.id).map(|(_, result)| result.exit_code)).flatten()
+        common(runs, |run| {
+            run.admins.get(&admin.id).and_then(|(_, result)| Some(result.as_ref()?.exit_code))
+        })
+        .flatten()
     });
     let exits = exits.collect();
     let mut entries = expected_outages(question, experiment, runs);

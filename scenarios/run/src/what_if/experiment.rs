@@ -8,6 +8,7 @@ use machine::{Duration, SortedMap};
 
 use super::question::{FailureMode, Question};
 use crate::ScenarioError;
+use crate::diagnosis::rules::MIN_IN_SYNC;
 
 /// The earliest time of the first loss. By then the brokers have started, and topics and clients
 /// exist.
@@ -30,9 +31,6 @@ pub(super) const ADMIN_DELAY: Duration = Duration::from_secs(1);
 const RESTART_TIME: Duration = Duration::from_secs(45);
 /// The maximum number of partitions of an assumed topic: more would show the same.
 const PARTITIONS_MAX: i32 = 12;
-/// The minimum ISR size for acks=all.
-pub(super) const MIN_IN_SYNC: &str = "min.insync.replicas";
-
 /// The part of an experiment that does not depend on the seed. Times count from the first loss.
 #[derive(Clone, Debug)]
 pub struct Experiment {

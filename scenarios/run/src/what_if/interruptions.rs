@@ -4,12 +4,13 @@
 use checks::history::waits::INTERRUPTION_MIN;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap, SortedSet};
+use reports::diagnosis::DecidingSetting;
 use scenario::client::Acks;
 use serde::Serialize;
 
-use super::cause::{self, InterruptionCause};
 use super::experiment::Experiment;
 use super::measurement::{Measurement, Wait};
+use crate::diagnosis::rules::Hindrance;
 
 /// An interruption that begins later than this after its step is reported with its beginning.
 const AT_ONCE: Duration = Duration::from_secs(3);
@@ -43,8 +44,7 @@ pub struct Interruption {
     pub total_runs: usize,
     /// The error printed by an admin command.
     pub error: Option<String>,
-    #[serde(skip)]
-    pub(super) causes: InterruptionCauses,
+
     /// The settings that decide this interruption (`min.insync.replicas=2`).
     pub decided_by: Vec<String>,
 }
@@ -141,9 +141,7 @@ impl Operation {
             (ClientWork::Consume, Some(topic)) => &experiment.topics[topic].consumer,
             (ClientWork::Session, _) if let Some(session) = &experiment.session => session,
             // Without a controller, no broker ever serves.
-            _ if experiment.is_kraft() => {
-                return runs.iter().all(|run| !run.activations.is_empty());
-            }
+            _ if experiment.is_kraft() => return runs.iter().all(|run| run.had_controller),
             _ => return true,
         };
         runs.iter().all(|run| run.started_clients.contains(client))
@@ -154,36 +152,16 @@ impl Operation {
         let Some(topic) = self.topic else { return 0 };
         let waits = runs.iter().flat_map(|run| {
             let waits = waits_for(self.work, topic, experiment, run);
-            waits.map(|(_, (from, to))| to.unwrap_or(run.final_state.at).duration_since(from))
+            waits.map(|(_, wait)| wait.to.unwrap_or(run.final_state.at).duration_since(wait.from))
         });
         waits.max().unwrap_or_default().as_millis()
     }
 }
 
-/// Distinct causes.
-#[derive(Clone, Debug, Default)]
-pub struct InterruptionCauses(pub Vec<ObservedCause>);
-
-#[derive(Clone, Debug)]
-pub struct ObservedCause {
-    pub cause: InterruptionCause,
-    /// The index of the first run that showed it.
-    pub run: usize,
-    /// The interrupted topic.
-    pub topic: Option<usize>,
-}
-
-impl InterruptionCauses {
-    /// Adds a cause, unless a known cause leads to the same setting.
-    pub fn add(&mut self, cause: InterruptionCause, run: usize, topic: Option<usize>) {
-        use InterruptionCause::SessionTimeout;
-        let is_known = |known: &ObservedCause| {
-            matches!((&known.cause, &cause), (SessionTimeout(_), SessionTimeout(_)))
-                || known.cause == cause && known.topic == topic
-        };
-        if !self.0.iter().any(is_known) {
-            self.0.push(ObservedCause { cause, run, topic });
-        }
+/// Adds a setting, unless it is known.
+fn add_setting(settings: &mut Vec<DecidingSetting>, new: &DecidingSetting) {
+    if settings.iter().all(|known| known.setting != new.setting) {
+        settings.push(new.clone());
     }
 }
 
@@ -194,7 +172,7 @@ struct ObservedInterruption {
     partition: Option<TopicPartition>,
     from: Instant,
     to: Option<Instant>,
-    causes: Vec<InterruptionCause>,
+    hindrances: Vec<Hindrance>,
     /// The error of an admin command.
     error: Option<String>,
     kind: InterruptionKind,
@@ -218,16 +196,16 @@ struct InterruptionGroup {
     begins_ms: Vec<u64>,
     lengths_ms: Vec<u64>,
     error: Option<String>,
-    causes: InterruptionCauses,
+    settings: Vec<DecidingSetting>,
 }
 
-/// Groups the interruptions of these runs, and determines their causes.
+/// Groups the interruptions of these runs, and lists the settings that decide them.
 pub fn find_interruptions(
     acks: Acks,
     experiment: &Experiment,
     runs: &[Measurement],
-) -> (Vec<Interruption>, InterruptionCauses) {
-    let mut causes = InterruptionCauses::default();
+) -> (Vec<Interruption>, Vec<DecidingSetting>) {
+    let mut settings = Vec::new();
     let all: Vec<_> =
         (0..runs.len()).flat_map(|run| interruptions_of_run(experiment, runs, run)).collect();
     // Topics with the same settings and the same kinds of interruptions behave alike, and are
@@ -249,10 +227,11 @@ pub fn find_interruptions(
         group.begins_ms.push(one.from.duration_since(since).as_millis());
         group.lengths_ms.extend(one.to.map(|to| to.duration_since(one.from).as_millis()));
         group.error = group.error.take().or(one.error);
-        group.would_recover |= one.to.is_none() && one.causes.iter().any(ends_by_itself);
-        for cause in one.causes {
-            group.causes.add(cause.clone(), one.run, one.operation.topic);
-            causes.add(cause, one.run, one.operation.topic);
+        let passes = !one.hindrances.is_empty() && one.hindrances.iter().all(Hindrance::passes);
+        group.would_recover |= one.to.is_none() && passes;
+        for hindrance in &one.hindrances {
+            add_setting(&mut group.settings, &hindrance.rule);
+            add_setting(&mut settings, &hindrance.rule);
         }
     }
     let steps: Vec<_> = experiment.anchor_steps().collect();
@@ -274,8 +253,7 @@ pub fn find_interruptions(
             runs: found.partitions.len(),
             total_runs: runs.len(),
             error: found.error,
-            causes: found.causes,
-            decided_by: Vec::new(),
+            decided_by: found.settings.iter().map(|rule| rule.setting.clone()).collect(),
         }
     };
     let mut found: Vec<Interruption> = groups.into_iter().map(interruption).collect();
@@ -286,16 +264,11 @@ pub fn find_interruptions(
         let is_short = one.duration_ms.is_some_and(|(_, longest)| longest < SHORT_PAUSE_MS);
         !(one.is_late() && is_short && longer.iter().any(is_same))
     });
-    (found, causes)
+    (found, settings)
 }
 
 fn range(values: &[u64]) -> Option<(u64, u64)> {
     values.iter().min().copied().zip(values.iter().max().copied())
-}
-
-fn ends_by_itself(cause: &InterruptionCause) -> bool {
-    use InterruptionCause::{ReplicaLag, RequestTimeout, SessionTimeout};
-    matches!(cause, SessionTimeout(_) | ReplicaLag | RequestTimeout)
 }
 
 fn affected_partitions(group: &InterruptionGroup, total: usize) -> Option<AffectedPartitions> {
@@ -329,14 +302,14 @@ fn waits_for<'r>(
     topic: usize,
     experiment: &Experiment,
     run: &'r Measurement,
-) -> impl Iterator<Item = (&'r TopicPartition, Wait)> {
+) -> impl Iterator<Item = (&'r TopicPartition, &'r Wait)> {
     let waits = match work {
         ClientWork::Produce => &run.produce_waits,
         _ => &run.consume_waits,
     };
     let name = experiment.topics[topic].topic.name.clone();
     let of_topic = waits.iter().filter(move |(partition, _)| *partition.topic == *name);
-    of_topic.flat_map(|(partition, waits)| waits.iter().map(move |wait| (partition, *wait)))
+    of_topic.flat_map(|(partition, waits)| waits.iter().map(move |wait| (partition, wait)))
 }
 
 /// All interruptions of a run after the first loss.
@@ -346,41 +319,46 @@ fn interruptions_of_run(
     index: usize,
 ) -> Vec<ObservedInterruption> {
     let run = &runs[index];
-    let is_long =
-        |(from, to): Wait| to.unwrap_or(run.final_state.at).duration_since(from) > INTERRUPTION_MIN;
     let mut all = Vec::new();
-    let mut add = |operation: Operation, partition, (from, to): Wait, causes, error| {
+    let mut add = |operation: Operation, partition, wait: &Wait, error| {
+        let Wait { from, to, hindrances, .. } = wait.clone();
         let (step, since) = step_before(experiment, run, from);
         let is_late = from.duration_since(since) > AT_ONCE && !experiment.is_restart();
         let kind = InterruptionKind { step, work: operation.work, is_late, is_open: to.is_none() };
         let run = index;
-        all.push(ObservedInterruption { run, operation, partition, from, to, causes, error, kind });
+        all.push(ObservedInterruption {
+            run,
+            operation,
+            partition,
+            from,
+            to,
+            hindrances,
+            error,
+            kind,
+        });
+    };
+    // A client of ZooKeeper that moves to another server loses an operation, and goes on at once.
+    let is_long = |wait: &Wait| {
+        wait.is_interruption
+            && wait.to.is_none_or(|to| to.duration_since(wait.from) > INTERRUPTION_MIN)
     };
     let operations = Operation::all(experiment);
     for operation in operations.into_iter().filter(|one| one.had_started(experiment, runs)) {
         if let Some(topic) = operation.topic {
             let waits = waits_for(operation.work, topic, experiment, run);
-            for (partition, wait) in waits.filter(|(_, wait)| is_long(*wait)) {
-                let causes = cause::causes_at_partition(run, partition, wait.0, wait.1);
-                add(operation, Some(partition.clone()), wait, causes, None);
+            for (partition, wait) in waits.filter(|(_, wait)| wait.is_interruption) {
+                add(operation, Some(partition.clone()), wait, None);
             }
-        } else if let (ClientWork::Session, Some(session)) = (operation.work, &experiment.session) {
-            let writes = format!("write({session})");
-            for outage in run.outages.iter().filter(|one| one.operation == writes) {
-                let from = Instant::from_micros(outage.from).max(run.first_loss_at);
-                let to = outage.to.map(Instant::from_micros);
-                if to.is_none_or(|to| to > run.first_loss_at) && is_long((from, to)) {
-                    let causes = cause::causes_at_zookeeper(run, from, to);
-                    add(operation, None, (from, to), causes, None);
+        } else if operation.work == ClientWork::Session {
+            for wait in run.session_waits.iter().filter(|wait| is_long(wait)) {
+                add(operation, None, wait, None);
+            }
+        } else {
+            for (wait, error) in waits_of_admin_commands(experiment, run) {
+                if is_long(&wait) {
+                    add(operation, None, &wait, error);
                 }
             }
-        }
-    }
-    for (wait, error) in waits_of_admin_commands(experiment, run) {
-        let operation = Operation { work: ClientWork::Admin, topic: None };
-        if is_long(wait) && operation.had_started(experiment, runs) {
-            let causes = cause::causes_of_admin_wait(run, wait.0, wait.1);
-            add(operation, None, wait, causes, error);
         }
     }
     all
@@ -396,13 +374,12 @@ fn waits_of_admin_commands(
     // There is a controller as long as there is a quorum.
     let works_at_end = run.final_state.quorum && !run.final_state.brokers_up.is_empty();
     for admin in &experiment.admin_steps {
-        let Some((from, _)) = run.steps.get(&admin.id) else { continue };
-        let result = run.admins.get(&admin.id);
-        let output = result.map_or("no answer", |(_, result)| &result.output);
-        let is_over = works_at_end || result.is_some_and(|(_, result)| result.exit_code == 0);
-        let to = result.map(|(to, _)| *to).filter(|_| is_over);
-        let error = result.is_none_or(|(_, result)| result.exit_code != 0);
-        waits.push(((*from, to), error.then(|| error_name(output).to_owned())));
+        let Some((wait, result)) = run.admins.get(&admin.id) else { continue };
+        let output = result.as_ref().map_or("no answer", |result| &result.output);
+        let has_succeeded = result.as_ref().is_some_and(|result| result.exit_code == 0);
+        let to = if works_at_end || has_succeeded { wait.to } else { None };
+        let error = (!has_succeeded).then(|| error_name(output).to_owned());
+        waits.push((Wait { to, ..wait.clone() }, error));
         if to.is_none() {
             break;
         }

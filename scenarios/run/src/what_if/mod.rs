@@ -12,7 +12,7 @@
 //! verify that it passes.
 
 mod answer;
-mod cause;
+
 mod expected_bounds;
 mod experiment;
 mod interruptions;
@@ -34,17 +34,17 @@ use scenario::selector::Selector;
 use scenario::{ScenarioFile, ScenarioNames, plan};
 
 use crate::runner::{self, RunObserver};
-use crate::{ScenarioError, add_cluster_errors};
+use crate::{ScenarioError, add_cluster_errors, diagnosis};
 
 pub use answer::{Answer, NodeLoss, RecordCounts};
-pub use cause::DecidingSetting;
 pub use interruptions::{AffectedPartitions, ClientWork, Interruption};
 pub use question::{FailureMode, Question, TopicSpec, parse_duration};
+pub use reports::diagnosis::DecidingSetting;
 pub use source::{SourceCluster, read_source, source_of_toml};
 pub use survey::{Effect, LossEffects, Survey, TopicSurvey, is_choice, survey};
 
 use experiment::{Experiment, PlannedLoss, TestTopic};
-use measurement::{Measurement, MeasurementRecorder};
+use measurement::Measurement;
 use scenario_text::{Expected, ScenarioText};
 
 /// The replication lag used to measure how many records acks=1 may lose.
@@ -76,9 +76,11 @@ pub fn answer(
     let text = runner.scenario(question, &experiment, &expected);
     let (script, cluster) = runner.parse(&text)?;
     let plan = plan::make_plan(&script, &cluster, first);
-    let mut run = runner::run(&plan, &cluster, &mut RunObserver::default());
+    let mut run = diagnosis::run(&plan, &cluster, &mut RunObserver::default());
     add_cluster_errors(&mut run, &cluster);
     answer.verdict = run.verdict;
+    let main = run.main_subject().and_then(|subject| run.diagnosis(subject));
+    answer.remedies = main.map(|main| main.remedies.clone()).unwrap_or_default();
     answer.scenario = format!("{}{}", answer.as_comment(&question.command_line), text.text);
     Ok(answer)
 }
@@ -181,11 +183,9 @@ impl QuestionRunner<'_> {
         let text = self.scenario(question, experiment, &Expected::every_loss(experiment));
         let (script, cluster) = self.parse(&text)?;
         let plan = plan::make_plan(&script, &cluster, seed);
-        let mut recorder = MeasurementRecorder::new(experiment, &plan, &cluster);
-        let mut on_event = |at, node: &str, event: &_| recorder.record(at, node, event);
-        let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
-        let (run, deployment) = runner::run_with_deployment(&plan, &cluster, &mut observer);
-        Ok(recorder.finish(&run, &deployment))
+        let (run, deployment) =
+            runner::run_with_deployment(&plan, &cluster, &mut RunObserver::default());
+        Ok(Measurement::new(experiment, &run, &deployment, &cluster))
     }
 }
 
@@ -202,7 +202,7 @@ pub fn run_answer(
     let script = scenario::parse(&answer.scenario, "the scenario")?;
     let cluster = script.build_cluster(source.imported.clone());
     let cluster = cluster.expect("a cluster without files is written in the scenario itself");
-    Ok(runner::run(&plan::make_plan(&script, &cluster, seed), &cluster, observer))
+    Ok(diagnosis::run(&plan::make_plan(&script, &cluster, seed), &cluster, observer))
 }
 
 /// The default name of the scenario for a question: `lose-zk-2-zk-3`.

@@ -1,5 +1,6 @@
 //! Formats an answer as text.
 
+use reports::diagnosis::Label;
 use reports::style::{Paint, Style};
 use scenario::expect::LossCause;
 
@@ -82,10 +83,10 @@ impl Answer {
             lines.push(("records lost", paint, text));
         }
         for setting in &self.deciding_settings {
-            let origin = setting.origin.as_ref().map(|origin| format!(" ({})", origin.short()));
-            let origin = origin.unwrap_or_default();
-            let text = format!("{}{origin}: {}", setting.setting, setting.effect);
-            lines.push(("decided by", Paint::Bold, text));
+            lines.push((Label::Rule.words(), Paint::Bold, setting.to_string()));
+        }
+        for remedy in &self.remedies {
+            lines.push((Label::Remedy.words(), Paint::Success, remedy.to_string()));
         }
         let warnings = self.warnings.iter();
         lines.extend(warnings.map(|warning| ("warning", Paint::Warning, warning.clone())));

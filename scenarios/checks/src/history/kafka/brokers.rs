@@ -20,6 +20,12 @@ pub struct ObservedBroker {
     /// Whether all request handlers are blocked.
     pub has_no_free_handler: bool,
     pub is_stopping: bool,
+    /// Why it did not start, until it does.
+    pub startup_failure: Option<String>,
+    /// Whether its last process has refused to start while the session of an earlier one was alive.
+    pub has_met_former_session: bool,
+    /// The timeout that ZooKeeper has granted to its last session.
+    pub granted_session_timeout_ms: Option<u64>,
     /// The broker epoch of its registration, according to the broker.
     pub broker_epoch: Option<BrokerEpoch>,
     pub registered_at: Instant,
@@ -55,6 +61,9 @@ impl ObservedBroker {
             is_serving: false,
             has_no_free_handler: false,
             is_stopping: false,
+            startup_failure: None,
+            has_met_former_session: false,
+            granted_session_timeout_ms: None,
             broker_epoch: None,
             registered_at: Instant::ZERO,
             controller_epoch: None,
@@ -92,7 +101,8 @@ impl ObservedBroker {
 
     pub(super) fn apply_session_event(&mut self, event: &ClientCnxnEvent, now: Instant) {
         match event {
-            ClientCnxnEvent::Connected { session, .. } => {
+            ClientCnxnEvent::Connected { session, timeout_ms, .. } => {
+                self.granted_session_timeout_ms = Some(*timeout_ms);
                 (self.zk_connected_at, self.zk_session) = (Some(now), *session);
             }
             ClientCnxnEvent::Disconnected(_) => self.zk_connected_at = None,

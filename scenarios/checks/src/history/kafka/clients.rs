@@ -25,8 +25,8 @@ pub struct ObservedKafkaClient {
     pub reads_committed: bool,
     /// A producer with acks=0 or acks=1.
     pub needs_only_leader: bool,
-    /// The `request.timeout.ms` of a consumer.
-    pub fetch_timeout: Duration,
+    /// `request.timeout.ms`; zero for admin tools.
+    pub request_timeout: Duration,
     /// The `fetch.max.wait.ms` of a consumer.
     fetch_wait: Duration,
     /// The topic to which a producer sends, or from which a consumer reads.
@@ -153,7 +153,10 @@ impl ObservedKafkaClient {
             keeps_order: consumer.is_none() && producer.is_some_and(|it| it.in_flight_max <= 1),
             reads_committed: consumer.is_some_and(|it| it.read_committed),
             needs_only_leader: producer.is_some_and(|it| it.acks != -1),
-            fetch_timeout: consumer.map(|it| it.request_timeout).unwrap_or_default(),
+            request_timeout: consumer
+                .map(|it| it.request_timeout)
+                .or(producer.map(|it| it.request_timeout))
+                .unwrap_or_default(),
             fetch_wait: consumer.map(|it| it.fetch_wait_max).unwrap_or_default(),
             topic: consumer.map(|it| &it.topic).or(producer.map(|it| &it.topic)).cloned(),
             group: consumer.and_then(|it| Some(it.group.as_ref()?.id.clone())),

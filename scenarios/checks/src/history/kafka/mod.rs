@@ -91,8 +91,9 @@ enum NodeRole {
 }
 
 /// The system whose committed state says who leads, and which brokers and topics exist.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MetadataOwner {
+    #[default]
     ZooKeeper,
     KRaft,
 }
@@ -418,7 +419,12 @@ impl KafkaState {
                 broker.was_shutdown_clean = *clean_shutdown;
                 self.logs_loaded(by, *clean_shutdown, replicas);
             }
-            BrokerEvent::StartupFailed(_) => broker.is_alive = false,
+            BrokerEvent::StartupFailed(why) => {
+                broker.startup_failure = Some(why.clone());
+                broker.is_alive = false;
+                broker.has_met_former_session =
+                    broker.incarnation > 1 && self.registered_brokers.contains_key(&broker.id);
+            }
             BrokerEvent::Registered { epoch } => {
                 broker.broker_epoch = Some(*epoch);
                 broker.registered_at = now;
@@ -426,6 +432,8 @@ impl KafkaState {
             }
             BrokerEvent::Serving => {
                 broker.is_serving = true;
+                broker.startup_failure = None;
+                broker.has_met_former_session = false;
                 self.changes.push(StateChange::BeganServing(by));
                 self.topology_version += 1;
             }
