@@ -7,6 +7,7 @@ pub mod compare;
 pub mod explain;
 pub mod html;
 pub mod inspect;
+pub mod not_simulated;
 pub mod origin;
 pub mod platforms;
 pub mod run;

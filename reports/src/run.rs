@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::not_simulated::NotSimulated;
 use crate::story::Story;
 use crate::timeline::Timeline;
 
@@ -10,8 +11,8 @@ use crate::timeline::Timeline;
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
     Pass,
-    /// Nothing failed, but some expectation could not be evaluated: for example, a step never
-    /// fired.
+    /// Nothing failed, but the run is not the one that the scenario describes, or an expectation
+    /// could not be evaluated: for example, a step never fired or had no effect.
     Inconclusive,
     Fail,
 }
@@ -27,6 +28,8 @@ pub struct Run {
     pub fingerprint: String,
     pub violations: Vec<Violation>,
     pub inconclusive_reasons: Vec<String>,
+    /// Where real Kafka would behave differently in this run.
+    pub not_simulated: Vec<NotSimulated>,
     /// `kafka-4.1-kraft`, if the platform was asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub platform: Option<String>,
@@ -52,6 +55,9 @@ pub struct Run {
     #[serde(skip)]
     pub topics: String,
     pub losses: Vec<AllowedLoss>,
+    /// `None` unless the scenario allows the loss of the metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata_loss: Option<AllowedMetadataLoss>,
     /// Additional remarks: assumptions, and settings that are not simulated.
     #[serde(skip)]
     pub remarks: Vec<String>,
@@ -208,6 +214,16 @@ pub struct AllowedLoss {
     pub records: u64,
 }
 
+/// What became of the metadata in a scenario that may destroy it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct AllowedMetadataLoss {
+    /// When a leader first served without committed metadata; `None` if none did.
+    #[serde(serialize_with = "optional_seconds")]
+    pub at: Option<u64>,
+    /// The checks that would have failed because of it.
+    pub excused_checks: Vec<String>,
+}
+
 /// A step of the scenario that was executed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ExecutedStep {
@@ -218,6 +234,26 @@ pub struct ExecutedStep {
     pub action: String,
     /// The nodes to which the step was applied.
     pub nodes: Vec<String>,
+    pub effect: StepEffect,
+}
+
+/// What a step has changed, with the reason if that is less than it says.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", content = "reason", rename_all = "kebab-case")]
+pub enum StepEffect {
+    Full,
+    /// It changed only some of its nodes.
+    Partial(String),
+    /// Its admin tool failed or did not end. The cluster may have acted on its request.
+    Unknown(String),
+    None(String),
+}
+
+impl ExecutedStep {
+    /// Whether it may have changed anything.
+    pub fn had_effect(&self) -> bool {
+        !matches!(self.effect, StepEffect::None(_))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,7 +3,9 @@
 
 use comfy_table::{ColumnConstraint, ContentArrangement, LineStyle, Row, Table, TableStyle, Width};
 
-use crate::run::{ClientSummary, Expectation, Outage, ReaderSummary, Run, Verdict, Violation};
+use crate::run::{
+    AllowedMetadataLoss, ClientSummary, Expectation, Outage, ReaderSummary, Run, Verdict, Violation,
+};
 use crate::style::{
     Paint, Style, escape_control_chars, format_seconds, group_digits, pad_to, pluralize,
 };
@@ -126,6 +128,9 @@ impl<'r> Page<'r> {
         if !missing.is_empty() {
             meaning += &style.wrap_after("", &format!("{}.", missing.join(", ")));
         }
+        for missing in &run.not_simulated {
+            meaning += &style.wrap_after("Not simulated: ", &format!("{missing}."));
+        }
         Self { run, style, text: format!("{word}  {name}  seed {}\n{meaning}", run.seed) }
     }
 
@@ -234,7 +239,8 @@ impl<'r> Page<'r> {
             };
             format!("{}: lost {records}, as {} allows", loss.topic, loss.allowed_by)
         });
-        self.list("Lost records", &losses.collect::<Vec<_>>());
+        let metadata = self.run.metadata_loss.iter().map(metadata_loss);
+        self.list("Lost records", &losses.chain(metadata).collect::<Vec<_>>());
     }
 
     /// Faults and decisive events. If there are too many, those before the first failure, or else
@@ -344,6 +350,16 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
     }
     parts.push(format!("longest wait {}", format_seconds(client.longest_wait)));
     parts.join(", ")
+}
+
+/// `metadata: lost at 26.549 s, as E5 allows; this excuses committed-write-lost`
+pub(crate) fn metadata_loss(loss: &AllowedMetadataLoss) -> String {
+    let lost = loss.at.map_or("nothing".to_owned(), |at| format!("at {}", format_seconds(at)));
+    let mut text = format!("metadata: lost {lost}, as E5 allows");
+    if !loss.excused_checks.is_empty() {
+        text.push_str(&format!("; this excuses {}", loss.excused_checks.join(", ")));
+    }
+    text
 }
 
 fn reader_name(reader: &ReaderSummary) -> String {

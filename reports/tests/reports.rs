@@ -2,8 +2,8 @@
 
 use insta::assert_snapshot;
 use reports::run::{
-    AllowedLoss, ClientSummary, ExecutedStep, Expectation, Outage, Run, Statistics, Table, Verdict,
-    Violation,
+    AllowedLoss, ClientSummary, ExecutedStep, Expectation, Outage, Run, Statistics, StepEffect,
+    Table, Verdict, Violation,
 };
 use reports::style::Style;
 use reports::summary::Tally;
@@ -40,6 +40,8 @@ fn passed() -> Run {
         fingerprint: "00a1b2c3d4e5f607".to_owned(),
         violations: Vec::new(),
         inconclusive_reasons: Vec::new(),
+        not_simulated: Vec::new(),
+        metadata_loss: None,
         platform: None,
         differences: Vec::new(),
         clients: vec![ClientSummary {
@@ -59,6 +61,7 @@ fn passed() -> Run {
             at: 20_000_000,
             action: "kill zk-3".to_owned(),
             nodes: vec!["zk-3".to_owned()],
+            effect: StepEffect::Full,
         }],
         expectations: vec![
             expectation("eventually zk.quorum", Some(true), "came true at 20.401s"),

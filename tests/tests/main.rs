@@ -6,6 +6,7 @@ mod determinism;
 mod failing_scenarios;
 mod foreign_zookeeper_client;
 mod measured;
+mod nothing_is_silent;
 mod platforms;
 mod raft_simulation;
 mod tidy;

@@ -149,11 +149,24 @@ impl Writer<'_> {
         for (question, answer) in &findings.answers {
             self.html.push_str(&format!("<dt>{question}</dt><dd>{}</dd>", escape(answer)));
         }
+        self.caveats();
         let answers: String = findings.answers.iter().map(|(_, answer)| answer.as_str()).collect();
         self.html.push_str(&format!(
             "</dl>{}</header>",
             glossary::beside(&answers, self.story.is_kraft)
         ));
+    }
+
+    /// What the verdict does not cover.
+    fn caveats(&mut self) {
+        if let Some(loss) = self.run.metadata_loss.as_ref().filter(|loss| loss.at.is_some()) {
+            let text = escape(&text::metadata_loss(loss));
+            self.html.push_str(&format!("<dt>What was destroyed</dt><dd>{text}.</dd>"));
+        }
+        for missing in &self.run.not_simulated {
+            let text = escape(&missing.to_string().replace('`', ""));
+            self.html.push_str(&format!("<dt>Not simulated</dt><dd>{text}.</dd>"));
+        }
     }
 
     /// A row for each client, with its interruptions.

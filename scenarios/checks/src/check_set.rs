@@ -13,6 +13,7 @@ use crate::check::{
 };
 use crate::history::kafka::StateChange::{self, Appended, HighWatermarkMoved};
 use crate::history::{History, WorldQuery};
+use crate::metadata_loss;
 use crate::node_event::NodeEvent;
 use crate::registry::ALL_CHECKS;
 use crate::stability::{StabilityTracker, UnsettledPartitions};
@@ -52,6 +53,8 @@ pub struct CheckSet {
     stability: StabilityTracker,
     unsettled: UnsettledPartitions,
     next_tick_at: Instant,
+    /// How many replacements of the committed history the checks know of.
+    replacements: u64,
 }
 
 /// The variant of a change, and whether it is an append or a high watermark of a follower.
@@ -114,6 +117,7 @@ impl CheckSet {
             stability: StabilityTracker::default(),
             unsettled: UnsettledPartitions::default(),
             next_tick_at: Instant::ZERO,
+            replacements: 0,
         }
     }
 
@@ -173,6 +177,12 @@ impl CheckSet {
         state: &History,
         world: &dyn WorldQuery,
     ) -> Vec<CheckFailure> {
+        if self.replacements != state.metadata_wipes.replacements() {
+            self.replacements = state.metadata_wipes.replacements();
+            for one in self.checks.iter_mut().filter(|it| metadata_loss::restarts(it.definition)) {
+                one.check = (one.definition.new)();
+            }
+        }
         let on_event = match event {
             NodeEvent::ZooKeeper(_) => self.on_server_event,
             NodeEvent::ZooKeeperClient(_) => self.on_client_event,

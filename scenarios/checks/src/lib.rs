@@ -10,6 +10,7 @@ mod event_rules;
 pub mod history;
 mod kafka;
 mod liveness;
+pub mod metadata_loss;
 mod node_event;
 mod raft;
 mod registry;

@@ -469,7 +469,7 @@ impl Check for ProduceResponse {
             };
             let in_order = !replica.isr_update_pending
                 && partition.isr.iter().all(is_stable)
-                && partition.isr.len() >= kafka.min_insync_replicas(&partition.name.topic)
+                && partition.isr.len() >= kafka.effective_min_isr(partition)
                 && world.has_healthy_connection(client, kafka.broker(leader).node);
             in_order.then_some((index, batch.partition.index(), leader.index()))
         });

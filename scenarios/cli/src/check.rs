@@ -47,6 +47,7 @@ pub fn check(args: &CheckArgs) -> Exit {
         match args.target.load_scenario(file, imported.as_ref()) {
             Ok(scenario) => {
                 found.extend(scenario.script.lint(&scenario.cluster));
+                found.extend(scenario.script.not_simulated_warnings(&scenario.cluster));
                 found.extend(scenario.script.renamed_words());
             }
             Err(error) => found.extend(error.diagnostics().iter().cloned()),

@@ -229,7 +229,8 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     Ok(match answer.verdict {
         Verdict::Fail => Exit::Fail,
         _ if source.cluster.errors().next().is_some() => Exit::Fail,
-        _ if !answer.never_started.is_empty() => Exit::Inconclusive,
-        _ => Exit::Pass,
+        Verdict::Inconclusive => Exit::Inconclusive,
+        Verdict::Pass if !answer.never_started.is_empty() => Exit::Inconclusive,
+        Verdict::Pass => Exit::Pass,
     })
 }

@@ -300,6 +300,12 @@ impl Broker {
         mechanisms
     }
 
+    /// Whether it needs at most as many in-sync replicas as a partition has replicas, whatever
+    /// `min.insync.replicas` says. That is so since Kafka 3.7 (`Partition.effectiveMinIsr`).
+    pub fn caps_min_isr(&self) -> bool {
+        self.mechanisms().high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays
+    }
+
     /// `broker.rack`, which often names a zone.
     pub fn rack(&self) -> Option<&str> {
         let rack = self.properties.iter().rfind(|property| property.key == "broker.rack");

@@ -50,6 +50,8 @@ pub struct ClusterSection {
     pub kraft_mechanisms: KRaftOverrides,
     /// The topics, with the locations of their names.
     pub topics: Vec<Located<Topic>>,
+    /// The names of those with `best-effort`: their creation may fail.
+    pub best_effort_topics: Vec<String>,
     /// In bytes per second; `None` for that of an ordinary machine, as below.
     pub link_speed: Option<u64>,
     pub disk_speed: Option<u64>,
@@ -277,7 +279,10 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let kafka_mechanisms = MechanismOverrides::read(fields, "kafka-mechanisms", about);
     let topics = fields.tables("topics", "Topics that exist before the clients start", topic::read);
     // Stop if a topic is invalid: otherwise every reference to it would be reported as unknown.
-    let topics: Vec<_> = topics.into_iter().collect::<Option<_>>()?;
+    let entries: Vec<_> = topics.into_iter().collect::<Option<_>>()?;
+    let best_effort = entries.iter().filter(|entry| entry.is_best_effort);
+    let best_effort_topics = best_effort.map(|entry| entry.topic.name.clone()).collect();
+    let topics: Vec<_> = entries.into_iter().map(|entry| entry.topic).collect();
     for (index, topic) in topics.iter().enumerate() {
         if let Some(first) = topics[..index].iter().find(|before| before.name == topic.name) {
             let message = format!("there is already a topic `{}`", topic.name);
@@ -326,6 +331,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
         kafka_config: kafka_config.unwrap_or_default(),
         kafka_mechanisms,
         topics,
+        best_effort_topics,
         link_speed,
         disk_speed,
         zookeeper_start_time,

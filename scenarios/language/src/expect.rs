@@ -7,7 +7,7 @@
 //! | `never`, `always` | a condition, or `condition` and `during` |
 //! | `finally` | conditions at the end |
 //! | `sometimes` | coverage marks that at least one run reaches |
-//! | `allowed-losses` | `records` (`acked(orders)`), `rule` (`E1` … `E5`, `acks=1`): a loss that Kafka's rules allow |
+//! | `allowed-losses` | `records` (`acked(orders)` or `metadata`), `rule` (`E1` … `E5`, `acks=1`): a loss that Kafka's rules allow |
 //! | `recovers` | `within` (`60s after healed`), `nodes` (all), `ends-run`: the cluster and its clients work again |
 //!
 //! Safety checks are always enabled and need no entry.
@@ -39,6 +39,9 @@ pub struct Expectations {
     pub outages: Vec<ExpectedOutage>,
     /// Allowed losses of acknowledged records.
     pub allowed_losses: Vec<LossEntry>,
+    /// Whether the metadata may be lost after the disks of a quorum were wiped.
+    #[serde(default)]
+    pub allows_metadata_loss: bool,
     /// Coverage marks that at least one run of an invocation reaches.
     pub sometimes: Vec<String>,
     /// Conditions that are true at the end.
@@ -219,17 +222,25 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
     };
     let finally = fields.texts("finally", "Conditions at the end").into_iter();
     let outages = "Outages that are allowed; any other fails the run";
-    Some(Expectations {
+    let mut expectations = Expectations {
         are_given: true,
         outages: all(fields.tables("outage", outages, read_outage)),
         eventually: all(fields.tables("eventually", "What comes true in time", read_eventually)),
         never: all(fields.list("never", "What is false all the time", throughout, read_one)),
         always: all(fields.list("always", "What is true all the time", throughout, read_one)),
         sometimes: all(fields.list("sometimes", "Marks that some run reaches", marks, read_mark)),
-        allowed_losses: all(fields.tables("allowed-losses", "Losses that are allowed", read_loss)),
         finally: finally.filter_map(|text| condition::parse(text, cx)).collect(),
-        recovery: fields.table("recovers", "Everything works again in time", read_recovery),
-    })
+        ..Expectations::default()
+    };
+    for loss in all(fields.tables("allowed-losses", "Losses that are allowed", read_loss)) {
+        match loss {
+            WrittenLoss::Records(entry) => expectations.allowed_losses.push(entry),
+            WrittenLoss::Metadata => expectations.allows_metadata_loss = true,
+        }
+    }
+    expectations.recovery =
+        fields.table("recovers", "Everything works again in time", read_recovery);
+    Some(expectations)
 }
 
 /// Everything that could be parsed.
@@ -311,18 +322,36 @@ fn read_outage(fields: &mut TableReader<'_>) -> Option<ExpectedOutage> {
     })
 }
 
-/// Parses `{ records = "acked(orders)", rule = "E2" }`.
-fn read_loss(fields: &mut TableReader<'_>) -> Option<LossEntry> {
+/// An entry of `allowed-losses`.
+enum WrittenLoss {
+    Records(LossEntry),
+    Metadata,
+}
+
+/// Parses `{ records = "acked(orders)", rule = "E2" }` or `{ records = "metadata", rule = "E5" }`.
+fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
     fields.renamed = &[("records", "of"), ("rule", "by")];
     fields.require("records", "");
-    let topic = fields.phrase("records", "acked(topic)", "E0203", |lexer| {
+    let topic = fields.phrase("records", "acked(topic), or metadata", "E0203", |lexer| {
+        if lexer.take_if("metadata") {
+            return Ok(None);
+        }
         lexer.expect("acked", "E0203")?;
         lexer.expect("(", "E0203")?;
-        lexer.take_topic("E0203")
+        lexer.take_topic("E0203").map(Some)
     });
     fields.require("rule", "");
-    let exception = fields.word("rule", "Which rule of Kafka allows it", &LossCause::ALL);
-    Some(LossEntry { topic: topic?.value, exception: exception? })
+    let exception = fields.word("rule", "Which rule of Kafka allows it", &LossCause::ALL)?;
+    match topic?.value {
+        Some(topic) => Some(WrittenLoss::Records(LossEntry { topic, exception })),
+        None if exception == LossCause::ExternalDamage => Some(WrittenLoss::Metadata),
+        None => {
+            let message = "metadata is only lost with the disks of its servers";
+            let report = fields.cx.error("E0408", &fields.value_span("rule"), message);
+            report.help("write `rule = \"E5\"`");
+            None
+        }
+    }
 }
 
 /// Parses `write(w1)`, `read(*)`, `session(lock1)` or `produce(orders)`.

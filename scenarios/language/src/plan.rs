@@ -9,6 +9,7 @@ use cluster::{Broker, Cluster, Topic};
 use kafka_client::{ClientConfig, ClientKind};
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, Rng, RngKey, SortedMap};
+use reports::not_simulated::NotSimulated;
 use serde::{Deserialize, Serialize};
 
 pub use crate::condition::StatedCondition as PlannedCondition;
@@ -43,6 +44,8 @@ pub struct Plan {
     pub brokers: Vec<String>,
     /// The topics that are created before the clients start.
     pub topics: Vec<Topic>,
+    /// Those of them whose creation may fail.
+    pub best_effort_topics: Vec<String>,
     /// The nodes on each host. They lose power together.
     pub hosts: SortedMap<String, Vec<String>>,
     /// Overrides of the mechanisms of each server's version.
@@ -56,6 +59,7 @@ pub struct Plan {
     /// All steps. The repetitions of a step share its id.
     pub steps: Vec<Step>,
     pub expectations: Expectations,
+    pub not_simulated: Vec<NotSimulated>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,6 +101,8 @@ pub struct Step {
     pub action: Action,
     /// The action that undoes the step, and the delay before it.
     pub undo: Option<(Duration, Action)>,
+    /// Whether it may have no effect.
+    pub is_best_effort: bool,
 }
 
 /// The trigger of a step.
@@ -195,6 +201,7 @@ pub fn make_plan(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Plan {
         servers: names.servers.clone(),
         brokers: names.brokers.clone(),
         topics: cluster.topics.clone(),
+        best_effort_topics: script.cluster_section.best_effort_topics.clone(),
         hosts: power_groups(script, &names),
         mechanisms: script.cluster_section.zookeeper_mechanisms.clone(),
         kafka_mechanisms: script.cluster_section.kafka_mechanisms.clone(),
@@ -203,6 +210,7 @@ pub fn make_plan(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Plan {
         guests: names.guests.clone(),
         steps: script.steps.iter().flat_map(|step| planner.step(step)).collect(),
         expectations: planner.expectations(),
+        not_simulated: script.not_simulated(cluster),
     }
 }
 
@@ -318,7 +326,8 @@ impl<'n> Planner<'n> {
         let planned = |repetition: u64, trigger: Trigger| {
             let action = self.action(&step.action, &format!("{id}#{repetition}"));
             let undo = step.undo_after.and_then(|after| Some((after, action.undo(id)?)));
-            Step { id: id.clone(), repetition, trigger, undo, action }
+            let is_best_effort = step.is_best_effort;
+            Step { id: id.clone(), repetition, trigger, undo, action, is_best_effort }
         };
         match &step.when {
             StepTime::At(window) => {

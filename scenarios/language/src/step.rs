@@ -18,6 +18,8 @@ pub struct StepEntry {
     pub action: Action,
     /// The duration (`for`) after which the step is undone.
     pub undo_after: Option<Duration>,
+    /// `best-effort`: it does what it can at that moment, and that may be nothing.
+    pub is_best_effort: bool,
     pub span: Span,
 }
 
@@ -110,6 +112,8 @@ pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
         report.also(&fields.value_span("do"), "this").help("leave `for` out");
         fields.ignore("for");
     }
+    let about = "Does what it can at that moment; having no effect leaves the run conclusive";
+    let is_best_effort = fields.flag("best-effort", about);
     let span = fields.span.clone();
     let unnamed = || Located { value: format!("step-{number}"), span: span.clone() };
     Some(StepEntry {
@@ -117,6 +121,7 @@ pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
         when: when?,
         action: action?,
         undo_after: undo_after.map(|span| span.value),
+        is_best_effort,
         span,
     })
 }

@@ -15,14 +15,22 @@ const REPLICAS_MAX: u64 = 999;
 /// The minimum ISR size for acks=all.
 pub const MIN_INSYNC: &str = "min.insync.replicas";
 
-/// Reads an entry of `topics`. The returned location is that of its name.
-pub fn read(fields: &mut TableReader<'_>) -> Option<Located<Topic>> {
+/// An entry of `topics`.
+pub struct TopicEntry {
+    /// The location is that of its name.
+    pub topic: Located<Topic>,
+    pub is_best_effort: bool,
+}
+
+pub fn read(fields: &mut TableReader<'_>) -> Option<TopicEntry> {
     let name = fields.required_text("name", "Its name");
     if let Some(name) = &name {
         check_name(name, fields.cx);
     }
+    let about = "Its creation may fail; that leaves the run conclusive";
+    let is_best_effort = fields.flag("best-effort", about);
     let topic = read_options(name.as_deref().cloned().unwrap_or_default(), fields)?;
-    Some(Located { value: topic, span: name?.span })
+    Some(TopicEntry { topic: Located { value: topic, span: name?.span }, is_best_effort })
 }
 
 /// Reads all keys of a topic except its name.
@@ -47,20 +55,6 @@ pub fn read_options(name: String, fields: &mut TableReader<'_>) -> Option<Topic>
         let message = format!("`{MIN_INSYNC}` is already {before} in `config`");
         let report = fields.cx.error("E0408", &fields.key_span("min-insync-replicas"), message);
         report.also(&fields.key_span("config"), "in here");
-    }
-    let needed = config.get(MIN_INSYNC).and_then(|value| value.parse().ok()).unwrap_or(1);
-    if needed > factor {
-        let key = if min_insync.is_some() { "min-insync-replicas" } else { "config" };
-        let message =
-            format!("{needed} in-sync replicas of {factor}: nobody could write with acks=all");
-        let report = fields.cx.error("E0308", &fields.value_span(key), message);
-        let replicas = ["replication-factor", "replicas"].into_iter().find(|key| fields.has(key));
-        let report = match replicas {
-            Some(key) => report.also(&fields.value_span(key), "the replicas"),
-            None => report,
-        };
-        let report = report.label("more than there are replicas");
-        report.help("raise `replication-factor`, or lower this");
     }
     Some(Topic {
         name,

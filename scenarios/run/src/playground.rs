@@ -133,18 +133,20 @@ impl Playground {
                 |id: &String| scenario.clients.iter().all(|one| one.text("id") != Some(id));
             let id = (1..).map(|number| format!("you-{number}")).find(is_free);
             let you = client(&id.expect("there are more numbers than clients")).start(&*at);
+            // A click may meet any state.
+            let by_hand = |step: Step| step.at(&*at).best_effort(true);
             scenario = match action {
                 ManualAction::Node(verb, node) => {
-                    scenario.step(build::step(verb).nodes(&**node).at(at))
+                    scenario.step(by_hand(build::step(verb).nodes(&**node)))
                 }
                 ManualAction::Cut(from, to) => {
-                    scenario.step(build::cut(from, to).one_way(true).at(at))
+                    scenario.step(by_hand(build::cut(from, to).one_way(true)))
                 }
-                ManualAction::Heal(from, to) => scenario.step(build::heal(from, to).at(at)),
+                ManualAction::Heal(from, to) => scenario.step(by_hand(build::heal(from, to))),
                 ManualAction::ExpireSession(node) => {
                     let no_session = format!("`{node}` is not a broker that can have a session");
                     let step = self.expire_session(node);
-                    scenario.step(step.ok_or(ScenarioError::new("", no_session, ""))?.at(at))
+                    scenario.step(by_hand(step.ok_or(ScenarioError::new("", no_session, ""))?))
                 }
                 ManualAction::Produce(topic, acks) => {
                     let acks = acks.parse::<i32>().map_or(Value::from(&**acks), Value::from);
@@ -177,8 +179,11 @@ impl Playground {
     /// The author's expectations are about another run. Only the allowed losses still apply.
     fn without_expectations(&self, mut scenario: Builder) -> Builder {
         for step in &mut scenario.steps {
-            if let Value::Table(step) = step {
+            if let Value::Table(step) = step
+                && step.0.iter().any(|(key, _)| key.starts_with("expect-"))
+            {
                 step.0.retain(|(key, _)| !key.starts_with("expect-"));
+                step.set("best-effort", true);
             }
         }
         if let Some(losses) = std::mem::take(&mut scenario.expect).remove("allowed-losses") {

@@ -33,6 +33,10 @@ impl NodeClock {
         Instant::from_micros(self.reading + elapsed)
     }
 
+    pub(crate) fn drift_ppm(&self) -> i64 {
+        self.drift_ppm
+    }
+
     /// The wall clock at the world time `at`.
     pub(crate) fn wall_time(&self, at: u64) -> WallTime {
         let steady = CALENDAR_START + self.now(at).as_micros();

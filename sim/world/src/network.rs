@@ -264,6 +264,28 @@ impl Network {
         link.latency_max <= 500_000 && link.loss_per_million <= 1_000 && is_wide
     }
 
+    /// Whether [`Self::apply`] would change anything.
+    pub(crate) fn would_change(&self, fault: &Fault) -> bool {
+        let link = |from: &HostId, to: &HostId| &self.hosts[from.0 as usize].links[to.0 as usize];
+        match fault {
+            Fault::Cut { from, to } => from != to && !link(from, to).is_cut,
+            Fault::Heal { from, to } => link(from, to).is_cut,
+            Fault::HealAll => self.hosts.iter().flat_map(|host| &host.links).any(|it| it.is_cut),
+            Fault::Latency { from, to, low, high } => {
+                let link = link(from, to);
+                (link.latency_min, link.latency_max) != (low.as_micros(), high.as_micros())
+            }
+            Fault::Loss { from, to, per_million } => {
+                link(from, to).loss_per_million != *per_million
+            }
+            Fault::Bandwidth { from, to, bytes_per_second } => {
+                link(from, to).bytes_per_second != *bytes_per_second
+            }
+            Fault::CorruptPacket { from, to } => !link(from, to).corrupt_next,
+            other => unreachable!("{other:?} does not concern a link"),
+        }
+    }
+
     /// Applies a fault to a link.
     pub(crate) fn apply(&mut self, fault: &Fault) {
         match fault {

@@ -155,6 +155,25 @@ impl Node {
         }
     }
 
+    /// Whether [`Self::apply`] would change anything.
+    pub(crate) fn would_change(&self, fault: &Fault) -> bool {
+        match fault {
+            Fault::Pause { .. } => self.is_up(),
+            Fault::Resume { .. } => self.is_paused,
+            Fault::Wipe { .. } => self.disk.files().next().is_some(),
+            Fault::Disk { fault, .. } => self.disk.would_change(fault),
+            Fault::Clock { change: ClockFault::Step { micros }, .. } => *micros != 0,
+            Fault::Clock { change: ClockFault::Drift { ppm }, .. } => {
+                *ppm != self.clock.drift_ppm()
+            }
+            Fault::ServiceTime { per_input, per_byte_nanos, .. } => {
+                self.micros_per_input != per_input.as_micros()
+                    || self.nanos_per_byte != *per_byte_nanos
+            }
+            other => unreachable!("{other:?} does not concern a running node"),
+        }
+    }
+
     /// Whether the node is up, its disk is healthy, and its processor is not slowed down.
     pub(crate) fn is_healthy(&self) -> bool {
         self.is_up() && self.disk.is_healthy() && self.micros_per_input <= 10_000

@@ -265,6 +265,24 @@ impl<M: Machine> World<M> {
         self.machines[node.0 as usize].as_ref()
     }
 
+    /// Whether [`Self::apply`] would change anything now. It does not if a process that is down
+    /// is killed, or a link that works is healed.
+    pub fn would_change(&self, fault: &Fault) -> bool {
+        let network = &self.state.tcp.network;
+        match fault {
+            Fault::Boot { node } | Fault::Restart { node } => !self.node(*node).is_running,
+            Fault::Kill { node } | Fault::Stop { node } => self.node(*node).is_running,
+            Fault::PowerLoss { host } => network.hosts[host.0 as usize].powered,
+            Fault::Pause { node }
+            | Fault::Resume { node }
+            | Fault::Wipe { node }
+            | Fault::Disk { node, .. }
+            | Fault::Clock { node, .. }
+            | Fault::ServiceTime { node, .. } => self.node(*node).would_change(fault),
+            of_link => network.would_change(of_link),
+        }
+    }
+
     /// Whether a node's process is running and not paused.
     pub fn is_up(&self, node: NodeId) -> bool {
         self.node(node).is_up()

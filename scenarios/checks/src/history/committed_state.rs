@@ -169,6 +169,18 @@ impl CommittedState {
         }
     }
 
+    /// Forgets what was committed, and begins again with the history of this leader.
+    pub(super) fn replace_with_history_of(&mut self, leader: &ObservedZkServer) {
+        let former = std::mem::take(self);
+        self.records = former.records;
+        self.session_timeouts_ms = former.session_timeouts_ms;
+        self.commit_leader_history(leader);
+        // Sessions that the leader does not know have ended with the data.
+        let known = former.sessions.into_keys().chain(former.closing_sessions);
+        let is_open = |id: &SessionId| matches!(self.sessions.get(id), Some((_, None)));
+        self.closing_sessions = known.filter(|id| !is_open(id)).collect();
+    }
+
     fn remember_record(&mut self, record: &Arc<TxnLogEntry>) {
         self.records.entry((record.header.zxid, record.digest)).or_insert_with(|| record.clone());
         let session = record.header.session;

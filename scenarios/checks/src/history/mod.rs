@@ -7,6 +7,7 @@
 pub mod committed_state;
 pub mod faults;
 pub mod kafka;
+pub mod metadata_wipes;
 pub mod raft;
 pub mod waits;
 mod zk_client;
@@ -26,6 +27,7 @@ use crate::node_event::NodeEvent;
 pub use committed_state::CommittedState;
 pub use faults::Faults;
 pub use kafka::{DiskDamage, KafkaState};
+use metadata_wipes::{MetadataStore, MetadataWipes};
 pub use raft::RaftState;
 use waits::{Interruption, Moment, Wait, WaitLog};
 pub use zk_client::ObservedZkClient;
@@ -96,6 +98,7 @@ pub struct History {
     pub ensembles: Vec<CommittedState>,
     pub raft: RaftState,
     pub kafka: KafkaState,
+    pub metadata_wipes: MetadataWipes,
 }
 
 impl History {
@@ -122,10 +125,19 @@ impl History {
 
     #[inline(never)]
     fn apply_raft_event(&mut self, node: NodeId, event: &RaftEvent) {
-        match self.raft.apply(self.now, node, event) {
-            Some(log) if log.is_rewritten => self.kafka.metadata_rewritten(log.batches),
-            Some(new) => self.kafka.metadata_committed(new.batches),
-            None => {}
+        if let Some(log) = self.raft.apply(self.now, node, event) {
+            if log.is_rewritten {
+                self.kafka.metadata_rewritten(log.batches);
+                self.metadata_wipes.history_replaced(MetadataStore::KRaft, node, self.now);
+            } else {
+                self.kafka.metadata_committed(log.batches);
+            }
+            self.metadata_wipes.end(MetadataStore::KRaft, self.now);
+        }
+        if self.metadata_wipes.has_empty_disk(node)
+            && matches!(event, RaftEvent::HighWatermarkMoved(_))
+        {
+            self.metadata_wipes.caught_up(node);
         }
         if let RaftEvent::ImageUsed { end, checksum } = *event {
             self.kafka.changes.push(kafka::StateChange::ImageUsed { node, end, checksum });
@@ -150,6 +162,14 @@ impl History {
             server.install_snapshot(zxid, history);
         }
         server.apply_event(event);
+        let begins_to_lead = matches!(
+            event,
+            QuorumPeerEvent::LeaderEstablished { .. } | QuorumPeerEvent::StandaloneStarted
+        );
+        if begins_to_lead {
+            self.adopt_history_after_wipe(node);
+        }
+        let server = &self.servers[&node];
         let committed = &mut self.ensembles[ensemble];
         let known = committed.txns.len();
         committed.apply_event(node, event, server);
@@ -158,6 +178,53 @@ impl History {
                 let record = committed.record(*zxid).expect("committed with its content");
                 self.kafka.apply_committed(record);
             }
+        }
+        if begins_to_lead || matches!(event, QuorumPeerEvent::FollowerServing { .. }) {
+            self.metadata_wipes.caught_up(node);
+            let store = MetadataStore::Ensemble(ensemble);
+            if self.metadata_wipes.is_ongoing(store) && self.has_one_history(ensemble) {
+                self.metadata_wipes.end(store, self.now);
+            }
+        }
+    }
+
+    /// After the disks of a quorum were wiped, ZooKeeper has only what its new leader has.
+    #[cold]
+    fn adopt_history_after_wipe(&mut self, node: NodeId) {
+        let leader = &self.servers[&node];
+        let store = MetadataStore::Ensemble(leader.ensemble);
+        let committed = &mut self.ensembles[leader.ensemble];
+        if !self.metadata_wipes.is_ongoing(store)
+            || leader.history.fingerprint_at(committed.last_zxid()) == committed.fingerprint()
+        {
+            return;
+        }
+        committed.replace_with_history_of(leader);
+        self.metadata_wipes.history_replaced(store, node, self.now);
+        if leader.ensemble == self.kafka.ensemble {
+            let records = committed.txns.iter().filter_map(|(zxid, _)| committed.record(*zxid));
+            self.kafka.znodes_replaced(records.map(|record| &**record));
+        }
+    }
+
+    /// Whether no member has a transaction that is not committed.
+    fn has_one_history(&self, ensemble: usize) -> bool {
+        let committed = &self.ensembles[ensemble];
+        let mut entries = self.members(ensemble).flat_map(|(_, server)| server.history.iter());
+        entries.all(|entry| committed.digest(entry.zxid) == Some(entry.digest))
+    }
+
+    /// Notes when the servers with empty disks have become a quorum.
+    fn metadata_disk_wiped(&mut self, node: NodeId) {
+        self.metadata_wipes.disk_wiped(node);
+        let is_empty = |node: NodeId| self.metadata_wipes.has_empty_disk(node);
+        if let Some(ensemble) = self.servers.get(&node).map(|server| server.ensemble) {
+            let empty = self.members(ensemble).filter(|(node, _)| is_empty(*node));
+            if self.voters(ensemble).is_quorum(empty.map(|(_, server)| server.sid)) {
+                self.metadata_wipes.begin(MetadataStore::Ensemble(ensemble), self.now);
+            }
+        } else if self.raft.is_majority(self.raft.voter_keys(), &|node, _| is_empty(node)) {
+            self.metadata_wipes.begin(MetadataStore::KRaft, self.now);
         }
     }
 
@@ -268,6 +335,7 @@ impl History {
             if let Some(server) = self.servers.get_mut(&node) {
                 server.disk_wiped();
             }
+            self.metadata_disk_wiped(node);
             let ensemble = self.kafka.ensemble;
             let wiped = self.members(ensemble).filter(|(_, one)| one.wipe_count > 0);
             let wiped = wiped.map(|(_, one)| one.sid);

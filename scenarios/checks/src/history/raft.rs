@@ -332,7 +332,7 @@ impl RaftState {
     }
 
     /// The voters of the last leader, or else of the first controller that knows any.
-    fn voter_keys(&self) -> &[ReplicaKey] {
+    pub(super) fn voter_keys(&self) -> &[ReplicaKey] {
         let leader = self.last_leader.and_then(|(_, node)| self.replica(node));
         let mut sources = leader.into_iter().chain(self.controllers().map(|(_, replica)| replica));
         sources.find(|replica| !replica.voters.is_empty()).map_or(&[], |replica| &replica.voters)

@@ -222,8 +222,7 @@ impl Check for TransactionCompletion {
                     && state.now > known.changed_at + known.timeout
                     && brokers.all(|node| cx.stability.stable_for(node, state).is_some())
                     && kafka.active_partitions().all(|(_, it)| {
-                        it.confirmed_leader.is_some()
-                            && it.isr.len() >= kafka.min_insync_replicas(&it.name.topic)
+                        it.confirmed_leader.is_some() && it.isr.len() >= kafka.effective_min_isr(it)
                     });
             let limit = kafka.limits.transaction_abort_interval
                 + kafka.limits.socket_timeout

@@ -272,7 +272,9 @@ fn finish_topic(
     if let Some(Ok(least)) = topic.config.get("min.insync.replicas").map(|least| least.parse()) {
         let factor = u32::try_from(factor).unwrap_or_default();
         let topics = format!("topic {}", topic.name);
-        check_min_insync_replicas(reading, (&reading.location(&span), ""), &topics, least, factor);
+        let is_capped = brokers.iter().any(Broker::caps_min_isr);
+        let location = reading.location(&span);
+        check_min_insync_replicas(reading, (&location, ""), &topics, least, factor, is_capped);
     }
     Some(topic)
 }

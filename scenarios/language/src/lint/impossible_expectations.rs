@@ -2,6 +2,8 @@
 //! subject exists (W0606), name unknown coverage marks (W0607), or need more replicas than the
 //! topic has (W0608).
 
+use broker::mechanism::HighWatermarkUnderMinIsr;
+
 use super::LintContext;
 use crate::admin::AdminToolCommand;
 use crate::expect::COVERAGE_MARKS;
@@ -54,20 +56,43 @@ fn check_topics_not_yet_created(lint: &LintContext<'_>) {
     }
 }
 
-/// Checks the brokers' `min.insync.replicas` for topics that do not override it.
+/// Checks the `min.insync.replicas` of each topic: its own, or else that of the brokers.
 fn check_min_insync(lint: &LintContext<'_>) {
     let section = &lint.script.cluster_section;
-    let Some(written) = section.kafka_config.get(MIN_INSYNC) else { return };
-    let Ok(needed) = written.parse::<i16>() else { return };
-    for topic in &section.topics {
+    let declared = section.topics.iter().map(|topic| (&topic.value, &topic.span));
+    let created = lint.script.admin_steps().filter_map(|(step, admin)| match &admin.command {
+        AdminToolCommand::CreateTopic(topic) if topic.config.contains_key(MIN_INSYNC) => {
+            Some((topic, &step.span))
+        }
+        _ => None,
+    });
+    let is_capped = lint.cluster.brokers.iter().any(|broker| {
+        let mechanisms = section.kafka_mechanisms.apply_to(broker.mechanisms());
+        mechanisms.high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays
+    });
+    for (topic, span) in declared.chain(created) {
+        let own = topic.config.get(MIN_INSYNC);
+        let default = section.kafka_config.get(MIN_INSYNC);
+        let written = own.or(default.map(|written| &written.value));
+        let Some(needed) = written.and_then(|text| text.parse::<i16>().ok()) else { continue };
         let (name, factor) = (&topic.name, topic.replication_factor);
-        if !topic.config.contains_key(MIN_INSYNC) && factor < needed {
-            let message = format!(
-                "{needed} in-sync replicas of {factor}: nobody could write to `{name}` with acks=all"
-            );
-            let report = lint.cx.warn("W0608", &topic.span, message);
-            let report = report.label(format!("replicas: {factor}"));
-            report.also(&written.span, "for every topic").help("raise `replication-factor`");
+        if factor >= needed {
+            continue;
+        }
+        let effect = if is_capped {
+            let copies = if factor == 1 { "copy" } else { "copies" };
+            format!(
+                "since Kafka 3.7, writes to `{name}` with acks=all are acknowledged with only \
+                 {factor} {copies}"
+            )
+        } else {
+            format!("nobody could write to `{name}` with acks=all")
+        };
+        let message = format!("{needed} in-sync replicas of {factor}: {effect}");
+        let report = lint.cx.warn("W0608", span, message).label(format!("replicas: {factor}"));
+        let report = report.help("raise `replication-factor`");
+        if let (None, Some(default)) = (own, default) {
+            report.also(&default.span, "for every topic");
         }
     }
 }

@@ -11,7 +11,7 @@ use machine::SortedSet;
 
 pub(super) fn check(lint: &LintContext<'_>) {
     for step in &lint.script.steps {
-        if !lint.reports_later_victims(step) {
+        if !lint.reports_later_victims(step) && !step.is_best_effort {
             lint.check_nothing_to_undo(step);
         }
     }
@@ -141,7 +141,7 @@ impl LintContext<'_> {
     }
 
     /// All nodes that the step can affect.
-    fn all_targets(&self, step: &StepEntry) -> SortedSet<String> {
+    pub(super) fn all_targets(&self, step: &StepEntry) -> SortedSet<String> {
         let mut nodes = self.candidates(&step.action.targets);
         if let Some(peers) = &step.action.peers {
             nodes.extend(self.candidates(peers));

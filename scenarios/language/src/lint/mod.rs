@@ -6,10 +6,12 @@
 mod constant_conditions;
 mod impossible_expectations;
 mod ineffective_steps;
+mod not_simulated;
 mod selector_bounds;
 
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
+use reports::not_simulated::NotSimulated;
 
 use crate::ScenarioFile;
 use crate::file_context::FileContext;
@@ -20,19 +22,44 @@ impl ScenarioFile {
     /// Returns the warnings about this scenario on this cluster, ordered by location. The scenario
     /// must have passed [`Self::check`].
     pub fn lint(&self, cluster: &Cluster) -> Vec<Diagnostic> {
-        let lint = LintContext {
+        self.with_lint_context(cluster, |lint| {
+            if !self.cluster_section.is_moved_to(cluster) {
+                constant_conditions::check(lint);
+            }
+            ineffective_steps::check(lint);
+            impossible_expectations::check(lint);
+            lint.cx.take_sorted()
+        })
+    }
+
+    /// What matters for this scenario on this cluster, and is not simulated.
+    pub fn not_simulated(&self, cluster: &Cluster) -> Vec<NotSimulated> {
+        let found = self.with_lint_context(cluster, not_simulated::find);
+        found.into_iter().map(|one| one.value).collect()
+    }
+
+    /// The same as warnings. They are not part of [`Self::lint`], because reports repeat them.
+    pub fn not_simulated_warnings(&self, cluster: &Cluster) -> Vec<Diagnostic> {
+        self.with_lint_context(cluster, |lint| {
+            for one in not_simulated::find(lint) {
+                lint.cx.warn("W0611", &one.span, format!("not simulated: {}", one.value));
+            }
+            lint.cx.take_sorted()
+        })
+    }
+
+    fn with_lint_context<T>(
+        &self,
+        cluster: &Cluster,
+        action: impl FnOnce(&LintContext<'_>) -> T,
+    ) -> T {
+        action(&LintContext {
             cx: &FileContext::new(&self.file, &self.source),
             script: self,
             cluster,
             names: &ScenarioNames::new(self, cluster),
             step_times: &StepTimes::new(self),
-        };
-        if !self.cluster_section.is_moved_to(cluster) {
-            constant_conditions::check(&lint);
-        }
-        ineffective_steps::check(&lint);
-        impossible_expectations::check(&lint);
-        lint.cx.take_sorted()
+        })
     }
 }
 

@@ -32,7 +32,8 @@ fn reported(source: &str) -> Vec<Diagnostic> {
         |found| found,
         |script| {
             let cluster = script.build_cluster(None).expect("it is written in the file");
-            [script.lint(&cluster), script.renamed_words()].concat()
+            let not_simulated = script.not_simulated_warnings(&cluster);
+            [script.lint(&cluster), not_simulated, script.renamed_words()].concat()
         },
     )
 }

@@ -134,6 +134,8 @@ keys!(Topic {
     min_insync_replicas = "min-insync-replicas",
     /// Broker ids by partition, the preferred leader first: `[[1, 2, 3], [2, 3, 1]]`.
     replicas = "replicas",
+    /// Its creation may fail.
+    best_effort = "best-effort",
 });
 
 impl Topic {

@@ -42,6 +42,8 @@ keys!(Step {
     after = "after",
     /// Undoes the step after this time (`for`).
     lasting = "for",
+    /// The step does what it can at that moment, and may have no effect.
+    best_effort = "best-effort",
     /// The nodes, as a selector.
     nodes = "nodes",
     /// The hosts, with all nodes on them.

@@ -106,14 +106,16 @@ fn draw_text(base: &ScenarioFile, cluster: &Cluster, seed: u64) -> String {
         .about(&format!("Random faults, drawn by seed {seed}: {kinds}."))
         .with("seed", build::Value::Scalar(seed.to_string()))
         .duration((healed_at + RECOVERY_TIME + RESTART_INTERVAL).to_string());
+    // Faults are drawn without knowing the state that they will meet.
     for fault in faults {
-        scenario = scenario.step(fault.step);
+        scenario = scenario.step(fault.step.best_effort(true));
     }
     let nodes = names.cluster_nodes().filter(|node| !lost.contains(node));
     let nodes = nodes.cloned().collect::<Vec<_>>().join(", ");
-    let restarted = restart(&nodes).id("restarted").every(RESTART_INTERVAL.to_string());
+    let restart_dead = restart(&nodes).best_effort(true);
+    let restarted = restart_dead.clone().id("restarted").every(RESTART_INTERVAL.to_string());
     scenario = scenario
-        .step(restart(&nodes).id(HEALED).at(healed_at.to_string()))
+        .step(restart_dead.id(HEALED).at(healed_at.to_string()))
         .step(restarted.starting(format!("{HEALED} + {RESTART_INTERVAL}")).times(RESTARTS));
     add_expectations(scenario, base, &swarm, &nodes).to_toml()
 }
@@ -147,6 +149,9 @@ fn add_expectations(
     }
     for (records, rule) in &losses {
         scenario = scenario.expect(build::allowed_loss(records, rule));
+    }
+    if swarm.faults.contains(&ChaosFault::Wipe) {
+        scenario = scenario.expect(build::allowed_loss("metadata", "E5"));
     }
     let mut recovery = Table::default();
     recovery.set("within", format!("{RECOVERY_TIME} after {HEALED}"));

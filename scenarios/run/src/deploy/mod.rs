@@ -532,6 +532,14 @@ impl Deployment {
         }
     }
 
+    /// The error of an admin tool that has exited; `None` if it has succeeded.
+    pub(crate) fn admin_error(&self, tool: NodeId) -> Option<String> {
+        let results = &self.history.kafka.client_on(tool)?.admin_results;
+        let result = results.get(self.world.name_of(tool)).filter(|it| it.exit_code != 0)?;
+        let first_line = result.output.lines().next().unwrap_or("no output");
+        Some(first_line.trim_end_matches('.').to_owned())
+    }
+
     fn add_admin(&mut self, name: String, admin: &AdminAction) -> NodeId {
         // `request.timeout.ms` of 2.3, and `default.api.timeout.ms` of 2.5 (KIP-533).
         let default = match self.preset {

@@ -322,6 +322,8 @@ fn idle_plan(cluster: &Cluster, seed: u64) -> Plan {
         servers,
         brokers,
         topics: Vec::new(),
+        best_effort_topics: Vec::new(),
+        not_simulated: Vec::new(),
         hosts,
         mechanisms: cluster_section::MechanismOverrides::default(),
         is_kraft: cluster.is_kraft(),

@@ -169,8 +169,10 @@ impl ClusterView<'_> {
         self.kafka().topics_to_be_deleted.contains(topic)
     }
 
-    pub(super) fn min_insync_replicas(&self, topic: &str) -> usize {
-        self.kafka().min_insync_replicas(topic)
+    /// How many in-sync replicas a partition needs for acks=all.
+    pub(super) fn effective_min_isr(&self, name: &TopicPartition) -> usize {
+        let partition = self.kafka().find_partition(&name.topic, name.partition);
+        self.kafka().effective_min_isr(partition.expect("its topic lists it"))
     }
 
     fn last_firing(&self, step: &str) -> Option<&StepFiring> {

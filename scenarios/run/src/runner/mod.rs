@@ -9,15 +9,18 @@
 //! ```
 
 pub(crate) mod cluster_view;
+mod declared_topics;
 mod expectations;
 mod fault_injection;
 pub(crate) mod interactive;
+mod metadata_loss;
 pub(crate) mod outages;
 mod recovery;
 mod restart_manager;
 mod run_log;
 mod schedule;
 mod setup;
+mod step_effects;
 mod story_recorder;
 mod summary;
 mod verdict;
@@ -27,10 +30,10 @@ use std::sync::Arc;
 use checks::{CheckFailure, CheckSet, NodeEvent};
 use cluster::Cluster;
 use machine::{Duration, Event, Instant, Level, SortedSet};
-use reports::run::{ExecutedStep, Run, Verdict};
+use reports::run::{ExecutedStep, Run, StepEffect, Verdict};
 use reports::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
-use scenario::plan::{Plan, Trigger};
+use scenario::plan::{Plan, Step, Trigger};
 use sim::Trace;
 use sim::world::{Fault, NodeId, Output};
 
@@ -39,15 +42,17 @@ use crate::deploy::{self, Deployment, Node};
 
 pub(crate) use cluster_view::SimWorldQuery;
 use cluster_view::{ClusterView, StepFiring, StepFirings};
+use declared_topics::DeclaredTopics;
 use expectations::ExpectationTracker;
 use fault_injection::Isolations;
-
+use metadata_loss::MetadataLoss;
 use outages::JudgedOutages;
 use recovery::RecoveryTracker;
 use restart_manager::RestartManager;
 use run_log::RunLog;
 use schedule::{Schedule, ScheduledAction};
 use setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
+use step_effects::{Execution, StepEffects};
 use story_recorder::StoryRecorder;
 
 /// Callbacks and outputs of a run.
@@ -106,6 +111,9 @@ pub(crate) struct Runner<'w> {
 
     recovery: RecoveryTracker,
     restart_manager: RestartManager,
+    step_effects: StepEffects,
+    declared_topics: DeclaredTopics,
+    metadata_loss: MetadataLoss,
     log: RunLog,
     story: Option<StoryRecorder>,
     trace: Option<Trace<Vec<u8>>>,
@@ -155,6 +163,9 @@ impl<'w> Runner<'w> {
 
             recovery: RecoveryTracker::new(&plan),
             restart_manager: RestartManager::new(&deployment.containers),
+            step_effects: StepEffects::default(),
+            declared_topics: DeclaredTopics::default(),
+            metadata_loss: MetadataLoss::new(&plan),
             log: RunLog::new(&plan),
             story: observer.records_story.then(|| StoryRecorder::new(&plan, &deployment)),
             trace,
@@ -315,8 +326,10 @@ impl<'w> Runner<'w> {
     }
 
     fn add_failures(&mut self, failures: Vec<CheckFailure>, at: Instant, is_event: bool) {
-        for CheckFailure { check, message } in failures {
-            self.log.add_violation(check, at, message, is_event);
+        for failure in failures {
+            if let Some(failure) = self.metadata_loss.judge(failure, at, &self.deployment.history) {
+                self.log.add_violation(failure.check, at, failure.message, is_event);
+            }
         }
     }
 
@@ -381,7 +394,11 @@ impl<'w> Runner<'w> {
 
     fn process_exited(&mut self, node: NodeId, now: Instant) {
         self.deployment.history.process_exited(node);
-
+        self.step_effects.process_exited(node, &self.deployment);
+        self.declared_topics.process_exited(node, &self.plan, &self.deployment);
+        if self.step_effects.has_waiting_start(node) {
+            self.schedule(now, ScheduledAction::StartAfterExit(node));
+        }
         let Deployment { world, history, .. } = &self.deployment;
         if let Some(story) = &mut self.story {
             story.on_fault(now, None, history, world);
@@ -443,25 +460,38 @@ impl<'w> Runner<'w> {
                     let name = world.name_of(node);
                     self.log.add_line(now, TimelineKind::Event, name, message.to_owned());
                     self.apply_fault(&Fault::Kill { node });
+                    self.start_after_exit(node, now);
                 }
             }
+            ScheduledAction::StartAfterExit(node) => self.start_after_exit(node, now),
             ScheduledAction::RunStep(index) => self.run_step(index, now),
-            ScheduledAction::UndoStep(id, action) => {
-                self.execute(&format!("{id} ends"), &action, now);
+            ScheduledAction::UndoStep(index, undo) => {
+                self.execute(&self.plan.clone().steps[index], Some(&undo), now);
             }
             ScheduledAction::Evaluate => {}
         }
         self.evaluate(now);
     }
 
+    /// Carries out a `restart` that has waited for the end of the process.
+    fn start_after_exit(&mut self, node: NodeId, now: Instant) {
+        if self.step_effects.take_waiting_start(node) {
+            let message = "is started again, now that it has exited".to_owned();
+            let name = self.deployment.world.name_of(node);
+            self.log.add_line(now, TimelineKind::KeyEvent, name, message);
+            self.restart_manager.started(node, now);
+            self.apply_fault(&Fault::Restart { node });
+        }
+    }
+
     fn run_step(&mut self, index: usize, now: Instant) {
         let plan = self.plan.clone();
         let step = &plan.steps[index];
-        let firing = self.execute(&step.id, &step.action, now);
+        let firing = self.execute(step, None, now);
         if let Some((after, undo)) = &step.undo {
             // Undo the action on the same nodes, even if the selector would now match others.
             let undo = fault_injection::with_fixed_targets(undo, &firing.targets, &firing.peers);
-            self.schedule(now + *after, ScheduledAction::UndoStep(step.id.clone(), Box::new(undo)));
+            self.schedule(now + *after, ScheduledAction::UndoStep(index, Box::new(undo)));
         }
         let target = firing.targets.first().cloned().unwrap_or_default();
         let firings = self.firings.entry(step.id.clone()).or_default();
@@ -486,13 +516,17 @@ impl<'w> Runner<'w> {
             if !step.action.kind.changes_voters()
                 || self.deployment.choose_voter(node, &target).is_some()
             {
+                self.step_effects.tool_starts(node);
                 self.apply_fault(&Fault::Restart { node });
             }
         }
     }
 
-    /// Applies an action to the nodes that its selectors match now.
-    fn execute(&mut self, id: &str, action: &Action, now: Instant) -> StepFiring {
+    /// Applies the action of a step, or the one that undoes it, to the nodes that its selectors
+    /// match now.
+    fn execute(&mut self, step: &Step, undo: Option<&Action>, now: Instant) -> StepFiring {
+        let action = undo.unwrap_or(&step.action);
+        let id = &if undo.is_some() { format!("{} ends", step.id) } else { step.id.clone() };
         let view = self.view();
         let mut targets = action.targets.resolve(&view);
         if action.kind.changes_voters() {
@@ -511,6 +545,15 @@ impl<'w> Runner<'w> {
             &self.deployment,
         );
         self.isolations.apply(&action.kind, &targets, &self.deployment, &mut faults);
+        let execution = Execution {
+            action,
+            targets: &targets,
+            peers: &peers,
+            is_best_effort: step.is_best_effort,
+            is_undo: undo.is_some(),
+        };
+        let Self { step_effects, deployment, restart_manager, .. } = self;
+        step_effects.before_faults(&execution, &mut faults, deployment, restart_manager);
         for fault in &faults {
             self.control_containers(fault, now);
             self.apply_fault(fault);
@@ -522,7 +565,8 @@ impl<'w> Runner<'w> {
             story.on_step(now, (id, &text), &action.kind, &nodes);
         }
         let (id, at) = (id.to_owned(), now.as_micros());
-        self.log.steps.push(ExecutedStep { id, at, action: text, nodes });
+        // The effect is set at the end of the run.
+        self.log.steps.push(ExecutedStep { id, at, action: text, nodes, effect: StepEffect::Full });
         self.note_missing_controller(now);
         StepFiring { at: now, targets, peers }
     }
@@ -623,8 +667,15 @@ impl<'w> Runner<'w> {
         for (at, message) in never_worked.into_iter().chain(unexpected) {
             self.log.add_violation(&check_list::OUTAGE, at, message, false);
         }
-
-        let mut undecided = Vec::new();
+        let (metadata_loss, failures) = self.metadata_loss.finish(&self.deployment);
+        for (CheckFailure { check, message }, at) in failures {
+            self.log.add_violation(check, at, message, false);
+            // What follows from the loss comes after it.
+            self.log.violations.sort_by_key(|violation| violation.at);
+        }
+        let mut undecided = self.declared_topics.finish(&self.plan, &self.deployment);
+        undecided.extend(self.step_effects.finish(&mut self.log.steps, &self.deployment));
+        self.deployment.notices.extend(step_effects::partial_effects(&self.log.steps));
         for step in &self.plan.steps {
             if !self.firings.contains_key(&step.id) && !self.recovery.ends_run(&self.plan) {
                 undecided.push(format!(
@@ -667,6 +718,7 @@ impl<'w> Runner<'w> {
             fingerprint: format!("{:016x}", self.deployment.world.fingerprint()),
             violations: self.log.violations,
             inconclusive_reasons: undecided,
+            not_simulated: self.plan.not_simulated.clone(),
             platform: None,
             differences: self.log.differences.unwrap_or_default(),
             outages,
@@ -679,6 +731,7 @@ impl<'w> Runner<'w> {
             final_state: summary::final_state(&self.plan, &self.deployment),
             topics: summary::describe_topics(&self.deployment),
             losses,
+            metadata_loss,
             remarks: std::mem::take(&mut self.deployment.notices),
             statistics: summary::statistics(end, self.deployment.world.step_count()),
             reproduce: self.observer.reproduce_command,

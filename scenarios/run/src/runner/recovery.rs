@@ -3,7 +3,8 @@
 //! What cannot recover by the rules of Kafka or ZooKeeper is excused, and said in the report:
 //! - a partition whose in-sync replicas are all lost stays offline, unless unclean elections are
 //!   enabled;
-//! - producers with acks=all are refused while fewer replicas than `min.insync.replicas` exist;
+//! - producers with acks=all are refused while fewer replicas than `min.insync.replicas` exist
+//!   (since Kafka 3.7, all replicas of a partition are always enough);
 //! - a client that knows only lost brokers does not return to its bootstrap servers: before Kafka
 //!   4.0 never, since then after five minutes at the latest (KIP-899, KIP-1102);
 //! - a ZooKeeper server does not start on a log or snapshot with a hole, which a torn write leaves;
@@ -168,7 +169,7 @@ impl RecoveryStatus {
             }
             let (isr, replicas) = (view.isr(&partition), view.replicas(&partition));
             let back: Vec<_> = replicas.iter().filter(|one| nodes.contains(*one)).collect();
-            if back.len() < view.min_insync_replicas(&partition.topic) {
+            if back.len() < view.effective_min_isr(&partition) {
                 limited.insert(partition.topic.to_string());
             }
             let leader = view.partition_leader(&partition);

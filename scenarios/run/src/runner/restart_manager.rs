@@ -28,6 +28,8 @@ struct RestartedContainer {
     restarts: u64,
     /// Whether a step has stopped it.
     is_stopped: bool,
+    /// Whether its process has exited, and the policy will start it after the pause.
+    is_waiting: bool,
 }
 
 impl RestartManager {
@@ -39,6 +41,7 @@ impl RestartManager {
                 pause: Duration::ZERO,
                 restarts: 0,
                 is_stopped: false,
+                is_waiting: false,
             };
             (*node, restarted)
         });
@@ -50,13 +53,14 @@ impl RestartManager {
         if let Some(container) = self.0.get_mut(&node) {
             (container.started_at, container.is_stopped) = (now, false);
             (container.pause, container.restarts) = (Duration::ZERO, 0);
+            container.is_waiting = false;
         }
     }
 
     /// A step has stopped the container, or its host.
     pub fn stopped(&mut self, node: NodeId) {
         if let Some(container) = self.0.get_mut(&node) {
-            container.is_stopped = true;
+            (container.is_stopped, container.is_waiting) = (true, false);
         }
     }
 
@@ -79,13 +83,26 @@ impl RestartManager {
             pause => pause.saturating_mul(2).min(LONGEST_PAUSE),
         };
         container.restarts += 1;
+        container.is_waiting = true;
         Some(container.pause)
     }
 
     /// Whether a restart that was scheduled is still due.
     pub fn restart(&mut self, node: NodeId, now: Instant) -> bool {
         let container = self.0.get_mut(&node).filter(|container| !container.is_stopped);
-        container.map(|container| container.started_at = now).is_some()
+        let Some(container) = container else { return false };
+        (container.started_at, container.is_waiting) = (now, false);
+        true
+    }
+
+    /// Whether the policy is about to start the container again.
+    pub fn is_waiting(&self, node: NodeId) -> bool {
+        self.0.get(&node).is_some_and(|container| container.is_waiting)
+    }
+
+    /// Whether the policy, and not a step, has started the container last.
+    pub fn has_restarted(&self, node: NodeId) -> bool {
+        self.0.get(&node).is_some_and(|container| container.restarts > 0 && !container.is_stopped)
     }
 }
 

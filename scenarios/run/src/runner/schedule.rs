@@ -17,8 +17,10 @@ pub(super) enum ScheduledAction {
     KillContainer(NodeId, u64),
     /// The step with this index in the plan.
     RunStep(usize),
-    /// Undoes the step with this id.
-    UndoStep(String, Box<Action>),
+    /// Undoes the step with this index.
+    UndoStep(usize, Box<Action>),
+    /// Starts a process that was still stopping when a step restarted it.
+    StartAfterExit(NodeId),
     /// The window of an expectation begins or ends.
     Evaluate,
 }

@@ -588,7 +588,7 @@ impl StoryRecorder {
             cut.until = cut.until.min(story.end);
         }
         for (known, partition) in story.partitions.iter_mut().zip(&state.kafka.partitions) {
-            known.min_insync_replicas = state.kafka.min_insync_replicas(&partition.name.topic);
+            known.min_insync_replicas = state.kafka.effective_min_isr(partition);
         }
         for loss in state.kafka.losses() {
             let partition = state.kafka.partitions.iter().position(|one| {

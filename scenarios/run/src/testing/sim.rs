@@ -108,6 +108,8 @@ impl Sim {
     pub fn finish(self) -> Run {
         let mut run = self.run.finish();
         add_cluster_errors(&mut run, &self.cluster);
+        // The test may have added steps since the plan was made.
+        run.not_simulated = self.script.not_simulated(&self.cluster);
         run
     }
 

@@ -5,6 +5,7 @@ use broker::event::StateChangeReason;
 use broker::mechanism::Mechanisms;
 use cluster::{Cluster, Severity};
 use machine::{SortedMap, SortedSet};
+use reports::not_simulated::NotSimulated;
 use reports::run::Verdict;
 use scenario::client::Acks;
 use serde::Serialize;
@@ -48,6 +49,8 @@ pub struct Answer {
     pub deciding_settings: Vec<DecidingSetting>,
     /// Warnings, the most severe first.
     pub warnings: Vec<String>,
+    /// Where real Kafka would behave differently.
+    pub not_simulated: Vec<NotSimulated>,
     /// The first and the last seed.
     pub seeds: (u64, u64),
     /// How long the cluster was observed after the last event.
@@ -150,6 +153,7 @@ impl Answer {
             records,
             deciding_settings,
             warnings: find_warnings(acks, experiment, runs, cluster),
+            not_simulated: runs[0].not_simulated.clone(),
             seeds: (*question.seeds.start(), *question.seeds.end()),
             observed_seconds: experiment.observed_for.as_micros() / 1_000_000,
             verdict: Verdict::Pass,
@@ -295,7 +299,8 @@ pub(super) fn group_warning(cluster: &Cluster, brokers_up: usize) -> Option<Stri
     let deciding = cause::deciding_node(MIN_IN_SYNC, cluster)?;
     let config = deciding.config(deciding.mechanisms()).map_or(config, |(config, _)| config);
     let min = config.topic_defaults.min_insync_replicas as usize;
-    let down = factor.checked_sub(min)? + 1;
+    let needed = if deciding.caps_min_isr() { min.min(factor) } else { min };
+    let down = factor.checked_sub(needed)? + 1;
     (brokers_up > 0 && brokers_up + down <= cluster.brokers.len()).then(|| {
         format!(
             "the simulated consumers have no group: with {} down, groups whose offsets are kept \
@@ -344,6 +349,8 @@ fn find_warnings(
         let losses = &experiment.losses;
         let (before, next) = (&losses[missed - 1].selector, &losses[missed].selector);
         warnings.push(format!("{before} did not come back in sync, so {next} was not restarted"));
+    } else if let Some(run) = runs.iter().find(|run| !run.inconclusive_reasons.is_empty()) {
+        warnings.extend(run.inconclusive_reasons.iter().cloned());
     }
     let Some(TestTopic { topic, .. }) = experiment.topics.first() else { return warnings };
     if !state.quorum && !state.brokers_up.is_empty() {

@@ -10,6 +10,7 @@ use kafka_wire::id::{BrokerId, TopicPartition};
 use kraft::controller::ControllerEvent;
 use kraft::raft::{RaftEvent, RaftRole};
 use machine::{Duration, Instant, SortedMap, SortedSet};
+use reports::not_simulated::NotSimulated;
 use reports::run::{Outage, Run};
 use scenario::plan::{Plan, Trigger};
 use sim::world::NodeId;
@@ -35,6 +36,9 @@ pub struct Measurement {
     pub seed: u64,
     /// Failed checks with their messages. Interruptions and losses are measured separately.
     pub violations: Vec<(String, String)>,
+    /// How the run differs from the question: steps without effect, topics that were not created.
+    pub inconclusive_reasons: Vec<String>,
+    pub not_simulated: Vec<NotSimulated>,
     /// When each step fired, and the nodes to which it was applied.
     pub steps: SortedMap<String, (Instant, Vec<String>)>,
     pub first_loss_at: Instant,
@@ -245,6 +249,8 @@ impl<'e> MeasurementRecorder<'e> {
         measurement.violations =
             failed.map(|one| (one.check.clone(), one.message.clone())).collect();
         measurement.are_losses_silent = !matches!(experiment.how, Kill | Stop | Restart);
+        measurement.inconclusive_reasons.clone_from(&run.inconclusive_reasons);
+        measurement.not_simulated.clone_from(&run.not_simulated);
         measurement.outages = run.outages.clone();
         let steps = run.steps.iter();
         let steps = steps

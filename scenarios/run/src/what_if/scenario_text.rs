@@ -173,7 +173,8 @@ fn add_steps(
     let mut first_at = drawn(experiment.first_loss_at);
     if let Some(behind) = question.followers_behind {
         let at = drawn(experiment.first_loss_at.saturating_sub(behind));
-        let cut = cut("brokers", "brokers").id(BEHIND_STEP).at(at);
+        // A single broker has no followers.
+        let cut = cut("brokers", "brokers").id(BEHIND_STEP).at(at).best_effort(true);
         scenario = scenario.step(cut.lasting((behind + Duration::from_secs(1)).to_string()));
         first_at = format!("{BEHIND_STEP} + {behind}");
     }
@@ -222,7 +223,7 @@ fn add_steps(
         let step = step.partitions(1).replication_factor(1).timeout(admin.timeout.to_string());
         scenario = scenario.step(match expected.exits.get(number).copied().flatten() {
             Some(code) => step.expect_exit(code),
-            None => step,
+            None => step.best_effort(true),
         });
     }
     scenario

@@ -358,13 +358,15 @@ pub fn survey(
         migration_warning(&source.cluster),
         group_warning(&source.cluster, 1),
     ];
+    let missing = answers.first().into_iter().flat_map(|answer| &answer.not_simulated);
+    let missing = missing.map(|one| format!("not simulated: {one}"));
     Ok(Survey {
         cluster: answers.first().map(|answer| answer.cluster.clone()).unwrap_or_default(),
         how: question.how,
         topics: groups.into_iter().map(of_group).collect(),
         is_complete,
         runs: question.seeds.clone().count() as u64,
-        warnings: warnings.into_iter().flatten().collect(),
+        warnings: warnings.into_iter().flatten().chain(missing).collect(),
     })
 }
 

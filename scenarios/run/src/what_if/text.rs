@@ -89,6 +89,8 @@ impl Answer {
         }
         let warnings = self.warnings.iter();
         lines.extend(warnings.map(|warning| ("warning", Paint::Warning, warning.clone())));
+        let missing = self.not_simulated.iter();
+        lines.extend(missing.map(|one| ("not simulated", Paint::Warning, one.to_string())));
         let seeds = match self.seeds {
             (first, last) if first == last => format!("seed {first}"),
             (first, last) => format!("seeds {first} to {last}"),

@@ -598,6 +598,29 @@ impl SimDisk {
 
 /// Queries of observers.
 impl SimDisk {
+    /// Whether [`Self::apply`] would change anything.
+    pub(crate) fn would_change(&self, fault: &DiskFault) -> bool {
+        match fault {
+            DiskFault::SyncLatency { low, high } => {
+                (self.sync_latency_min, self.sync_latency_max)
+                    != (low.as_micros(), high.as_micros())
+            }
+            DiskFault::Stall => !self.is_stalled,
+            DiskFault::Resume => self.is_stalled,
+            DiskFault::Full { free_bytes } => self.free_bytes != Some(*free_bytes),
+            DiskFault::FreeSpace => self.free_bytes.is_some(),
+            DiskFault::FailWrites => !self.fail_writes,
+            DiskFault::FailSyncs => !self.fail_syncs,
+            DiskFault::Repair => self.fail_writes || self.fail_syncs,
+            DiskFault::BitRot { path_contains } => {
+                self.files().any(|(path, len)| len > 0 && path.contains(path_contains))
+            }
+            DiskFault::LyingSync(on) => self.lying_sync != *on,
+            DiskFault::LoseRenames(on) => self.lose_renames != *on,
+            DiskFault::TornTail(on) => self.torn_tail != *on,
+        }
+    }
+
     /// The length of the prefix of this file that is certain to survive power loss.
     pub(crate) fn durable_len(&self, path: &str) -> Option<u64> {
         let id = self.directory.find(path)?;

@@ -1110,6 +1110,24 @@ impl KafkaState {
         }
     }
 
+    /// ZooKeeper has lost its data, and has now only these transactions. The step back is not a
+    /// decision of a controller, so checks only see the records and topics that it costs.
+    pub(super) fn znodes_replaced<'r>(&mut self, records: impl Iterator<Item = &'r TxnLogEntry>) {
+        (self.controller, self.controller_epoch) = (None, None);
+        self.registered_brokers.clear();
+        self.registrations_changed();
+        self.topics_to_be_deleted.clear();
+        // Nobody has deleted the topics, so brokers rightly keep their replicas.
+        for name in self.topics.keys().cloned().collect::<Vec<_>>() {
+            self.topic_removed(&name);
+            self.topics.insert(name, ObservedTopic::default());
+        }
+        records.for_each(|record| self.apply_committed(record));
+        self.changes.retain(|change| {
+            matches!(change, StateChange::RecordsLost { .. } | StateChange::TopicRemoved(_))
+        });
+    }
+
     fn apply_txn(&mut self, record: &TxnLogEntry, txn: &Txn, controller: &mut ControllerChange) {
         match txn {
             Txn::Create { path, data, .. } | Txn::SetData { path, data, .. } => {

@@ -19,25 +19,21 @@ fn every_section_is_a_rule_with_a_unique_code() {
 
 #[test]
 fn rules_are_found_by_their_code_and_similar_codes_are_suggested() {
-    insta::assert_snapshot!(find_rule("e0308").expect("there is this rule").explanation_text(), @r#"
-    E0308 (error): min.insync.replicas is above the number of replicas
+    insta::assert_snapshot!(find_rule("w0607").expect("there is this rule").explanation_text(), @r#"
+    W0607 (warning): unknown mark
 
-    Every write with acks=all to this topic is refused (NOT_ENOUGH_REPLICAS). Kafka creates such a topic
-    without any warning.
+    `sometimes` lists marks, which a run reaches when something notable happens. This mark does not
+    exist, so no run reaches it.
 
     Wrong:
 
-        [cluster]
-        zookeeper = 3
-        brokers   = 3
-        topics    = [{ name = "orders", replication-factor = 1, min-insync-replicas = 2 }]
+        [expect]
+        sometimes = ["conection-loss"]
 
     Right:
 
-        [cluster]
-        zookeeper = 3
-        brokers   = 3
-        topics    = [{ name = "orders", replication-factor = 3, min-insync-replicas = 2 }]
+        [expect]
+        sometimes = ["connection-loss"]
     "#);
     assert!(find_rule("E0999").is_none());
     assert_eq!(similar_codes("Z91"), ["Z01", "Z11"]);

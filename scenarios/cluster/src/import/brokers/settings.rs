@@ -169,26 +169,39 @@ fn check_replication_factors(reading: &mut Importer<'_>, one: &StartingBroker<'_
         let factor = u32::try_from(one.config.replication_factor).unwrap_or_default();
         let least = one.config.topic_defaults.min_insync_replicas;
         let topics = "topics without settings of their own";
-        check_min_insync_replicas(reading, (location, one.name()), topics, least, factor);
+        let is_capped = one.broker.broker.caps_min_isr();
+        let place = (location, one.name());
+        check_min_insync_replicas(reading, place, topics, least, factor, is_capped);
         // The setting also holds for `__consumer_offsets`, to which commits are written with
         // acks=all (`GroupCoordinator.offsetsTopicConfigs` does not override it).
         if factor_of(offsets) <= brokers {
             let factor = u32::try_from(factor_of(offsets)).unwrap_or(u32::MAX);
             let topics = "the offsets of consumer groups";
-            check_min_insync_replicas(reading, (location, one.name()), topics, least, factor);
+            check_min_insync_replicas(reading, place, topics, least, factor, is_capped);
         }
     }
 }
 
-/// K15
+/// K15. `is_capped`: see [`crate::Broker::caps_min_isr`].
 pub(in crate::import) fn check_min_insync_replicas(
     reading: &mut Importer<'_>,
     (location, node): (&Location, &str),
     topics: &str,
     least: u32,
     factor: u32,
+    is_capped: bool,
 ) {
-    let (effect, help) = if least > factor {
+    let (effect, help) = if least > factor && is_capped {
+        (
+            if factor == 1 {
+                "since Kafka 3.7, writes with acks=all are acknowledged with a single copy"
+            } else {
+                "since Kafka 3.7, writes with acks=all are acknowledged with fewer copies than \
+                 that, and refused with one broker down"
+            },
+            "have at least one replica more than min.insync.replicas",
+        )
+    } else if least > factor {
         (
             "every write with acks=all is refused (NotEnoughReplicas)",
             "have at least one replica more than min.insync.replicas",

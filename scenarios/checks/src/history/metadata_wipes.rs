@@ -1,0 +1,89 @@
+//! The times in which the disks of a quorum of ZooKeeper servers or KRaft voters were empty, and
+//! whether committed metadata was lost then. Wiping servers one by one is no such time, if each
+//! gets the data back before the next.
+
+use machine::{Instant, SortedSet};
+use sim::world::NodeId;
+
+/// Who keeps metadata.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetadataStore {
+    /// An index into [`super::History::ensembles`].
+    Ensemble(usize),
+    KRaft,
+}
+
+#[derive(Clone, Debug)]
+pub struct MetadataWipe {
+    pub store: MetadataStore,
+    /// When the last disk of the quorum was wiped.
+    pub from: Instant,
+    /// When the servers had one history again; `None` until then.
+    pub to: Option<Instant>,
+    /// The first leader that served without committed metadata, and when.
+    pub loss: Option<(NodeId, Instant)>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct MetadataWipes {
+    /// Servers that were wiped, and have not got the committed data back.
+    empty: SortedSet<NodeId>,
+    wipes: Vec<MetadataWipe>,
+    /// How often the history of a leader has replaced the committed one.
+    replacements: u64,
+}
+
+impl MetadataWipes {
+    pub fn all(&self) -> &[MetadataWipe] {
+        &self.wipes
+    }
+
+    pub fn replacements(&self) -> u64 {
+        self.replacements
+    }
+
+    /// Whether a wipe of this store lasts at this time, including its end.
+    pub fn covers(&self, store: MetadataStore, at: Instant) -> bool {
+        let lasts = |wipe: &MetadataWipe| wipe.from <= at && wipe.to.is_none_or(|to| at <= to);
+        self.wipes.iter().any(|wipe| wipe.store == store && lasts(wipe))
+    }
+
+    pub(super) fn is_ongoing(&self, store: MetadataStore) -> bool {
+        self.wipes.iter().any(|wipe| wipe.store == store && wipe.to.is_none())
+    }
+
+    pub(super) fn has_empty_disk(&self, node: NodeId) -> bool {
+        self.empty.contains(&node)
+    }
+
+    pub(super) fn disk_wiped(&mut self, node: NodeId) {
+        self.empty.insert(node);
+    }
+
+    pub(super) fn caught_up(&mut self, node: NodeId) {
+        self.empty.remove(&node);
+    }
+
+    pub(super) fn begin(&mut self, store: MetadataStore, now: Instant) {
+        if !self.is_ongoing(store) {
+            self.wipes.push(MetadataWipe { store, from: now, to: None, loss: None });
+        }
+    }
+
+    pub(super) fn history_replaced(&mut self, store: MetadataStore, leader: NodeId, now: Instant) {
+        if let Some(wipe) = self.ongoing(store) {
+            wipe.loss.get_or_insert((leader, now));
+            self.replacements += 1;
+        }
+    }
+
+    pub(super) fn end(&mut self, store: MetadataStore, now: Instant) {
+        if let Some(wipe) = self.ongoing(store) {
+            wipe.to = Some(now);
+        }
+    }
+
+    fn ongoing(&mut self, store: MetadataStore) -> Option<&mut MetadataWipe> {
+        self.wipes.iter_mut().find(|wipe| wipe.store == store && wipe.to.is_none())
+    }
+}

@@ -1,0 +1,125 @@
+//! Finds what matters for a scenario and is not simulated. The many settings that change nothing
+//! about failures, such as those of TLS, are only remarks in the complete report.
+
+use kafka_wire::api_versions::Preset;
+use machine::SortedMap;
+use reports::not_simulated::NotSimulated;
+
+use super::LintContext;
+use crate::action::{ActionKind, DiskAction};
+use crate::admin::AdminToolCommand;
+use crate::client::ClientEntry;
+use crate::file_context::{Located, Span};
+use crate::step::StepEntry;
+
+const THROTTLED_RATES: [&str; 2] =
+    ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+const THROTTLED_REPLICAS: [&str; 2] =
+    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+/// Kafka 3.0 has removed them.
+const DEFAULT_QUOTAS: [&str; 2] = ["quota.producer.default", "quota.consumer.default"];
+
+pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
+    let found = [log_dirs(lint), throttles(lint), quotas(lint), adaptive_partitioning(lint)];
+    found.into_iter().flatten().collect()
+}
+
+/// Where a broker setting is written. The scenario's name stands for imported files.
+fn span_of(key: &str, lint: &LintContext<'_>) -> Span {
+    let written = lint.script.cluster_section.kafka_config.get(key);
+    written.map_or(&lint.script.name.span, |value| &value.span).clone()
+}
+
+fn log_dirs(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let mut brokers = Vec::new();
+    for broker in &lint.cluster.brokers {
+        let key = if broker.property("log.dirs").is_some() { "log.dirs" } else { "log.dir" };
+        if broker.list(key).count() > 1 {
+            brokers.push(broker.name.clone());
+        }
+    }
+    if brokers.is_empty() {
+        return None;
+    }
+    let span = span_of("log.dirs", lint);
+    Some(Located { value: NotSimulated::SeveralLogDirs { brokers }, span })
+}
+
+fn throttles(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let mut found: Vec<(String, Span)> = Vec::new();
+    for key in THROTTLED_RATES {
+        if lint.cluster.brokers.iter().any(|broker| broker.property(key).is_some()) {
+            found.push((key.to_owned(), span_of(key, lint)));
+        }
+    }
+    let mut add_topic = |topic: &str, config: &SortedMap<String, String>, span: &Span| {
+        for key in THROTTLED_REPLICAS {
+            let setting = format!("{key} of {topic}");
+            let is_set = config.get(key).is_some_and(|replicas| !replicas.trim().is_empty());
+            if is_set && found.iter().all(|(known, _)| *known != setting) {
+                found.push((setting, span.clone()));
+            }
+        }
+    };
+    for topic in &lint.cluster.topics {
+        let written = lint.script.cluster_section.topics.iter().find(|it| it.name == topic.name);
+        add_topic(
+            &topic.name,
+            &topic.config,
+            written.map_or(&lint.script.name.span, |it| &it.span),
+        );
+    }
+    for (step, admin) in lint.script.admin_steps() {
+        match &admin.command {
+            AdminToolCommand::CreateTopic(new) => add_topic(&new.name, &new.config, &step.span),
+            AdminToolCommand::AlterConfig { topic, config } => add_topic(topic, config, &step.span),
+            _ => {}
+        }
+    }
+    let span = found.first()?.1.clone();
+    let settings = found.into_iter().map(|(setting, _)| setting).collect();
+    Some(Located { value: NotSimulated::ReplicationThrottles { settings }, span })
+}
+
+fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let is_set = |key: &&str| {
+        let mut brokers = lint.cluster.brokers.iter();
+        brokers.any(|broker| broker.preset < Preset::V3_9 && broker.property(key).is_some())
+    };
+    let settings: Vec<_> = DEFAULT_QUOTAS.into_iter().filter(is_set).map(str::to_owned).collect();
+    let span = span_of(settings.first()?, lint);
+    Some(Located { value: NotSimulated::ClientQuotas { settings }, span })
+}
+
+/// Clients are those of the first broker's version.
+fn adaptive_partitioning(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    if lint.cluster.brokers.first()?.preset < Preset::V3_9 {
+        return None;
+    }
+    let chooses_partitions = |client: &&ClientEntry| {
+        client.work.producer().is_some_and(|producer| {
+            producer.keys.is_none()
+                && producer.partition.is_none()
+                && !lint.cluster.is_compacted(&producer.topic)
+                && lint.names.topics.get(&producer.topic) != Some(&Some(1))
+        })
+    };
+    let producers = lint.script.clients.iter().filter(chooses_partitions);
+    let producers: Vec<_> = producers.map(|client| client.id.value.clone()).collect();
+    if producers.is_empty() {
+        return None;
+    }
+    let span = lint.script.steps.iter().find(|step| slows_broker(step, lint))?.span.clone();
+    Some(Located { value: NotSimulated::AdaptivePartitioning { producers }, span })
+}
+
+fn slows_broker(step: &StepEntry, lint: &LintContext<'_>) -> bool {
+    let slows = matches!(
+        step.action.kind,
+        ActionKind::ServiceTime { .. }
+            | ActionKind::Latency { .. }
+            | ActionKind::Loss { .. }
+            | ActionKind::Disk(DiskAction::SyncLatency { .. } | DiskAction::Stall)
+    );
+    slows && lint.all_targets(step).iter().any(|node| lint.names.brokers.contains(node))
+}

@@ -1,0 +1,205 @@
+//! A run that is not the one its scenario describes does not pass: steps without effect, topics
+//! that differ, and metadata that is destroyed. What is not simulated stands beside the verdict.
+
+use reports::not_simulated::NotSimulated;
+use reports::run::{Run, StepEffect, Verdict};
+use reports::style::Style;
+use tests::{problems, run_source};
+
+const ZOOKEEPER: &str = "zookeeper = 3";
+const KAFKA: &str = r#"zookeeper = 1
+brokers = 2
+topics = [{ name = "orders", replicas = [[1, 2], [2, 1]], config = { "retention.ms" = 900000 } }]"#;
+
+/// `rest` follows the timeline.
+fn run(seconds: u64, cluster: &str, steps: &str, rest: &str) -> Run {
+    let source = format!(
+        "name = \"test\"\nduration = \"{seconds}s\"\n[cluster]\n{cluster}\n\
+         [timeline]\nsteps = [{steps}]\n{rest}"
+    );
+    run_source(&source, "test.toml", 1)
+}
+
+#[track_caller]
+fn assert_verdict(run: &Run, verdict: Verdict, part: &str) {
+    let problems = problems(run);
+    assert!(run.verdict == verdict && problems.contains(part), "no `{part}` in:\n{problems}");
+}
+
+/// `case` is the keys of an earlier step, those of the step without effect, and the reason.
+fn assert_idle(cluster: &str, case: &str) {
+    let parts: Vec<_> = case.split('|').map(str::trim).collect();
+    let [before, idle, reason] = parts[..] else { panic!("{case} has three parts") };
+    let before =
+        if before.is_empty() { String::new() } else { format!("{{ at = '6s', {before} }},") };
+    let with =
+        |key| run(9, cluster, &format!("{before} {{ id = 'it', at = '7s', {idle}{key} }}"), "");
+    let strict = with("");
+    assert_verdict(&strict, Verdict::Inconclusive, reason);
+    assert_eq!(strict.inconclusive_reasons.len(), 1, "{case}");
+    assert!(strict.inconclusive_reasons[0].starts_with("step `it` "), "{case}");
+    assert_verdict(&with(", best-effort = true"), Verdict::Pass, "");
+}
+
+#[test]
+fn a_fault_without_effect_makes_the_run_inconclusive() {
+    let cases = "\
+        | do = 'restart', nodes = 'zk-1' | zk-1 is already running
+        do = 'pause', nodes = 'zk-1' | do = 'restart', nodes = 'zk-1' | zk-1 is paused, not down
+        do = 'kill', nodes = 'zk-1' | do = 'kill', nodes = 'zk-1' | zk-1 is down
+        do = 'kill', nodes = 'zk-1' | do = 'stop', nodes = 'zk-1' | zk-1 is down
+        do = 'kill', nodes = 'zk-1' | do = 'pause', nodes = 'zk-1', for = '1s' | zk-1 is down
+        do = 'wipe', nodes = 'zk-1' | do = 'wipe', nodes = 'zk-1' | has an empty disk
+        do = 'power-loss', nodes = 'zk-1' | do = 'power-loss', nodes = 'zk-1' | already off
+        | do = 'resume', nodes = 'zk-1' | zk-1 is not paused
+        | do = 'kill', nodes = 'zk.looking' | matches no node
+        | do = 'cut', from = 'zk-1', to = 'zk.looking' | matches no node
+        | do = 'cut', from = 'zk-1', to = 'zk-1' | on the same host
+        do = 'kill', nodes = 'any 1 of zk.followers' | do = 'pause', nodes = 'any 2 of zk.followers' | asks for 2 nodes and finds 1
+        | do = 'heal' | nothing is cut
+        | do = 'rejoin', nodes = 'zk-1' | nothing is cut
+        do = 'isolate', nodes = 'zk-1' | do = 'cut', from = 'zk-1', to = 'zk-2' | already cut
+        | do = 'loss', from = 'zk-1', to = 'zk-2', percent = 0 | already in that state
+        do = 'power-loss', nodes = 'zk-1' | do = 'corrupt-packet', from = 'zk-1', to = 'zk-2' | no packet
+        | do = 'bit-rot', nodes = 'zk-1', path = 'nowhere' | contains `nowhere`
+        | do = 'repair-disk', nodes = 'zk-1' | no failing disk
+        | do = 'resume-disk', nodes = 'zk-1' | no stalled disk
+        | do = 'free-disk-space', nodes = 'zk-1' | no full disk
+        | do = 'clock-drift', nodes = 'zk-1', ppm = 0 | such a clock
+        | do = 'service-time', nodes = 'zk-1' | already in that state";
+    cases.lines().for_each(|case| assert_idle(ZOOKEEPER, case));
+}
+
+#[test]
+fn so_does_an_admin_tool_that_fails_or_has_nothing_to_do() {
+    let cases = "\
+        | do = 'create-topic', topic = 'wide', replication-factor = 3 | its admin tool failed
+        do = 'kill', nodes = 'brokers' | do = 'list-topics' | had not ended
+        | do = 'elect-leaders' | no partition needs an election
+        | do = 'reassign-partitions', topic = 'orders', replicas = [[1, 2]] | no replica has to move
+        | do = 'alter-config', topic = 'orders', config = { 'retention.ms' = 900000 } | already has";
+    cases.lines().for_each(|case| assert_idle(KAFKA, case));
+}
+
+#[test]
+fn each_repetition_counts_and_one_changed_node_is_enough() {
+    let steps = "{ id = 'down', every = '2s', times = 3, do = 'kill', nodes = 'zk-1' },
+                 { id = 'up', at = '7s', do = 'restart', nodes = 'zk-1, zk-2' }";
+    let run = run(9, ZOOKEEPER, steps, "");
+    assert_verdict(&run, Verdict::Inconclusive, "zk-1 is down (the first of 2 times)");
+    assert_eq!(run.inconclusive_reasons.len(), 1);
+    let had_effect: Vec<_> = run.steps.iter().map(|step| step.had_effect()).collect();
+    assert_eq!(had_effect, [true, false, false, true]);
+    assert_eq!(run.steps[3].effect, StepEffect::Partial("zk-2 is already running".to_owned()));
+}
+
+#[test]
+fn a_restart_waits_for_a_process_that_is_stopping() {
+    let stop = "{ at = '8s', do = 'stop', nodes = 'kafka-1'";
+    let restart = "{ id = 'up', at = '8s', do = 'restart', nodes = 'kafka-1' }";
+    let back = "[expect]\nfinally = ['kafka-1 is registered']";
+    assert_verdict(&run(25, KAFKA, &format!("{stop} }}, {restart}"), back), Verdict::Pass, "");
+    assert_verdict(&run(25, KAFKA, &format!("{stop}, for = '1ms' }}"), back), Verdict::Pass, "");
+    let cancelled =
+        format!("{stop} }}, {restart}, {{ at = '8s', do = 'kill', nodes = 'kafka-1' }}");
+    let run = run(15, KAFKA, &cancelled, "[expect]\nfinally = ['kafka-1 is down']");
+    assert_verdict(&run, Verdict::Inconclusive, "step `up` had no effect");
+}
+
+#[test]
+fn a_topic_that_is_not_as_declared_makes_the_run_inconclusive() {
+    let cluster = |key| {
+        format!(
+            "zookeeper = 1\nbrokers = 2\ntopics = [{{ name = 'orders', replication-factor = 2{key} }}]"
+        )
+    };
+    let kill = "{ at = '0s', do = 'kill', nodes = 'kafka-2' }";
+    let client = "[[clients]]\nid = 'shop'\nstart = '35s'\nproduce = { topic = 'orders' }";
+    let auto_created = run(40, &cluster(""), kill, client);
+    assert!(auto_created.clients[0].acknowledged > 0);
+    assert_verdict(&auto_created, Verdict::Inconclusive, "larger than available brokers: 1");
+    assert_verdict(&run(10, &cluster(""), kill, ""), Verdict::Inconclusive, "was not created");
+    assert_verdict(&run(40, &cluster(", best-effort = true"), kill, client), Verdict::Pass, "");
+}
+
+#[test]
+fn what_matters_and_is_not_simulated_stands_beside_the_verdict() {
+    let cluster = |version| {
+        format!("{KAFKA}\nkafka-version = '{version}'\nkafka-config = {{ 'log.dirs' = '/a,/b' }}")
+    };
+    let steps = "{ at = '6s', do = 'service-time', nodes = 'kafka-1', per-input = '1ms' },
+        { at = '6s', do = 'alter-config', topic = 'orders', config = { 'leader.replication.throttled.replicas' = '*' } }";
+    let clients = "[[clients]]\nid = 'plain'\nproduce = { topic = 'orders' }\n\
+                   [[clients]]\nid = 'keyed'\nproduce = { topic = 'orders', keys = 5 }";
+    let names = |names: &[&str]| names.iter().map(ToString::to_string).collect();
+    let expected = [
+        NotSimulated::SeveralLogDirs { brokers: names(&["kafka-1", "kafka-2"]) },
+        NotSimulated::ReplicationThrottles {
+            settings: names(&["leader.replication.throttled.replicas of orders"]),
+        },
+        NotSimulated::AdaptivePartitioning { producers: names(&["plain"]) },
+    ];
+    let recent = run(8, &cluster("3.9"), steps, clients);
+    assert_eq!(recent.not_simulated, expected);
+    assert_eq!(run(8, &cluster("2.8"), steps, clients).not_simulated, expected[..2]);
+    assert_eq!(run(8, &cluster("3.9"), "", clients).not_simulated, expected[..1]);
+    let report = reports::text::answer(&recent, &Style { colour: false, width: 200 });
+    assert!(report.lines().nth(2).is_some_and(|line| line.contains("`log.dirs`")), "{report}");
+    assert!(recent.to_json().contains("\"kind\":\"several-log-dirs\""));
+}
+
+const METADATA_MAY_BE_LOST: &str =
+    "[expect]\nallowed-losses = [{ records = 'metadata', rule = 'E5' }]";
+
+#[test]
+fn metadata_may_be_lost_only_if_the_scenario_says_so() {
+    let steps = "{ at = '8s', do = 'wipe', nodes = 'zk.servers' },
+                 { at = '9s', do = 'restart', nodes = 'zk.servers' }";
+    let topic = "brokers = 1\ntopics = [{ name = 'orders' }]";
+    for quorum in ["zookeeper = 1", "zookeeper = 3", "controllers = 3"] {
+        let cluster = format!("{quorum}\n{topic}");
+        assert_verdict(&run(25, &cluster, steps, ""), Verdict::Fail, "records = \"metadata\"");
+        let gone = "finally = ['not topic(orders) exists', 'not kafka-1 is registered']";
+        let allowed = run(25, &cluster, steps, &format!("{METADATA_MAY_BE_LOST}\n{gone}"));
+        assert_verdict(&allowed, Verdict::Pass, "");
+        assert!(allowed.metadata_loss.is_some_and(|loss| loss.at.is_some()), "{quorum}");
+    }
+}
+
+#[test]
+fn the_new_zookeeper_is_judged_by_its_own_history() {
+    let steps =
+        "{ at = '8s', do = 'wipe', nodes = 'zk-1' }, { at = '9s', do = 'restart', nodes = 'zk-1' },
+        { at = '12s', do = 'kill', nodes = 'kafka-2', for = '1s' }";
+    let writers = "[[clients]]\nid = 'old'\nwrite = { path = '/app' }\n\
+                   [[clients]]\nid = 'new'\nstart = '12s'\nwrite = { path = '/app', every = '10ms' }";
+    let outages = "outage = [{ operation = 'write(old)', may-begin = '7s..end' },
+        { operation = 'session(old)', may-begin = '7s..end' }]";
+    let run = run(25, KAFKA, steps, &format!("{writers}\n{METADATA_MAY_BE_LOST}\n{outages}"));
+    assert_verdict(&run, Verdict::Pass, "");
+    let excused = run.metadata_loss.map(|loss| loss.excused_checks).unwrap_or_default();
+    assert_eq!(excused, ["committed-write-lost"]);
+}
+
+/// `forceSync=no` loses the writes, and not the wipes: each server has its data back in time.
+#[test]
+fn wipes_one_after_another_allow_nothing() {
+    let cluster = "zookeeper = 3\nzookeeper-config = { forceSync = 'no' }";
+    let steps =
+        "{ at = '3s', do = 'wipe', nodes = 'zk-1' }, { at = '4s', do = 'restart', nodes = 'zk-1' },
+        { at = '9s', do = 'wipe', nodes = 'zk-2' }, { at = '10s', do = 'restart', nodes = 'zk-2' },
+        { at = '15s', do = 'power-loss', nodes = 'zk-*', for = '1s' }";
+    let writer = "[[clients]]\nid = 'w1'\nstart = '13s'\nwrite = { path = '/app' }";
+    let run = run(22, cluster, steps, &format!("{writer}\n{METADATA_MAY_BE_LOST}"));
+    assert_verdict(&run, Verdict::Fail, "committed-write-lost");
+    assert_eq!(run.metadata_loss, Some(Default::default()));
+}
+
+#[test]
+fn a_majority_of_one_wiped_and_one_stale_voter_is_not_allowed_to_lose_metadata() {
+    let path =
+        tests::root().join("scenarios/failing/committed-metadata-lost--an-empty-disk-votes.toml");
+    let source = std::fs::read_to_string(path).expect("it is a file");
+    let run = run_source(&format!("{source}\n{METADATA_MAY_BE_LOST}"), "test.toml", 1);
+    assert_verdict(&run, Verdict::Fail, "committed-metadata-lost");
+}
