@@ -15,5 +15,6 @@ pub mod story;
 pub mod style;
 pub mod summary;
 pub mod sweep;
+mod table;
 pub mod text;
 pub mod timeline;

@@ -1,14 +1,13 @@
 //! Formats one run as text: [`answer`] fits on a screen, [`everything`] is the complete report, and
 //! [`failure`] is the message of a failed test.
 
-use comfy_table::{ColumnConstraint, ContentArrangement, LineStyle, Row, Table, TableStyle, Width};
-
 use crate::run::{
     AllowedMetadataLoss, ClientSummary, Expectation, Outage, ReaderSummary, Run, Verdict, Violation,
 };
 use crate::style::{
     Paint, Style, escape_control_chars, format_seconds, group_digits, pad_to, pluralize,
 };
+pub use crate::table::table;
 use crate::timeline::{TimelineEntry, TimelineKind};
 
 /// The maximum number of decisive events in the short report.
@@ -486,46 +485,4 @@ fn timeline_line(line: &TimelineEntry, time: usize, node: usize, style: &Style) 
     let rest = text.get(before.len()..).unwrap_or_default().trim_end_matches('\n');
     let (at, mark) = (style.paint(Paint::Dim, &at), style.paint(paint, &mark.to_string()));
     format!("  {at} {mark} {name}  {}\n", style.paint(paint, rest))
-}
-
-/// A table with a line below the heading and no other borders.
-pub fn table(columns: impl Into<Row>, rows: Vec<Vec<String>>, style: &Style) -> String {
-    table_text(&build_table(columns, rows, style))
-}
-
-/// A table whose last column is not wrapped. The first column is only wrapped if it would take more
-/// than half of the width.
-pub(crate) fn table_with_fixed_ends(
-    columns: Vec<String>,
-    rows: Vec<Vec<String>>,
-    style: &Style,
-) -> String {
-    let mut table = build_table(columns, rows, style);
-    let half = style.columns() / 2;
-    let widths = table.column_max_content_widths();
-    for place in [0, widths.len().saturating_sub(1)] {
-        if let (Some(column), Some(width)) = (table.column_mut(place), widths.get(place)) {
-            // Includes a space on either side.
-            let width = usize::from(*width).min(half) + 2;
-            let width = Width::Fixed(u16::try_from(width).unwrap_or(u16::MAX));
-            column.set_constraint(ColumnConstraint::Absolute(width));
-        }
-    }
-    table_text(&table)
-}
-
-fn build_table(columns: impl Into<Row>, rows: Vec<Vec<String>>, style: &Style) -> Table {
-    const LINES: TableStyle =
-        TableStyle::new().header_separator(LineStyle::none().fill('─').junction('─'));
-    let mut table = Table::new();
-    table.load_style(LINES).set_content_arrangement(ContentArrangement::Dynamic);
-    table.set_width(u16::try_from(style.columns() - 1).unwrap_or(u16::MAX));
-    table.set_header(columns);
-    table.add_rows(rows);
-    table
-}
-
-fn table_text(table: &Table) -> String {
-    let lines = table.lines().map(|line| format!(" {}", line.trim_end()));
-    lines.map(|line| format!("{}\n", line.trim_end())).collect()
 }

@@ -7,7 +7,7 @@ use crate::inspect::{
 };
 use crate::origin::{Location, Origin};
 use crate::style::{Paint, Style, escape_control_chars, format_seconds, pad_to, pluralize};
-use crate::text::{table, table_with_fixed_ends};
+use crate::table::{table, table_with_fixed_ends};
 
 /// Selects the settings that are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
