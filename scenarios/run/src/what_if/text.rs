@@ -4,11 +4,14 @@ use reports::style::{Paint, Style};
 use scenario::expect::LossCause;
 
 use super::answer::{Answer, NodeLoss};
-use super::interruptions::{AffectedPartitions, Interruption};
+use super::interruptions::{AffectedPartitions, Interruption, list_topics};
 use super::question::FailureMode;
 
 /// The maximum width of comments in a scenario.
 const COMMENT_WIDTH: usize = 98;
+
+/// More kinds of topics are listed below the answer, and not above it.
+const TOPIC_KINDS_MAX: usize = 2;
 
 /// The label of a line, its colour, and its text.
 type Line = (&'static str, Paint, String);
@@ -21,10 +24,46 @@ impl Answer {
             line.replacen(label, &style.paint(*paint, label), 1)
         };
         let question = style.paint(Paint::Bold, style.wrap_after("", &self.question_text()).trim());
-        let topics = self.topics.iter().map(|topics| format!("; {topics}"));
-        let cluster = format!("{}{}", self.cluster, topics.collect::<String>());
-        let lines: String = self.lines().iter().map(line).collect();
-        format!("{question}\n{}\n{lines}", style.wrap_after("", &cluster))
+        let mut cluster = self.cluster.clone();
+        let mut lines = self.lines();
+        if self.topics.len() <= TOPIC_KINDS_MAX {
+            cluster.extend(self.topics.iter().map(|topics| format!("; {topics}")));
+        } else {
+            lines.extend(self.topics.iter().map(|topics| ("topics", Paint::Dim, topics.clone())));
+        }
+        let (summary, cluster) =
+            (style.wrap_after("", &self.summary()), style.wrap_after("", &cluster));
+        format!("{question}\n{summary}{cluster}\n{}", lines.iter().map(line).collect::<String>())
+    }
+
+    /// The answer in one sentence: what is lost, what lasts, and what passes.
+    fn summary(&self) -> String {
+        let (lasting, passing): (Vec<_>, Vec<_>) =
+            self.interruptions.iter().partition(|one| one.duration_ms.is_none());
+        let mut parts = Vec::new();
+        if !self.never_started.is_empty() {
+            parts.push("some clients do not work even before the loss".to_owned());
+        }
+        if self.records.lost.values().any(|(_, most)| *most > 0) {
+            parts.push("acknowledged records are lost".to_owned());
+        }
+        if !lasting.is_empty() {
+            parts.push(format!("still interrupted at the end: {}", affected(&lasting, &[])));
+        }
+        let others = affected(&passing, &lasting);
+        let durations = passing.iter().filter_map(|one| one.duration_ms);
+        if let Some(longest) = durations.map(|(_, longest)| longest).max()
+            && !others.is_empty()
+        {
+            parts.push(format!("interrupted for up to {}: {others}", seconds(longest, longest)));
+        }
+        if self.interruptions.is_empty() {
+            let others = if self.never_started.is_empty() { "" } else { "other " };
+            parts.push(format!("no {others}client is interrupted"));
+        }
+        let mut sentence = parts.join("; ") + ".";
+        sentence[..1].make_ascii_uppercase();
+        sentence
     }
 
     /// Formats the answer as comments for the header of a scenario that `command` generated.
@@ -70,10 +109,12 @@ impl Answer {
             let text = format!("{}, even before the loss", self.never_started.join("; "));
             lines.push(("not working", Paint::Failure, text));
         }
-        let interruptions = self.interruptions.iter();
-        lines.extend(
-            interruptions.map(|one| ("interrupted", Paint::Failure, self.interruption(one))),
-        );
+        let mut interruptions: Vec<_> = self.interruptions.iter().collect();
+        interruptions.sort_by_key(|one| (one.duration_ms.is_some(), one.would_recover));
+        for one in interruptions {
+            let paint = if one.duration_ms.is_none() { Paint::Failure } else { Paint::Warning };
+            lines.push(("interrupted", paint, self.interruption(one)));
+        }
         if !self.uninterrupted.is_empty() {
             lines.push(("keeps working", Paint::Success, self.uninterrupted.join("; ")));
         }
@@ -177,6 +218,28 @@ impl Answer {
         }
         (paint, text)
     }
+}
+
+/// The topics and other operations of these interruptions, without those of `named`.
+fn affected(these: &[&Interruption], named: &[&Interruption]) -> String {
+    let (mut topics, mut others): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
+    for one in these {
+        for topic in &one.topics {
+            let is_named = named.iter().any(|other| other.topics.contains(topic));
+            if !is_named && !topics.contains(&topic.as_str()) {
+                topics.push(topic);
+            }
+        }
+        let is_named = named.iter().any(|other| other.work == one.work);
+        if one.topics.is_empty() && !is_named && !others.contains(&one.operation.as_str()) {
+            others.push(&one.operation);
+        }
+    }
+    let clients = format!("clients of {}", list_topics(&topics));
+    if !topics.is_empty() {
+        others.insert(0, &clients);
+    }
+    others.join(", and ")
 }
 
 fn describe_partitions(one: &Interruption) -> String {
