@@ -117,7 +117,9 @@ pub enum BrokerState {
 pub struct Partition {
     /// `orders-0`
     pub name: String,
-    /// `min.insync.replicas`
+    /// Whether its topic is one of Kafka's own. These come last.
+    pub is_internal: bool,
+    /// `min.insync.replicas`; since Kafka 3.7, at most the number of replicas.
     pub min_insync_replicas: usize,
     /// As recorded in ZooKeeper; `None` while the partition does not exist.
     pub state: Track<Option<PartitionState>>,

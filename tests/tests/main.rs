@@ -9,5 +9,6 @@ mod measured;
 mod nothing_is_silent;
 mod platforms;
 mod raft_simulation;
+mod reports_at_size;
 mod tidy;
 mod wrong_cluster_files;

@@ -4,12 +4,15 @@ import { asButton } from "./keys";
 import { tOn } from "./kraft";
 import { t, translate } from "./language";
 import { fit, textWidth, useWidth } from "./measure";
-import { columnAt, grouped, lastBefore, seconds, valueAt, type Report, type Story } from "./report";
+import { brokerColour, columnAt, grouped, lastBefore, seconds, valueAt } from "./report";
+import type { Report, Story } from "./report";
 import { cursor } from "./state";
 
 const CARD = { width: 200, height: 50, gap: 12, narrowest: 92 };
 /** The maximum number of lines between clients and brokers. */
 const LINES_MAX = 8;
+/** The maximum number of clients in a report. */
+const CLIENTS_MAX = 9;
 const ROW_GAP = 34;
 /** The radius of the arrow at the end of a link, and how far a link leaves a card straight. */
 const ARROW = 10;
@@ -117,6 +120,7 @@ function Picture({ report, hands, width }: ClusterProps & { width: number }) {
   const quorum = ensemble && valueAt(ensemble.state, time);
   const hasQuorum = quorum?.leader != null;
   const count = [quorum?.up ?? 0, quorum?.voters ?? 0];
+  const leaders = story.servers.filter((one) => valueAt(one.state, time) === "leading").length;
   const servers = place(
     story.servers.map((server) => {
       const state = valueAt(server.state, time) ?? "down";
@@ -135,7 +139,9 @@ function Picture({ report, hands, width }: ClusterProps & { width: number }) {
       ? t("ZooKeeper: separate ensembles")
       : hasQuorum
         ? tOn(story, "ZooKeeper: quorum, {0} of {1} up", ...count)
-        : tOn(story, "ZooKeeper: no quorum, {0} of {1} up", ...count),
+        : leaders > 1
+          ? tOn(story, "ZooKeeper: {0} servers lead at once", leaders)
+          : tOn(story, "ZooKeeper: no quorum, {0} of {1} up", ...count),
     hasQuorum || story.ensembles.length > 1 ? "" : "trouble",
   );
   const brokers = place(
@@ -153,7 +159,12 @@ function Picture({ report, hands, width }: ClusterProps & { width: number }) {
     }),
     t("Brokers"),
   );
-  const started = story.clients.filter((client) => client.start <= time);
+  // The lanes of many clients are sorted, with the worst interruptions first.
+  const rank = new Map(report.lanes.map((lane, index) => [lane.operation, index]));
+  const running = story.clients
+    .filter((client) => client.start <= time)
+    .sort((one, other) => rank.get(one.operation)! - rank.get(other.operation)!);
+  const started = hands ? running : running.slice(0, CLIENTS_MAX);
   const clients = place(
     started.map((client) => {
       const since = stoppedSince(report, client.operation, time);
@@ -166,19 +177,21 @@ function Picture({ report, hands, width }: ClusterProps & { width: number }) {
       const look = since === undefined ? "client" : "client trouble";
       return { id: client.name, name: client.operation, host: client.host, look, text };
     }),
-    t("Clients"),
+    started.length < running.length
+      ? t("Clients: {0} of {1}", started.length, running.length)
+      : t("Clients"),
   );
 
   const lines: Line[] = [];
   started.forEach((client, index) => {
     const isStopped = stoppedSince(report, client.operation, time) !== undefined;
-    const leaders =
+    const receivers =
       client.sends.length > 0
         ? client.sends.map((one) => valueAt(one.to, time))
         : story.partitions
             .filter((one) => client.topic && one.name.startsWith(`${client.topic}-`))
             .map((one) => valueAt(one.state, time)?.leader);
-    for (const leader of new Set(leaders)) {
+    for (const leader of new Set(receivers)) {
       const to = brokers[story.brokers.findIndex((broker) => broker.id === leader)];
       if (to) lines.push({ from: clients[index]!, to, look: isStopped ? "broken" : "" });
     }
@@ -251,7 +264,7 @@ function Card({
       <rect x={x + 0.5} y={y + 0.5} width={width - 1} height={CARD.height - 1} rx={8} />
       {broker !== undefined && !isDown && (
         <rect
-          class={`mark broker-${broker % 6}`}
+          class={`mark ${brokerColour(broker)}`}
           x={x + 8}
           y={y + 10}
           width={4}
@@ -315,7 +328,7 @@ function lookOf(state: string): string {
 
 /** Since when a client is interrupted. */
 export function stoppedSince(report: Report, operation: string, time: number): number | undefined {
-  const lane = report.lanes.find((one) => one.group === "Clients" && one.name === operation);
+  const lane = report.lanes.find((one) => one.operation === operation);
   const isOpen = (from: number, to: number) =>
     from <= time && (time < to || to === report.story.end);
   const looks = ["stopped", "unexpected"];

@@ -5,7 +5,7 @@ import { useSignal } from "@preact/signals";
 
 import { t } from "./language";
 import { textWidth, useWidth } from "./measure";
-import { columnAt, grouped, lastBefore, seconds, valueAt } from "./report";
+import { brokerColour, columnAt, grouped, lastBefore, seconds, valueAt } from "./report";
 import type { Partition, Report, Story } from "./report";
 import { cursor } from "./state";
 
@@ -84,9 +84,17 @@ function PartitionLogs({ story }: { story: Story }) {
   );
 }
 
-/** The partition that lost records, or else the one with the most elections and ISR changes. */
+/**
+ * The partition that lost records, or else the one with the most elections and ISR changes. The
+ * user's topics come first, and then logs that are not empty.
+ */
 function mostEventful(partitions: Partition[]): number {
-  const weight = (one: Partition) => 1e6 * one.losses.length + one.state.at.length;
+  const hasRecords = (one: Partition) => one.replicas.some((it) => (it.log_end.at(-1) ?? 0) > 0);
+  const weight = (one: Partition) =>
+    1e8 * one.losses.length +
+    (one.is_internal ? 0 : 1e7) +
+    (hasRecords(one) ? 1e6 : 0) +
+    one.state.at.length;
   return partitions.reduce(
     (best, one, index) => (weight(one) > weight(partitions[best]!) ? index : best),
     0,
@@ -241,7 +249,7 @@ function Row({ strip, losses, x, width, first, y }: RowProps) {
           const text = textWidth(label) + 10 < place.width ? label : String(epoch);
           return (
             <>
-              <rect class={`epoch broker-${Math.max(broker, 0) % 6}`} {...place} />
+              <rect class={`epoch ${brokerColour(Math.max(broker, 0))}`} {...place} />
               {textWidth(text) + 8 < place.width && (
                 <text class="epoch-text" x={place.x + 6} y={top + 15}>
                   {text}

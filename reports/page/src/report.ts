@@ -55,6 +55,8 @@ export interface Replica {
 
 export interface Partition {
   name: string;
+  /** Whether its topic is one of Kafka's own. These come last. */
+  is_internal: boolean;
   min_insync_replicas: number;
   state: Track<PartitionState | null>;
   served_by: Track<number | null>;
@@ -126,6 +128,10 @@ export interface Lane {
   name: string;
   bars: Bar[];
   minimum?: number;
+  /** For the lane of one client. */
+  operation?: string;
+  /** Whether the lane of its group stands for it. */
+  is_folded?: boolean;
 }
 
 export interface Report {
@@ -192,6 +198,11 @@ export function columnAt(column: Column, sample: number): number {
     else high = middle;
   }
   return low === 0 ? 0 : column[2 * low - 1]!;
+}
+
+/** The class with the colour of the broker with this index. `style.css` has twelve. */
+export function brokerColour(index: number): string {
+  return `broker-${index % 12}`;
 }
 
 /** `25.000 s`, rounded down as in all reports. */

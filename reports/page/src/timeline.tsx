@@ -1,11 +1,11 @@
 // The timeline: a lane for everything that has a state, and the cursor that moves all panels.
 
-import type { Signal } from "@preact/signals";
+import { useSignal, type Signal } from "@preact/signals";
 
 import { tOn } from "./kraft";
 import { t, translate } from "./language";
 import { fit, textWidth, useWidth } from "./measure";
-import { lastBefore, seconds, type Bar, type Lane, type Report } from "./report";
+import { brokerColour, lastBefore, seconds, type Bar, type Lane, type Report } from "./report";
 import { current, cursor, moveTo, report as shown } from "./state";
 
 const LANE = 24;
@@ -18,7 +18,7 @@ const AXIS = 26;
 /** On narrow screens the names stand above the lanes. */
 const NARROW = 480;
 const NAMES = 132;
-const NAMES_MAX = 220;
+const NAMES_MAX = 280;
 const NAME_ABOVE = 16;
 
 /** Where time and lanes are in the picture. */
@@ -87,16 +87,30 @@ export function Legend({ report: { lanes, story } }: { report: Report }) {
 
 export function Timeline(props: TimelineProps) {
   const [element, width] = useWidth<HTMLDivElement>();
+  const showsAll = useSignal(false);
+  const all = props.report.lanes;
+  const folded = all.filter((lane) => lane.is_folded).length;
+  const lanes = all.filter((lane) => showsAll.value || !lane.is_folded);
   return (
     <div class="timeline" ref={element}>
-      {width.value > 0 && <Picture {...props} width={width.value} />}
+      {folded > 0 && (
+        <label class="fold">
+          <input
+            type="checkbox"
+            checked={showsAll.value}
+            onChange={() => (showsAll.value = !showsAll.value)}
+          />{" "}
+          {t("a lane for each of the {0} clients", folded)}
+        </label>
+      )}
+      {width.value > 0 && <Picture {...props} lanes={lanes} width={width.value} />}
     </div>
   );
 }
 
-function Picture(props: TimelineProps & { width: number }) {
-  const { report, width, end = report.story.end, horizon, difference } = props;
-  const layout = layOut(report.lanes, end, width);
+function Picture(props: TimelineProps & { lanes: Lane[]; width: number }) {
+  const { report, lanes, width, end = report.story.end, horizon, difference } = props;
+  const layout = layOut(lanes, end, width);
   const pointTo = (event: PointerEvent) => {
     const box = (event.currentTarget as Element).getBoundingClientRect();
     const share = (event.clientX - box.left - layout.left) / (width - layout.left);
@@ -133,8 +147,9 @@ function barsUntil(lane: Lane, horizon = Infinity): Bar[] {
     .filter((bar) => bar.from <= horizon)
     .map((bar) => {
       // How long an interruption will last is not known yet.
-      const values = bar.to > horizon && lane.group === "Clients" ? [""] : (bar.values ?? []);
-      return { ...bar, to: Math.min(bar.to, horizon), text: translate(bar.text, ...values) };
+      const isOpen = bar.to > horizon && lane.group === "Clients" && bar.text !== "";
+      const text = isOpen ? t("stopped {0}", "") : translate(bar.text, ...(bar.values ?? []));
+      return { ...bar, to: Math.min(bar.to, horizon), text };
     });
 }
 
@@ -185,7 +200,7 @@ function Lanes({
               </text>
             )}
             <text class="name" x={0} y={isAbove ? y - 3 : y + height / 2 + 4}>
-              {name}
+              {isAbove ? name : fit(name, layout.left / 1.1)}
             </text>
             <line
               class="base"
@@ -267,7 +282,7 @@ function labelOf({ look, text, values: [value = ""] = [] }: Bar, width: number):
 }
 
 function Shape({ bar, x, width, room, top, full, minimum, y, height }: ShapeProps) {
-  const broker = bar.broker === undefined ? "" : ` broker-${bar.broker % 6}`;
+  const broker = bar.broker === undefined ? "" : ` ${brokerColour(bar.broker)}`;
   const tall = full * (bar.height ?? 1);
   const box =
     bar.look === "session"

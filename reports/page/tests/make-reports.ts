@@ -1,6 +1,6 @@
 // Makes the reports that the tests open, with the program of this repository.
 
-import { mkdirSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 
@@ -12,7 +12,24 @@ const folder = resolve(import.meta.dirname, "../node_modules/.cache/reports");
 const REPORTS = {
   passing: ["lose-the-leader-broker", 0],
   failing: ["scenarios/failing/committed-record-lost--acknowledged-before-replicated.toml", 1],
+  large: [resolve(folder, "large.toml"), 0],
 } as const;
+
+/** 40 topics on 12 brokers, with a consumer group. One topic does not survive the step. */
+function largeScenario(): string {
+  const topics = [];
+  const clients = [`{ id = "worker", consume = { topic = "topic-1", group = "billing" } }`];
+  for (let number = 0; number < 40; number++) {
+    const replicas = number === 0 ? [1] : [0, 1, 2].map((next) => ((number + next) % 12) + 1);
+    topics.push(`{ name = "topic-${number}", replicas = [[${replicas}]] }`);
+    clients.push(`{ id = "p${number}", produce = { topic = "topic-${number}", rate = "2/s" } }`);
+  }
+  return `name = "large"
+duration = "50s"
+cluster = { controllers = 3, brokers = 12, topics = [${topics}] }
+clients = [${clients}]
+timeline.steps = [{ at = "25s", do = "kill", nodes = "kafka-1" }]`;
+}
 
 export function address(report: keyof typeof REPORTS): string {
   return pathToFileURL(resolve(folder, `${report}.html`)).href;
@@ -20,6 +37,7 @@ export function address(report: keyof typeof REPORTS): string {
 
 export default function makeReports(): void {
   mkdirSync(folder, { recursive: true });
+  writeFileSync(REPORTS.large[0], largeScenario());
   for (const [name, [scenario, exit]] of Object.entries(REPORTS)) {
     const file = resolve(folder, `${name}.html`);
     rehearsal(["run", scenario, "--seed", "1", "--html", file], exit);

@@ -112,3 +112,20 @@ test.describe("without JavaScript", () => {
     await expect(page.locator("ol.events")).toContainText("kill kafka-1");
   });
 });
+
+test("a large cluster keeps the shape of the page", async ({ page }) => {
+  await page.goto(address("large"));
+  const { y } = (await page.locator(".timeline svg").boundingBox())!;
+  expect(y).toBeLessThan(2 * page.viewportSize()!.height);
+  await expect(page.locator(".groups tr").first()).toContainText("topic-0still stopped at the end");
+  await expect(page.locator(".logs h3")).toContainText("The logs of topic-");
+  const marks = page.locator(".card .mark");
+  await page.goto(`${address("large")}#t=20`);
+  await expect(marks).toHaveCount(12);
+  const fills = await marks.evaluateAll((all) => all.map((one) => getComputedStyle(one).fill));
+  expect(new Set(fills).size).toBe(12);
+  const lanes = page.locator(".timeline .name", { hasText: "produce(" });
+  await expect(lanes).toHaveCount(0);
+  await page.getByLabel("a lane for each of the 41 clients").check();
+  await expect(lanes).toHaveCount(40);
+});

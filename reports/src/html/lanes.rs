@@ -3,6 +3,7 @@
 
 use serde::Serialize;
 
+use super::client_groups::{self, ClientGroup, ClientRow, Impact};
 use crate::run::{Outage, Run};
 use crate::story::{
     Broker, BrokerState, Ensemble, Loss, Partition, Server, ServerState, Step, StepKind, Story,
@@ -10,8 +11,9 @@ use crate::story::{
 
 /// Lanes for steps that last at the same time.
 const STEP_LANES_MAX: usize = 6;
-/// Partitions that are drawn. Those with the most changes come first.
+/// Partitions that are drawn, and how many of them may be Kafka's own if not all fit.
 const PARTITIONS_MAX: usize = 12;
+const INTERNAL_PARTITIONS_MAX: usize = 2;
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Lane {
@@ -23,6 +25,12 @@ pub struct Lane {
     /// `min.insync.replicas`. Both are shares of the number of replicas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub minimum: Option<f64>,
+    /// `produce(p1)`, for the lane of one client.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
+    /// Whether it is only drawn on request, because the lane of its group stands for it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_folded: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -70,7 +78,7 @@ pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     let several = story.ensembles.len() > 1;
     for (index, ensemble) in story.ensembles.iter().enumerate() {
         let number = if several { format!(" {}", index + 1) } else { String::new() };
-        lanes.push(lane(group, format!("quorum{number}"), quorum(ensemble, story.end)));
+        lanes.push(lane(group, format!("quorum{number}"), quorum(ensemble, story)));
         let servers = ensemble.servers.iter().map(|index| &story.servers[*index]);
         lanes.extend(servers.map(|one| lane(group, &one.name, server(one, story.end))));
     }
@@ -78,11 +86,13 @@ pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     let mut partitions: Vec<_> = story.partitions.iter().collect();
     // The replicas that a deleted topic leaves behind on KRaft have no state to draw.
     partitions.retain(|one| !story.is_kraft || one.state.last().is_some());
-    let more = partitions.len().saturating_sub(PARTITIONS_MAX);
-    if more > 0 {
-        partitions.sort_by_key(|one| std::cmp::Reverse(one.state.intervals(story.end).count()));
-        partitions.truncate(PARTITIONS_MAX);
+    let count = partitions.len();
+    if count > PARTITIONS_MAX {
+        partitions.sort_by_cached_key(|one| importance(one, story.end));
+        let own = partitions.iter().filter(|one| !one.is_internal || !one.losses.is_empty());
+        partitions.truncate(PARTITIONS_MAX.min(own.count() + INTERNAL_PARTITIONS_MAX));
     }
+    let more = count - partitions.len();
     lanes.extend(partitions.into_iter().map(|one| partition(one, story)));
     lanes.extend((more > 0).then(|| lane("Partitions", format!("and {more} more"), Vec::new())));
     let losses = story.partitions.iter().flat_map(|partition| {
@@ -101,7 +111,19 @@ pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
 }
 
 fn lane(group: &'static str, name: impl Into<String>, bars: Vec<Bar>) -> Lane {
-    Lane { group, name: name.into(), bars, minimum: None }
+    Lane { group, name: name.into(), bars, minimum: None, operation: None, is_folded: false }
+}
+
+/// Sorts first those that lost records, then the user's, then those that do not work at the end,
+/// and then by the number of changes.
+fn importance(partition: &Partition, end: u64) -> impl Ord + use<> {
+    let state = partition.state.last().and_then(Option::as_ref);
+    let works = state.is_none_or(|state| {
+        partition.served_by.last() == Some(&Some(state.leader))
+            && state.isr.len() >= partition.min_insync_replicas
+    });
+    let changes = std::cmp::Reverse(partition.state.intervals(end).count());
+    (partition.losses.is_empty(), partition.is_internal, works, changes)
 }
 
 /// Steps that break something last until it is repaired. Those that overlap get lanes of their own.
@@ -145,41 +167,98 @@ fn split_at_repairs(mut bar: Bar, step: &Step, story: &Story) -> Vec<Bar> {
 }
 
 fn clients(run: &Run, story: &Story) -> Vec<Lane> {
-    let mut names: Vec<&str> = story.clients.iter().map(|one| one.operation.as_str()).collect();
-    for outage in &run.outages {
-        if !names.contains(&outage.operation.as_str()) {
-            names.push(&outage.operation);
-        }
-    }
-    let client = |name: &str| {
-        let known = story.clients.iter().find(|one| one.operation == name);
-        let first = known.and_then(|one| one.done.first_change());
-        let works = first.map(|sample| Bar::new((story.samples[sample], story.end), "works", ""));
-        let expected = known.into_iter().flat_map(|one| &one.expected);
-        // "At any time" says nothing.
-        let expected = expected.filter(|(from, to)| *from > 0 || *to < story.end);
-        let expected = expected.map(|times| Bar::new(*times, "expected", ""));
-        let stopped = |outage: &Outage| {
-            let to = outage.to.unwrap_or(story.end);
-            let look = if run.is_failure(outage) { "unexpected" } else { "stopped" };
-            Bar::new((outage.from, to), look, "stopped {0}").with(length(to - outage.from))
+    let rows = client_groups::rows(run, story);
+    let groups = client_groups::groups(&rows);
+    let mut lanes: Vec<_> = groups.iter().map(|group| client_group(group, run, story)).collect();
+    let names_topics = client_groups::has_several_topics(&rows);
+    for row in &rows {
+        let name = match row.topic {
+            Some(topic) if names_topics => format!("{topic}: {}", row.operation),
+            _ => row.operation.to_owned(),
         };
-        let outages = run.outages.iter().filter(|one| one.operation == name).map(stopped);
-        lane("Clients", name, works.into_iter().chain(expected).chain(outages).collect())
-    };
-    names.into_iter().map(client).collect()
+        let (operation, is_folded) = (Some(row.operation.to_owned()), !groups.is_empty());
+        lanes.push(Lane { operation, is_folded, ..lane("Clients", name, client(row, run, story)) });
+    }
+    lanes
 }
 
-fn quorum(ensemble: &Ensemble, end: u64) -> Vec<Bar> {
-    let bars = ensemble.state.intervals(end).map(|(from, to, state)| {
-        let (look, text) = match state.leader {
-            Some(_) => ("works", "{0} of {1}"),
-            None if state.is_quorum => ("electing", "no leader"),
-            None => ("no-quorum", "no quorum: {0} of {1}"),
+/// From the first success of a client to the end.
+fn works(row: &ClientRow<'_>, story: &Story) -> Option<Bar> {
+    let known = story.clients.iter().find(|one| one.operation == row.operation)?;
+    Some(Bar::new((story.samples[known.done.first_change()?], story.end), "works", ""))
+}
+
+fn stopped(outage: &Outage, run: &Run, story: &Story) -> Bar {
+    let to = outage.to.unwrap_or(story.end);
+    let look = if run.is_failure(outage) { "unexpected" } else { "stopped" };
+    let text = if outage.to.is_some() { "stopped {0}" } else { "stopped {0}, to the end" };
+    Bar::new((outage.from, to), look, text).with(length(to - outage.from))
+}
+
+fn client(row: &ClientRow<'_>, run: &Run, story: &Story) -> Vec<Bar> {
+    let known = story.clients.iter().find(|one| one.operation == row.operation);
+    let expected = known.into_iter().flat_map(|one| &one.expected);
+    // "At any time" says nothing.
+    let expected = expected.filter(|(from, to)| *from > 0 || *to < story.end);
+    let expected = expected.map(|times| Bar::new(*times, "expected", ""));
+    let outages = row.outages.iter().map(|outage| stopped(outage, run, story));
+    works(row, story).into_iter().chain(expected).chain(outages).collect()
+}
+
+/// A group is stopped while any of its clients is. A bar tells the longest interruption in it.
+fn client_group(group: &ClientGroup<'_, '_>, run: &Run, story: &Story) -> Lane {
+    let mut outages: Vec<_> = group.outages().collect();
+    outages.sort_by_key(|outage| outage.from);
+    let mut bars: Vec<Bar> = Vec::new();
+    let mut longest = 0;
+    for bar in outages.into_iter().map(|outage| stopped(outage, run, story)) {
+        let own = bar.to - bar.from;
+        let Some(last) = bars.last_mut().filter(|last| bar.from <= last.to) else {
+            longest = own;
+            bars.push(bar);
+            continue;
         };
-        Bar::new((from, to), look, text).with(state.up).with(state.voters)
-    });
-    bars.collect()
+        longest = longest.max(own);
+        last.to = last.to.max(bar.to);
+        if bar.look == "unexpected" {
+            last.look = bar.look;
+        }
+        let lasts = group.impact == Impact::Lasting && last.to == story.end;
+        last.text = if lasts { "stopped {0}, to the end" } else { "stopped up to {0}" }.to_owned();
+        last.values = vec![length(longest)];
+    }
+    let works = group.members.iter().filter_map(|row| works(row, story));
+    let works = works.min_by_key(|bar| bar.from);
+    lane("Clients", group.short_name(), works.into_iter().chain(bars).collect())
+}
+
+fn quorum(ensemble: &Ensemble, story: &Story) -> Vec<Bar> {
+    let servers = || ensemble.servers.iter().map(|index| &story.servers[*index].state);
+    let leaders = |at| servers().filter(|it| it.at(at) == Some(&ServerState::Leading)).count();
+    let changes = servers().flat_map(|state| state.intervals(story.end).map(|(from, ..)| from));
+    let mut changes: Vec<u64> = changes.collect();
+    changes.sort_unstable();
+    changes.dedup();
+    let mut bars: Vec<Bar> = Vec::new();
+    for (from, to, state) in ensemble.state.intervals(story.end) {
+        let within = changes.iter().copied().filter(|at| from < *at && *at < to);
+        for at in std::iter::once(from).chain(within) {
+            let bar = |look, text| Bar::new((at, to), look, text).with(state.up).with(state.voters);
+            let bar = match (state.leader, leaders(at)) {
+                (Some(_), _) => bar("works", "{0} of {1}"),
+                (None, count @ 2..) => Bar::new((at, to), "no-quorum", "{0} leaders").with(count),
+                (None, _) if state.is_quorum => bar("electing", "no leader"),
+                (None, _) => bar("no-quorum", "no quorum: {0} of {1}"),
+            };
+            match bars.last_mut() {
+                Some(last) if at > from && last.label() == bar.label() => continue,
+                Some(last) => last.to = at,
+                None => {}
+            }
+            bars.push(bar);
+        }
+    }
+    bars
 }
 
 fn server(server: &Server, end: u64) -> Vec<Bar> {
@@ -245,7 +324,7 @@ fn partition(partition: &Partition, story: &Story) -> Lane {
         }
     }
     let minimum = Some(partition.min_insync_replicas as f64 / replicas);
-    Lane { group: "Partitions", name: partition.name.clone(), bars, minimum }
+    Lane { minimum, ..lane("Partitions", &partition.name, bars) }
 }
 
 /// `66 s`, `4.5 s`, `0 s`

@@ -4,6 +4,7 @@
 //! JavaScript. The page in `reports/page` replaces the picture by one that can be explored. Vite
 //! builds it into `page.html`.
 
+mod client_groups;
 mod findings;
 mod glossary;
 mod lanes;
@@ -13,9 +14,10 @@ use serde::Serialize;
 
 use crate::run::{Outage, Run, Verdict};
 use crate::story::Story;
-use crate::style::format_seconds;
+use crate::style::{format_seconds, pluralize};
 use crate::text;
 use crate::timeline::{TimelineEntry, TimelineKind};
+use client_groups::{ClientGroup, ClientRow, Impact};
 use lanes::{Lane, lanes};
 
 /// Built from `reports/page`.
@@ -169,36 +171,69 @@ impl Writer<'_> {
         }
     }
 
-    /// A row for each client, with its interruptions.
+    /// A row for each client, with its interruptions. Many are folded below rows for their groups.
     fn clients(&mut self) {
-        let run = self.run;
-        let mut rows: Vec<_> = run.clients.iter().map(|one| (&one.operation, Some(one))).collect();
-        for outage in &run.outages {
-            if rows.iter().all(|(operation, _)| *operation != &outage.operation) {
-                rows.push((&outage.operation, None));
-            }
-        }
+        let rows = client_groups::rows(self.run, self.story);
         if rows.is_empty() {
             return;
         }
-        self.section("clients", "What clients noticed", |page| {
-            page.html.push_str("<table><tbody>");
-            for (operation, client) in rows {
-                let outages = run.outages.iter().filter(|one| one.operation == *operation);
-                let outages: Vec<_> = outages.map(|one| page.outage(one)).collect();
-                let outages = match outages.is_empty() {
-                    true => "not interrupted".to_owned(),
-                    false => outages.join("<br>"),
+        let names_topics = client_groups::has_several_topics(&rows);
+        let clients: String = rows.iter().map(|row| self.client_row(row, names_topics)).collect();
+        let clients = format!("<table><tbody>{clients}</tbody></table>");
+        let groups = client_groups::groups(&rows);
+        let groups: String = groups.iter().map(|group| self.group_row(group)).collect();
+        let html = if groups.is_empty() {
+            clients
+        } else {
+            format!(
+                "<table class=\"groups\"><tbody>{groups}</tbody></table>\
+                 <details><summary>Each of the {} clients</summary>{clients}</details>",
+                rows.len()
+            )
+        };
+        self.section("clients", "What clients noticed", |page| page.html.push_str(&html));
+    }
+
+    fn client_row(&self, row: &ClientRow<'_>, names_topic: bool) -> String {
+        let outages: Vec<_> = row.outages.iter().map(|one| self.outage(one)).collect();
+        let outages =
+            if outages.is_empty() { "not interrupted".to_owned() } else { outages.join("<br>") };
+        let client = self.run.clients.iter().find(|one| one.operation == row.operation);
+        let done = escape(&client.map(text::client_summary).unwrap_or_default());
+        let topic = match row.topic {
+            Some(topic) if names_topic => format!("<small>{}</small>", escape(topic)),
+            _ => String::new(),
+        };
+        let name = escape(row.operation);
+        format!("<tr><th scope=\"row\">{name}{topic}</th><td>{outages}</td><td>{done}</td></tr>")
+    }
+
+    fn group_row(&self, group: &ClientGroup<'_, '_>) -> String {
+        let length = |outage: &&Outage| outage.to.unwrap_or(self.story.end) - outage.from;
+        let is_typical = |outage: &&Outage| outage.to.is_none() || group.impact != Impact::Lasting;
+        let what = match group.outages().filter(is_typical).max_by_key(length) {
+            None => "not interrupted".to_owned(),
+            Some(longest) => {
+                let is_failure = group.outages().any(|outage| self.run.is_failure(outage));
+                let class = if is_failure { "unexpected" } else { "stopped" };
+                let how = match group.impact {
+                    Impact::Lasting => "still stopped at the end",
+                    _ => "working again",
                 };
-                let done = client.map(text::client_summary).unwrap_or_default();
-                page.html.push_str(&format!(
-                    "<tr><th scope=\"row\">{}</th><td>{outages}</td><td>{}</td></tr>",
-                    escape(operation),
-                    escape(&done)
-                ));
+                let (seconds, length) =
+                    (longest.from as f64 / 1e6, lanes::length(length(&longest)));
+                format!(
+                    "<a class=\"{class}\" href=\"#t={seconds}\">{how}</a>, after up to {length}"
+                )
             }
-            page.html.push_str("</tbody></table>");
-        });
+        };
+        let clients = match group.members[..] {
+            [one] => one.operation.to_owned(),
+            [one, other] => format!("{}, {}", one.operation, other.operation),
+            ref many => pluralize(many.len() as u64, "client", "clients"),
+        };
+        let (name, clients) = (escape(&group.name()), escape(&clients));
+        format!("<tr><th scope=\"row\">{name}</th><td>{what}</td><td>{clients}</td></tr>")
     }
 
     fn outage(&self, outage: &Outage) -> String {

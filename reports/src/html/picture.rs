@@ -5,11 +5,13 @@ use super::lanes::{Bar, Lane, length};
 
 const WIDTH: f64 = 1000.0;
 /// The smallest and the largest width of the column with names.
-const NAMES: (f64, f64) = (130.0, 220.0);
+const NAMES: (f64, f64) = (130.0, 280.0);
 const LANE: f64 = 24.0;
 const PARTITION_LANE: f64 = 53.0;
 const GROUP_GAP: f64 = 12.0;
 const BAR: f64 = 16.0;
+/// As many as `style.css` has.
+const BROKER_COLOURS: usize = 12;
 /// The approximate width of a letter.
 const LETTER: f64 = 6.2;
 /// The pattern of expected interruptions.
@@ -18,6 +20,7 @@ const HATCH: &str = "<defs><pattern id=\"hatch\" width=\"5\" height=\"5\" \
                      width=\"1.5\" height=\"5\"/></pattern></defs>";
 
 pub fn svg(lanes: &[Lane], end: u64) -> String {
+    let lanes: Vec<_> = lanes.iter().filter(|lane| !lane.is_folded).collect();
     let longest = lanes.iter().map(|lane| lane.name.chars().count()).max().unwrap_or(0);
     let names = (longest as f64 * LETTER + 16.0).clamp(NAMES.0, NAMES.1);
     let scale = |at: u64| names + (WIDTH - names) * at as f64 / end.max(1) as f64;
@@ -72,7 +75,8 @@ fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> 
         "session" => (y + lane - 4.0, 2.0),
         _ => (y + (lane - full) / 2.0 + full - height, height),
     };
-    let broker = bar.broker.map(|index| format!(" broker-{}", index % 6)).unwrap_or_default();
+    let broker =
+        bar.broker.map(|index| format!(" broker-{}", index % BROKER_COLOURS)).unwrap_or_default();
     let shape = format!(
         "<rect class=\"{}{broker}\" x=\"{x:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" \
          height=\"{height:.1}\"/>",

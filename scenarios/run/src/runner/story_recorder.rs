@@ -588,6 +588,7 @@ impl StoryRecorder {
             cut.until = cut.until.min(story.end);
         }
         for (known, partition) in story.partitions.iter_mut().zip(&state.kafka.partitions) {
+            known.is_internal = broker::topic_names::is_internal(&partition.name.topic);
             known.min_insync_replicas = state.kafka.effective_min_isr(partition);
         }
         for loss in state.kafka.losses() {
@@ -605,6 +606,7 @@ impl StoryRecorder {
                 });
             }
         }
+        story.partitions.sort_by_key(|partition| partition.is_internal);
         for ExpectedInterruption { service, from, to } in expected {
             if let Some(client) = story.clients.iter_mut().find(|one| one.operation == service) {
                 client.expected.push((from.as_micros(), to.as_micros().min(story.end)));

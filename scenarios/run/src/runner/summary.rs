@@ -187,8 +187,10 @@ pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
 /// Formats the topics like `kafka-topics --describe`.
 pub fn describe_topics(deployment: &Deployment) -> String {
     let kafka = &deployment.history.kafka;
-    let topics = kafka.describe_topics().into_iter();
+    let mut topics = kafka.describe_topics();
+    topics.sort_by_key(|topic| broker::topic_names::is_internal(&topic.name));
     let described: Vec<_> = topics
+        .into_iter()
         .map(|topic| TopicDescription {
             topic: topic.name.clone(),
             id: kafka.metadata.topics.get(&*topic.name).map(|it| it.id).unwrap_or_default(),
