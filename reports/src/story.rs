@@ -117,7 +117,9 @@ pub enum BrokerState {
 pub struct Partition {
     /// `orders-0`
     pub name: String,
-    /// `min.insync.replicas`
+    /// Whether its topic is one of Kafka's own. These come last.
+    pub is_internal: bool,
+    /// `min.insync.replicas`; since Kafka 3.7, at most the number of replicas.
     pub min_insync_replicas: usize,
     /// As recorded in ZooKeeper; `None` while the partition does not exist.
     pub state: Track<Option<PartitionState>>,
@@ -262,7 +264,7 @@ impl Events {
         for (index, (line, causes)) in timeline.iter().zip(timeline.direct_causes()).enumerate() {
             events.at.push(line.at);
             events.kinds.push(match line.kind {
-                TimelineKind::Fault => '!',
+                TimelineKind::Fault | TimelineKind::IdleStep => '!',
                 TimelineKind::Event => '.',
                 TimelineKind::KeyEvent => '*',
                 TimelineKind::Outage => '~',

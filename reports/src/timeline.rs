@@ -47,6 +47,8 @@ impl TimelineEntry {
 pub enum TimelineKind {
     /// A step of the scenario.
     Fault,
+    /// A step of the scenario that had no effect.
+    IdleStep,
     /// An event of a node.
     Event,
     /// An event of a node that affects clients: an election, an ISR change, an expired session.
@@ -61,7 +63,7 @@ impl TimelineKind {
     /// The symbol at the start of a line.
     pub fn mark(self) -> char {
         match self {
-            Self::Fault => '!',
+            Self::Fault | Self::IdleStep => '!',
             Self::Event | Self::KeyEvent => ' ',
             Self::Outage => '~',
             Self::Violation => 'x',
@@ -146,6 +148,11 @@ impl Timeline {
         self.entries.insert(index, entry);
     }
 
+    /// Their times must not be changed.
+    pub fn entries_mut(&mut self) -> impl Iterator<Item = &mut TimelineEntry> {
+        self.entries.iter_mut()
+    }
+
     /// The index after the last entry of this time.
     fn index_after(&self, at: u64) -> usize {
         match self.entries.last() {
@@ -206,7 +213,7 @@ impl Timeline {
         let causes = |line: &TimelineEntry| {
             let step = line.step as usize;
             let steps = match line.kind {
-                TimelineKind::Fault => NearestSteps::default(),
+                TimelineKind::Fault | TimelineKind::IdleStep => NearestSteps::default(),
                 TimelineKind::Event | TimelineKind::KeyEvent => behind(&nearest, step),
                 TimelineKind::Outage | TimelineKind::Violation => nearest[step],
             };

@@ -11,6 +11,7 @@ mod exemption;
 pub mod history;
 mod kafka;
 mod liveness;
+pub mod metadata_loss;
 mod node_event;
 pub mod obstacles;
 mod raft;

@@ -89,11 +89,19 @@ fn shrunk(loaded: &LoadedScenario, seed: u64) -> Option<LoadedScenario> {
         return None;
     }
     let shrunk = shrink::shrink(&loaded.script, &loaded.cluster, seed, &mut |_| {}).ok()?;
+    let script = scenario::parse(&shrunk.text, &loaded.script.file).ok()?;
+    let cluster = rehearsal::TargetCluster::FromScenario.resolve(&script).ok()?;
     let (before, after) = shrunk.steps;
     terminal::print(&format!(
         "The run was first shrunk from {before} steps to {after}; `rehearsal shrink` writes it.\n\n"
     ));
-    Some(LoadedScenario { script: shrunk.script, cluster: shrunk.cluster, ..loaded.clone() })
+    Some(LoadedScenario {
+        script,
+        cluster,
+        path: loaded.path.clone(),
+        chaos: None,
+        platform: loaded.platform,
+    })
 }
 
 fn run_with_reasons(loaded: &LoadedScenario, seed: u64) -> Run {

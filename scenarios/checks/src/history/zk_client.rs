@@ -44,6 +44,8 @@ pub struct ObservedZkClient {
     pub session_waits: WaitLog,
     /// Since when the process waits for its first connection.
     starting_since: Option<Instant>,
+    /// When it began its first operation, until one succeeds.
+    first_attempt_at: Option<Instant>,
     /// When an operation was lost since the last one that succeeded.
     failing_since: Option<Instant>,
     disconnected_since: Option<Instant>,
@@ -77,6 +79,7 @@ impl ObservedZkClient {
             waits: WaitLog::default(),
             session_waits: WaitLog::default(),
             starting_since: None,
+            first_attempt_at: None,
             failing_since: None,
             disconnected_since: None,
         }
@@ -95,7 +98,10 @@ impl ObservedZkClient {
 
     pub fn open_waits(&self) -> Vec<Wait> {
         let since = [
-            (Symptom::NoAnswer, self.waiting_since().or(self.starting_since)),
+            (
+                Symptom::NoAnswer,
+                self.starting_since.or(self.first_attempt_at).or(self.waiting_since()),
+            ),
             (Symptom::Fails, self.failing_since),
         ];
         let open = |(symptom, since): (_, Option<_>)| self.waits.open(None, symptom, since?);
@@ -173,6 +179,9 @@ impl ObservedZkClient {
             ClientCnxnEvent::Invoked { op_id, operation, .. } => {
                 let pending = PendingOperation { operation: operation.clone(), invoked_at: now };
                 self.pending.insert(*op_id, pending);
+                if !self.waits.has_worked() {
+                    self.first_attempt_at.get_or_insert(now);
+                }
             }
             ClientCnxnEvent::Completed { op_id, outcome, .. } => {
                 self.last_completed = self.pending.remove(op_id).map(|pending| (*op_id, pending));
@@ -190,6 +199,9 @@ impl ObservedZkClient {
                     }
                     _ => {
                         self.acked += 1;
+                        if let Some(since) = self.first_attempt_at.take() {
+                            self.waits.end(None, Symptom::NoAnswer, since, moment);
+                        }
                         self.waits.succeeded(now);
                         if let Some(since) = self.failing_since.take() {
                             self.waits.end(None, Symptom::Fails, since, moment);

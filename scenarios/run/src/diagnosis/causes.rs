@@ -109,7 +109,7 @@ fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
     for (executed, step) in before.chain(during) {
         // The end of a step goes with the step.
         let is_planned = reruns.plan.steps.iter().any(|planned| planned.id == step.id);
-        if is_planned && candidates.iter().all(|known| known.id != step.id) {
+        if is_planned && step.had_effect() && candidates.iter().all(|known| known.id != step.id) {
             candidates.push(Candidate { id: &step.id, executed, is_before: step.at <= begins });
         }
     }

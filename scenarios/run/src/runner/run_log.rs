@@ -45,6 +45,17 @@ impl RunLog {
         self.timeline.add(TimelineEntry { step: self.timeline.current_step(), ..entry });
     }
 
+    /// Steps that changed nothing are no faults: they lead to nothing, and decide nothing.
+    pub(super) fn mark_idle_steps(&mut self) {
+        let entries = self.timeline.entries_mut().filter(|entry| entry.kind == TimelineKind::Fault);
+        for (entry, step) in entries.zip(&self.steps) {
+            if !step.had_effect() {
+                entry.kind = TimelineKind::IdleStep;
+                entry.targets.clear();
+            }
+        }
+    }
+
     /// An expectation of the scenario is not met.
     pub(super) fn add_unmet(&mut self, at: Instant, message: String, is_event: bool) {
         match &mut self.differences {

@@ -40,7 +40,7 @@ pub struct Experiment {
     pub first_loss_at: Duration,
     /// Contains at least one loss.
     pub losses: Vec<PlannedLoss>,
-    pub how: FailureMode,
+
     pub returns_after: Option<Duration>,
     /// The id of the step that brings the nodes back.
     pub return_step: String,
@@ -175,7 +175,7 @@ impl Experiment {
             topics,
             first_loss_at,
             losses,
-            how: question.how,
+
             returns_after,
             return_step,
             admin_steps,

@@ -5,6 +5,7 @@ use cluster::Cluster;
 use kafka_client::event::AdminCommandResult;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
+use reports::not_simulated::NotSimulated;
 use reports::run::{Outage, Run};
 use sim::world::NodeId;
 
@@ -34,6 +35,9 @@ pub struct Measurement {
     pub seed: u64,
     /// Failed checks with their messages. Interruptions and losses are measured separately.
     pub violations: Vec<(String, String)>,
+    /// How the run differs from the question: steps without effect, topics that were not created.
+    pub inconclusive_reasons: Vec<String>,
+    pub not_simulated: Vec<NotSimulated>,
     /// When each step fired, and the nodes to which it was applied.
     pub steps: SortedMap<String, (Instant, Vec<String>)>,
     pub first_loss_at: Instant,
@@ -117,6 +121,8 @@ impl Measurement {
             acknowledged: producers().map(|client| client.acknowledged).sum(),
             given_up: producers().map(|client| client.given_up + client.refused).sum(),
             outages: run.outages.clone(),
+            inconclusive_reasons: run.inconclusive_reasons.clone(),
+            not_simulated: run.not_simulated.clone(),
             final_state: FinalState::of(deployment, is_tested),
             ..Self::default()
         };

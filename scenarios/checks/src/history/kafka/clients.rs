@@ -550,7 +550,7 @@ impl ObservedKafkaClient {
         self.waits.end(Some(key.index()), Symptom::CannotRead, due_at, now);
     }
 
-    /// The log of the confirmed leader now ends at this offset.
+    /// The log of the leader now ends at this offset.
     pub(super) fn appended(&mut self, key: PartitionKey, end: Offset, now: Instant) {
         if self.position(key).is_some_and(|position| position < end) {
             self.consuming_mut(key, now).unread.push_back((end, now));

@@ -522,7 +522,9 @@ impl KafkaState {
                 let crc = self.partition(at.partition).original_crc(*base, *crc);
                 let batch = BatchInfo::new(*base, *last, crc, *epoch);
                 self.partitions[at.partition.index()].appended(by, batch);
-                if as_leader && self.partition(at.partition).confirmed_leader == Some(by) {
+                // What a replaced leader appends will never be read.
+                let state = self.partition(at.partition).state.as_ref();
+                if as_leader && state.is_some_and(|state| state.leader == self.broker(by).id) {
                     for client in &mut self.clients {
                         client.appended(at.partition, batch.next_offset(), now);
                     }
@@ -1119,6 +1121,24 @@ impl KafkaState {
         if controller.elected.is_some() || controller.epoch.is_some() {
             self.changes.push(StateChange::ControllerChanged(controller));
         }
+    }
+
+    /// ZooKeeper has lost its data, and has now only these transactions. The step back is not a
+    /// decision of a controller, so checks only see the records and topics that it costs.
+    pub(super) fn znodes_replaced<'r>(&mut self, records: impl Iterator<Item = &'r TxnLogEntry>) {
+        (self.controller, self.controller_epoch) = (None, None);
+        self.registered_brokers.clear();
+        self.registrations_changed();
+        self.topics_to_be_deleted.clear();
+        // Nobody has deleted the topics, so brokers rightly keep their replicas.
+        for name in self.topics.keys().cloned().collect::<Vec<_>>() {
+            self.topic_removed(&name);
+            self.topics.insert(name, ObservedTopic::default());
+        }
+        records.for_each(|record| self.apply_committed(record));
+        self.changes.retain(|change| {
+            matches!(change, StateChange::RecordsLost { .. } | StateChange::TopicRemoved(_))
+        });
     }
 
     fn apply_txn(&mut self, record: &TxnLogEntry, txn: &Txn, controller: &mut ControllerChange) {

@@ -1,0 +1,48 @@
+//! Settings and behaviours of Kafka that matter for a run and are not simulated. They stand beside
+//! its verdict.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::style::first_names;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+pub enum NotSimulated {
+    /// These brokers have more than one entry in `log.dirs` (JBOD).
+    SeveralLogDirs { brokers: Vec<String> },
+    /// These settings throttle replication (KIP-73).
+    ReplicationThrottles { settings: Vec<String> },
+    /// These settings limit the throughput of clients (KIP-13).
+    ClientQuotas { settings: Vec<String> },
+    /// These producers send records without keys while a broker is slow (KIP-794).
+    AdaptivePartitioning { producers: Vec<String> },
+}
+
+impl fmt::Display for NotSimulated {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::SeveralLogDirs { brokers } => write!(
+                f,
+                "several `log.dirs` ({}): here a broker has one disk, and a fault of it hits all \
+                 replicas. A real broker goes on with its other data directories",
+                first_names(brokers, 3)
+            ),
+            Self::ReplicationThrottles { settings } => write!(
+                f,
+                "replication throttles ({}): here replicas always catch up at full speed",
+                first_names(settings, 3)
+            ),
+            Self::ClientQuotas { settings } => {
+                write!(f, "quotas ({}): here no client is throttled", first_names(settings, 3))
+            }
+            Self::AdaptivePartitioning { producers } => write!(
+                f,
+                "adaptive partitioning ({}): here records without keys go to all partitions in \
+                 turn. Since Kafka 3.3 the Java producer sends fewer to a slow broker (KIP-794)",
+                first_names(producers, 3)
+            ),
+        }
+    }
+}
