@@ -543,8 +543,12 @@ impl Deployment {
     pub(crate) fn admin_error(&self, tool: NodeId) -> Option<String> {
         let results = &self.history.kafka.client_on(tool)?.admin_results;
         let result = results.get(self.world.name_of(tool)).filter(|it| it.exit_code != 0)?;
-        let first_line = result.output.lines().next().unwrap_or("no output");
-        Some(first_line.trim_end_matches('.').to_owned())
+        let mut lines = result.output.lines();
+        let mut error = lines.next().unwrap_or("no output").to_owned();
+        if error.ends_with(':') {
+            error = format!("{error} {}", lines.next().unwrap_or_default().trim());
+        }
+        Some(error.trim_end_matches('.').to_owned())
     }
 
     fn add_admin(&mut self, name: String, admin: &AdminAction) -> NodeId {
