@@ -175,7 +175,8 @@ function Picture({ report, hands, width }: ClusterProps & { width: number }) {
       );
       const text = since === undefined ? works : t("waiting, {0} so far", seconds(time - since, 1));
       const look = since === undefined ? "client" : "client trouble";
-      return { id: client.name, name: client.operation, host: client.host, look, text };
+      const { name } = report.lanes[rank.get(client.operation)!]!;
+      return { id: client.name, name, host: client.host, look, text };
     }),
     started.length < running.length
       ? t("Clients: {0} of {1}", started.length, running.length)

@@ -86,14 +86,17 @@ function PartitionLogs({ story }: { story: Story }) {
 
 /**
  * The partition that lost records, or else the one with the most elections and ISR changes. The
- * user's topics come first, and then logs that are not empty.
+ * user's topics come first, then logs that are not empty, then what does not work at the end.
  */
 function mostEventful(partitions: Partition[]): number {
   const hasRecords = (one: Partition) => one.replicas.some((it) => (it.log_end.at(-1) ?? 0) > 0);
+  const staysBroken = ({ state, served_by, min_insync_replicas }: Partition) =>
+    served_by.is.at(-1) == null || (state.is.at(-1)?.isr.length ?? 0) < min_insync_replicas;
   const weight = (one: Partition) =>
     1e8 * one.losses.length +
     (one.is_internal ? 0 : 1e7) +
     (hasRecords(one) ? 1e6 : 0) +
+    (staysBroken(one) ? 1e5 : 0) +
     one.state.at.length;
   return partitions.reduce(
     (best, one, index) => (weight(one) > weight(partitions[best]!) ? index : best),

@@ -116,15 +116,16 @@ fn lane(group: &'static str, name: impl Into<String>, bars: Vec<Bar>) -> Lane {
 }
 
 /// Sorts first those that lost records, then the user's, then those that do not work at the end,
-/// and then by the number of changes.
+/// and then by the number of changes of the leader, and of any kind.
 fn importance(partition: &Partition, end: u64) -> impl Ord + use<> {
     let state = partition.state.last().and_then(Option::as_ref);
     let works = state.is_none_or(|state| {
         partition.served_by.last() == Some(&Some(state.leader))
             && state.isr.len() >= partition.min_insync_replicas
     });
-    let changes = std::cmp::Reverse(partition.state.intervals(end).count());
-    (partition.losses.is_empty(), partition.is_internal, works, changes)
+    let changes =
+        (partition.served_by.intervals(end).count(), partition.state.intervals(end).count());
+    (partition.losses.is_empty(), partition.is_internal, works, std::cmp::Reverse(changes))
 }
 
 /// Steps that break something last until it is repaired. Those that overlap get lanes of their own.

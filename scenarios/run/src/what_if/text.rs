@@ -39,7 +39,7 @@ impl Answer {
 
     /// The answer in one sentence: what is lost, what lasts, and what passes.
     fn summary(&self) -> String {
-        let (lasting, passing): (Vec<_>, Vec<_>) =
+        let (lasting, mut passing): (Vec<_>, Vec<_>) =
             self.interruptions.iter().partition(|one| one.duration_ms.is_none());
         let mut parts = Vec::new();
         if !self.never_started.is_empty() {
@@ -51,11 +51,10 @@ impl Answer {
         if !lasting.is_empty() {
             parts.push(format!("still interrupted at the end: {}", affected(&lasting, &[])));
         }
-        let others = affected(&passing, &lasting);
+        passing.retain(|one| !affected(&[one], &lasting).is_empty());
         let durations = passing.iter().filter_map(|one| one.duration_ms);
-        if let Some(longest) = durations.map(|(_, longest)| longest).max()
-            && !others.is_empty()
-        {
+        if let Some(longest) = durations.map(|(_, longest)| longest).max() {
+            let others = affected(&passing, &lasting);
             parts.push(format!("interrupted for up to {}: {others}", seconds(longest, longest)));
         }
         if self.interruptions.is_empty() {
@@ -240,7 +239,10 @@ fn affected(these: &[&Interruption], named: &[&Interruption]) -> String {
     if !topics.is_empty() {
         others.insert(0, &clients);
     }
-    others.join(", and ")
+    match &others[..] {
+        [first @ .., last] if !first.is_empty() => format!("{}, and {last}", first.join(", ")),
+        one => one.concat(),
+    }
 }
 
 fn describe_partitions(one: &Interruption) -> String {
