@@ -66,7 +66,7 @@ impl Style {
 }
 
 /// Wraps `text` into lines of at most `room` characters. Longer words are not split.
-fn wrap_words(text: &str, room: usize) -> Vec<String> {
+pub(crate) fn wrap_words(text: &str, room: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
         let word = escape_control_chars(word);

@@ -3,7 +3,7 @@
 
 use comfy_table::{ColumnConstraint, ContentArrangement, LineStyle, Table, TableStyle, Width};
 
-use crate::style::Style;
+use crate::style::{Style, wrap_words};
 
 /// A space on either side of a cell.
 const PADDING: usize = 2;
@@ -40,6 +40,14 @@ fn length(text: &str) -> usize {
     text.lines().map(|line| line.chars().count()).max().unwrap_or(0)
 }
 
+fn wrapped_length(text: &str, room: usize) -> usize {
+    if length(text) <= room {
+        return length(text);
+    }
+    let lines = text.lines().flat_map(|line| wrap_words(line, room));
+    lines.map(|line| length(&line)).max().unwrap_or(0)
+}
+
 /// The highest measure of any cell in each column.
 fn widths(columns: &[String], rows: &[Vec<String>], measure: impl Fn(&str) -> usize) -> Vec<usize> {
     let width = |(place, heading): (usize, &String)| {
@@ -68,6 +76,11 @@ fn render(columns: &[String], rows: &[Vec<String>], narrowest: &[usize], style: 
             return paragraphs(columns, rows, style);
         };
         widths[widest] -= 1;
+    }
+    // A wrapped column needs only the width of its longest line.
+    for (place, width) in widths.iter_mut().enumerate() {
+        let cells = rows.iter().filter_map(|row| row.get(place)).chain([&columns[place]]);
+        *width = cells.map(|cell| wrapped_length(cell, *width)).max().unwrap_or(0).max(1);
     }
     let mut table = Table::new();
     table.load_style(LINES).set_content_arrangement(ContentArrangement::Disabled);

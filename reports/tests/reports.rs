@@ -247,7 +247,7 @@ fn json_has_times_in_seconds() {
     );
     assert_eq!(
         run["steps"],
-        json!([{ "id": "down", "at": 20.0, "action": "kill zk-3", "nodes": ["zk-3"] }])
+        json!([{ "id": "down", "at": 20.0, "action": "kill zk-3", "nodes": ["zk-3"], "effect": { "kind": "full" } }])
     );
     assert_eq!(run["losses"][0]["records"], 84);
     assert!(run.get("timeline").is_none());

@@ -148,6 +148,19 @@ fn what_matters_and_is_not_simulated_stands_beside_the_verdict() {
     assert!(recent.to_json().contains("\"kind\":\"several-log-dirs\""));
 }
 
+#[test]
+fn the_warning_about_too_few_replicas_follows_the_version() {
+    for (version, effect) in [("2.8", "nobody could write"), ("3.9", "with only 1 copy")] {
+        let source = format!(
+            "name = 'test'\nduration = '9s'\n[cluster]\nzookeeper = 1\nbrokers = 1\n\
+             kafka-version = '{version}'\ntopics = [{{ name = 'a', min-insync-replicas = 2 }}]"
+        );
+        let script = scenario::parse(&source, "test.toml").expect("Kafka creates such a topic");
+        let cluster = script.build_cluster(None).expect("it defines its own cluster");
+        assert!(script.lint(&cluster)[0].message.contains(effect), "{version}");
+    }
+}
+
 const METADATA_MAY_BE_LOST: &str =
     "[expect]\nallowed-losses = [{ records = 'metadata', rule = 'E5' }]";
 

@@ -54,6 +54,9 @@ fn they_end_well_with_failing_clocks_and_disks() {
     run_all(|text| {
         let (story, expectations) = text.split_once("[expect]").expect("it has expectations");
         let (_, finally) = expectations.split_once("finally").expect("some are for the end");
-        format!("{}[expect]\nfinally{finally}", story.replace("steps = [", HARDWARE_FAULTS))
+        // The faults of the two stories may meet on one node.
+        let story = story.replace(", best-effort = true", "").replace("steps = [", HARDWARE_FAULTS);
+        let story = story.replace(", do = ", ", best-effort = true, do = ");
+        format!("{story}[expect]\nfinally{finally}")
     });
 }

@@ -80,12 +80,35 @@ fn assert_answer(cluster: &str, question: Question, parts: &[&str]) {
 }
 
 #[test]
+fn what_lasts_comes_before_what_passes() {
+    let cluster = r#"
+[cluster]
+controllers  = 3
+brokers      = 3
+kafka-config = { "log.dirs" = "/a,/b" }
+topics       = [{ name = "orders", replicas = [[1, 2, 3]] }, { name = "single", replicas = [[1]] }]
+"#;
+    assert_answer(
+        cluster,
+        Question { seeds: 1..=3, ..lose(&["kafka-1"]) },
+        &[
+            "?\nStill interrupted at the end: clients of single; interrupted for up to ",
+            " s: clients of orders.\n",
+            "interrupted    consume single",
+            "interrupted    produce to orders",
+            "not simulated  several `log.dirs`",
+        ],
+    );
+}
+
+#[test]
 fn lost_zookeepers() {
     assert_answer(
         THREE,
         lose(&["zk-2, zk-3"]),
         &[
-            "What if zk-2, zk-3 are killed?\n3 ZooKeepers, 3 brokers of Kafka 2.5; orders: 3 partitions",
+            "What if zk-2, zk-3 are killed?\nStill interrupted at the end: admin commands, and ",
+            "\n3 ZooKeepers, 3 brokers of Kafka 2.5; orders: 3 partitions",
             "interrupted    admin commands: from the loss on (TimeoutException)",
             "interrupted    ZooKeeper for its own clients: from the loss on, until somebody repairs it",
             "keeps working  produce to orders (acks=all); consume orders\n",

@@ -116,6 +116,32 @@ volumes: {{ zd: , zl: , sd: }}
     )
 }
 
+/// The broker cannot hand over without ZooKeeper, so Docker kills it after its grace period. Then
+/// it exits until its old session has expired, and its policy starts it before the last step does.
+#[test]
+fn a_restart_waits_for_the_grace_period_and_may_come_after_the_restart_policy() {
+    let scenario = r#"
+        name     = "restarts"
+        duration = "70s"
+        cluster  = { from = ["docker-compose.yml"] }
+        [timeline]
+        steps = [
+          { at = "15s", do = "pause", nodes = "zoo", for = "5s" },
+          { at = "15s", do = "stop", nodes = "shop", for = "1s" },
+          { at = "65s", do = "restart", nodes = "shop" },
+        ]
+        [expect]
+        finally = ["shop is registered"]
+        "#;
+    let runs = on_compose_file(scenario, &small_server("always")).seed(1).assert_holds();
+    let timeline = runs[0].timeline();
+    assert!(
+        timeline.contains("grace period") && timeline.contains("now that it has"),
+        "{timeline}"
+    );
+    assert!(runs[0].steps.last().is_some_and(|step| !step.had_effect()));
+}
+
 /// After a reboot the old session of the broker is still open, so it exits. Docker starts it again
 /// until the session has expired: 18 s after the return of ZooKeeper, and up to two ticks.
 #[test]
