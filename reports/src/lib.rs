@@ -20,3 +20,4 @@ pub mod sweep;
 mod table;
 pub mod text;
 pub mod timeline;
+pub mod why;

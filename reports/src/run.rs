@@ -3,9 +3,10 @@
 
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::diagnosis::Diagnosis;
+use crate::diagnosis::{Diagnosis, Subject};
 use crate::not_simulated::NotSimulated;
 use crate::story::Story;
+use crate::style::seconds;
 use crate::timeline::Timeline;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -331,6 +332,20 @@ pub struct Statistics {
 }
 
 impl Run {
+    pub fn diagnosis(&self, subject: Subject) -> Option<&Diagnosis> {
+        self.diagnoses.iter().find(|one| one.subject == subject)
+    }
+
+    /// What a reader wants explained first: the first failure, or else the interruption that
+    /// lasts, or else the longest one.
+    pub fn main_subject(&self) -> Option<Subject> {
+        let violation = self.violations.iter().position(|one| !one.is_about_outages());
+        let outages = self.outages.iter().enumerate().rev();
+        let outage = outages
+            .max_by_key(|(_, one)| (self.is_failure(one), one.to.is_none(), self.length_of(one)));
+        violation.map(Subject::Violation).or(outage.map(|(index, _)| Subject::Outage(index)))
+    }
+
     /// The run as one line of JSON, without a line break.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("text, numbers and lists of them are always JSON")
@@ -350,11 +365,6 @@ impl Run {
     pub fn end(&self) -> u64 {
         (self.statistics.simulated_seconds * 1e6).round() as u64
     }
-}
-
-/// An `f64` has microsecond precision for the first 285 years.
-pub(crate) fn seconds<S: Serializer>(micros: &u64, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_f64(*micros as f64 / 1e6)
 }
 
 fn optional_seconds<S: Serializer>(micros: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {

@@ -65,6 +65,11 @@ impl Style {
     }
 }
 
+/// Writes µs as seconds in JSON. An `f64` has microsecond precision for the first 285 years.
+pub(crate) fn seconds<S: serde::Serializer>(micros: &u64, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_f64(*micros as f64 / 1e6)
+}
+
 /// Wraps `text` into lines of at most `room` characters. Longer words are not split.
 pub(crate) fn wrap_words(text: &str, room: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();

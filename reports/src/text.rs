@@ -1,7 +1,7 @@
 //! Formats one run as text: [`answer`] fits on a screen, [`everything`] is the complete report, and
 //! [`failure`] is the message of a failed test.
 
-use crate::diagnosis::{Diagnosis, Label, Subject};
+use crate::diagnosis::{Diagnosis, Subject};
 use crate::headline;
 use crate::run::{
     AllowedMetadataLoss, ClientSummary, Expectation, Outage, ReaderSummary, Run, Suspension,
@@ -13,6 +13,7 @@ use crate::style::{
 };
 pub use crate::table::table;
 use crate::timeline::{TimelineEntry, TimelineKind};
+use crate::why::Label;
 
 /// The maximum number of decisive events in the short report.
 const DECISIVE_EVENTS_MAX: usize = 25;

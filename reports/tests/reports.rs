@@ -134,18 +134,20 @@ fn undecided() -> Run {
 
 #[test]
 fn the_answer_fits_on_one_screen() {
-    assert_snapshot!(text::answer(&failed(), &Style { colour: false, width: 80 }), @"
+    assert_snapshot!(text::answer(&failed(), &Style { colour: false, width: 80 }), @r"
     FAIL  lose-the-leader  seed 8
     1 failure in 123,456 events: zookeeper-epoch-order.
+    From 20 s to the end, clients could not use ZooKeeper.
 
     Clients were interrupted
-      operation     from       to         length     because of   expected
-     ──────────────────────────────────────────────────────────────────────
-      write(w1)     19.990 s   24.512 s   4.522 s    kill zk-3    NO
-      session(r1)   20.000 s   the end    39.999 s   kill zk-3    yes
+      operation     from       length       noticed             expected
+     ────────────────────────────────────────────────────────────────────
+      session(r1)   20.000 s   to the end   waits for answers   yes
+      write(w1)     19.990 s   4.522 s      waits for answers   NO
 
     What clients did
-      write(w1)  1,200 acknowledged of 1,205, 5 given up, longest wait 4.522 s
+      write(w1)  1,200 acknowledged of 1,205, 5 given up without an answer, longest
+                 wait 4.522 s
 
     Lost records
       - orders: lost 84 acknowledged records, as acks=1 allows
@@ -243,7 +245,11 @@ fn json_has_times_in_seconds() {
     assert_eq!(run["violations"][0]["check"], "zookeeper-epoch-order");
     assert_eq!(
         run["outages"][0],
-        json!({ "operation": "write(w1)", "from": 19.99025, "to": 24.512345, "expected": null })
+        json!({
+            "operation": "write(w1)", "from": 19.99025, "to": 24.512345, "expected": null,
+            "work": "zookeeper", "symptom": "no-answer",
+            "topic": null, "partitions": [], "topic_partitions": 0,
+        })
     );
     assert_eq!(
         run["steps"],
@@ -261,7 +267,7 @@ fn many_runs_are_summed_up_with_failures_first() {
         tally.add(&run, &wanted);
     }
     assert_eq!(tally.verdict(), Verdict::Fail);
-    assert_snapshot!(tally.render(&Style::default()), @"
+    assert_snapshot!(tally.render(&Style::default()), @r"
     FAIL  3 runs: 1 failed, 1 could not be judged, 1 passed; 1 mark never reached
 
     FAIL  lose-the-leader  seed 8
@@ -273,7 +279,7 @@ fn many_runs_are_summed_up_with_failures_first() {
       rehearsal run lose-the-leader --seed 9
 
       scenario          runs   pass   fail   inconclusive   first seed   checks
-     ───────────────────────────────────────────────────────────────────────────
+     ──────────────────────────────────────────────────────────────────────────────────────────
       lose-the-leader   3      1      1      1              8            zookeeper-epoch-order
 
     Clients were interrupted

@@ -1,5 +1,5 @@
-//! A naive observer, which shares no code with the history, notes when each record is sent, answered
-//! and read. It must agree with the interruptions and counts of the report.
+//! A naive observer, which shares no code with the history, notes when each record is sent,
+//! answered and read. It must agree with the interruptions and counts of the report.
 //!
 //! `REHEARSAL_SEEDS=1..2000 cargo test --test main second_opinion` is the full suite.
 

@@ -13,7 +13,8 @@ use crate::Command;
 /// `batch` is the client's own number of a batch, `crc` the checksum of the batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum KafkaClientEvent {
-    /// `send` has returned: the records are in this batch. The first ones start its delivery timeout.
+    /// `send` has returned: the records are in this batch. The first ones start its delivery
+    /// timeout.
     Offered { partition: TopicPartition, batch: u64, records: u32 },
     /// `send` blocks until the next [`Self::Offered`]: there is no metadata, no producer id or no
     /// room in the buffer, or a transaction is ending.

@@ -30,7 +30,7 @@ pub fn findings(run: &Run) -> Findings {
     }
     if let Some(diagnosis) = run.main_subject().and_then(|subject| run.diagnosis(subject)) {
         for (label, text) in diagnosis.lines(run) {
-            answers.push((label.question(), format!("{text}.")));
+            answers.push((label.question(), sentence(&text)));
         }
     }
     if !run.differences.is_empty() {
@@ -39,6 +39,16 @@ pub fn findings(run: &Run) -> Findings {
     let suspensions = text::suspensions(run, false).into_iter();
     answers.extend(suspensions.map(|sentence| (text::SUSPENDED, format!("{sentence}."))));
     Findings { headline: headline(run), answers }
+}
+
+/// With a capital letter, unless it begins with the name of a setting.
+fn sentence(text: &str) -> String {
+    let first_word = text.split([' ', ':']).next().unwrap_or_default();
+    let mut sentence = format!("{text}.");
+    if !first_word.is_empty() && first_word.bytes().all(|it| it.is_ascii_lowercase()) {
+        sentence[..1].make_ascii_uppercase();
+    }
+    sentence
 }
 
 fn headline(run: &Run) -> String {

@@ -151,8 +151,10 @@ impl Writer<'_> {
             escape(&findings.headline)
         ));
         self.failures();
-        for (question, answer) in &findings.answers {
-            self.html.push_str(&format!("<dt>{question}</dt><dd>{}</dd>", escape(answer)));
+        for answers in findings.answers.chunk_by(|one, other| one.0 == other.0) {
+            let question = answers[0].0;
+            let answers: Vec<_> = answers.iter().map(|(_, answer)| escape(answer)).collect();
+            self.html.push_str(&format!("<dt>{question}</dt><dd>{}</dd>", answers.join("<br>")));
         }
         self.caveats();
         let answers: String = findings.answers.iter().map(|(_, answer)| answer.as_str()).collect();

@@ -60,8 +60,8 @@ pub(crate) enum Subscription {
     Ticks,
 }
 
-/// Declares a type as a check, with its name, its rule, its [`Subscription`] and the [`Exemption`]s that it honours. The documentation
-/// becomes the explanation that users read.
+/// Declares a type as a check, with its name, its rule, its [`Subscription`] and the [`Exemption`]s
+/// that it honours. The documentation becomes the explanation that users read.
 macro_rules! declare_check {
     (
         $(#[doc = $line:literal])+

@@ -63,7 +63,8 @@ fn groups_need_the_recorded_times() {
 /// Kafka logs the reason with each refusal. Our brokers log it once.
 #[test]
 fn with_too_few_brokers_a_member_is_refused_every_100_ms() {
-    let client = "[[clients]]\nid = \"c\"\nconsume = { topic = \"t\", group = \"g\" }";
+    let client = "[[clients]]\nid = \"c\"\nconsume = { topic = \"t\", group = \"g\" }\n\
+                  [expect]\noutage = [{ operation = \"consume(c)\", begins = \"0s..5s\", ends = \"never\" }]";
     for seed in 1..=50 {
         let run = MeasuredRun::of(&scenario(1, 8, "topics = [{ name = \"t\" }]", client), seed);
         let events: Vec<_> = run.clients.since(0).filter(|(_, node, _)| *node == "c").collect();

@@ -32,6 +32,8 @@ fn a_batch_goes_to_the_leader_and_is_acknowledged() {
     let leader = test.welcome();
     test.answer(leader, produced(0, error::NONE, 7));
     let expected = [
+        "blocks in send",
+        "adds 2 records to batch 0 for orders-0",
         "produces batch 0 of 2 records for orders-0",
         "sends batch 0 for orders-0 to broker 2",
         "has batch 0 acknowledged at orders-0:7",
@@ -57,7 +59,7 @@ fn a_batch_is_sent_again_to_the_new_leader() {
         "sends batch 0 for orders-0 to broker 2",
         "has batch 0 acknowledged at orders-0:3",
     ];
-    assert_eq!(test.events()[2..], expected);
+    assert_eq!(test.events()[4..], expected);
 }
 
 #[test]
@@ -96,7 +98,7 @@ fn a_request_that_times_out_is_sent_again_on_a_new_connection() {
         "will retry batch 0 for orders-0: request timed out",
         "sends batch 0 for orders-0 to broker 2",
     ];
-    assert_eq!(test.events()[2..], expected);
+    assert_eq!(test.events()[4..], expected);
 }
 
 #[test]

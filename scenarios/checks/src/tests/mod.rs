@@ -75,8 +75,8 @@ fn broker(id: i32) -> NodeId {
 }
 
 impl CheckHarness {
-    /// Enables the checks from `first` to `last` in the order of [`ALL_CHECKS`], for each such pair,
-    /// and adds these servers.
+    /// Enables the checks from `first` to `last` in the order of [`ALL_CHECKS`], for each such
+    /// pair, and adds these servers.
     fn new(families: &[(&str, &str)], servers: std::ops::RangeInclusive<u32>) -> Self {
         let index = |name: &str| {
             ALL_CHECKS.iter().position(|check| check.description.name == name).expect("it exists")

@@ -89,7 +89,7 @@ fn a_failure_is_saved_repeated_explained_and_reduced() {
     assert_eq!((replayed.code, replayed.err.as_str()), (Some(1), ""));
     assert_has(
         &rehearsal(&["explain", &saved]).out,
-        &["What led to this", "consistent-znode-reads"],
+        &["first shrunk", "Why consistent-znode-reads failed", "caused by   no step"],
     );
 
     let reduced = rehearsal(&["shrink", &saved, "--output", &shrunk]);

@@ -27,14 +27,20 @@ fn a_page_says_what_broke_and_what_would_have_helped() {
     lose-two-of-three-zookeepers-then-a-leader-broker
     simulated with seed 1
     For 66 s, from 25 s on, clients could not write to or read from orders. No acknowledged record was lost.
-    What was done
-    zk-3 and zk-2 were killed at 15 s, then kafka-3 was killed at 25 s. kafka-3 was the leader of the partition orders-0.
+    What caused it
+    kill kafka-3 at 25 s (step `down`): without it this does not happen.
+    What else it took
+    kill zk-3, zk-2 at 15 s (step `zk-down`): without it the wait is 16 s.
     Why it lasted
-    ZooKeeper had no quorum from 15 s to 71 s, with 1 of 3 servers running. Without one it cannot declare kafka-3 dead, and no other broker may become the leader. The quorum returned after zk-2 was restarted at 70 s.
-    Why it lasted longer still
-    ZooKeeper then began to wait for kafka-3 all over again. It gave up 19 s later, and only then did another broker take over.
+    for 45 s, server.1 to server.3 (zookeeper = N of the scenario): 2 of 3 ZooKeepers are a quorum, only zk-1 is left: nothing is decided or changed.
+    Why it lasted
+    for 1.5 s, tickTime=2000 (zookeeper = N of the scenario): the ensemble elects a new leader, and clients reconnect.
+    Why it lasted
+    for 19 s, zookeeper.session.timeout.ms=18000 (default of Kafka 2.5): a dead broker counts as alive this long.
     What would have helped
-    Keeping more than half of the 3 ZooKeeper servers running. It takes 5 servers to survive the loss of 2. A crash of kafka-3 would still stop clients for about 18 s (zookeeper.session.timeout.ms); only an orderly shutdown avoids that wait.
+    keeping zk-2 out of step `zk-down`: 18 s instead of 66 s in the same run.
+    What would have helped
+    an orderly stop instead of the kill in step `down`: no interruption instead of 66 s in the same run.
     ");
     assert_has(&page, &["<b>quorum</b>: more than half"]);
     assert!(page.len() < 200_000, "the page of a short run has {} bytes", page.len());

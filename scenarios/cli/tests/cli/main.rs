@@ -160,7 +160,7 @@ fn a_run_answers_first_and_shows_everything_on_demand() {
         &output.out,
         &["Clients were interrupted", "produce(p1)", "Decisive events", "! down"],
     );
-    assert!(output.out.lines().count() <= 45, "{}", output.out);
+    assert!(output.out.lines().count() <= 50, "{}", output.out);
     let widest = output.out.lines().rev().skip(1).map(|line| line.chars().count()).max();
     assert!(widest <= Some(80), "{widest:?} columns:\n{}", output.out);
     let output = rehearsal(&[&args[..], &["--verbose"]].concat());

@@ -114,6 +114,13 @@ pub fn fact(fact: impl Into<String>, effect: impl Into<String>) -> DecidingSetti
     DecidingSetting { setting: fact.into(), origin: None, effect: effect.into() }
 }
 
+/// What is left as a reason when nothing in the cluster stands in the way.
+pub fn client_itself() -> DecidingSetting {
+    let effect =
+        "the partitions have leaders; it backs off, looks for them, or works off a backlog";
+    fact("the client itself", effect)
+}
+
 struct Rules<'a> {
     deployment: &'a Deployment,
     cluster: &'a Cluster,
@@ -197,10 +204,7 @@ impl Rules<'_> {
                 "isolation.level=read_committed",
                 "nothing is read beyond an open transaction, until it ends or times out",
             ),
-            Obstacle::None => fact(
-                "the client itself",
-                "the partitions have leaders; it backs off, looks for them, or works off a backlog",
-            ),
+            Obstacle::None => client_itself(),
         }
     }
 

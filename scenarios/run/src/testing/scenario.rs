@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use cluster::Cluster;
 use reports::run::{Run, Verdict};
 use scenario::ScenarioFile;
-use scenario::plan;
+use scenario::plan::{self, Plan};
 
 use super::failure::{self, ScenarioFailure};
 #[cfg(feature = "guests")]
@@ -15,6 +15,7 @@ use super::seeds::seeds_to_run;
 use super::sim::Sim;
 use crate::build::Builder;
 use crate::chaos::ChaosSource;
+use crate::diagnosis;
 use crate::runner::RunObserver;
 use crate::runner::interactive::{InteractiveRun, ScheduledGuest};
 use crate::{ScenarioError, TargetCluster, add_cluster_errors, move_to_platform};
@@ -262,24 +263,31 @@ impl Scenario {
     fn run_on(&self, cluster: &Cluster, seed: u64) -> Run {
         // Determine the command on this thread: it contains the name of the current test.
         let command = failure::rerun_command(seed);
-        let mut run = with_large_stack(|| self.interactive(cluster, seed, command).finish());
+        let mut run = with_large_stack(|| {
+            let run = self.interactive(cluster, seed, command.clone()).finish();
+            // The page says why. That takes further runs, which must not repeat a test's guests.
+            let has_page = run.verdict == Verdict::Fail && run.story.is_some();
+            if has_page && self.guest_programs(cluster).is_empty() {
+                return diagnosis::run(&self.plan(cluster, seed), cluster, &mut observer(command));
+            }
+            run
+        });
         add_cluster_errors(&mut run, cluster);
         run
     }
 
     fn interactive(&self, cluster: &Cluster, seed: u64, command: String) -> InteractiveRun {
+        let (plan, guests) = (self.plan(cluster, seed), self.guest_programs(cluster));
+        InteractiveRun::new(plan, cluster, observer(command), &guests)
+    }
+
+    fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
         let drawn = self.is_chaos.then(|| {
             let base = (Box::new(self.script.clone()), Box::new(cluster.clone()));
             let drawn = ChaosSource::Scenario(base.0, base.1).draw(seed);
             drawn.unwrap_or_else(|error| panic!("seed {seed} drew a wrong scenario: {error}")).0
         });
-        let plan = plan::make_plan(drawn.as_ref().unwrap_or(&self.script), cluster, seed);
-        let observer = RunObserver {
-            reproduce_command: command,
-            records_story: failure::report_folder().is_some(),
-            ..RunObserver::default()
-        };
-        InteractiveRun::new(plan, cluster, observer, &self.guest_programs(cluster))
+        plan::make_plan(drawn.as_ref().unwrap_or(&self.script), cluster, seed)
     }
 
     #[cfg(feature = "guests")]
@@ -308,6 +316,11 @@ impl Scenario {
         let platform = platform.map(|name| format!(" --platform {name}")).unwrap_or_default();
         Some(format!("rehearsal run {file}{chaos} --seed {seed}{platform}{cluster}"))
     }
+}
+
+fn observer(reproduce_command: String) -> RunObserver<'static> {
+    let records_story = failure::report_folder().is_some();
+    RunObserver { reproduce_command, records_story, ..RunObserver::default() }
 }
 
 /// Calls `run` on a thread with a stack large enough for unoptimised builds, because test threads

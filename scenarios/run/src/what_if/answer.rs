@@ -116,7 +116,7 @@ impl Answer {
         let records = RecordCounts::new(runs, acks != Acks::All && lost_broker);
         let stops_broker =
             lost_broker && matches!(question.how, FailureMode::Stop | FailureMode::Restart);
-        if deciding_settings.is_empty() && stops_broker {
+        if stops_broker && deciding_settings.iter().all(|one| *one == rules::client_itself()) {
             let effect = "other brokers take over before this one stops";
             deciding_settings.push(rules::fact("controlled.shutdown.enable=true", effect));
         } else if deciding_settings.is_empty() && lost_server {

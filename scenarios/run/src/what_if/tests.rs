@@ -383,48 +383,48 @@ fn without_a_question_all_losses_are_tried() {
     let question = Question { seeds: 1..=2, ..Question::default() };
     let found = survey(&question, &source, &|_, _| {}).expect("it can be asked");
     assert_eq!(found.topics[0].losses.len(), 6 + 15 + 3 + 3, "nodes, machines, and their pairs");
-    insta::assert_snapshot!(found.to_markdown(), @r#"
-    ### What can this cluster lose?
+    insta::assert_snapshot!(found.to_markdown(), @r"
+### What can this cluster lose?
 
-    3 ZooKeepers, 3 brokers of Kafka 2.5
+3 ZooKeepers, 3 brokers of Kafka 2.5
 
-    **orders: 3 partitions, replication factor 3, min.insync.replicas 2; sales: 1 partition, replication factor 3, min.insync.replicas 2**
+**orders: 3 partitions, replication factor 3, min.insync.replicas 2; sales: 1 partition, replication factor 3, min.insync.replicas 2**
 
-    - writing stops if you lose any 2 brokers, or any 2 machines (min.insync.replicas=2, server.1 to server.3)
-    - reading stops if you lose any 2 machines (server.1 to server.3)
-    - records are lost in no case of this table
+- writing stops if you lose any 2 brokers, or any 2 machines (min.insync.replicas=2)
+- reading stops if you lose any 2 machines (server.1 to server.3)
+- records are lost in no case of this table
 
-    | lost at once | writing | reading | admin commands |
-    |---|---|---|---|
-    | any ZooKeeper | keeps working | keeps working | keeps working |
-    | any broker | 14 to 18 s | 14 to 18 s | up to 16 s |
-    | any machine | 14 to 22 s | 14 to 22 s | up to 20 s |
-    | any 2 ZooKeepers | keeps working | keeps working | STOPS |
-    | any ZooKeeper + any broker | 14 to 22 s | 14 to 22 s | up to 20 s |
-    | any 2 brokers | STOPS | 15 to 19 s | up to 17 s |
-    | any 2 machines | STOPS | STOPS | STOPS |
+| lost at once | writing | reading | admin commands |
+|---|---|---|---|
+| any ZooKeeper | keeps working | keeps working | keeps working |
+| any broker | 14 to 18 s | 14 to 18 s | up to 16 s |
+| any machine | 14 to 22 s | 14 to 22 s | up to 20 s |
+| any 2 ZooKeepers | keeps working | keeps working | STOPS |
+| any ZooKeeper + any broker | 14 to 22 s | 14 to 22 s | up to 20 s |
+| any 2 brokers | STOPS | 15 to 19 s | up to 17 s |
+| any 2 machines | STOPS | STOPS | STOPS |
 
-    **logs: 2 partitions, replication factor 1**
+**logs: 2 partitions, replication factor 1**
 
-    - writing stops if you lose any 1 of kafka-1, kafka-2, or any 1 of machine h1, machine h2 (replication-factor=1)
-    - reading stops if you lose any 1 of kafka-1, kafka-2, or any 1 of machine h1, machine h2 (replication-factor=1)
-    - records are lost in no case of this table
+- writing stops if you lose any 1 of kafka-1, kafka-2, or any 1 of machine h1, machine h2 (replication-factor=1)
+- reading stops if you lose any 1 of kafka-1, kafka-2, or any 1 of machine h1, machine h2 (replication-factor=1)
+- records are lost in no case of this table
 
-    | lost at once | writing | reading | admin commands |
-    |---|---|---|---|
-    | any ZooKeeper | keeps working | keeps working | keeps working |
-    | any 1 of kafka-1, kafka-2 | STOPS | STOPS | up to 16 s |
-    | kafka-3 | keeps working | keeps working | up to 14 s |
-    | any 1 of machine h1, machine h2 | STOPS | STOPS | up to 16 s |
-    | machine h3 | keeps working | keeps working | up to 20 s |
-    | any 2 ZooKeepers | keeps working | keeps working | STOPS |
-    | any ZooKeeper + any 1 of kafka-1, kafka-2 | STOPS | STOPS | up to 20 s |
-    | any ZooKeeper + kafka-3 | keeps working | keeps working | up to 20 s |
-    | any 2 brokers | STOPS | STOPS | up to 17 s |
-    | any 2 machines | STOPS | STOPS | STOPS |
+| lost at once | writing | reading | admin commands |
+|---|---|---|---|
+| any ZooKeeper | keeps working | keeps working | keeps working |
+| any 1 of kafka-1, kafka-2 | STOPS | STOPS | up to 16 s |
+| kafka-3 | keeps working | keeps working | up to 14 s |
+| any 1 of machine h1, machine h2 | STOPS | STOPS | up to 16 s |
+| machine h3 | keeps working | keeps working | up to 20 s |
+| any 2 ZooKeepers | keeps working | keeps working | STOPS |
+| any ZooKeeper + any 1 of kafka-1, kafka-2 | STOPS | STOPS | up to 20 s |
+| any ZooKeeper + kafka-3 | keeps working | keeps working | up to 20 s |
+| any 2 brokers | STOPS | STOPS | up to 17 s |
+| any 2 machines | STOPS | STOPS | STOPS |
 
-    Nodes are killed. Seconds: how long clients wait until it works again by itself, in 2 runs each. STOPS: until somebody repairs it. Details: --lose NODES.
-    "#);
+Nodes are killed. Seconds: how long clients wait until it works again by itself, in 2 runs each. STOPS: until somebody repairs it. Details: --lose NODES.
+");
 }
 
 /// What a question with a choice tells about each of its losses. All of these were once wrong.

@@ -1,7 +1,7 @@
 //! Formats an answer as text.
 
-use reports::diagnosis::Label;
 use reports::style::{Paint, Style};
+use reports::why::Label;
 use scenario::expect::LossCause;
 
 use super::answer::{Answer, NodeLoss};

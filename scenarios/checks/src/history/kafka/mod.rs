@@ -1059,8 +1059,8 @@ impl KafkaState {
         }
     }
 
-    /// A topic that was created again may have fewer partitions. A producer that succeeds in it will
-    /// never do so in the others.
+    /// A topic that was created again may have fewer partitions. A producer that succeeds in it
+    /// will never do so in the others.
     fn stop_failing_at_removed(&mut self, client: usize) {
         let failing: Vec<_> = self.clients[client].failing_partitions().collect();
         let now = self.moment();
