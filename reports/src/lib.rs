@@ -9,6 +9,7 @@ pub mod explain;
 pub mod headline;
 pub mod html;
 pub mod inspect;
+pub mod known;
 pub mod not_simulated;
 pub mod origin;
 pub mod platforms;

@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::diagnosis::Diagnosis;
+use crate::known::{KnownBehaviourInfo, ViolationKind};
 use crate::not_simulated::NotSimulated;
 use crate::story::Story;
 use crate::timeline::Timeline;
@@ -28,6 +29,8 @@ pub struct Run {
     /// every machine.
     pub fingerprint: String,
     pub violations: Vec<Violation>,
+    /// Violations by known behaviours that the scenario accepts. They do not fail the run.
+    pub accepted: Vec<Violation>,
     pub inconclusive_reasons: Vec<String>,
     /// Where real Kafka would behave differently in this run.
     pub not_simulated: Vec<NotSimulated>,
@@ -71,6 +74,9 @@ pub struct Run {
     /// The command that reproduces the run.
     #[serde(skip)]
     pub reproduce: String,
+    /// The command that shrinks it, if it was started from the command line.
+    #[serde(skip)]
+    pub shrink: Option<String>,
     /// What [`crate::html`] shows, if it was recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub story: Option<Box<Story>>,
@@ -88,6 +94,8 @@ pub struct Violation {
     pub at: u64,
     /// What was observed.
     pub message: String,
+    #[serde(flatten)]
+    pub kind: ViolationKind,
     /// The events that led to the violation, oldest first.
     #[serde(skip)]
     pub preceding_steps: Vec<String>,
@@ -334,6 +342,36 @@ impl Run {
     /// The run as one line of JSON, without a line break.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("text, numbers and lists of them are always JSON")
+    }
+
+    /// The violation to look at first: the earliest that fails the run, but an unexplained one
+    /// before a known one. In a run that does not fail, the earliest accepted one.
+    pub fn main_violation(&self) -> Option<&Violation> {
+        let first = self.violations.first().or(self.accepted.first())?;
+        if first.kind.known().is_none() {
+            return Some(first);
+        }
+        self.violations.iter().find(|one| one.kind == ViolationKind::Unexplained).or(Some(first))
+    }
+
+    /// The known behaviours that the run has shown, each once.
+    pub fn known_behaviours(&self) -> Vec<&KnownBehaviourInfo> {
+        let mut found = Vec::new();
+        for violation in self.violations.iter().chain(&self.accepted) {
+            found.extend(violation.kind.known().filter(|known| !found.contains(known)));
+        }
+        found
+    }
+
+    /// Whether the scenario accepts a known behaviour that the run has shown.
+    pub(crate) fn accepts(&self, behaviour: &KnownBehaviourInfo) -> bool {
+        self.accepted.iter().any(|one| one.kind.known() == Some(behaviour))
+    }
+
+    /// The command with which to report the run, if it has an unexplained violation.
+    pub(crate) fn report_command(&self) -> Option<&str> {
+        let command = self.shrink.as_deref().unwrap_or("rehearsal shrink FILE --seed N");
+        self.violations.iter().any(|one| one.kind == ViolationKind::Unexplained).then_some(command)
     }
 
     /// Whether an interruption is a failure. It is not in a scenario without expectations.

@@ -5,8 +5,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::known::UNEXPLAINED;
 use crate::run::{Run, Verdict};
 use crate::style::{Paint, Style, escape_control_chars, format_seconds, pluralize};
+use crate::sweep::KnownGroups;
 use crate::text::{NOT_EXPECTED, first_reason, table, verdict_text};
 
 /// Further kinds of failures are only counted.
@@ -18,6 +20,9 @@ const SEEDS_SHOWN_MAX: usize = 10;
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
     scenarios: Vec<ScenarioTally>,
+    known: KnownGroups,
+    /// For the first run with an unexplained failure.
+    report_command: Option<String>,
     /// The number of runs that were planned, if not all of them were made.
     interrupted_of: Option<u64>,
 }
@@ -31,6 +36,8 @@ struct ScenarioTally {
     /// The expected coverage marks, each with the number of runs that reached it.
     marks: BTreeMap<String, u64>,
     failures: Vec<FailureGroup>,
+    /// The names of the known behaviours that its runs have shown.
+    known: BTreeSet<String>,
     /// Durations of interruptions, by operation and expectation.
     outages: BTreeMap<(String, Option<String>), OutageLengths>,
     simulated_seconds: f64,
@@ -42,6 +49,8 @@ struct ScenarioTally {
 struct FailureGroup {
     verdict: Verdict,
     checks: BTreeSet<String>,
+    /// The known behaviour behind the main violation.
+    known: Option<String>,
     /// The first of these runs.
     seeds: Vec<u64>,
     runs: u64,
@@ -67,6 +76,12 @@ impl Tally {
             self.scenarios.len() - 1
         });
         self.scenarios[place].add(run, sometimes);
+        if !run.known_behaviours().is_empty() {
+            self.known.add(&run.into());
+        }
+        if self.report_command.is_none() {
+            self.report_command = run.report_command().map(str::to_owned);
+        }
     }
 
     /// The runs were interrupted: passing so far is no verdict about all of them.
@@ -140,7 +155,13 @@ impl Tally {
             let more = failures.len() - FAILURES_SHOWN_MAX;
             text.push_str(&format!("and {more} more kinds of failure\n\n"));
         }
-        text + &self.table(style) + &self.outages(style) + &self.marks(style)
+        if let Some(command) = &self.report_command {
+            text.push_str(&format!("{}  {command}\n\n", style.wrap_after("", UNEXPLAINED)));
+        }
+        text + &self.table(style)
+            + &self.known.render(style)
+            + &self.outages(style)
+            + &self.marks(style)
     }
 
     fn table(&self, style: &Style) -> String {
@@ -214,12 +235,16 @@ impl ScenarioTally {
         for mark in sometimes {
             *self.marks.entry(mark.clone()).or_default() += u64::from(run.marks.contains(mark));
         }
+        self.known.extend(run.known_behaviours().iter().map(|known| known.name.clone()));
         if run.verdict == Verdict::Pass {
             return;
         }
         let checks: BTreeSet<_> = run.violations.iter().map(|one| one.check.clone()).collect();
-        let is_alike =
-            |known: &&mut FailureGroup| known.verdict == run.verdict && known.checks == checks;
+        let known = run.main_violation().and_then(|one| one.kind.known());
+        let known = known.map(|behaviour| behaviour.name.clone());
+        let is_alike = |group: &&mut FailureGroup| {
+            group.verdict == run.verdict && group.checks == checks && group.known == known
+        };
         if let Some(known) = self.failures.iter_mut().find(is_alike) {
             known.runs += 1;
             known.seeds.extend((known.seeds.len() < SEEDS_SHOWN_MAX).then_some(run.seed));
@@ -228,6 +253,7 @@ impl ScenarioTally {
         self.failures.push(FailureGroup {
             verdict: run.verdict,
             checks,
+            known,
             seeds: vec![run.seed],
             runs: 1,
             first_reason: first_reason(run).unwrap_or_default(),
@@ -288,6 +314,9 @@ impl ScenarioTally {
                 false => worst.checks_text(),
             };
             line.push_str(&format!("  first seed {}: {reason}", worst.seeds[0]));
+        }
+        for name in &self.known {
+            line.push_str(&format!("  known: {name}"));
         }
         for mark in self.unreached_marks() {
             line.push_str(&format!("  mark `{}` never reached", escape_control_chars(mark)));

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::known::{KnownBehaviourInfo, UNEXPLAINED};
 use crate::run::{Run, Verdict};
 use crate::style::{Paint, Style, escape_control_chars, group_digits, pluralize};
 
@@ -15,8 +16,14 @@ pub struct SweptRun {
     pub seed: u64,
     pub verdict: Verdict,
     pub fingerprint: String,
-    /// The first check that failed, and what it observed.
+    /// The check of the main violation that fails the run, and what it observed.
     pub failure: Option<(String, String)>,
+    /// The name of the known behaviour behind that failure.
+    pub known_failure: Option<String>,
+    /// The command with which to report the run, if it has an unexplained violation.
+    pub report_command: Option<String>,
+    /// All known behaviours of the run, accepted or not.
+    pub known: Vec<KnownBehaviourInfo>,
     /// What runs with the same kind of failure have in common.
     pub story: String,
     /// The coverage marks that were reached.
@@ -29,17 +36,21 @@ pub struct SweptRun {
 
 impl From<&Run> for SweptRun {
     fn from(run: &Run) -> Self {
-        let first = run.violations.first();
+        let first = run.main_violation().filter(|_| !run.violations.is_empty());
         let undecided = || run.inconclusive_reasons.first().map(|why| (String::new(), why.clone()));
         let failure = first.map(|one| (one.check.clone(), one.message.clone())).or_else(undecided);
+        let known_failure = first.and_then(|one| one.kind.known()).map(|known| known.name.clone());
         let story = failure.iter().map(|(check, message)| format!("{check} {}", shape(message)));
         Self {
             scenario: run.title(),
             seed: run.seed,
             verdict: run.verdict,
             fingerprint: run.fingerprint.clone(),
-            story: story.collect(),
+            story: known_failure.clone().unwrap_or_else(|| story.collect()),
             failure,
+            known_failure,
+            report_command: run.report_command().map(str::to_owned),
+            known: run.known_behaviours().into_iter().cloned().collect(),
             marks: run.marks.clone(),
             events: run.statistics.events,
             simulated_seconds: run.statistics.simulated_seconds,
@@ -60,17 +71,54 @@ pub fn shape(message: &str) -> String {
 #[derive(Clone, Debug, Default)]
 pub struct SweepSummary {
     runs: u64,
-    failures: BTreeMap<String, FailureGroup>,
+    failures: BTreeMap<String, RunGroup>,
+    known: KnownGroups,
+    passed_with_known: u64,
     marks: BTreeMap<String, u64>,
     simulated_seconds: f64,
     cpu_seconds: f64,
 }
 
+/// Runs that have a failure or a known behaviour in common.
 #[derive(Clone, Debug)]
-struct FailureGroup {
+struct RunGroup {
     /// The run with the fewest events: the easiest to read.
     simplest: SweptRun,
     seeds: BTreeSet<u64>,
+    /// One seed may be run on several scenarios or platforms.
+    runs: u64,
+}
+
+/// The runs that have shown each known behaviour, by its name.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct KnownGroups(BTreeMap<String, (KnownBehaviourInfo, RunGroup)>);
+
+impl KnownGroups {
+    pub(crate) fn add(&mut self, run: &SweptRun) {
+        for behaviour in &run.known {
+            let entry = self.0.entry(behaviour.name.clone());
+            entry.or_insert_with(|| (behaviour.clone(), RunGroup::new(run))).1.add(run);
+        }
+    }
+
+    /// The most frequent first.
+    fn sorted(&self) -> Vec<&(KnownBehaviourInfo, RunGroup)> {
+        let mut groups: Vec<_> = self.0.values().collect();
+        groups.sort_by_key(|(_, group)| std::cmp::Reverse(group.runs));
+        groups
+    }
+
+    pub(crate) fn render(&self, style: &Style) -> String {
+        let mut text = String::new();
+        for (behaviour, group) in self.sorted() {
+            let heading = format!("Known behaviour: {}  {}", behaviour.name, group.runs_text());
+            text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, &heading)));
+            text.push_str(&behaviour.render("  ", style));
+            text.push_str(&format!("  seeds     {}\n", group.seeds_text()));
+            text.push_str(&format!("  {}\n", style.paint(Paint::Dim, &group.simplest.reproduce)));
+        }
+        text
+    }
 }
 
 impl SweepSummary {
@@ -81,16 +129,11 @@ impl SweepSummary {
         for mark in &run.marks {
             *self.marks.entry(mark.clone()).or_default() += 1;
         }
-        if run.verdict == Verdict::Pass {
-            return;
-        }
-        let group = self
-            .failures
-            .entry(run.story.clone())
-            .or_insert_with(|| FailureGroup { simplest: run.clone(), seeds: BTreeSet::new() });
-        group.seeds.insert(run.seed);
-        if (run.events, run.seed) < (group.simplest.events, group.simplest.seed) {
-            group.simplest = run.clone();
+        self.known.add(run);
+        if run.verdict != Verdict::Pass {
+            self.failures.entry(run.story.clone()).or_insert_with(|| RunGroup::new(run)).add(run);
+        } else if !run.known.is_empty() {
+            self.passed_with_known += 1;
         }
     }
 
@@ -99,7 +142,7 @@ impl SweepSummary {
     }
 
     pub fn failed_runs(&self) -> u64 {
-        self.failures.values().map(|group| group.seeds.len() as u64).sum()
+        self.failures.values().map(|group| group.runs).sum()
     }
 
     pub fn verdict(&self) -> Verdict {
@@ -108,9 +151,9 @@ impl SweepSummary {
     }
 
     /// The groups, the most frequent first.
-    fn groups(&self) -> Vec<&FailureGroup> {
+    fn groups(&self) -> Vec<&RunGroup> {
         let mut groups: Vec<_> = self.failures.values().collect();
-        groups.sort_by_key(|group| (std::cmp::Reverse(group.seeds.len()), group.simplest.seed));
+        groups.sort_by_key(|group| (std::cmp::Reverse(group.runs), group.simplest.seed));
         groups
     }
 
@@ -130,6 +173,14 @@ impl SweepSummary {
         format!("{counts}: under {} per run, at 95 % confidence", percent(rate))
     }
 
+    /// How many runs have passed although they show known behaviours, if any.
+    fn accepted_text(&self) -> Option<String> {
+        let runs = pluralize(self.passed_with_known, "run has", "runs have");
+        (self.passed_with_known > 0).then(|| {
+            format!("{runs} passed with a known behaviour. `--deny known` makes such runs fail.")
+        })
+    }
+
     /// The answer, for a terminal.
     pub fn render(&self, style: &Style) -> String {
         let verdict = match self.verdict() {
@@ -138,16 +189,20 @@ impl SweepSummary {
             Verdict::Fail => style.paint(Paint::Failure, "FAIL"),
         };
         let mut text = format!("{verdict}  {}\n", self.bound());
+        text.extend(self.accepted_text().map(|accepted| style.wrap_after("", &accepted)));
         for group in self.groups() {
             let run = &group.simplest;
-            let (check, message) = run.failure.clone().unwrap_or_default();
-            let heading =
-                format!("{check}  {}", pluralize(group.seeds.len() as u64, "run", "runs"));
+            let (check, message) = group.failure();
+            let heading = format!("{check}  {}", group.runs_text());
             text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, &heading)));
             text.push_str(&style.wrap_after("  ", &escape_control_chars(&message)));
             text.push_str(&format!("  seeds {}\n", group.seeds_text()));
             text.push_str(&format!("  {}\n", style.paint(Paint::Dim, &run.reproduce)));
+            if let Some(command) = &run.report_command {
+                text.push_str(&format!("{}    {command}\n", style.wrap_after("  ", UNEXPLAINED)));
+            }
         }
+        text.push_str(&self.known.render(style));
         let hours = self.simulated_seconds / 3600.0;
         let cpu = self.cpu_seconds;
         text.push_str(&format!("\n{hours:.1} simulated hours in {cpu:.0} s of CPU time\n"));
@@ -157,23 +212,35 @@ impl SweepSummary {
     /// The answer in Markdown, for pull requests and job summaries.
     pub fn markdown(&self) -> String {
         let mut text = format!("### rehearsal: {}\n\n", self.bound());
-        if self.failures.is_empty() {
-            return text;
+        if !self.failures.is_empty() {
+            text.push_str("| check | runs | what happened | repeat it |\n|---|---|---|---|\n");
+            for group in self.groups() {
+                let (check, message) = group.failure();
+                let message = escape_control_chars(&message).replace('|', "\\|");
+                let (runs, command) = (group.runs, &group.simplest.reproduce);
+                text.push_str(&format!("| {check} | {runs} | {message} | `{command}` |\n"));
+            }
+            text.push('\n');
         }
-        text.push_str("| check | runs | what happened | repeat it |\n|---|---|---|---|\n");
         for group in self.groups() {
-            let (check, message) = group.simplest.failure.clone().unwrap_or_default();
-            let message = escape_control_chars(&message).replace('|', "\\|");
-            let (runs, command) = (group.seeds.len(), &group.simplest.reproduce);
-            text.push_str(&format!("| {check} | {runs} | {message} | `{command}` |\n"));
+            if let Some(command) = &group.simplest.report_command {
+                let (check, _) = group.failure();
+                text.push_str(&format!("**{check}**: {UNEXPLAINED} `{command}`\n\n"));
+            }
+        }
+        text.extend(self.accepted_text().map(|accepted| format!("{accepted}\n\n")));
+        for (behaviour, group) in self.known.sorted() {
+            let (name, runs, about) = (&behaviour.name, group.runs_text(), behaviour.paragraph());
+            let command = &group.simplest.reproduce;
+            text.push_str(&format!("- Known behaviour **{name}**, {runs}: {about} `{command}`\n"));
         }
         text
     }
 
     /// One line for each kind of failure, as GitHub shows them beside a change.
     pub fn github_annotations(&self) -> String {
-        let annotation = |group: &&FailureGroup| {
-            let (check, message) = group.simplest.failure.clone().unwrap_or_default();
+        let annotation = |group: &&RunGroup| {
+            let (check, message) = group.failure();
             let text = format!("{message}\n{}", group.simplest.reproduce);
             let text = text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
             format!("::error title=rehearsal {check}::{text}\n")
@@ -181,27 +248,45 @@ impl SweepSummary {
         self.groups().iter().map(annotation).collect()
     }
 
-    /// A JUnit report: a test case for each kind of failure, and one for all runs that passed.
+    /// A JUnit report: a test case for each kind of failure, a skipped one for each known behaviour
+    /// that has failed no run, and one for all runs that passed.
     pub fn junit(&self) -> String {
         let passed = self.runs - self.failed_runs();
-        let tests = self.failures.len() + usize::from(passed > 0);
+        let mut accepted = self.known.sorted();
+        accepted.retain(|(behaviour, _)| !self.failures.contains_key(&behaviour.name));
+        let skipped = accepted.len();
+        let tests = self.failures.len() + skipped + usize::from(passed > 0);
         let (failures, time) = (self.failures.len(), self.cpu_seconds);
         let mut text = format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite \
              name=\"rehearsal sweep\" tests=\"{tests}\" failures=\"{failures}\" \
-             time=\"{time:.3}\">\n"
+             skipped=\"{skipped}\" time=\"{time:.3}\">\n"
         );
         for group in self.groups() {
             let (check, message) = group.simplest.failure.clone().unwrap_or_default();
             let (scenario, story) =
                 (escape_xml(&group.simplest.scenario), escape_xml(&group.simplest.story));
             let (check, message) = (escape_xml(&check), escape_xml(&message));
-            let command = escape_xml(&group.simplest.reproduce);
-            let seeds = group.seeds_text();
+            let mut details = vec![format!("seeds {}", group.seeds_text())];
+            details.push(group.simplest.reproduce.clone());
+            let known = self.known.0.get(&group.simplest.story);
+            details.extend(known.map(|(behaviour, _)| behaviour.paragraph()));
+            let report = group.simplest.report_command.as_ref();
+            details.extend(report.map(|command| format!("{UNEXPLAINED} {command}")));
+            let details: Vec<_> = details.iter().map(|line| escape_xml(line)).collect();
+            let details = details.join("\n");
             text.push_str(&format!(
                 "    <testcase classname=\"{scenario}\" name=\"{story}\">\n      <failure \
-                 type=\"{check}\" message=\"{message}\">seeds {seeds}\n{command}</failure>\n    \
+                 type=\"{check}\" message=\"{message}\">{details}</failure>\n    \
                  </testcase>\n"
+            ));
+        }
+        for (behaviour, group) in accepted {
+            let (name, about) = (escape_xml(&behaviour.name), escape_xml(&behaviour.paragraph()));
+            let (seeds, command) = (group.seeds_text(), escape_xml(&group.simplest.reproduce));
+            text.push_str(&format!(
+                "    <testcase classname=\"known behaviour\" name=\"{name}\">\n      <skipped \
+                 message=\"{about}\">seeds {seeds}\n{command}</skipped>\n    </testcase>\n"
             ));
         }
         if passed > 0 {
@@ -212,7 +297,33 @@ impl SweepSummary {
     }
 }
 
-impl FailureGroup {
+impl RunGroup {
+    /// An empty group, for runs like this one.
+    fn new(run: &SweptRun) -> Self {
+        Self { simplest: run.clone(), seeds: BTreeSet::new(), runs: 0 }
+    }
+
+    fn add(&mut self, run: &SweptRun) {
+        self.runs += 1;
+        self.seeds.insert(run.seed);
+        if (run.events, run.seed) < (self.simplest.events, self.simplest.seed) {
+            self.simplest = run.clone();
+        }
+    }
+
+    /// The check, with the known behaviour that has made it fail, and what it observed.
+    fn failure(&self) -> (String, String) {
+        let (check, message) = self.simplest.failure.clone().unwrap_or_default();
+        match &self.simplest.known_failure {
+            Some(name) => (format!("{check} (known: {name})"), message),
+            None => (check, message),
+        }
+    }
+
+    fn runs_text(&self) -> String {
+        pluralize(self.runs, "run", "runs")
+    }
+
     fn seeds_text(&self) -> String {
         const SHOWN_MAX: usize = 8;
         let shown: Vec<_> = self.seeds.iter().take(SHOWN_MAX).map(u64::to_string).collect();

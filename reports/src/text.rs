@@ -3,6 +3,7 @@
 
 use crate::diagnosis::{Diagnosis, Label, Subject};
 use crate::headline;
+use crate::known::UNEXPLAINED;
 use crate::run::{
     AllowedMetadataLoss, ClientSummary, Expectation, Outage, ReaderSummary, Run, Suspension,
     Verdict, Violation,
@@ -38,6 +39,7 @@ pub fn answer(run: &Run, style: &Style) -> String {
     page.clients();
     page.losses();
     page.violations(&run.violations, false);
+    page.known_behaviours();
     page.list("Could not be judged", &run.inconclusive_reasons);
     page.list(DIFFERENCES, &run.differences);
     page.main_diagnosis();
@@ -53,6 +55,7 @@ pub fn answer(run: &Run, style: &Style) -> String {
 pub fn everything(run: &Run, style: &Style) -> String {
     let mut page = Page::new(run, style);
     page.violations(&run.violations, true);
+    page.known_behaviours();
     page.list("Could not be judged", &run.inconclusive_reasons);
     page.list(DIFFERENCES, &run.differences);
     page.expectations();
@@ -78,6 +81,7 @@ pub fn failure(run: &Run, commands: &[String], style: &Style) -> String {
     if run.violations.len() > shown {
         page.text.push_str(&format!("  and {} more\n", run.violations.len() - shown));
     }
+    page.known_behaviours();
     page.list("Could not be judged", &run.inconclusive_reasons);
     page.list(DIFFERENCES, &run.differences);
     page.reproduce(commands);
@@ -88,7 +92,10 @@ pub fn failure(run: &Run, commands: &[String], style: &Style) -> String {
 pub fn one_line(run: &Run, style: &Style) -> String {
     let (verdict, name) = (verdict_text(run.verdict, style), escape_control_chars(&run.title()));
     let reason = first_reason(run).map(|reason| format!("  {}", escape_control_chars(&reason)));
-    let reason = reason.unwrap_or_default();
+    let mut reason = reason.unwrap_or_default();
+    for behaviour in run.known_behaviours() {
+        reason.push_str(&format!("  known: {}", behaviour.name));
+    }
     format!("{verdict}  {name}  seed {}  {}{reason}", run.seed, run.fingerprint)
 }
 
@@ -122,7 +129,7 @@ pub(crate) fn verdict_text(verdict: Verdict, style: &Style) -> String {
 
 /// The reason why a run did not pass.
 pub(crate) fn first_reason(run: &Run) -> Option<String> {
-    let failed = run.violations.first();
+    let failed = run.main_violation().filter(|_| !run.violations.is_empty());
     let failed = failed.map(|v| format!("{} at {}: {}", v.check, format_seconds(v.at), v.message));
     failed.or_else(|| run.inconclusive_reasons.first().cloned())
 }
@@ -175,14 +182,38 @@ impl<'r> Page<'r> {
             return;
         }
         self.heading("What failed", "");
-        for Violation { check, property, at, message, preceding_steps } in violations {
+        for Violation { check, property, at, message, kind, preceding_steps } in violations {
             let check = self.style.paint(Paint::Failure, check);
             self.text.push_str(&format!("  {check} at {}\n", format_seconds(*at)));
             self.wrapped("    rule      ", property);
             self.wrapped("    observed  ", message);
+            if let Some(behaviour) = kind.known() {
+                self.wrapped("    known as  ", &behaviour.name);
+            }
             if with_history && !preceding_steps.is_empty() {
                 self.text.push_str("    leading up to it\n");
                 preceding_steps.iter().for_each(|step| self.wrapped("      ", step));
+            }
+        }
+    }
+
+    /// Each known behaviour of the run, and what to do about a failure that none explains.
+    fn known_behaviours(&mut self) {
+        let run = self.run;
+        if let Some(command) = run.report_command() {
+            self.text.push('\n');
+            self.wrapped("  ", UNEXPLAINED);
+            self.text.push_str(&format!("    {command}\n"));
+        }
+        for behaviour in run.known_behaviours() {
+            self.heading(&format!("Known behaviour: {}", behaviour.name), "");
+            self.text.push_str(&behaviour.render("  ", self.style));
+            match run.accepted.iter().find(|one| one.kind.known() == Some(behaviour)) {
+                Some(Violation { check, at, message, .. }) => {
+                    let observed = format!("{check} at {}: {message}", format_seconds(*at));
+                    self.wrapped("  observed  ", &observed);
+                }
+                None => self.wrapped("  ", &behaviour.how_to_accept()),
             }
         }
     }
@@ -562,7 +593,14 @@ fn explain_verdict(run: &Run) -> String {
                     pluralize(count, "difference", "differences")
                 ),
             };
-            format!("OK: {held}{unmet}{outages}, no check failed in {events}.")
+            let known = match run.known_behaviours().len() as u64 {
+                0 => "no check failed".to_owned(),
+                count => {
+                    let count = pluralize(count, "known behaviour", "known behaviours");
+                    format!("{count} and no other failed check")
+                }
+            };
+            format!("OK: {held}{unmet}{outages}, {known} in {events}.")
         }
         Verdict::Fail => {
             let mut checks: Vec<&str> = Vec::new();

@@ -1,6 +1,7 @@
 //! Reports about hand-written runs, as text and as JSON.
 
 use insta::assert_snapshot;
+use reports::known::ViolationKind;
 use reports::run::{
     AllowedLoss, ClientSummary, ExecutedStep, Expectation, Outage, Run, Statistics, StepEffect,
     Table, Verdict, Violation,
@@ -44,6 +45,8 @@ fn passed() -> Run {
         verdict: Verdict::Pass,
         fingerprint: "00a1b2c3d4e5f607".to_owned(),
         violations: Vec::new(),
+        accepted: Vec::new(),
+        shrink: None,
         inconclusive_reasons: Vec::new(),
         not_simulated: Vec::new(),
         metadata_loss: None,
@@ -116,6 +119,7 @@ fn failed() -> Run {
         property: "A server never goes back to an older epoch.".to_owned(),
         at: 20_000_100,
         message: "zk-3 had accepted epoch 2 and now has 1".to_owned(),
+        kind: ViolationKind::Scenario,
         preceding_steps: vec!["20.000s ! down kill zk-3".to_owned()],
     }];
     run.outages[0].expected = None;

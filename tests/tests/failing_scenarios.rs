@@ -4,6 +4,8 @@
 //! To run the library with more seeds: `cargo run --release -- run --seeds 1..50
 //! scenarios/library/*.toml`.
 
+use std::fs;
+
 use rehearsal::Scenario;
 use rehearsal::chaos::ChaosSource;
 use rehearsal::check_list;
@@ -16,7 +18,10 @@ fn every_failing_scenario_fails_the_check_it_is_named_after() {
     for path in scenarios("failing") {
         let (name, check) = (stem(&path), check_named(stem(&path)));
         let run = run_scenario(&path, 1);
-        let caught = run.violations.iter().any(|one| one.check == check);
+        // A planted defect must not pass for a known behaviour of Kafka.
+        let is_planted = fs::read_to_string(&path).is_ok_and(|it| it.contains("injected-defects"));
+        let mut violations = run.violations.iter().filter(|one| one.check == check);
+        let caught = violations.any(|one| !is_planted || one.kind.known().is_none());
         if run.verdict != Verdict::Fail || !caught {
             wrong.push(format!("{name}: {check} did not fail\n{}", problems(&run)));
         }

@@ -326,6 +326,9 @@ impl Consumer {
                 // The previous owner may still have offsets in a transaction (KIP-447).
                 fetch.require_stable = self.pipeline.is_some() && group.preset != Preset::V2_3;
             }
+            if request == GroupRequest::JoinGroup {
+                cx.emit(KafkaClientEvent::JoinGroupSent { to: coordinator_connection(node) });
+            }
             self.client.send(node, &body, Some(ConsumerRequest::Group(request)), cx);
         }
     }
@@ -530,7 +533,7 @@ impl Consumer {
     ) {
         match request {
             ConsumerRequest::Group(request) => {
-                self.group.iter_mut().for_each(|it| it.handle_failure(request, cx.now()));
+                self.group.iter_mut().for_each(|it| it.handle_failure(request, cx));
             }
             ConsumerRequest::Fetch => {
                 self.fetch_failed(node, reason, cx);

@@ -65,6 +65,20 @@ pub enum KafkaClientEvent {
     FetchFailed { partition: TopicPartition, reason: RequestFailure },
     /// A batch has a wrong checksum.
     CorruptBatch { partition: TopicPartition, base: Offset },
+    /// The client begins to open a connection. Older clients have no timeout for that (KIP-601).
+    ConnectionAttemptBegan { to: BrokerId, has_timeout: bool },
+    /// That connection is ready for requests, or has failed.
+    ConnectionAttemptEnded { to: BrokerId },
+    /// The client needs metadata and waits for this attempt, although it could try another broker.
+    MetadataAwaitsConnection { to: BrokerId },
+    /// The client has new metadata from this broker, with these leaders of its partitions.
+    MetadataReceived { from: BrokerId, leaders: Arc<[(TopicPartition, BrokerId)]> },
+    /// Requests that get no response have filled the send buffer of the connection to this broker.
+    SendBufferFilled { to: BrokerId },
+    /// A member sends JoinGroup to this broker.
+    JoinGroupSent { to: BrokerId },
+    /// That request was answered, or has failed.
+    JoinGroupEnded,
     /// An admin tool starts; `id` is the step of the scenario, `summary` its command.
     AdminCommandStarted { id: Arc<str>, summary: Arc<str>, command: Arc<Command> },
     /// The tool has exited.
@@ -164,6 +178,17 @@ impl fmt::Display for KafkaClientEvent {
             Self::CorruptBatch { partition, base } => {
                 write!(f, "receives a corrupt batch at {partition}:{base}")
             }
+            Self::ConnectionAttemptBegan { to, .. } => write!(f, "connects to node {to}"),
+            Self::ConnectionAttemptEnded { to } => write!(f, "no longer connects to node {to}"),
+            Self::MetadataAwaitsConnection { to } => {
+                write!(f, "will ask for metadata when it is connected to node {to}")
+            }
+            Self::MetadataReceived { leaders, .. } => {
+                write!(f, "has new metadata, with leaders for {} partitions", leaders.len())
+            }
+            Self::SendBufferFilled { to } => write!(f, "cannot send more to broker {to}"),
+            Self::JoinGroupSent { to } => write!(f, "sends JoinGroup to broker {to}"),
+            Self::JoinGroupEnded => f.write_str("no longer waits for JoinGroup"),
             Self::AdminCommandStarted { summary, .. } => write!(f, "runs: {summary}"),
             Self::AdminCommandFinished { result, .. } => {
                 let first = result.output.lines().next().unwrap_or("done");

@@ -8,7 +8,7 @@ use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
-use kafka_wire::id::{BrokerId, LeaderEpoch, Uuid};
+use kafka_wire::id::{BrokerId, LeaderEpoch, TopicPartition, Uuid};
 use machine::{Duration, Instant, SortedMap};
 
 use crate::{ClientConfig, errors};
@@ -100,6 +100,14 @@ impl Metadata {
 
     pub fn leader(&self, partition: i32) -> Option<BrokerId> {
         self.partitions.get(&partition)?.leader
+    }
+
+    /// The partitions that have a leader, each with that leader.
+    pub fn leaders(&self) -> impl Iterator<Item = (TopicPartition, BrokerId)> {
+        let topic: Arc<str> = self.topic.as_deref().unwrap_or_default().into();
+        self.partitions.iter().filter_map(move |(partition, known)| {
+            Some((TopicPartition::new(topic.clone(), *partition), known.leader?))
+        })
     }
 
     pub fn leader_epoch(&self, partition: i32) -> LeaderEpoch {

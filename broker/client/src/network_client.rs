@@ -18,7 +18,7 @@ use kafka_wire::{Api, Request, Response, error};
 use machine::{CloseReason, Conn, Duration, FrameDecoder, Input, Instant, SortedMap};
 
 use crate::Cx;
-use crate::event::RequestFailure;
+use crate::event::{KafkaClientEvent, RequestFailure};
 use crate::metadata::Metadata;
 
 /// `reconnect.backoff.ms`. Also the pause before retrying if no broker is available for a metadata
@@ -105,6 +105,8 @@ struct NodeConnection<T> {
     failed_connect_attempts: u32,
     /// When to give up the connection, because it is not established or its send buffer is full.
     progress_deadline: Instant,
+    /// Whether it was reported that a metadata request waits for the current attempt to connect.
+    is_awaited: bool,
 }
 
 impl<T> NodeConnection<T> {
@@ -226,6 +228,7 @@ impl<T> NetworkClient<T> {
             connection.in_flight.push_back(request);
         } else if cx.is_full(conn) && connection.progress_deadline == Instant::NEVER {
             // A request without a response is in flight until its last byte is written.
+            cx.emit(KafkaClientEvent::SendBufferFilled { to: node });
             connection.progress_deadline = cx.now() + self.config.request_timeout;
             self.next_timeout_check = self.next_timeout_check.min(connection.progress_deadline);
         }
@@ -293,7 +296,11 @@ impl<T> NetworkClient<T> {
         if self.config.preset >= Preset::V4_0 {
             self.maybe_rebootstrap(cx);
         }
-        if let Some(node) = self.least_loaded_node(cx)
+        let node = self.least_loaded_node(cx);
+        if let Some(node) = node {
+            self.report_awaited_connection(node, cx);
+        }
+        if let Some(node) = node
             && self.is_ready(node, cx)
         {
             self.metadata_request_in_flight = true;
@@ -301,6 +308,22 @@ impl<T> NetworkClient<T> {
             self.send_internal(node, &request, None, Some(InFlightKind::Metadata), cx);
         } else {
             self.retry_at = self.retry_at.min(cx.now() + RECONNECT_BACKOFF);
+        }
+    }
+
+    /// Reports once per attempt that `node` is chosen for metadata while it is not connected yet,
+    /// and another broker is not tried.
+    fn report_awaited_connection(&mut self, node: BrokerId, cx: &mut Cx<'_>) {
+        let is_unreported = |connection: &NodeConnection<T>| {
+            matches!(connection.state, ConnectionState::Connecting(_)) && !connection.is_awaited
+        };
+        let is_untried =
+            |other| self.connections.get(other).is_none_or(|other| other.conn().is_none());
+        if self.connections.get(&node).is_some_and(is_unreported)
+            && self.metadata.brokers().keys().any(is_untried)
+        {
+            self.connection(node).is_awaited = true;
+            cx.emit(KafkaClientEvent::MetadataAwaitsConnection { to: node });
         }
     }
 
@@ -375,11 +398,15 @@ impl<T> NetworkClient<T> {
             failures: 0,
             failed_connect_attempts: 0,
             progress_deadline: Instant::NEVER,
+            is_awaited: false,
         });
         connection.state = ConnectionState::Connecting(conn);
+        connection.is_awaited = false;
         connection.frames = FrameDecoder::new(FRAME_MAX);
         // Older clients leave it to the operating system, which gives up after 127 s.
-        if self.config.preset >= Preset::Fixed {
+        let has_timeout = self.config.preset >= Preset::Fixed;
+        cx.emit(KafkaClientEvent::ConnectionAttemptBegan { to: node, has_timeout });
+        if has_timeout {
             let jitter = cx.rng("connection set-up timeout").between(800, 1_200);
             let attempts = connection.failed_connect_attempts;
             let timeout = SETUP_TIMEOUT.saturating_mul(1 << attempts.min(10));
@@ -431,12 +458,14 @@ impl<T> NetworkClient<T> {
                     self.metadata_request_in_flight = false;
                     if self.metadata.update(metadata, cx.now()) {
                         self.metadata_wanted_since = None;
+                        let leaders = self.metadata.leaders().collect();
+                        cx.emit(KafkaClientEvent::MetadataReceived { from: node, leaders });
                         self.events.push(NetworkEvent::MetadataUpdated);
                     }
                 }
                 (InFlightKind::ApiVersions, Response::ApiVersions(versions)) => {
                     match versions.error_code {
-                        error::NONE => self.handle_api_versions(node, versions),
+                        error::NONE => self.handle_api_versions(node, versions, cx),
                         error::UNSUPPORTED_VERSION if request.version > 0 => {
                             self.send_api_versions(node, 0, cx);
                         }
@@ -452,7 +481,12 @@ impl<T> NetworkClient<T> {
     }
 
     /// Selects the latest versions that both sides support.
-    fn handle_api_versions(&mut self, node: BrokerId, response: &m::ApiVersionsResponse) {
+    fn handle_api_versions(
+        &mut self,
+        node: BrokerId,
+        response: &m::ApiVersionsResponse,
+        cx: &mut Cx<'_>,
+    ) {
         let versions = &self.versions;
         let common = response.api_keys.iter().filter_map(|range| {
             let api = Api::of(range.api_key)?;
@@ -465,6 +499,7 @@ impl<T> NetworkClient<T> {
             connection.state = ConnectionState::Ready(conn);
             connection.failures = 0;
             connection.api_versions = common;
+            cx.emit(KafkaClientEvent::ConnectionAttemptEnded { to: node });
         }
         self.events.push(NetworkEvent::Ready);
     }
@@ -493,6 +528,9 @@ impl<T> NetworkClient<T> {
             ConnectionState::Connecting(_) => connection.failed_connect_attempts + 1,
             _ => 0,
         };
+        if let ConnectionState::Connecting(_) = connection.state {
+            cx.emit(KafkaClientEvent::ConnectionAttemptEnded { to: node });
+        }
         connection.state = ConnectionState::Disconnected;
         connection.progress_deadline = Instant::NEVER;
         let backoff = RECONNECT_BACKOFF.saturating_mul(1 << connection.failures.min(10));

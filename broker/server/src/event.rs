@@ -110,6 +110,23 @@ pub enum BrokerEvent {
     ReassignmentCompleted {
         partition: TopicPartition,
     },
+    /// The state znode of a new partition exists already, so the controller leaves it alone.
+    NewPartitionAbandoned {
+        partition: TopicPartition,
+    },
+    /// The controller refuses the ISR that a leader has proposed, because the state znode has
+    /// another version than it knows.
+    IsrWriteConflicted {
+        partition: TopicPartition,
+        isr: Arc<[BrokerId]>,
+    },
+    /// A broker will add partitions by writing the assignment that it has read, and the new ones,
+    /// whatever version the znode has by then.
+    AddsPartitionsUnconditionally {
+        topic: Arc<str>,
+        read: Arc<[Vec<BrokerId>]>,
+        total: u32,
+    },
     /// `api` is `LeaderAndIsr`, `UpdateMetadata` or `StopReplica`. Emitted again when a request is
     /// retried.
     ControlRequestSent {
@@ -129,11 +146,10 @@ pub enum BrokerEvent {
     MetadataUpdated(PartitionLeaders),
     /// The broker no longer tells clients of this topic.
     TopicUnlisted(Arc<str>),
-    /// `reason`: `stale controller epoch`, `stale broker epoch`, …
     ControlRequestRejected {
         controller: BrokerId,
         controller_epoch: ControllerEpoch,
-        reason: &'static str,
+        reason: ControlRejection,
         api: &'static str,
     },
 
@@ -225,6 +241,22 @@ pub enum BrokerEvent {
         partition: TopicPartition,
         error: &'static str,
     },
+    /// A leader keeps its high watermark at `offset` for a follower that may soon join the ISR.
+    FollowerOutsideIsrAwaited {
+        partition: TopicPartition,
+        follower: BrokerId,
+        offset: Offset,
+    },
+    /// A leader does not notice that a follower fetches in an earlier leader epoch (KAFKA-9338).
+    OutdatedFetchAccepted {
+        partition: TopicPartition,
+        follower: BrokerId,
+    },
+    /// A follower's truncation is not complete, but has removed neither records nor an epoch
+    /// (KAFKA-10706).
+    EmptyEpochKept {
+        partition: TopicPartition,
+    },
     /// The response that acknowledges records to a producer is being sent.
     ProduceAcknowledged {
         partition: TopicPartition,
@@ -253,6 +285,24 @@ pub enum BrokerEvent {
     /// See [`GroupEvent::JoinReceived`].
     JoinAnswered {
         request: u64,
+    },
+
+    // -- idempotent producers
+    /// A replica rebuilds its producers from the snapshot at this offset, or without any.
+    ProducerStateLoaded {
+        partition: TopicPartition,
+        snapshot: Option<Offset>,
+        log_start: Offset,
+    },
+    /// A replica forgets the producers that have no record from this offset on (KAFKA-7190).
+    ProducersForgotten {
+        partition: TopicPartition,
+        log_start: Offset,
+    },
+    /// A leader accepts a batch of a producer that it does not know, although it is not the first.
+    UnknownProducerAccepted {
+        partition: TopicPartition,
+        crc: u32,
     },
 
     // -- transactions
@@ -328,6 +378,25 @@ pub enum BrokerEvent {
         partition: TopicPartition,
         offset: Offset,
     },
+}
+
+/// Why a broker rejects a request of a controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum ControlRejection {
+    StaleControllerEpoch,
+    StaleBrokerEpoch,
+    /// Only up to 2.5.0 (KAFKA-9839).
+    NewerBrokerEpoch,
+}
+
+impl fmt::Display for ControlRejection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::StaleControllerEpoch => "stale controller epoch",
+            Self::StaleBrokerEpoch => "stale broker epoch",
+            Self::NewerBrokerEpoch => "newer broker epoch",
+        })
+    }
 }
 
 /// What happens to one consumer group on its coordinator.
@@ -488,6 +557,13 @@ impl machine::Event for BrokerEvent {
             | Self::LogStartOffsetUpdated { .. }
             | Self::IsrUpdateRequested { .. }
             | Self::RequestRejected { .. }
+            | Self::AddsPartitionsUnconditionally { .. }
+            | Self::FollowerOutsideIsrAwaited { .. }
+            | Self::OutdatedFetchAccepted { .. }
+            | Self::EmptyEpochKept { .. }
+            | Self::ProducerStateLoaded { .. }
+            | Self::ProducersForgotten { .. }
+            | Self::UnknownProducerAccepted { .. }
             | Self::ProduceAcknowledged { .. }
             | Self::Checkpointed { .. }
             | Self::SegmentRolled { .. } => Level::Debug,
@@ -607,6 +683,36 @@ impl fmt::Display for BrokerEvent {
             }
             Self::ReassignmentCompleted { partition } => {
                 write!(f, "completes the reassignment of {partition}")
+            }
+            Self::NewPartitionAbandoned { partition } => {
+                write!(f, "gives up the new partition {partition}: its state znode exists")
+            }
+            Self::IsrWriteConflicted { partition, isr } => {
+                write!(f, "refuses the ISR {} of {partition}: its znode has changed", Ids(isr))
+            }
+            Self::AddsPartitionsUnconditionally { topic, read, total } => {
+                write!(f, "will replace the {} partitions of {topic} by {total}", read.len())
+            }
+            Self::FollowerOutsideIsrAwaited { partition, follower, offset } => {
+                write!(f, "commits {partition} only up to {offset}, where broker {follower} is")
+            }
+            Self::OutdatedFetchAccepted { partition, follower } => {
+                write!(f, "lets broker {follower} fetch {partition} in an earlier epoch")
+            }
+            Self::EmptyEpochKept { partition } => {
+                write!(f, "keeps an epoch without records in {partition}")
+            }
+            Self::ProducerStateLoaded { partition, snapshot: Some(offset), .. } => {
+                write!(f, "loads the producers of {partition} from the snapshot at {offset}")
+            }
+            Self::ProducerStateLoaded { partition, snapshot: None, log_start } => {
+                write!(f, "loads the producers of {partition} from the records since {log_start}")
+            }
+            Self::ProducersForgotten { partition, log_start } => {
+                write!(f, "forgets the producers of {partition} without records since {log_start}")
+            }
+            Self::UnknownProducerAccepted { partition, .. } => {
+                write!(f, "lets an unknown producer continue its sequence in {partition}")
             }
             Self::ControlRequestSent { to, api, .. } => write!(f, "sends {api} to broker {to}"),
             Self::ControlRequestApplied { controller, controller_epoch, api, .. } => {

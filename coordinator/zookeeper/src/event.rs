@@ -31,6 +31,8 @@ pub enum QuorumPeerEvent {
         accepted_epoch: Epoch,
         current_epoch: Epoch,
     },
+    /// A log file has no header, so the server will not start (ZOOKEEPER-2332).
+    EmptyLogRefused { file: Arc<str> },
     /// The server cannot start, and why.
     StartupFailed(String),
     /// The server serves clients without an ensemble.
@@ -47,6 +49,12 @@ pub enum QuorumPeerEvent {
     AcceptedEpochPersisted { epoch: Epoch },
     /// `currentEpoch` is on disk.
     CurrentEpochPersisted { epoch: Epoch },
+    /// A file with this epoch was renamed, and its directory is not synced.
+    EpochRenameLeftUnsynced { epoch: Epoch },
+    /// A follower writes `currentEpoch` although transactions of its leader are not on disk yet.
+    EpochEnteredEarly { epoch: Epoch },
+    /// A follower saves what it got from its leader in a snapshot that it will not sync.
+    SnapshotLeftUnsynced { zxid: Zxid },
     /// The server has told others that it accepts this epoch: a follower its leader, or a leader
     /// its followers.
     EpochPromised { epoch: Epoch },
@@ -162,6 +170,7 @@ impl fmt::Display for QuorumPeerEvent {
                     "recovers up to {last_zxid}: snapshot {snapshot}, {count} logged after it"
                 )
             }
+            EmptyLogRefused { file } => write!(f, "finds no header in {file}"),
             StartupFailed(why) => write!(f, "cannot start: {why}"),
             StandaloneStarted => write!(f, "serves clients as a standalone server"),
             LookingForLeader { round } => write!(f, "looks for a leader (round {round})"),
@@ -171,6 +180,11 @@ impl fmt::Display for QuorumPeerEvent {
             Elected { leader, round } => write!(f, "elects server {leader} (round {round})"),
             AcceptedEpochPersisted { epoch } => write!(f, "accepts epoch {epoch}"),
             CurrentEpochPersisted { epoch } => write!(f, "enters epoch {epoch}"),
+            EpochRenameLeftUnsynced { epoch } => {
+                write!(f, "does not sync the directory of its file with epoch {epoch}")
+            }
+            EpochEnteredEarly { epoch } => write!(f, "enters epoch {epoch} before its history"),
+            SnapshotLeftUnsynced { zxid } => write!(f, "does not sync its snapshot at {zxid}"),
             EpochPromised { epoch } => write!(f, "promises to follow no epoch before {epoch}"),
             DiscoveryCompleted { epoch, last_zxid } => {
                 write!(f, "synchronises followers for epoch {epoch}, from {last_zxid}")

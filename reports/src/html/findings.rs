@@ -65,7 +65,7 @@ fn headline(run: &Run) -> String {
     let has_producers =
         run.clients.iter().any(|client| client.counts_records && client.offered > 0);
     let has_lost = lost > 0 || run.losses.iter().any(|loss| loss.records > 0);
-    if has_producers && !has_lost && run.violations.is_empty() {
+    if has_producers && !has_lost && run.main_violation().is_none() {
         sentences.push("No acknowledged record was lost.".to_owned());
     }
     sentences.join(" ")

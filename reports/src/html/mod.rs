@@ -12,6 +12,7 @@ mod picture;
 
 use serde::Serialize;
 
+use crate::known::UNEXPLAINED;
 use crate::run::{Outage, Run, Verdict};
 use crate::story::Story;
 use crate::style::{format_length, format_seconds, pluralize};
@@ -140,6 +141,9 @@ impl Writer<'_> {
         let (word, name) = (word(run.verdict), escape(&run.title()));
         // "Passed" alone is puzzling above a sentence about an outage.
         let meaning = match run.outages.first().filter(|_| run.verdict == Verdict::Pass) {
+            _ if run.verdict == Verdict::Pass && !run.accepted.is_empty() => {
+                ": this test accepts a known behaviour"
+            }
             Some(Outage { expected: Some(_), .. }) => ": this test expects the interruption",
             Some(_) => ": an interruption breaks no guarantee",
             None => "",
@@ -151,6 +155,7 @@ impl Writer<'_> {
             escape(&findings.headline)
         ));
         self.failures();
+        self.known_behaviours();
         for (question, answer) in &findings.answers {
             self.html.push_str(&format!("<dt>{question}</dt><dd>{}</dd>", escape(answer)));
         }
@@ -274,6 +279,28 @@ impl Writer<'_> {
         if more > 0 {
             self.html
                 .push_str(&format!("<dt></dt><dd>and {more} more, among the events below</dd>"));
+        }
+    }
+
+    /// Each known behaviour of the run, and what to do about a failure that none explains.
+    fn known_behaviours(&mut self) {
+        let run = self.run;
+        if let Some(command) = run.report_command().map(escape) {
+            self.html.push_str(&format!(
+                "<dt>Not a known behaviour</dt><dd>{UNEXPLAINED} <code>{command}</code></dd>"
+            ));
+        }
+        for behaviour in run.known_behaviours() {
+            let mut all = run.violations.iter().chain(&run.accepted);
+            let first = all.find(|one| one.kind.known() == Some(behaviour)).expect("it is of one");
+            let (at, message) = (format_seconds(first.at), &first.message);
+            let mut text = format!("At {at}: {message}. {}", behaviour.paragraph());
+            if !run.accepts(behaviour) {
+                text = format!("{text} {}", behaviour.how_to_accept());
+            }
+            let (name, text) = (escape(&behaviour.name), escape(&text));
+            self.html
+                .push_str(&format!("<dt>Known behaviour</dt><dd><code>{name}</code>. {text}</dd>"));
         }
     }
 

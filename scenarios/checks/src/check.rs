@@ -9,6 +9,7 @@ use sim::world::NodeId;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
 use zookeeper::id::{SessionId, Zxid};
 
+use crate::anomaly::Anomaly;
 use crate::exemption::{Exemption, Scope, Suspension};
 use crate::history::kafka::StateChange;
 use crate::history::raft::RaftReplica;
@@ -146,7 +147,7 @@ pub struct CheckContext<'a> {
     pub world: &'a dyn WorldQuery,
     pub stability: &'a StabilityTracker,
     pub unsettled: &'a UnsettledPartitions,
-    pub(crate) failures: Vec<String>,
+    pub(crate) failures: Vec<(String, Option<Anomaly>)>,
     /// The check that is being called.
     pub(crate) check: &'static CheckDescription,
     pub(crate) excuses: Vec<Suspension>,
@@ -205,8 +206,13 @@ impl CheckContext<'_> {
     #[inline]
     pub fn fail(&mut self, message: impl Into<Option<String>>) {
         if let Some(message) = message.into() {
-            self.failures.push(message);
+            self.failures.push((message, None));
         }
+    }
+
+    /// Reports a violation that a known behaviour of Kafka may explain.
+    pub fn fail_with(&mut self, anomaly: Anomaly, message: String) {
+        self.failures.push((message, Some(anomaly)));
     }
 }
 

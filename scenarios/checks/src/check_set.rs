@@ -7,6 +7,7 @@ use broker::event::BrokerEvent;
 use machine::{Duration, Instant};
 use sim::world::NodeId;
 
+use crate::anomaly::Anomaly;
 use crate::check::{
     Check, CheckContext, CheckDefinition, CheckDescription, ClientEvent, ClientReply,
     PermissibleLoss, RaftReplicaEvent, ServerEvent, Subscription,
@@ -27,9 +28,10 @@ struct RunningCheck {
 
 impl RunningCheck {
     #[cold]
-    fn report(&self, messages: &mut Vec<String>, failures: &mut Vec<CheckFailure>) {
-        let failure = |message| CheckFailure { check: &self.definition.description, message };
-        failures.extend(messages.drain(..).map(failure));
+    fn report(&self, found: &mut Vec<(String, Option<Anomaly>)>, failures: &mut Vec<CheckFailure>) {
+        let check = &self.definition.description;
+        let failure = |(message, anomaly)| CheckFailure { check, message, anomaly };
+        failures.extend(found.drain(..).map(failure));
     }
 }
 
@@ -41,6 +43,8 @@ const TICK_INTERVAL: Duration = Duration::from_millis(500);
 pub struct CheckFailure {
     pub check: &'static CheckDescription,
     pub message: String,
+    /// `None` if no known behaviour leads to a violation of this kind.
+    pub anomaly: Option<Anomaly>,
 }
 
 /// All checks of a run, in the order in which they are called.
@@ -314,10 +318,9 @@ impl CheckSet {
     pub fn permissible_losses(&mut self) -> Vec<(CheckFailure, PermissibleLoss)> {
         let losses = self.checks.iter_mut().flat_map(|one| {
             let check = &one.definition.description;
-            one.check
-                .permissible_losses()
-                .into_iter()
-                .map(move |loss| (CheckFailure { check, message: loss.message.clone() }, loss))
+            one.check.permissible_losses().into_iter().map(move |loss| {
+                (CheckFailure { check, message: loss.message.clone(), anomaly: None }, loss)
+            })
         });
         losses.collect()
     }

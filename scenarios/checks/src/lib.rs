@@ -4,12 +4,14 @@
 //! The documentation of each check contains the rule, its reason, and the simplest way to break it.
 //! `scenarios/failing` contains a scenario for each check in which it fails.
 
+mod anomaly;
 mod check;
 mod check_set;
 mod event_rules;
 mod exemption;
 pub mod history;
 mod kafka;
+mod known;
 mod liveness;
 pub mod metadata_loss;
 mod node_event;
@@ -21,8 +23,10 @@ mod stability;
 mod tests;
 mod zk;
 
+pub use anomaly::Anomaly;
 pub use check::{CheckDefinition, CheckDescription, PermissibleLoss};
 pub use check_set::{CheckFailure, CheckSet};
 pub use exemption::{Exemption, Scope, Suspension};
+pub use known::KnownCauses;
 pub use node_event::NodeEvent;
 pub use registry::ALL_CHECKS;

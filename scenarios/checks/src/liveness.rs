@@ -6,6 +6,7 @@ use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use sim::world::NodeId;
 
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::history::kafka::{
     BrokerKey, ObservedPartition, ObservedReplica, PendingBatch, ReplicaRole,
@@ -156,7 +157,11 @@ impl Check for PartitionLeader {
             if leader.is_some_and(|leader| kafka.broker(leader).is_serving && is_up(leader)) {
                 continue;
             }
-            let mut candidates = partition.isr.iter().chain(&partition.elr);
+            // The ELR may list a broker that a reassignment has removed.
+            let is_replica =
+                |key: &&BrokerKey| partition.assigned_replicas.contains(&kafka.broker(**key).id);
+            let mut candidates =
+                partition.isr.iter().chain(partition.elr.iter().filter(is_replica));
             // The time before an unclean election does not count.
             if candidates.clone().all(|key| stability.broker_stable_for(*key, state).is_none()) {
                 continue;
@@ -173,9 +178,12 @@ impl Check for PartitionLeader {
                 && candidates.any(|member| is_stable(*member));
             if self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
                 let name = &partition.name;
-                cx.fail(format!(
-                    "{name} had no leader for {limit}, although an in-sync replica was healthy"
-                ));
+                cx.fail_with(
+                    Anomaly::NoLeader(name.clone()),
+                    format!(
+                        "{name} had no leader for {limit}, although an in-sync replica was healthy"
+                    ),
+                );
             }
         }
         self.overdue.end_tick(state.now);
@@ -266,7 +274,7 @@ impl Check for BatchCompletion {
         });
         self.healthy_pairs.update(state.now, pairs);
         for (index, client) in kafka.clients.iter().enumerate() {
-            let stuck = client.pending_batches().any(|batch| {
+            let stuck = client.pending_batches().filter(|batch| {
                 let replicas = &kafka.partition(batch.partition).assigned_replicas;
                 let pair = (index, batch.partition.index(), 0);
                 batch.first_sent_at.is_some_and(|sent| {
@@ -274,8 +282,15 @@ impl Check for BatchCompletion {
                         && replicas.iter().all(|id| stable_for(id).is_some_and(|one| one >= limit))
                 })
             });
-            if stuck && self.overdue.has_exceeded((index, 0), Duration::ZERO, true, state.now) {
-                cx.fail(format!("{} has had no answer for a batch for {limit}", client.name));
+            for batch in stuck {
+                let condition = (index, batch.partition.index());
+                if self.overdue.has_exceeded(condition, Duration::ZERO, true, state.now) {
+                    let (who, name) = (&client.name, &kafka.partition(batch.partition).name);
+                    cx.fail_with(
+                        Anomaly::BatchUnanswered(client.node, name.clone()),
+                        format!("{who} has had no answer for a batch of {name} for {limit}"),
+                    );
+                }
             }
         }
         self.overdue.end_tick(state.now);
@@ -318,7 +333,10 @@ impl Check for BrokerRejoin {
             let unregistered = !kafka.is_registered(broker.node);
             let condition = (index, usize::MAX);
             if unregistered && self.overdue.has_exceeded(condition, limit, stable, state.now) {
-                cx.fail(format!("{name} is healthy but has not been registered for {limit}"));
+                cx.fail_with(
+                    Anomaly::NotRegistered(broker.node),
+                    format!("{name} is healthy but has not been registered for {limit}"),
+                );
             }
             let controlled = stable && stability.has_stable_controller(limit, state);
             for (place, partition) in cx.unsettled.iter(kafka) {
@@ -337,14 +355,22 @@ impl Check for BrokerRejoin {
                 if self.overdue.has_exceeded((index, place), limit, applies, state.now) {
                     let partition = &partition.name;
                     let old = replica.filter(|replica| replica.role != ReplicaRole::None);
-                    cx.fail(match old.map(|replica| replica.epoch) {
-                        None => {
-                            format!("{name} neither leads nor follows {partition} after {limit}")
-                        }
-                        Some(epoch) => {
-                            format!("{name} is still in epoch {epoch} of {partition} after {limit}")
-                        }
-                    });
+                    let anomaly = Anomaly::TakesNoPart(broker.node, partition.clone());
+                    cx.fail_with(
+                        anomaly,
+                        match old.map(|replica| replica.epoch) {
+                            None => {
+                                format!(
+                                    "{name} neither leads nor follows {partition} after {limit}"
+                                )
+                            }
+                            Some(epoch) => {
+                                format!(
+                                    "{name} is still in epoch {epoch} of {partition} after {limit}"
+                                )
+                            }
+                        },
+                    );
                 }
             }
         }
@@ -411,7 +437,11 @@ impl Check for IsrMembership {
                     if self.lagging.get(&(place, index)) == Some(&end)
                         && self.overdue.has_exceeded(condition, join_limit, applies, state.now)
                     {
-                        cx.fail(format!("{who} copies nothing of {name}, after {end}"));
+                        let anomaly = Anomaly::CopiesNothing(broker.node, name.clone());
+                        cx.fail_with(
+                            anomaly,
+                            format!("{who} copies nothing of {name}, after {end}"),
+                        );
                     }
                 }
                 if !in_sync && has_caught_up {
@@ -420,7 +450,11 @@ impl Check for IsrMembership {
                         && stability.stable_leader(partition, join_limit, state).is_some();
                     let condition = (place, 3 * index);
                     if self.overdue.has_exceeded(condition, join_limit, applies, state.now) {
-                        cx.fail(format!("{who} has caught up with {name} but is not in the ISR"));
+                        let anomaly = Anomaly::NotInIsr(broker.node, name.clone());
+                        cx.fail_with(
+                            anomaly,
+                            format!("{who} has caught up with {name} but is not in the ISR"),
+                        );
                     }
                 }
                 if in_sync && !cx.world.is_up(broker.node) && partition.isr.len() > 1 {
@@ -445,6 +479,10 @@ declare_check! {
     ///
     /// The limit: the maximum wait of a follower's fetch, and 5 s. It starts when the request was
     /// sent or when all conditions were met, whichever is later.
+    ///
+    /// Not judged while an in-sync replica copies the backlog of another partition from the same
+    /// leader, as in a reassignment. It fetches both with the same requests, and a response of
+    /// 10 MiB may take longer than the limit.
     ProduceResponse {
         name: "leader-answers-producer",
         rule: "A leader with enough in-sync replicas answers producers at once.",
@@ -467,6 +505,7 @@ impl Check for ProduceResponse {
         let (stability, world) = (cx.stability, cx.world);
         let limit = kafka.limits.replica_fetch_wait_max + RESPONSE_SLACK;
         let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
+        let backlogs = followers_with_backlog(cx);
         let pairs = pending_batches(cx).filter_map(|(index, client, batch)| {
             let partition = kafka.partition(batch.partition);
             let (leader, replica) = stability.stable_leader(partition, failover, state)?;
@@ -475,13 +514,14 @@ impl Check for ProduceResponse {
             };
             let in_order = !replica.isr_update_pending
                 && partition.isr.iter().all(is_stable)
+                && !partition.isr.iter().any(|it| backlogs.contains(&(leader, it.index())))
                 && partition.isr.len() >= kafka.effective_min_isr(partition)
                 && world.has_healthy_connection(client, kafka.broker(leader).node);
             in_order.then_some((index, batch.partition.index(), leader.index()))
         });
         self.healthy_pairs.update(state.now, pairs);
         for (index, client) in kafka.clients.iter().enumerate() {
-            let stuck = client.pending_batches().any(|batch| {
+            let stuck = client.pending_batches().filter(|batch| {
                 let Some((sent, to)) = batch.last_sent else { return false };
                 let Some(leader) = kafka.broker_by_id(to) else { return false };
                 let pair = (index, batch.partition.index(), leader.index());
@@ -489,12 +529,39 @@ impl Check for ProduceResponse {
                 sent >= kafka.broker(leader).registered_at
                     && self.healthy_pairs.has_waited(pair, sent, limit, state.now)
             });
-            if stuck && self.overdue.has_exceeded((index, 0), Duration::ZERO, true, state.now) {
-                cx.fail(format!("{} gets no answer from a healthy leader", client.name));
+            for batch in stuck {
+                let condition = (index, batch.partition.index());
+                if self.overdue.has_exceeded(condition, Duration::ZERO, true, state.now) {
+                    let (who, name) = (&client.name, &kafka.partition(batch.partition).name);
+                    cx.fail_with(
+                        Anomaly::LeaderSilent(client.node, name.clone()),
+                        format!("{who} gets no answer from the healthy leader of {name}"),
+                    );
+                }
             }
         }
         self.overdue.end_tick(state.now);
     }
+}
+
+/// Leaders, each with a follower that is out of sync in one of its partitions and has records to
+/// copy.
+fn followers_with_backlog(cx: &CheckContext<'_>) -> SortedSet<(BrokerKey, usize)> {
+    let kafka = &cx.state.kafka;
+    let mut found = SortedSet::new();
+    for (_, partition) in cx.unsettled.iter(kafka) {
+        let Some(leader) = partition.confirmed_leader else { continue };
+        let following = ReplicaRole::Following(kafka.broker(leader).id);
+        for (index, replica) in partition.replicas.iter().enumerate() {
+            if replica.role == following
+                && replica.log.end() < partition.committed.end()
+                && partition.isr.iter().all(|member| member.index() != index)
+            {
+                found.insert((leader, index));
+            }
+        }
+    }
+    found
 }
 
 declare_check! {

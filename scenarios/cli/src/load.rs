@@ -4,13 +4,14 @@ use std::borrow::Cow;
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use clap::{Args, ValueHint};
+use clap::{Args, ValueEnum, ValueHint};
 use cluster::Cluster;
 use cluster::import::{ImportOptions, import_files_with};
 use cluster::secrets::mask_value;
 use machine::SortedSet;
 use rehearsal::chaos::ChaosSource;
-use rehearsal::{Platform, ScenarioError, TargetCluster, move_to_platform};
+use rehearsal::shrink::ClusterOrigin;
+use rehearsal::{Platform, ScenarioError, TargetCluster, move_to_platform, record};
 use reports::style::Paint;
 use scenario::ScenarioFile;
 
@@ -29,6 +30,8 @@ pub struct LoadedScenario {
     pub chaos: Option<ChaosSource>,
     /// The platform that was asked for.
     pub platform: Option<Platform>,
+    /// Whether known behaviours fail its runs, even if it accepts them.
+    pub denies_known: bool,
 }
 
 impl LoadedScenario {
@@ -42,12 +45,13 @@ impl LoadedScenario {
     pub fn fixed_at(&self, seed: u64) -> Self {
         let (script, cluster) = self.at_seed(seed);
         let (script, cluster) = (script.into_owned(), cluster.into_owned());
-        Self { path: self.path.clone(), script, cluster, chaos: None, platform: self.platform }
+        let (path, platform) = (self.path.clone(), self.platform);
+        Self { path, script, cluster, chaos: None, platform, denies_known: false }
     }
 
     /// The scenario and the cluster for a seed.
     pub fn at_seed(&self, seed: u64) -> (Cow<'_, ScenarioFile>, Cow<'_, Cluster>) {
-        match &self.chaos {
+        let (mut script, cluster) = match &self.chaos {
             None => (Cow::Borrowed(&self.script), Cow::Borrowed(&self.cluster)),
             Some(chaos) => {
                 // Whatever depends on the files alone was checked when they were loaded.
@@ -56,7 +60,11 @@ impl LoadedScenario {
                     .unwrap_or_else(|error| panic!("seed {seed} drew a wrong scenario: {error}"));
                 (Cow::Owned(script), Cow::Owned(cluster))
             }
+        };
+        if self.denies_known {
+            script = Cow::Owned(record::denying_known(&script));
         }
+        (script, cluster)
     }
 }
 
@@ -74,11 +82,33 @@ pub struct TargetArgs {
     pub platforms: Vec<Platform>,
     #[command(flatten)]
     pub import: ImportArgs,
+    /// Set by the commands that have [`DenyArgs`].
+    #[arg(skip)]
+    pub denies_known: bool,
+}
+
+/// What fails a run although its scenario accepts it.
+#[derive(Args, Clone, Debug, Default)]
+pub struct DenyArgs {
+    /// With `known`: fail on known behaviours of Kafka, which random faults only report
+    #[arg(long, value_name = "WHAT", hide_possible_values = true)]
+    deny: Option<Denied>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Denied {
+    Known,
+}
+
+impl DenyArgs {
+    pub fn denies_known(&self) -> bool {
+        self.deny == Some(Denied::Known)
+    }
 }
 
 impl TargetArgs {
     pub fn new(cluster: Vec<PathBuf>, import: ImportArgs) -> Self {
-        Self { cluster, import, platforms: Vec::new() }
+        Self { cluster, import, platforms: Vec::new(), denies_known: false }
     }
 
     /// These arguments for a single platform, or for the cluster's own.
@@ -120,6 +150,7 @@ impl TargetArgs {
     ) -> Result<LoadedScenario, ScenarioError> {
         let options = self.import.options();
         let own = load_scenario(name, imported, &options)?;
+        let own = LoadedScenario { denies_known: self.denies_known, ..own };
         let Some(platform) = self.platform()? else { return Ok(own) };
         let script = move_to_platform(&own.script, &own.cluster, platform)?;
         let target = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
@@ -137,7 +168,11 @@ impl TargetArgs {
         let platform = self.platform()?;
         let source = match (name, imported) {
             (Some(name), _) => {
-                let LoadedScenario { script, cluster, .. } = self.load_scenario(name, imported)?;
+                let LoadedScenario { mut script, cluster, .. } =
+                    self.load_scenario(name, imported)?;
+                if imported.is_some() {
+                    script = record::importing(&script, &self.cluster)?;
+                }
                 ChaosSource::Scenario(Box::new(script), Box::new(cluster))
             }
             (None, Some(cluster)) => {
@@ -148,7 +183,8 @@ impl TargetArgs {
         };
         let (script, cluster) = source.draw(1)?;
         let path = name.unwrap_or_default().to_owned();
-        Ok(LoadedScenario { path, script, cluster, chaos: Some(source), platform })
+        let (chaos, denies_known) = (Some(source), self.denies_known);
+        Ok(LoadedScenario { path, script, cluster, chaos, platform, denies_known })
     }
 
     /// The files given with `--cluster`.
@@ -156,9 +192,15 @@ impl TargetArgs {
         &self.cluster
     }
 
+    /// Where the cluster comes from, for a scenario file that is to import it.
+    pub fn origin(&self) -> ClusterOrigin {
+        ClusterOrigin { files: self.cluster.clone(), only: self.import.only.clone() }
+    }
+
     /// These arguments as words of a shell command.
     pub fn words(&self) -> Vec<String> {
         let mut words = self.import.words();
+        words.extend(self.denies_known.then(|| "--deny known".to_owned()));
         words.extend(self.platforms.iter().map(|platform| format!("--platform {platform}")));
         words.extend((!self.cluster.is_empty()).then(|| "--cluster".to_owned()));
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));
@@ -237,7 +279,8 @@ pub fn load_scenario(
     let script = scenario::parse(&read_text(name)?, name)?;
     let cluster = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
     let cluster = cluster.resolve_with(&script, options)?;
-    Ok(LoadedScenario { path: name.to_owned(), script, cluster, chaos: None, platform: None })
+    let path = name.to_owned();
+    Ok(LoadedScenario { path, script, cluster, chaos: None, platform: None, denies_known: false })
 }
 
 /// Quotes a word for a POSIX shell.

@@ -40,7 +40,8 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
         let mut on_progress = |now: ShrinkProgress| {
             progress.set_message(format!("{} runs, {} steps are left", now.runs, now.steps));
         };
-        let shrunk = shrink::shrink(&loaded.script, &loaded.cluster, seed, &mut on_progress);
+        let (script, origin) = (&loaded.script, args.run.target.origin());
+        let shrunk = shrink::shrink_on(script, &loaded.cluster, &origin, seed, &mut on_progress);
         progress.finish_and_clear();
         let shrunk = shrunk?;
         let text = match args.rust {
@@ -61,6 +62,9 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
             "{} still fails with {after} of {before} steps, after {runs} runs: {}\n",
             shrunk.violation.check, shrunk.violation.message
         ));
+        if let Some(known) = shrunk.violation.kind.known() {
+            terminal::print_to_stderr(&format!("this is the known behaviour {}\n", known.name));
+        }
         Ok(Exit::Fail)
     }))
 }

@@ -5,6 +5,7 @@ use clap_complete::engine::ArgValueCompleter;
 use cluster::import::ImportOptions;
 use machine::Duration;
 use rehearsal::runner::{self, RunObserver};
+use rehearsal::shrink::ClusterOrigin;
 use rehearsal::{Run, ScenarioError, check_list, diagnosis, shrink, what_if};
 use reports::{compare, explain, text};
 use scenario::plan;
@@ -69,7 +70,9 @@ pub struct ExplainArgs {
 pub fn explain(args: &ExplainArgs) -> Exit {
     exit_of(args.run.load().map(|(loaded, seed)| {
         let is_random = args.run.chaos || loaded.script.fingerprint.is_some();
-        let shrunk = if is_random && args.at.is_none() { shrunk(&loaded, seed) } else { None };
+        let origin = args.run.target.origin();
+        let shrunk =
+            if is_random && args.at.is_none() { shrunk(&loaded, &origin, seed) } else { None };
         let run = run_with_reasons(shrunk.as_ref().unwrap_or(&loaded), seed);
         let at = args.at.map(Duration::as_micros);
         match explain::explain(&run, at, &terminal::stdout_style()) {
@@ -83,12 +86,13 @@ pub fn explain(args: &ExplainArgs) -> Exit {
 }
 
 /// The few steps with which a random run breaks a guarantee; `None` if it breaks none.
-fn shrunk(loaded: &LoadedScenario, seed: u64) -> Option<LoadedScenario> {
-    let first = run_once(loaded, seed).violations.into_iter().next()?;
+fn shrunk(loaded: &LoadedScenario, origin: &ClusterOrigin, seed: u64) -> Option<LoadedScenario> {
+    let first = run_once(loaded, seed).main_violation()?.clone();
     if first.is_about_outages() || first.check == check_list::EXPECT.name {
         return None;
     }
-    let shrunk = shrink::shrink(&loaded.script, &loaded.cluster, seed, &mut |_| {}).ok()?;
+    let shrunk =
+        shrink::shrink_on(&loaded.script, &loaded.cluster, origin, seed, &mut |_| {}).ok()?;
     let script = scenario::parse(&shrunk.text, &loaded.script.file).ok()?;
     let cluster = rehearsal::TargetCluster::FromScenario.resolve(&script).ok()?;
     let (before, after) = shrunk.steps;
@@ -101,6 +105,7 @@ fn shrunk(loaded: &LoadedScenario, seed: u64) -> Option<LoadedScenario> {
         path: loaded.path.clone(),
         chaos: None,
         platform: loaded.platform,
+        denies_known: false,
     })
 }
 

@@ -9,6 +9,7 @@
 //! | `sometimes` | coverage marks that at least one run reaches |
 //! | `allowed-losses` | `records` (`acked(orders)` or `metadata`), `rule` (`E1` … `E5`, `acks=1`): a loss that Kafka's rules allow |
 //! | `recovers` | `within` (`60s after healed`), `nodes` (all), `ends-run`: the cluster and its clients work again |
+//! | `known` | names of known behaviours of Kafka that do not fail the run, or `*` for all |
 //!
 //! Safety checks are always enabled and need no entry.
 
@@ -18,6 +19,7 @@ use serde_json::json;
 use crate::client::{workload_named, workload_names};
 use crate::condition::{self, StatedCondition};
 use crate::file_context::{Located, ReferenceKind};
+use crate::known_behaviour::KnownBehaviour;
 use crate::lexer::{Lexer, Parse, SyntaxError};
 use crate::selector::{self, Selector, parse_clients};
 use crate::table_reader::{TableReader, Value, describe, string, text};
@@ -29,8 +31,8 @@ pub type WindowedCondition = (StatedCondition, Located<Window>);
 /// All expectations of a scenario. In a plan, patterns are replaced by names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expectations {
-    /// Whether the scenario has an `[expect]` table. Without one, interruptions of clients are
-    /// reported and do not fail the run.
+    /// Whether the scenario has an `[expect]` table with more than `known`. Without one,
+    /// interruptions of clients are reported and do not fail the run.
     #[serde(default)]
     pub are_given: bool,
     /// Conditions that become true at some point in a window.
@@ -52,6 +54,9 @@ pub struct Expectations {
     pub always: Vec<WindowedCondition>,
     #[serde(default)]
     pub recovery: Option<ExpectedRecovery>,
+    /// The known behaviours that are reported without failing the run.
+    #[serde(default)]
+    pub known: Vec<KnownBehaviour>,
 }
 
 /// Everything works again: ZooKeeper has a leader, all brokers take part, all partitions have a
@@ -223,7 +228,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
     let finally = fields.texts("finally", "Conditions at the end").into_iter();
     let outages = "Outages that are allowed; any other fails the run";
     let mut expectations = Expectations {
-        are_given: true,
+        are_given: !fields.has_only("known"),
         outages: all(fields.tables("outage", outages, read_outage)),
         eventually: all(fields.tables("eventually", "What comes true in time", read_eventually)),
         never: all(fields.list("never", "What is false all the time", throughout, read_one)),
@@ -240,7 +245,31 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
     }
     expectations.recovery =
         fields.table("recovers", "Everything works again in time", read_recovery);
+    expectations.known = read_known(fields);
     Some(expectations)
+}
+
+/// Stands for all known behaviours in `known`.
+pub const ALL_KNOWN: &str = "*";
+
+fn read_known(fields: &mut TableReader<'_>) -> Vec<KnownBehaviour> {
+    let cx = fields.cx;
+    let names = || KnownBehaviour::ALL.iter().map(|behaviour| behaviour.name());
+    let schema = || json!({ "enum": names().chain([ALL_KNOWN]).collect::<Vec<_>>() });
+    let read = |value: Value<'_>| {
+        let name = text(value, "each of `known`", cx)?;
+        if name.value == ALL_KNOWN {
+            return Some(KnownBehaviour::ALL.to_vec());
+        }
+        let found = KnownBehaviour::named(&name.value);
+        if found.is_none() {
+            let message = format!("there is no known behaviour `{}`", name.value);
+            cx.error("E0106", &name.span, message).suggest(&name, names());
+        }
+        Some(vec![found?])
+    };
+    let about = "Known behaviours of Kafka that do not fail the run";
+    all(fields.list("known", about, schema, read)).concat()
 }
 
 /// Everything that could be parsed.

@@ -43,6 +43,7 @@ mod file_context;
 mod formatter;
 mod generated_nodes;
 mod group_members;
+pub mod known_behaviour;
 mod lexer;
 mod lint;
 pub mod mechanisms;

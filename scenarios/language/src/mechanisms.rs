@@ -83,6 +83,10 @@ impl<M> Default for MechanismOverrides<M> {
 }
 
 impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
     /// Applies the overrides to the mechanisms of a version.
     pub fn apply_to(&self, base: M) -> M {
         if self.values.is_empty() {

@@ -142,6 +142,13 @@ impl Plan {
         self.hosts.values().filter(hit).flatten().cloned().collect()
     }
 
+    /// Whether all nodes have the mechanisms of their versions, and no injected defects.
+    pub fn is_faithful(&self) -> bool {
+        self.mechanisms.is_empty()
+            && self.kafka_mechanisms.is_empty()
+            && self.kraft_mechanisms.is_empty()
+    }
+
     /// The mechanisms of a ZooKeeper server with these overrides. `base` are those of its version.
     pub fn mechanisms(
         &self,

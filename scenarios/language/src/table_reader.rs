@@ -152,6 +152,11 @@ impl<'a> TableReader<'a> {
         self.entry(key).is_some()
     }
 
+    /// Whether `key` is the only key of the table.
+    pub fn has_only(&self, key: &str) -> bool {
+        self.has(key) && self.table.len() == 1
+    }
+
     /// Reports an error if `key` is missing. `help` describes what to write.
     pub fn require(&mut self, key: Key, help: &str) {
         let is_renamed = former_word(self.renamed, key).is_some();

@@ -2,6 +2,8 @@
 //! scenario. `scenarios/CHECKS.md` is generated from this list.
 
 pub use checks::CheckDescription;
+use reports::known::KnownBehaviourInfo;
+pub use scenario::known_behaviour::KnownBehaviour;
 
 /// The check of `[expect]`'s conditions.
 pub const EXPECT: CheckDescription = CheckDescription {
@@ -63,4 +65,17 @@ pub fn all() -> impl Iterator<Item = &'static CheckDescription> {
 /// The check with this name.
 pub fn find(name: &str) -> Option<&'static CheckDescription> {
     all().find(|check| check.name == name)
+}
+
+/// What reports say about a known behaviour.
+pub fn describe_known(behaviour: KnownBehaviour) -> KnownBehaviourInfo {
+    let description = behaviour.description();
+    KnownBehaviourInfo {
+        name: description.name.to_owned(),
+        what_happens: description.what_happens.to_owned(),
+        affects: description.affects.to_owned(),
+        source: description.source.to_owned(),
+        avoided_by: description.avoided_by.to_owned(),
+        seen_on: description.seen_on.iter().map(|release| (*release).to_owned()).collect(),
+    }
 }

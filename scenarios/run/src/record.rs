@@ -7,12 +7,39 @@ use reports::run::Run;
 use scenario::ScenarioFile;
 use scenario::platform::Platform;
 
+use crate::ScenarioError;
 use crate::build::{Builder, toml_string};
 use crate::target_cluster::cluster_files;
 
 /// The file that repeats `run`, a run of `script`. It imports its cluster from the same files, or
 /// from `imported` if the run was on those instead.
 pub fn record(script: &ScenarioFile, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> String {
+    standalone(script, cluster, imported).with_record(run.seed, &run.fingerprint).to_toml()
+}
+
+/// The scenario without the known behaviours that it accepts, so that they fail its runs.
+pub fn denying_known(script: &ScenarioFile) -> ScenarioFile {
+    let mut scenario = Builder::from_toml(&script.source);
+    if scenario.expect.remove("known").is_none() {
+        return script.clone();
+    }
+    scenario::parse(&scenario.to_toml(), &script.file).expect("it was valid with that key")
+}
+
+/// The scenario with its cluster imported from these files, so that it may name their nodes.
+///
+/// # Errors
+/// The scenario has keys that an imported cluster cannot have.
+pub fn importing(script: &ScenarioFile, files: &[PathBuf]) -> Result<ScenarioFile, ScenarioError> {
+    Ok(scenario::parse(&portable(script, files).to_toml(), &script.file)?)
+}
+
+/// As [`portable`], and on the platform of `cluster`.
+pub(crate) fn standalone(
+    script: &ScenarioFile,
+    cluster: &Cluster,
+    imported: &[PathBuf],
+) -> Builder {
     let mut scenario = portable(script, imported);
     if let Some(platform) = Platform::of(cluster)
         && script.cluster_section.is_moved_to(cluster)
@@ -20,7 +47,7 @@ pub fn record(script: &ScenarioFile, cluster: &Cluster, run: &Run, imported: &[P
         // The expectations are still those of another platform.
         scenario.cluster.set("platform", platform.to_string());
     }
-    scenario.with_record(run.seed, &run.fingerprint).to_toml()
+    scenario
 }
 
 /// The scenario as a file that names the cluster on which it runs, and that can be anywhere.

@@ -3,8 +3,13 @@
 //! Works on the scenario file: it takes steps, clients, topics and settings away, shortens faults,
 //! and keeps each change with which the same check still fails. In the end no single step can be
 //! removed ("delta debugging", Zeller and Hildebrandt, TSE 2002).
+//!
+//! Every candidate is loaded from its text alone, as `rehearsal run` loads the result.
+
+use std::path::PathBuf;
 
 use cluster::Cluster;
+use cluster::import::{ImportOptions, import_files_with};
 use reports::run::{Run, Violation};
 use reports::sweep::shape;
 use scenario::{ScenarioFile, plan};
@@ -13,7 +18,8 @@ use crate::build::{Builder, Table, Value};
 use crate::chaos::LOST;
 use crate::check_list::RECOVERY;
 use crate::runner::{self, RunObserver};
-use crate::{ScenarioError, TargetCluster};
+use crate::target_cluster::{cluster_files, import_options};
+use crate::{ScenarioError, TargetCluster, record};
 
 /// A reduced scenario.
 #[derive(Clone, Debug)]
@@ -37,19 +43,44 @@ pub struct ShrinkProgress {
     pub steps: usize,
 }
 
-/// Shrinks the run of `script` with this seed. `cluster` is the one it runs on.
+/// Where a cluster comes from that the scenario does not name itself.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterOrigin {
+    /// The files that replace the scenario's own cluster, if any.
+    pub files: Vec<PathBuf>,
+    /// If they describe several clusters: a node of the one that is meant.
+    pub only: Option<String>,
+}
+
+/// Shrinks the run of `script` with this seed, for its main violation. `cluster` is the one it runs
+/// on, and which it describes or imports. If the scenario accepts that violation as a known
+/// behaviour, the result does not.
 ///
 /// # Errors
-/// The run does not fail.
+/// The run has no violation, or its scenario file alone does not repeat it.
 pub fn shrink(
     script: &ScenarioFile,
     cluster: &Cluster,
     seed: u64,
     on_progress: &mut dyn FnMut(ShrinkProgress),
 ) -> Result<ShrunkScenario, ScenarioError> {
+    shrink_on(script, cluster, &ClusterOrigin::default(), seed, on_progress)
+}
+
+/// As [`shrink`], for a cluster of another origin. The result imports it.
+///
+/// # Errors
+/// Those of [`shrink`].
+pub fn shrink_on(
+    script: &ScenarioFile,
+    cluster: &Cluster,
+    origin: &ClusterOrigin,
+    seed: u64,
+    on_progress: &mut dyn FnMut(ShrinkProgress),
+) -> Result<ShrunkScenario, ScenarioError> {
     let first =
         runner::run(&plan::make_plan(script, cluster, seed), cluster, &mut RunObserver::default());
-    let Some(violation) = first.violations.first().cloned() else {
+    let Some(violation) = first.main_violation().cloned() else {
         let message =
             format!("the run with seed {seed} does not fail, so there is nothing to shrink");
         return Err(ScenarioError::new(
@@ -58,29 +89,51 @@ pub fn shrink(
             "give the --seed of a run that fails",
         ));
     };
-    let mut best = Builder::from_toml(&script.source);
+    let mut best = record::standalone(script, cluster, &origin.files);
+    if let Some(node) = &origin.only {
+        best.cluster.set("only", node.as_str());
+    }
+    if first.violations.is_empty() {
+        best.expect.remove("known");
+    }
     name_steps(&mut best.steps);
-    best.remove_record();
-    let is_imported = best.cluster.contains("from");
     let mut shrinker = Shrinker {
-        imported: is_imported.then_some(cluster),
+        target: import_cluster(&best, &script.file)?,
         file: &script.file,
         seed,
         check: violation.check.clone(),
         runs: 1,
-        best,
+        best: best.clone(),
         last: (violation, first.fingerprint),
         on_progress,
     };
+    if !shrinker.try_candidate(best) {
+        let message = "a scenario file alone does not repeat this failure";
+        let help = "put the variables of --env into a file `.env` beside the compose file";
+        return Err(ScenarioError::new(&script.file, message, help));
+    }
     let steps_before = shrinker.best.steps.len();
     shrinker.remove_recovery();
     shrinker.reduce();
     shrinker.remove_names();
+    shrinker.remove_unneeded_expectations();
     let Shrinker { best, last: (violation, fingerprint), runs, .. } = shrinker;
     let steps = (steps_before, best.steps.len());
-    let about = format!("{}: {}", violation.check, violation.message);
+    let mut about = format!("{}: {}", violation.check, violation.message);
+    about.extend(violation.kind.known().map(|known| format!(" (known: {})", known.name)));
     let text = best.about(&about).with_record(seed, &fingerprint).to_toml();
     Ok(ShrunkScenario { text, violation, steps, runs })
+}
+
+/// The cluster that a scenario imports, before the scenario changes it.
+fn import_cluster(scenario: &Builder, file: &str) -> Result<TargetCluster, ScenarioError> {
+    let section = scenario::parse(&scenario.to_toml(), file)?.cluster_section;
+    let files = cluster_files(&section, file);
+    if files.is_empty() {
+        return Ok(TargetCluster::FromScenario);
+    }
+    let options = import_options(&section, &ImportOptions::default());
+    Ok(import_files_with(&files, &options)?.into())
 }
 
 /// Gives each step its default name, so that it keeps it when others are removed.
@@ -99,7 +152,7 @@ fn loses_node(step: &Value) -> bool {
 }
 
 struct Shrinker<'a> {
-    imported: Option<&'a Cluster>,
+    target: TargetCluster,
     file: &'a str,
     seed: u64,
     /// The check that must fail.
@@ -145,38 +198,70 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Whether the same check still fails for the same reason. Keeps the candidate if it does.
+    /// Removes the permissions without which nothing more fails.
+    fn remove_unneeded_expectations(&mut self) {
+        let Some(before) = self.run(&mut self.best.clone()) else { return };
+        for key in ["known", "allowed-losses"] {
+            let mut candidate = self.best.clone();
+            if candidate.expect.remove(key).is_some()
+                && self.run(&mut candidate).is_some_and(|run| run.violations == before.violations)
+            {
+                self.try_candidate(candidate);
+            }
+        }
+    }
+
+    /// Whether the main violation is still by the same check, for the same reason. Keeps the
+    /// candidate if it is.
     fn try_candidate(&mut self, mut candidate: Builder) -> bool {
         let Some(run) = self.run(&mut candidate) else { return false };
+        let (wanted, _) = &self.last;
         // Another reason would be another story.
-        let same = run.violations.into_iter().find(|violation| {
-            violation.check == self.check
-                && shape(&violation.message) == shape(&self.last.0.message)
+        let same = run.main_violation().filter(|violation| {
+            !run.violations.is_empty()
+                && violation.check == wanted.check
+                && violation.kind == wanted.kind
+                && shape(&violation.message) == shape(&wanted.message)
         });
-        let Some(violation) = same else { return false };
+        let Some(violation) = same.cloned() else { return false };
         self.last = (violation, run.fingerprint);
         self.best = candidate;
         true
     }
 
-    /// `None` if the candidate is not a valid scenario. Expectations about clients and steps that
-    /// no longer exist are removed from it.
-    fn run(&mut self, candidate: &mut Builder) -> Option<Run> {
-        let script = loop {
-            let parsed = scenario::parse(&candidate.to_toml(), self.file);
-            match parsed {
-                Ok(script) => break script,
-                Err(errors) if !remove_invalid_expectation(candidate, errors.len(), self.file) => {
-                    return None;
+    fn load(&self, candidate: &Builder) -> Result<(ScenarioFile, Cluster), ScenarioError> {
+        let script = scenario::parse(&candidate.to_toml(), self.file)?;
+        let cluster = self.target.resolve(&script)?;
+        Ok((script, cluster))
+    }
+
+    /// Removes one expectation without which the scenario has fewer than these errors.
+    fn remove_invalid_expectation(&self, scenario: &mut Builder, errors: usize) -> bool {
+        for key in ["outage", "allowed-losses", "eventually", "always", "never", "finally"] {
+            for index in 0..scenario.expect.list_len(key) {
+                let mut candidate = scenario.clone();
+                candidate.expect.remove_item(key, index);
+                if self.load(&candidate).map_or_else(|it| it.diagnostics().len(), |_| 0) < errors {
+                    *scenario = candidate;
+                    return true;
                 }
-                Err(_) => {}
+            }
+        }
+        false
+    }
+
+    /// `None` if the candidate is not a valid scenario. Expectations about clients, topics and
+    /// steps that no longer exist are removed from it.
+    fn run(&mut self, candidate: &mut Builder) -> Option<Run> {
+        let (script, cluster) = loop {
+            let errors = match self.load(candidate) {
+                Ok(loaded) => break loaded,
+                Err(error) => error.diagnostics().len(),
+            };
+            if !self.remove_invalid_expectation(candidate, errors) {
+                return None;
             }
         };
-        let cluster = match self.imported {
-            Some(cluster) => TargetCluster::Cluster(Box::new(cluster.clone())),
-            None => TargetCluster::FromScenario,
-        };
-        let cluster = cluster.resolve(&script).ok()?;
         self.runs += 1;
         (self.on_progress)(ShrinkProgress { runs: self.runs, steps: self.best.steps.len() });
         let plan = plan::make_plan(&script, &cluster, self.seed);
@@ -203,10 +288,11 @@ impl Shrinker<'_> {
 
     /// Ends the scenario soon after the violation.
     fn end_early(&mut self) {
-        let end = self.last.0.at / 1_000_000 + 1;
-        let mut candidate = self.best.clone();
-        candidate.top_level.set("duration", format!("{end}s"));
-        if candidate.to_toml() != self.best.to_toml() {
+        let end = format!("{}s", self.last.0.at / 1_000_000 + 1);
+        // A violation at the very end would move with it, for ever.
+        if is_shorter(&end, self.best.top_level.text("duration")) {
+            let mut candidate = self.best.clone();
+            candidate.top_level.set("duration", end);
             self.try_candidate(candidate);
         }
     }
@@ -325,23 +411,4 @@ fn is_shorter(length: &str, than: Option<&str>) -> bool {
     let micros =
         |text: &str| scenario::time::parse_duration(text).map(machine::Duration::as_micros);
     than.and_then(micros) > micros(length)
-}
-
-/// Removes one expectation without which the scenario has fewer errors.
-fn remove_invalid_expectation(scenario: &mut Builder, errors: usize, file: &str) -> bool {
-    let count = |scenario: &Builder| match scenario::parse(&scenario.to_toml(), file) {
-        Ok(_) => 0,
-        Err(errors) => errors.len(),
-    };
-    for key in ["outage", "allowed-losses", "eventually", "always", "never", "finally"] {
-        for index in 0..scenario.expect.list_len(key) {
-            let mut candidate = scenario.clone();
-            candidate.expect.remove_item(key, index);
-            if count(&candidate) < errors {
-                *scenario = candidate;
-                return true;
-            }
-        }
-    }
-    false
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use cluster::Cluster;
 use cluster::import::{ImportOptions, import_files_with};
+use reports::known::ViolationKind;
 use reports::run::{Run, Verdict, Violation};
 use scenario::ScenarioFile;
 use scenario::cluster_section::{ClusterSection, ServerSource};
@@ -152,6 +153,7 @@ pub fn add_cluster_errors(run: &mut Run, cluster: &Cluster) {
         property: "The cluster's files describe a cluster that works.".to_owned(),
         at: 0,
         message: format!("{} ({})", finding.message, finding.location),
+        kind: ViolationKind::Scenario,
         preceding_steps: Vec::new(),
     });
     run.violations.splice(0..0, violations);

@@ -11,6 +11,7 @@
 //! `tests/defects.json`, and with the first few seeds. The injected ones that are left are rare, so
 //! they share runs: when such a run fails, they are halved until one fails alone. Seeds that also
 //! fail without a defect do not count. If its documentation names checks, one of them must fail.
+//! A violation that is recognised as a known behaviour catches only a historical defect.
 //!
 //! It fails if nobody catches a defect, or if a check catches nothing.
 
@@ -260,21 +261,27 @@ fn parse(source: &str) -> (ScenarioFile, Cluster) {
 }
 
 fn failed_checks(seed: u64, defects: &[&Defect]) -> BTreeSet<String> {
-    run(draw(seed, defects), seed)
+    run(draw(seed, defects), seed, defects)
 }
 
-/// Returns the checks that fail.
-fn run((scenario, cluster): (ScenarioFile, Cluster), seed: u64) -> BTreeSet<String> {
+/// Returns the checks that fail. Known behaviours count if these are historical defects.
+fn run(
+    (scenario, cluster): (ScenarioFile, Cluster),
+    seed: u64,
+    defects: &[&Defect],
+) -> BTreeSet<String> {
     let plan = plan::make_plan(&scenario, &cluster, seed);
     let run = runner::run(&plan, &cluster, &mut RunObserver::default());
-    run.violations.into_iter().map(|violation| violation.check).collect()
+    let counts_known = defects.iter().all(|defect| defect.is_historical());
+    let all = run.violations.into_iter().chain(run.accepted);
+    all.filter(|one| counts_known || one.kind.known().is_none()).map(|one| one.check).collect()
 }
 
 /// Those of the defects that this seed catches.
 fn detect(seed: u64, defects: &[&Defect]) -> Detections {
     let checks = failed_checks(seed, defects);
     if !defects.iter().any(|one| one.is_caught_by(&checks))
-        || !run(draw_without(seed, defects), seed).is_empty()
+        || !run(draw_without(seed, defects), seed, defects).is_empty()
     {
         return Detections::new();
     }
@@ -301,7 +308,7 @@ fn detect_with_own_clients(defect: &Defect, seeds: RangeInclusive<u64>) -> Optio
     let failed = |source: &str, seed| {
         let (scenario, cluster) = parse(source);
         let drawn = ChaosSource::Scenario(scenario.into(), cluster.into()).draw(seed);
-        drawn.map(|drawn| run(drawn, seed)).unwrap_or_default()
+        drawn.map(|drawn| run(drawn, seed, &[defect])).unwrap_or_default()
     };
     let mut runs = seeds.map(|seed| (seed, failed(&with, seed)));
     let (seed, checks) = runs

@@ -315,7 +315,7 @@ impl ConsumerCoordinator {
         cx: &mut Cx<'_>,
     ) -> Option<Vec<(i32, Option<CommittedOffset>)>> {
         let now = cx.now();
-        self.in_flight.retain(|pending| *pending != request);
+        self.request_ended(request, cx);
         self.last_response = now;
         let code = match &response {
             Response::FindCoordinator(body) => body.error_code,
@@ -400,9 +400,16 @@ impl ConsumerCoordinator {
     }
 
     /// A request has failed together with its connection.
-    pub fn handle_failure(&mut self, request: GroupRequest, now: Instant) {
+    pub fn handle_failure(&mut self, request: GroupRequest, cx: &mut Cx<'_>) {
+        self.request_ended(request, cx);
+        self.coordinator_failed(cx.now());
+    }
+
+    fn request_ended(&mut self, request: GroupRequest, cx: &mut Cx<'_>) {
         self.in_flight.retain(|pending| *pending != request);
-        self.coordinator_failed(now);
+        if request == GroupRequest::JoinGroup {
+            cx.emit(KafkaClientEvent::JoinGroupEnded);
+        }
     }
 
     /// Looks for the coordinator again.
@@ -489,7 +496,8 @@ fn copied(text: &StrBytes) -> StrBytes {
     StrBytes::from_string(text.to_string())
 }
 
-/// The id of the separate connection to a coordinator, as in the Java client.
+/// The id of the separate connection to a coordinator, as in the Java client. For such an id,
+/// that of its broker.
 pub fn coordinator_connection(broker: BrokerId) -> BrokerId {
     BrokerId(i32::MAX - broker.0)
 }

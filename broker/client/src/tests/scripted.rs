@@ -44,10 +44,12 @@ impl KafkaClientHarness {
         test
     }
 
-    /// The events since the last call.
+    /// The events since the last call, except those of connections and metadata.
     pub fn events(&mut self) -> Vec<String> {
         let transcript = self.harness.take_transcript();
         let events = transcript.lines().filter_map(|line| line.strip_prefix("  * "));
+        let of_network = ["connects to", "no longer connects", "will ask for", "has new metadata"];
+        let events = events.filter(|event| !of_network.iter().any(|it| event.starts_with(it)));
         events.map(str::to_owned).collect()
     }
 

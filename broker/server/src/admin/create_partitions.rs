@@ -16,6 +16,7 @@ use super::replica_assignment::{
     AssignmentStart, BrokerMetadata, RackAwareMode, ReplicaAssignment, assign_replicas_to_brokers,
     format_broker_ids, has_duplicates,
 };
+use crate::event::BrokerEvent;
 use crate::mechanism::{InjectedDefect, PartitionIncrease};
 use crate::topic_names;
 use crate::zk::ZkError::ErrorCode;
@@ -99,7 +100,7 @@ impl NewPartitions {
             }
             let brokers = registered_brokers(&reply, context.metadata_cache);
             let topic = get_data(znode::topic_path(&self.topic), false);
-            ZkCall::request(topic, move |reply, _| {
+            ZkCall::request(topic, move |reply, context| {
                 if let Err(error) = reply
                     && error != ErrorCode(NO_NODE)
                 {
@@ -120,6 +121,13 @@ impl NewPartitions {
                 }
                 match self.assign(&brokers, &existing) {
                     Ok(new) => {
+                        if !self.is_conditional && !self.validate_only {
+                            context.cx.emit(BrokerEvent::AddsPartitionsUnconditionally {
+                                topic: self.topic.as_str().into(),
+                                read: existing.values().cloned().collect(),
+                                total: self.total_count.unsigned_abs(),
+                            });
+                        }
                         self.write(existing, new, found.map_or(&[], |(json, _)| json), version)
                     }
                     Err(error) => ZkCall::Done(Err(error)),

@@ -5,12 +5,14 @@ use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use m::alter_partition_response::{PartitionData, TopicData};
+use zookeeper::error_code::BAD_VERSION;
 
 use super::ControllerOutput;
 use super::controller_broker_request_batch::wire_ids;
 use super::controller_context::{ControllerContext, LeaderIsrAndVersion};
 use super::controller_state::{ControllerState, write_result};
 use super::partition_state_machine::{check_controller_epoch, set_state};
+use crate::event::BrokerEvent;
 use crate::mechanism::InjectedDefect;
 use crate::replica::RequestId;
 use crate::zk::znode::TopicPartitionState;
@@ -64,7 +66,7 @@ pub fn process_alter_partition(
         }
         response.topics.push(results);
     }
-    controller.event.request(writes, move |controller, replies, _| {
+    controller.event.request(writes, move |controller, replies, cx| {
         let mut written = Vec::new();
         for ((name, state, topic, partition), reply) in changes.into_iter().zip(replies) {
             let result = &mut response.topics[topic].partitions[partition];
@@ -76,7 +78,13 @@ pub fn process_alter_partition(
                 }
                 // Kafka does not read the znode, although the conflict may be with an earlier
                 // attempt of this very write.
-                Err(_) => result.error_code = error::INVALID_UPDATE_VERSION,
+                Err(code) => {
+                    result.error_code = error::INVALID_UPDATE_VERSION;
+                    if code == BAD_VERSION {
+                        let isr = state.isr.into();
+                        cx.emit(BrokerEvent::IsrWriteConflicted { partition: name, isr });
+                    }
+                }
             }
         }
         if written.len() < replies.len() {

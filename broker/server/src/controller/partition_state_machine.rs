@@ -100,6 +100,8 @@ fn initialize_leaders(controller: &mut ControllerState, partitions: &[TopicParti
                 let ControllerState { request_batch, context, .. } = controller;
                 context.put_partition_state(&name, PartitionState::Online);
                 request_batch.add_leader_and_isr(state.isr, &name, true, context);
+            } else if write_result(reply) == Err(error_code::NODE_EXISTS) {
+                cx.emit(BrokerEvent::NewPartitionAbandoned { partition: name });
             }
         }
         controller.check_controller_moved(replies);

@@ -352,8 +352,15 @@ impl LogLoader {
         let without_producers =
             if self.checkpoints.skips_producer_replay { Some(start) } else { without_producers };
         let indexed = self.unindexed_markers.unwrap_or(self.log_end_offset);
-        let segments = &mut self.segments;
-        self.producer_state_manager.load(segments, range, without_producers, indexed, cx)?;
+        let (partition, segments) = (&self.partition, &mut self.segments);
+        self.producer_state_manager.load(
+            partition,
+            segments,
+            range,
+            without_producers,
+            indexed,
+            cx,
+        )?;
         segments.iter_mut().try_for_each(|segment| segment.txn_index.write_to_file(cx))
     }
 

@@ -388,6 +388,10 @@ impl Log {
                 max_timestamp_and_offset,
             });
         }
+        if self.producer_state_manager.continues_unknown_producer(&header) {
+            let partition = self.partition.clone();
+            cx.emit(BrokerEvent::UnknownProducerAccepted { partition, crc: header.crc });
+        }
         header.base_offset = self.log_end_offset;
         let max_timestamp_and_offset =
             record_timestamps::max_timestamp_and_offset(records, &header)
@@ -652,7 +656,10 @@ impl Log {
         if self.leader_epoch_cache.truncate_from_start(start) {
             self.write_leader_epochs(cx);
         }
-        self.producer_state_manager.truncate_head(start);
+        if self.producer_state_manager.truncate_head(start) {
+            let partition = self.partition.clone();
+            cx.emit(BrokerEvent::ProducersForgotten { partition, log_start: start });
+        }
         self.delete_producer_snapshots(|offset| offset < start, cx);
     }
 
@@ -878,7 +885,8 @@ impl Log {
             return Ok(());
         }
         let range = (self.log_start_offset, self.log_end_offset);
-        self.producer_state_manager.load(&mut self.segments, range, None, range.1, cx)?;
+        let (partition, segments) = (&self.partition, &mut self.segments);
+        self.producer_state_manager.load(partition, segments, range, None, range.1, cx)?;
         self.take_producer_snapshot(cx);
         Ok(())
     }

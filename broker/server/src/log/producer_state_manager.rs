@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 
 use bytes::{Buf, BufMut, Bytes};
-use kafka_wire::id::{LeaderEpoch, Offset, TransactionResult};
+use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition, TransactionResult};
 use kafka_wire::record_batch::{EndTransactionMarker, RecordBatchHeader};
 use machine::{DiskError, Duration, SortedMap};
 
@@ -18,7 +18,7 @@ use super::files::{ignore_not_found, read_whole_file, segment_path};
 use super::index::AbortedTxn;
 use super::log_segment::LogSegment;
 use super::{AppendOrigin, LogError};
-use crate::event::BrokerContext;
+use crate::event::{BrokerContext, BrokerEvent};
 
 /// How many batches of a producer are known. Producers have at most as many requests in flight.
 const BATCHES_RETAINED: usize = 5;
@@ -252,8 +252,17 @@ impl ProducerStateManager {
         });
     }
 
-    /// The records before this offset were deleted.
-    pub fn truncate_head(&mut self, log_start: Offset) {
+    /// Whether a batch continues the sequence of a producer that is not known.
+    #[inline]
+    pub fn continues_unknown_producer(&self, header: &RecordBatchHeader) -> bool {
+        header.producer_id >= 0
+            && header.base_sequence > 0
+            && !self.producers.contains_key(&header.producer_id)
+    }
+
+    /// The records before this offset were deleted. Returns whether a producer was forgotten.
+    pub fn truncate_head(&mut self, log_start: Offset) -> bool {
+        let known = self.producers.len();
         if self.forgets_deleted {
             self.producers.retain(|_, producer| {
                 let is_retained =
@@ -264,6 +273,7 @@ impl ProducerStateManager {
                 is_retained
             });
         }
+        self.producers.len() < known
     }
 
     /// The records from this offset on were removed.
@@ -297,6 +307,7 @@ impl ProducerStateManager {
     /// is added to them. After `WouldBlock`, repeat the call.
     pub fn load(
         &mut self,
+        partition: &TopicPartition,
         segments: &mut VecDeque<LogSegment>,
         (log_start, log_end): (Offset, Offset),
         without_producers: Option<Offset>,
@@ -305,7 +316,13 @@ impl ProducerStateManager {
     ) -> Result<(), DiskError> {
         let from = match self.end {
             Some(end) => end,
-            None => self.load_snapshot(segments, (log_start, indexed.min(log_end)), cx)?,
+            None => {
+                let range = (log_start, indexed.min(log_end));
+                let snapshot = self.load_snapshot(segments, range, cx)?;
+                let partition = partition.clone();
+                cx.emit(BrokerEvent::ProducerStateLoaded { partition, snapshot, log_start });
+                snapshot.unwrap_or(log_start)
+            }
         };
         self.end = Some(from);
         if without_producers.is_none_or(|start| from < start) {
@@ -333,14 +350,13 @@ impl ProducerStateManager {
         Ok(())
     }
 
-    /// Returns the offset of the snapshot, or the log start offset if there is none. Deletes
-    /// corrupt snapshots.
+    /// Returns the offset of the snapshot, if there is one. Deletes corrupt snapshots.
     fn load_snapshot(
         &mut self,
         segments: &VecDeque<LogSegment>,
         (log_start, log_end): (Offset, Offset),
         cx: &mut BrokerContext<'_>,
-    ) -> Result<Offset, DiskError> {
+    ) -> Result<Option<Offset>, DiskError> {
         self.producers.clear();
         self.unstable.clear();
         let is_in_range = |offset: &&Offset| **offset > log_start && **offset <= log_end;
@@ -352,12 +368,12 @@ impl ProducerStateManager {
                 let open = producers.values().filter_map(|it| it.current_txn_first_offset);
                 self.unstable = open.map(|first| (first, None)).collect();
                 self.producers = producers;
-                return Ok(offset);
+                return Ok(Some(offset));
             }
             ignore_not_found(cx.disk().remove(&path))?;
             self.snapshots.remove(&offset);
         }
-        Ok(log_start)
+        Ok(None)
     }
 
     /// The content of a snapshot file (`ProducerStateManager.writeSnapshot`).

@@ -17,7 +17,7 @@ use super::fetch_session::{CachedPartition, FetchSession};
 use super::hosted_partitions::{HostedPartitions, LocalReplicas, PartitionIndex};
 use super::{BlockedOn, RequestError, RequestId, report_rejection};
 use crate::config::KafkaConfig;
-use crate::event::BrokerContext;
+use crate::event::{BrokerContext, BrokerEvent};
 use crate::mechanism::{FetchFencing, HighWatermarkPropagation, InjectedDefect};
 
 #[derive(Debug)]
@@ -226,6 +226,13 @@ impl DelayedFetch {
         let follower = leader.follower(self.replica_id);
         if self.replica_id.is_some() && follower.is_none() {
             return Err(error::UNKNOWN_TOPIC_OR_PARTITION.into());
+        }
+        if !self.checks_leader_epoch
+            && follower.is_some()
+            && cached.leader_epoch < partition.leader_epoch()
+        {
+            let (partition, follower) = (partition.id.clone(), self.replica_id);
+            cx.emit(BrokerEvent::OutdatedFetchAccepted { partition, follower });
         }
         if let Some(diverging) =
             partition.diverging_epoch((cached.last_fetched_epoch, cached.fetch_offset), log)?

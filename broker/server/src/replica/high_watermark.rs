@@ -1,29 +1,31 @@
 //! Calculates the high watermark of a partition: the offset after the last committed record. It is
 //! stored in the log ([`crate::log::Log::high_watermark`]) and advanced by the partition.
 
-use kafka_wire::id::Offset;
+use kafka_wire::id::{BrokerId, Offset};
 use machine::{Duration, WallTime};
 
 use super::isr::{FollowerState, LeaderState};
 
 /// The lowest log end offset of the leader, the ISR, and eligible followers that were caught up
 /// within `max_lag` and may therefore be about to join the ISR (`Partition.maybeIncrementLeaderHW`,
-/// KAFKA-4485).
+/// KAFKA-4485). Also returns the follower outside the ISR that has decided it, if one has.
 pub(super) fn committed_offset(
     leader: &LeaderState,
     log_end: Offset,
     now: impl Fn() -> WallTime,
     max_lag: Duration,
     is_eligible: impl Fn(&FollowerState) -> bool,
-) -> Offset {
-    let mut committed = log_end;
+) -> (Offset, Option<BrokerId>) {
+    let (mut committed, mut awaited) = (log_end, None);
     for follower in &leader.followers {
-        if follower.log_end_offset < committed
-            && (leader.is_in_maximal_isr(follower.id)
-                || !follower.exceeds_max_lag(now(), max_lag) && is_eligible(follower))
-        {
-            committed = follower.log_end_offset;
+        if follower.log_end_offset >= committed {
+            continue;
+        }
+        if leader.is_in_maximal_isr(follower.id) {
+            (committed, awaited) = (follower.log_end_offset, None);
+        } else if !follower.exceeds_max_lag(now(), max_lag) && is_eligible(follower) {
+            (committed, awaited) = (follower.log_end_offset, Some(follower.id));
         }
     }
-    committed
+    (committed, awaited)
 }

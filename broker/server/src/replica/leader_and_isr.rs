@@ -16,7 +16,7 @@ use machine::SortedMap;
 
 use super::{ReplicaEvent, RequestId};
 use crate::config::TopicConfig;
-use crate::event::{BrokerContext, BrokerEvent};
+use crate::event::{BrokerContext, BrokerEvent, ControlRejection};
 use crate::mechanism::{BrokerEpochCheck, InjectedDefect, Mechanisms};
 
 /// The leader and ISR of a partition, as decided by a controller.
@@ -32,6 +32,9 @@ pub struct LeaderAndIsrPartition {
     pub replicas: Vec<BrokerId>,
     /// Whether the replica keeps its role if the new leader is not in the metadata cache.
     pub needs_live_leader: bool,
+    /// Whether a transaction coordinator loads its partition again if it stays the leader in a new
+    /// epoch (`BrokerMetadataPublisher.updateCoordinator`).
+    pub reloads_transactions: bool,
 }
 
 impl LeaderAndIsrPartition {
@@ -46,6 +49,7 @@ impl LeaderAndIsrPartition {
             replicas: ids(state.replicas),
             topic_id,
             needs_live_leader: true,
+            reloads_transactions: false,
         }
     }
 }
@@ -274,15 +278,15 @@ impl ControlRequestFence {
         let is_deposed = controller_epoch < self.controller_epoch;
         let (reason, code) = match mechanisms.broker_epoch {
             BrokerEpochCheck::RejectsNewer if is_newer => {
-                ("newer broker epoch", error::UNKNOWN_SERVER_ERROR)
+                (ControlRejection::NewerBrokerEpoch, error::UNKNOWN_SERVER_ERROR)
             }
             BrokerEpochCheck::On | BrokerEpochCheck::RejectsNewer if is_older => {
-                ("stale broker epoch", error::STALE_BROKER_EPOCH)
+                (ControlRejection::StaleBrokerEpoch, error::STALE_BROKER_EPOCH)
             }
             _ if is_deposed
                 && !mechanisms.has_defect(InjectedDefect::AcceptsStaleControllerEpoch) =>
             {
-                ("stale controller epoch", error::STALE_CONTROLLER_EPOCH)
+                (ControlRejection::StaleControllerEpoch, error::STALE_CONTROLLER_EPOCH)
             }
             _ => {
                 self.controller_epoch = self.controller_epoch.max(controller_epoch);

@@ -494,13 +494,20 @@ impl Partition {
                 let in_sync = leader.followers.iter().filter(|it| leader.is_in_maximal_isr(it.id));
                 in_sync.map(|it| it.log_end_offset).fold(log_end, Offset::min)
             }
-            false => committed_offset(
-                leader,
-                log_end,
-                || cx.wall_time(),
-                self.config.replica_lag_max,
-                |it| self.is_isr_eligible(it, metadata),
-            ),
+            false => {
+                let (committed, awaited) = committed_offset(
+                    leader,
+                    log_end,
+                    || cx.wall_time(),
+                    self.config.replica_lag_max,
+                    |it| self.is_isr_eligible(it, metadata),
+                );
+                if let Some(follower) = awaited {
+                    let (partition, offset) = (self.id.clone(), committed.max(current));
+                    cx.emit(BrokerEvent::FollowerOutsideIsrAwaited { partition, follower, offset });
+                }
+                committed
+            }
         };
         let goes_back = (Offset::ZERO..current).contains(&committed)
             && mechanisms.has_defect(InjectedDefect::DecreasesHighWatermark);

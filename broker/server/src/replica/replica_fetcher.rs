@@ -31,9 +31,9 @@ use super::follower_truncation::{
 use super::hosted_partitions::{HostedPartitions, PartitionIndex};
 use super::offset_lookup::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use crate::config::KafkaConfig;
-use crate::event::BrokerContext;
+use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{Log, LogError, LogManager};
-use crate::mechanism::{FetchFencing, InjectedDefect, Truncation};
+use crate::mechanism::{EmptyEpoch, FetchFencing, InjectedDefect, Truncation};
 
 const MAX_RESPONSE_BYTES: usize = 100 * 1024 * 1024;
 
@@ -678,6 +678,12 @@ impl ReplicaFetcher {
         let end_of = |epoch| log.end_offset_for_epoch(epoch);
         let state =
             offset_truncation_state(high_watermark, leaders_end, end_of, log.log_end_offset());
+        if self.config.mechanisms.empty_epoch == EmptyEpoch::Kept
+            && !state.truncation_completed
+            && state.offset == log.log_end_offset()
+        {
+            fx.cx.emit(BrokerEvent::EmptyEpochKept { partition: partition.id.clone() });
+        }
         let kept = partition.has_defect(InjectedDefect::TruncatesOneRecordTooFew);
         let to = Offset(state.offset.0 + i64::from(kept)).min(log.log_end_offset());
         if self.truncate(index, to, fx) && state.truncation_completed {

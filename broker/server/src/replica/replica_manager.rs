@@ -1296,7 +1296,10 @@ impl ReplicaManager {
         }
         let Some(partition) = self.partitions.get(index) else { return };
         let is_leader = partition.leader().is_some();
-        if is_leader != was_leader && topic_names::is_internal(&partition.id.topic) {
+        let reloads = is_leader
+            && decision.reloads_transactions
+            && *partition.id.topic == *topic_names::TRANSACTION_STATE;
+        if reloads || is_leader != was_leader && topic_names::is_internal(&partition.id.topic) {
             let partition = partition.id.clone();
             ctx.events.push(ReplicaEvent::InternalLeadershipChanged { partition, is_leader });
         }

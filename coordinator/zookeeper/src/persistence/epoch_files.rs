@@ -9,7 +9,7 @@ use machine::{AtomicFileWrite, AtomicWriteState, DiskError, Input};
 
 use super::data_paths::DataPaths;
 use super::disk_task::{OrPause, Pause};
-use crate::event::Cx;
+use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::Epoch;
 use crate::mechanism::EpochFile;
 
@@ -77,6 +77,8 @@ impl EpochFileWriter {
         if result.is_err() {
             // The queued writes must not be executed without this one.
             self.queue.clear();
+        } else if self.mechanism == EpochFile::Rename {
+            cx.emit(QuorumPeerEvent::EpochRenameLeftUnsynced { epoch });
         }
         Some(result)
     }

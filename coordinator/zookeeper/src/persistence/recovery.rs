@@ -138,7 +138,7 @@ impl Recovery {
                     let path = self.paths.log_path(first);
                     let piece = cx.disk().read(&path, reader.offset(), CHUNK_LEN);
                     reader.push(&piece.or_pause("reading a log")?);
-                    self.replay_entries(first, &path)?
+                    self.replay_entries(first, &path, cx)?
                 }
                 RecoveryPhase::RemoveEmpty(first) => {
                     remove_file(&self.paths.log_path(*first), "removing an empty log", cx)?;
@@ -218,7 +218,12 @@ impl Recovery {
 
     /// Replays the entries read so far. Returns the stage that follows the log beginning with
     /// `first`.
-    fn replay_entries(&mut self, first: Zxid, path: &str) -> Result<RecoveryPhase, Pause> {
+    fn replay_entries(
+        &mut self,
+        first: Zxid,
+        path: &str,
+        cx: &mut Cx,
+    ) -> Result<RecoveryPhase, Pause> {
         while let RecoveryPhase::ReadLog(_, reader) = &mut self.stage {
             match reader.next() {
                 Ok(NextEntry::NeedsMoreBytes) => return Err(Pause::Yielded),
@@ -235,6 +240,9 @@ impl Recovery {
                     return Ok(RecoveryPhase::RemoveEmpty(first));
                 }
                 Err(damage) => {
+                    if matches!(damage, LogCorruption::ShortHeader) {
+                        cx.emit(QuorumPeerEvent::EmptyLogRefused { file: path.into() });
+                    }
                     return Err(Pause::unreadable(format!("{path}: {}", damage.describe())));
                 }
             }

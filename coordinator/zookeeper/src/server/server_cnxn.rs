@@ -390,6 +390,11 @@ impl ServerCnxnFactory {
             // Asking the leader first would give this server time to catch up.
             self.complete_handshake(conn, true, db, cx);
         } else {
+            // A write that is still in an older connection must not follow the revalidation
+            // (`ZooKeeperServer.processConnectRequest`).
+            if let Some(older) = self.by_session.get(&session).copied() {
+                self.close_cnxn(older, db, cx);
+            }
             self.leader_requests.push_back(LeaderRequest::Revalidate { session, timeout_ms });
         }
         Ok(())

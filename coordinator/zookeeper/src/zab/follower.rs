@@ -511,6 +511,11 @@ impl Follower {
         }
         let synced =
             matches!(synchronisation, Synchronisation::DiffAsync | Synchronisation::DiffSync);
+        if self.snapshot_needed && !synced {
+            cx.emit(QuorumPeerEvent::SnapshotLeftUnsynced { zxid: server.db.tree.last_zxid() });
+        } else if !self.snapshot_needed && synchronisation != Synchronisation::DiffSync {
+            cx.emit(QuorumPeerEvent::EpochEnteredEarly { epoch: self.epoch });
+        }
         self.snapshot_or_set_epoch(synced, server, cx);
     }
 

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use broker::config::TopicConfig;
 use kafka_client::Command;
-use kafka_wire::id::{BrokerEpoch, ControllerEpoch};
+use kafka_wire::id::{BrokerEpoch, ControllerEpoch, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
 
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::exemption::{Exemption, Scope};
 use crate::history::MetadataOwner;
@@ -188,10 +189,14 @@ impl Check for OperationCompletion {
                 if topic.target_replicas(*number).iter().all(|id| isr.contains(id))
                     && self.overdue.has_exceeded(condition, limit, applies, state.now)
                 {
-                    cx.fail(format!(
-                        "{name}-{number} is still being reassigned, although its new replicas \
+                    let partition = TopicPartition::new(name.clone(), *number);
+                    cx.fail_with(
+                        Anomaly::ReassignmentUnfinished(partition),
+                        format!(
+                            "{name}-{number} is still being reassigned, although its new replicas \
                          have been in sync for {limit}"
-                    ));
+                        ),
+                    );
                 }
             }
             if kafka.topics_to_be_deleted.contains(name)

@@ -7,6 +7,7 @@ use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
 use super::committed_records::PermissibleLosses;
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
 use crate::exemption::{Exemption, Scope};
 use crate::history::kafka::{
@@ -104,12 +105,11 @@ impl Check for OnceInOrder {
             return;
         }
         let (who, number, at) = describe(batch, &cx.state.kafka);
-        cx.fail(match copies {
-            2.. => {
-                format!("{who} is idempotent, but its batch {number} is in the log {copies} times")
-            }
-            _ => format!("{who} is idempotent, but its batch {number} is out of order, at {at}"),
-        });
+        let (anomaly, what) = match copies {
+            2.. => (Anomaly::Duplicate(batch.id()), format!("in the log {copies} times")),
+            _ => (Anomaly::OutOfOrder(batch.id()), format!("out of order, at {at}")),
+        };
+        cx.fail_with(anomaly, format!("{who} is idempotent, but its batch {number} is {what}"));
     }
 }
 

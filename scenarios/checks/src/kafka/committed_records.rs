@@ -2,10 +2,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
 use crate::history::MetadataOwner;
 use crate::history::kafka::{
@@ -65,10 +66,14 @@ impl Check for LeaderCompleteness {
                 let (leader, records) = (loss.leader, loss.records);
                 let (topic, partition) = (&loss.topic, loss.partition);
                 let (first, last) = (loss.first_offset, loss.last_offset);
-                cx.fail(format!(
-                    "broker {leader} leads {topic}-{partition} without {records} acknowledged \
+                let name = TopicPartition::new(topic.clone(), partition);
+                cx.fail_with(
+                    Anomaly::LeaderLacksRecords(leader, name),
+                    format!(
+                        "broker {leader} leads {topic}-{partition} without {records} acknowledged \
                      records (offsets {first}..{last}), and no exception applies"
-                ));
+                    ),
+                );
             }
         }
     }
@@ -154,7 +159,7 @@ impl Check for IsrCompleteness {
             let replica = partition.replicas.get(member.index());
             let lost = replica.and_then(|replica| replica.lost_range);
             if !lost.is_some_and(|lost| lost.still_in_isr) {
-                cx.fail(missing_records(*member, at, to, kafka));
+                check_records(*member, at, to, cx);
             }
         }
     }
@@ -184,7 +189,7 @@ impl Check for LeaderIsrCompleteness {
         for member in &leader.isr_keys {
             let replica = kafka.partition(at.partition).replicas.get(member.index());
             if replica.is_some_and(|replica| replica.lost_range.is_none()) {
-                cx.fail(missing_records(*member, at, to, kafka));
+                check_records(*member, at, to, cx);
             }
         }
     }
@@ -274,7 +279,12 @@ impl Check for JoiningReplicas {
         let epoch = running.map_or(leader.epoch, |replica| replica.epoch);
         if epoch < leader.epoch {
             let newest = leader.epoch;
-            cx.fail(format!("{who} in epoch {newest} adds {name} of epoch {epoch} to the ISR"));
+            let anomaly =
+                Anomaly::JoinsInOldEpoch(kafka.broker(joining).node, partition.name.clone());
+            cx.fail_with(
+                anomaly,
+                format!("{who} in epoch {newest} adds {name} of epoch {epoch} to the ISR"),
+            );
         } else if !partition.has_all_of(joining, leader, committed) {
             cx.fail(format!(
                 "{who} adds {name} to the ISR, which does not have all of {committed}"
@@ -283,37 +293,37 @@ impl Check for JoiningReplicas {
     }
 }
 
+/// Fails unless `member` has what the leader `at` has below `to`.
 #[inline(always)]
-fn missing_records(
-    member: BrokerKey,
-    at: ReplicaKey,
-    to: Offset,
-    kafka: &KafkaState,
-) -> Option<String> {
+fn check_records(member: BrokerKey, at: ReplicaKey, to: Offset, cx: &mut CheckContext<'_>) {
+    let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
-    let leader = partition.replica(at.broker)?;
-    if member == at.broker
-        || to <= leader.log_start
-        || partition.has_all_of(member, leader, to)
-        || kafka.is_being_removed(partition, member)
+    let Some(leader) = partition.replica(at.broker) else { return };
+    if member != at.broker
+        && to > leader.log_start
+        && !partition.has_all_of(member, leader, to)
+        && !kafka.is_being_removed(partition, member)
     {
-        return None;
+        report_missing_records(member, at, to, cx);
     }
-    Some(describe_missing_records(member, at, to, kafka))
 }
 
 #[cold]
-fn describe_missing_records(
+fn report_missing_records(
     member: BrokerKey,
     at: ReplicaKey,
     to: Offset,
-    kafka: &KafkaState,
-) -> String {
+    cx: &mut CheckContext<'_>,
+) {
+    let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
     let (who, name) = (kafka.describe_replica(at), &kafka.broker(member).name);
     let end = partition.replica(member).map_or(Offset::ZERO, |replica| replica.log.end());
     let status = if partition.elr.contains(&member) { "an eligible leader" } else { "in sync" };
-    format!("{who} has high watermark {to}, but the log of {name}, {status}, ends at {end}")
+    cx.fail_with(
+        Anomaly::ElectableWithoutRecords(kafka.broker(member).node, partition.name.clone()),
+        format!("{who} has high watermark {to}, but the log of {name}, {status}, ends at {end}"),
+    );
 }
 
 declare_check! {

@@ -6,6 +6,7 @@ use broker::event::Reassignment;
 use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
 use machine::{Duration, SortedMap, SortedSet};
 
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::history::History;
 use crate::history::MetadataOwner;
@@ -263,8 +264,13 @@ impl Check for PartitionGrowth {
         }
         let StateChange::AssignmentChanged { topic, was, now } = change else { return };
         let (before, after) = (was.len(), now.len());
+        let anomaly = || Anomaly::AssignmentReplaced {
+            topic: topic.clone(),
+            was: was.clone(),
+            now: now.clone(),
+        };
         if after < before {
-            cx.fail(format!("{topic} had {before} partitions and now has {after}"));
+            cx.fail_with(anomaly(), format!("{topic} had {before} partitions and now has {after}"));
         }
         let mut existing =
             was.iter().filter_map(|(number, old)| Some((number, old, now.get(number)?)));
@@ -275,7 +281,7 @@ impl Check for PartitionGrowth {
         if let Some((number, old, new)) =
             existing.find(|(number, old, new)| old != new && !is_wanted(**number, new))
         {
-            cx.fail(format!("{topic}-{number} moves from {old:?} to {new:?}"));
+            cx.fail_with(anomaly(), format!("{topic}-{number} moves from {old:?} to {new:?}"));
         }
     }
 }
@@ -378,6 +384,14 @@ impl Check for ReassignmentOrder {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         if let StateChange::ReassignmentStarted { at, change, .. } = change {
             self.waiting.insert(*at, Reassignment::clone(change));
+        }
+        // One batch of metadata records may add a replica to the ISR, and remove it again.
+        for change in &cx.state.kafka.changes {
+            if let StateChange::PartitionStateChanged { partition, now, .. } = change
+                && let Some(waiting) = self.waiting.get_mut(partition)
+            {
+                waiting.adding.retain(|id| !now.isr.contains(id));
+            }
         }
         self.waiting.retain(|key, Reassignment { adding, removing }| {
             let partition = cx.state.kafka.partition(*key);

@@ -6,6 +6,7 @@ use kafka_wire::id::BrokerId;
 use kafka_wire::partition_map::PartitionMap;
 use machine::{Duration, Instant, SortedMap};
 
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::history::kafka::{BrokerKey, StateChange};
 
@@ -69,7 +70,7 @@ impl Check for MetadataPropagation {
             if !is_current || !is_stable(*key) {
                 continue;
             }
-            let outdated = kafka.active_partitions().find(|(_, partition)| {
+            let outdated = kafka.active_partitions().filter(|(_, partition)| {
                 let Some(truth) = &partition.state else { return false };
                 let is_true = |(leader, isr): &CachedLeader| {
                     *leader == truth.leader
@@ -79,9 +80,13 @@ impl Check for MetadataPropagation {
                 partition.confirmed_leader.is_some_and(is_stable)
                     && !cache.get(&partition.name).is_some_and(is_true)
             });
-            if let Some((_, partition)) = outdated {
+            for (_, partition) in outdated {
                 let (who, name) = (&broker.name, &partition.name);
-                cx.fail(format!("{who} still does not know the leader and the ISR of {name}"));
+                let anomaly = Anomaly::OutdatedMetadata(broker.node, name.clone());
+                cx.fail_with(
+                    anomaly,
+                    format!("{who} still does not know the leader and the ISR of {name}"),
+                );
             }
         }
     }

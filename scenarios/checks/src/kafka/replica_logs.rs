@@ -6,6 +6,7 @@ use broker::event::CheckpointKind;
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
 use machine::{Instant, SortedMap, SortedSet};
 
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::exemption::{Exemption, Scope};
 use crate::history::MetadataOwner;
@@ -53,7 +54,11 @@ impl Check for ReplicaAgreement {
             && first_kept.is_none_or(|batch| partition.committed.has_records(batch));
         if (follows || partition.confirmed_leader == Some(at.broker)) && !corrupt && !is_deleted {
             let who = kafka.describe_replica(*at);
-            cx.fail(format!("{who} differs from the committed records, starting at {from}"));
+            let anomaly = Anomaly::RecordsDiffer(partition.name.clone(), *from);
+            cx.fail_with(
+                anomaly,
+                format!("{who} differs from the committed records, starting at {from}"),
+            );
         }
     }
 }
@@ -90,9 +95,12 @@ impl Check for LogMatching {
         if let Some((other, _)) = conflicts {
             let (who, other) = (&kafka.broker(at.broker).name, &kafka.brokers[other].name);
             let name = &partition.name;
-            cx.fail(format!(
-                "{who} and {other} have different batches of epoch {epoch} at {name}:{base}"
-            ));
+            cx.fail_with(
+                Anomaly::RecordsDiffer(name.clone(), base),
+                format!(
+                    "{who} and {other} have different batches of epoch {epoch} at {name}:{base}"
+                ),
+            );
         }
     }
 }
@@ -238,10 +246,13 @@ declare_check! {
     ///
     /// Checkpoints are trusted after a crash without verification. To break it: checkpoint offsets
     /// that are not flushed yet.
+    ///
+    /// The first checkpoint that is completed after a truncation may have been begun before it.
+    /// Its recovery point is not compared with the segments that were written since.
     Checkpoints {
         name: "checkpoint-ahead-of-log",
         rule: "Checkpoints are never ahead of the log.",
-        subscription: Kafka(CheckpointWritten { .. }),
+        subscription: Kafka(CheckpointWritten { .. } | Truncated { .. }),
         exemptions: [IgnoredSyncs],
     }
 }
@@ -249,6 +260,8 @@ declare_check! {
 #[derive(Default)]
 pub struct Checkpoints {
     last: SortedMap<(BrokerKey, CheckpointKind), CheckedCheckpoint>,
+    /// The replicas that were truncated since the last checkpoint of their recovery points.
+    truncated: Vec<ReplicaKey>,
 }
 
 #[derive(Default)]
@@ -259,8 +272,15 @@ struct CheckedCheckpoint {
 
 impl Check for Checkpoints {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::Truncated { at, .. } = change {
+            self.truncated.push(*at);
+        }
         let StateChange::CheckpointWritten { by, kind, offsets } = change else { return };
         let kafka = &cx.state.kafka;
+        let covers =
+            |at: &mut ReplicaKey| at.broker == *by && *kind == CheckpointKind::RecoveryPoint;
+        let truncated = self.truncated.extract_if(.., covers);
+        let truncated: Vec<_> = truncated.map(|at| &kafka.partition(at.partition).name).collect();
         let topology_version = kafka.topology_version();
         let now = CheckedCheckpoint { offsets: offsets.clone(), topology_version };
         let before = self.last.insert((*by, *kind), now).unwrap_or_default();
@@ -290,9 +310,12 @@ impl Check for Checkpoints {
                 cx.fail(format!(
                     "{who} writes {what} {offset} for {name}, but it is at most {limit}"
                 ));
-            } else if *kind == CheckpointKind::RecoveryPoint {
+            } else if *kind == CheckpointKind::RecoveryPoint && !truncated.contains(&name) {
                 cx.fail(unsynced_segment(*by, name, *offset, replica, cx));
             }
+        }
+        if !truncated.is_empty() {
+            self.last.remove(&(*by, *kind));
         }
     }
 }

@@ -11,6 +11,7 @@ use zookeeper::id::{Epoch, Zxid};
 use zookeeper::quorum::majority_of;
 
 use super::server_name;
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, ServerEvent, declare_check};
 use crate::history::zk_server::TxnEntry;
 use crate::history::{History, ObservedZkServer, WorldQuery};
@@ -281,7 +282,7 @@ impl Check for HistoryRecovery {
                          {last_zxid}"
                     ));
                 }
-                cx.fail(differs_from_history(server));
+                compare_with_history(node, server, cx);
                 let synced = self.synced_to.insert(node, *last_zxid);
                 if !server.has_lost_power || synced > Some(*last_zxid) {
                     cx.fail(lost_durable(server, node, cx.world));
@@ -292,18 +293,21 @@ impl Check for HistoryRecovery {
     }
 }
 
-fn differs_from_history(server: &ObservedZkServer) -> Option<String> {
+fn compare_with_history(node: NodeId, server: &ObservedZkServer, cx: &mut CheckContext<'_>) {
     let (name, before, now) = (&server.name, &server.history_before_recovery, &server.history);
     let last = now.last_zxid();
     // An unknown transaction would also change the fingerprint.
     if before.fingerprint_at(last) == now.fingerprint_at(last) {
-        return None;
+        return;
     }
     let gap = before.iter().find(|entry| entry.zxid <= last && now.entry(entry.zxid).is_none());
-    Some(match gap {
-        Some(entry) => format!("{name} recovers a history up to {last} without {}", entry.zxid),
-        None => format!("{name} recovers a history up to {last} that it never had"),
-    })
+    match gap {
+        Some(entry) => cx.fail_with(
+            Anomaly::HistoryGap(node, entry.zxid),
+            format!("{name} recovers a history up to {last} without {}", entry.zxid),
+        ),
+        None => cx.fail(format!("{name} recovers a history up to {last} that it never had")),
+    }
 }
 
 fn lost_durable(server: &ObservedZkServer, node: NodeId, world: &dyn WorldQuery) -> Option<String> {

@@ -7,6 +7,7 @@ use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, Zxid};
 
 use super::server_name;
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, ServerEvent, declare_check};
 use crate::history::{History, ObservedServerState, ObservedZkServer};
 
@@ -158,11 +159,17 @@ impl EpochOrder {
         let (name, accepted, current) = (&server.name, server.accepted_epoch, server.current_epoch);
         if accepted < before.accepted {
             let was = before.accepted;
-            cx.fail(format!("{name} had accepted epoch {was} and recovers epoch {accepted}"));
+            cx.fail_with(
+                Anomaly::EpochForgotten(node, was),
+                format!("{name} had accepted epoch {was} and recovers epoch {accepted}"),
+            );
         }
         if current < before.current {
             let was = before.current;
-            cx.fail(format!("{name} was in epoch {was} and recovers epoch {current}"));
+            cx.fail_with(
+                Anomaly::EpochForgotten(node, was),
+                format!("{name} was in epoch {was} and recovers epoch {current}"),
+            );
         }
         (before.accepted, before.current) = (accepted, current);
     }
@@ -180,7 +187,7 @@ impl EpochOrder {
             && !changing
         {
             let (name, last) = (&server.name, server.last_zxid());
-            cx.fail(format!(
+            cx.fail_with(Anomaly::EpochWithoutHistory(node, epoch, *first), format!(
                 "{name} recovers epoch {epoch} with a history up to {last}, which differs from the \
                  one up to {first} that the epoch began with"
             ));

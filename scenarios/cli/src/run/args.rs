@@ -10,7 +10,7 @@ use rehearsal::testing::parse_seeds;
 
 use crate::diagnostics::DiagnosticFormat;
 use crate::library;
-use crate::load::TargetArgs;
+use crate::load::{DenyArgs, TargetArgs};
 use crate::terminal::EXIT_CODES;
 
 const EXAMPLES: &str = "\
@@ -49,6 +49,8 @@ pub struct RunArgs {
     pub chaos: bool,
     #[command(flatten)]
     pub target: TargetArgs,
+    #[command(flatten)]
+    pub deny: DenyArgs,
     /// Run each seed twice and compare: exit code 4 if the two differ
     #[arg(long)]
     pub twice: bool,

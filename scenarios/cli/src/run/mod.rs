@@ -17,7 +17,7 @@ use rehearsal::ScenarioError;
 use scenario::cluster_section::ServerSource;
 
 pub use args::RunArgs;
-pub use reproduce::rerun_command;
+pub use reproduce::{rerun_command, shrink_command};
 pub use worker::thread_cpu_micros;
 
 use crate::terminal::{self, Exit};
@@ -30,6 +30,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 pub fn run(args: &RunArgs) -> Exit {
     let mut args = args.clone();
+    args.target.denies_known = args.deny.denies_known();
     if args.files.is_empty() {
         // Random faults on a cluster without a scenario.
         args.files.push(String::new());

@@ -5,9 +5,22 @@ use super::args::RunArgs;
 use crate::load::{TargetArgs, quote};
 
 pub fn rerun_command(file: &str, seed: u64, is_chaos: bool, target: &TargetArgs) -> String {
+    command("run", &[file.to_owned()], options_of_run(seed, is_chaos), target)
+}
+
+/// The command that reduces the same run to a file.
+pub fn shrink_command(file: &str, seed: u64, is_chaos: bool, target: &TargetArgs) -> String {
+    let mut options = options_of_run(seed, is_chaos);
+    options.push("--output finding.toml".to_owned());
+    let mut target = target.clone();
+    target.denies_known = false;
+    command("shrink", &[file.to_owned()], options, &target)
+}
+
+fn options_of_run(seed: u64, is_chaos: bool) -> Vec<String> {
     let mut options = vec![format!("--seed {seed}")];
     options.extend(is_chaos.then(|| "--chaos".to_owned()));
-    command(&[file.to_owned()], options, target)
+    options
 }
 
 /// The commands that run everything from this seed of the scenario at `place` onwards.
@@ -28,7 +41,7 @@ pub fn remaining_commands(args: &RunArgs, place: usize, seed: u64) -> Vec<String
         options.extend(flags.iter().filter(|(on, _)| *on).map(|(_, flag)| (*flag).to_owned()));
         let mut files = files.to_vec();
         files.dedup();
-        command(&files, options, &args.target)
+        command("run", &files, options, &args.target)
     };
     match files.split_first() {
         Some((_, others)) if args.target.platforms.len() > 1 && !others.is_empty() => {
@@ -42,13 +55,13 @@ pub fn remaining_commands(args: &RunArgs, place: usize, seed: u64) -> Vec<String
 }
 
 /// Names the program as this process was started: by cargo, by path, or by name.
-fn command(files: &[String], options: Vec<String>, target: &TargetArgs) -> String {
+fn command(name: &str, files: &[String], options: Vec<String>, target: &TargetArgs) -> String {
     let path = std::env::args().next().filter(|path| path.contains('/'));
     let program = match std::env::var_os("CARGO") {
         Some(_) => "cargo run --release --".to_owned(),
         None => path.map_or_else(|| "rehearsal".to_owned(), |path| quote(&path)),
     };
-    let mut words = vec![program, "run".to_owned()];
+    let mut words = vec![program, name.to_owned()];
     words.extend(files.iter().filter(|file| !file.is_empty()).map(|file| quote(file)));
     words.extend(options);
     words.extend(target.words());

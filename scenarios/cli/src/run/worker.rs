@@ -120,6 +120,8 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let second_fingerprint = args.twice.then(repeat);
     add_cluster_errors(&mut run, cluster);
     run.platform = loaded.platform.map(|platform| platform.to_string());
+    let target = args.target.on(loaded.platform);
+    run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
     let sometimes_marks = if plan.is_moved { Vec::new() } else { plan.expectations.sometimes };
     if args.total_runs() == 1 {
         let expectation = |mark: &String| {

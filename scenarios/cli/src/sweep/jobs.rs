@@ -12,7 +12,7 @@ use reports::sweep::SweptRun;
 
 use super::SweepArgs;
 use crate::load::{LoadedScenario, TargetArgs};
-use crate::run::{rerun_command, thread_cpu_micros};
+use crate::run::{rerun_command, shrink_command, thread_cpu_micros};
 use crate::story::run_once;
 use crate::terminal;
 
@@ -72,8 +72,9 @@ impl Sweep {
         let mut run = run_once(&scenario, seed);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
         run.statistics.cpu_seconds = cpu as f64 / 1e6;
-        run.reproduce =
-            rerun_command(&loaded.path, seed, is_chaos, &self.target.on(loaded.platform));
+        let target = self.target.on(loaded.platform);
+        run.reproduce = rerun_command(&loaded.path, seed, is_chaos, &target);
+        run.shrink = Some(shrink_command(&loaded.path, seed, is_chaos, &target));
         run.platform = loaded.platform.map(|platform| platform.to_string());
         let repeat = || describe_difference(&run, &run_once(&scenario, seed));
         let difference = seed.is_multiple_of(REPEATED_SEEDS).then(repeat).flatten();
@@ -91,7 +92,7 @@ impl Sweep {
 
 /// Changes with everything that decides the runs of a scenario, apart from this program.
 pub fn digest(loaded: &LoadedScenario) -> String {
-    hash(&format!("{}\n{:?}", loaded.script.source, loaded.cluster))
+    hash(&format!("{}\n{:?} {}", loaded.script.source, loaded.cluster, loaded.denies_known))
 }
 
 fn hash(text: &str) -> String {
@@ -113,6 +114,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
     let files = files.into_iter().map(PathBuf::from).collect();
     let mut target = TargetArgs::new(files, args.import.clone());
     target.platforms.clone_from(&args.platforms);
+    target.denies_known = args.deny.denies_known();
     let imported = target.import_cluster()?;
     let imported = imported.as_ref();
     let mut loaded = Vec::new();

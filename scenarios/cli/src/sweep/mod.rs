@@ -17,7 +17,7 @@ use rehearsal::testing::parse_seeds;
 use rehearsal::{ScenarioError, Verdict, what_if};
 use reports::sweep::SweepSummary;
 
-use crate::load::{ImportArgs, quote};
+use crate::load::{DenyArgs, ImportArgs, quote};
 use crate::story::exit_of;
 use crate::terminal::{self, Exit};
 use jobs::Sweep;
@@ -31,6 +31,8 @@ Examples:
       the same on KRaft, with quorums of different kinds and sizes
   rehearsal sweep docker-compose.yml --time-limit 10m
       ten minutes of random faults on your own cluster
+  rehearsal sweep docker-compose.yml --deny known
+      also fail for behaviours of Kafka that are known (`rehearsal explain-code` lists them)
   rehearsal sweep mine.toml --seeds 1..20000 --database sweep.sqlite
       the cluster and the clients of a scenario; add --resume to continue later
   rehearsal sweep --seeds 1..20000 --shard 3/8 --database shard-3.sqlite
@@ -58,6 +60,8 @@ pub struct SweepArgs {
     /// Run scenarios as they are written, without random faults
     #[arg(long)]
     as_written: bool,
+    #[command(flatten)]
+    deny: DenyArgs,
     /// Keep one row for each run in this SQLite file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     database: Option<PathBuf>,
@@ -73,7 +77,7 @@ pub struct SweepArgs {
     #[arg(long, value_name = "URL", conflicts_with_all = ["database", "time_limit", "shard"])]
     fleet: Option<String>,
     /// Show the result of these databases together, and run nothing
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["files", "database"])]
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["files", "database", "deny"])]
     combine: Vec<PathBuf>,
     /// Runs in parallel [default: one per core]
     #[arg(long, short, value_name = "N")]

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use reports::run::Verdict;
 use reports::sweep::SweptRun;
+use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, Result, Row, params};
 
 pub struct SweepStore(Connection);
@@ -22,6 +23,9 @@ const SCHEMA: &str = "
         simulated_seconds REAL NOT NULL,
         cpu_seconds REAL NOT NULL,
         reproduce TEXT NOT NULL,
+        known_failure TEXT,
+        report_command TEXT,
+        known TEXT NOT NULL,
         PRIMARY KEY (scenario, seed)
     ) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS scenarios (name TEXT PRIMARY KEY, digest TEXT NOT NULL);";
@@ -55,7 +59,7 @@ impl SweepStore {
     pub fn add(&mut self, runs: &[SweptRun]) -> Result<()> {
         let transaction = self.0.transaction()?;
         {
-            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?,?,?)";
+            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
             let mut insert = transaction.prepare(insert)?;
             for run in runs {
                 let verdict = VERDICTS.iter().find(|(_, verdict)| *verdict == run.verdict);
@@ -73,6 +77,9 @@ impl SweepStore {
                     run.simulated_seconds,
                     run.cpu_seconds,
                     run.reproduce,
+                    run.known_failure,
+                    run.report_command,
+                    serde_json::to_string(&run.known).expect("text is always JSON"),
                 ])?;
             }
         }
@@ -92,12 +99,17 @@ fn read(row: &Row<'_>) -> Result<SweptRun> {
     let (check, message): (Option<String>, Option<String>) =
         (row.get("failed_check")?, row.get("message")?);
     let marks: String = row.get("marks")?;
+    let known = serde_json::from_str(&row.get::<_, String>("known")?);
+    let known = known.map_err(|error| FromSqlError::Other(error.into()))?;
     Ok(SweptRun {
         scenario: row.get("scenario")?,
         seed: row.get::<_, i64>("seed")?.cast_unsigned(),
         verdict: verdict.map_or(Verdict::Fail, |(_, verdict)| *verdict),
         fingerprint: row.get("fingerprint")?,
         failure: check.zip(message),
+        known_failure: row.get("known_failure")?,
+        report_command: row.get("report_command")?,
+        known,
         story: row.get("story")?,
         marks: marks.split_whitespace().map(str::to_owned).collect(),
         events: row.get::<_, i64>("events")?.cast_unsigned(),

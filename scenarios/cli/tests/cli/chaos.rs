@@ -124,3 +124,40 @@ fn without_one_fault_everything_before_it_stays_the_same() {
     let difference = rehearsal(&["diff", &both, &one, "--seed", "5"]);
     assert_has(&difference.out, &["The first difference is at 12.000 s", "- ", "pause zk-"]);
 }
+
+#[test]
+fn a_known_behaviour_is_named_and_fails_a_sweep_only_if_it_is_denied() {
+    let lost = include_str!("../../../failing/recovery--min-isr-changed-without-a-leader.toml");
+    let (folder, file) = scenario(lost);
+    let refused = rehearsal(&["run", &file]);
+    assert_eq!(refused.code, Some(1));
+    assert_has(&refused.out, &["Known behaviour: min-isr-change-erases-elr", "To accept it"]);
+
+    std::fs::write(&file, format!("{lost}known = [\"min-isr-change-erases-elr\"]\n"))
+        .expect("it is writable");
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let (junit, markdown) = (path("junit.xml"), path("sweep.md"));
+    let sweep = ["sweep", &file, "--as-written", "--seeds", "1..2"];
+    let passed = rehearsal(&[&sweep[..], &["--junit", &junit, "--markdown", &markdown]].concat());
+    assert_eq!(passed.code, Some(0), "{}", passed.out);
+    let read = |path| std::fs::read_to_string(path).expect("it was written");
+    for text in [passed.out, read(&junit), read(&markdown)] {
+        let facts = ["min-isr-change-erases-elr", "maybeClearElr", "seen on real Kafka 4.1.2"];
+        assert_has(&text, &facts);
+    }
+    let denied = rehearsal(&[&sweep[..], &["--deny", "known"]].concat());
+    assert_eq!(denied.code, Some(1));
+    assert_has(&denied.out, &["2 of 2 runs failed", "--seed 1 --deny known"]);
+}
+
+#[test]
+fn a_shrunk_run_on_imported_files_runs_in_another_directory() {
+    let (folder, file) = scenario(STALE_READS);
+    let shrunk = folder.path().join("shrunk.toml").display().to_string();
+    let cluster = "../clusters/wurstmeister-corrected/docker-compose.yml";
+    let mut shrink = command(&["shrink", &file, "--chaos", "-o", &shrunk, "--cluster", cluster]);
+    let reduced = shrink.current_dir(env!("CARGO_MANIFEST_DIR")).output().expect("it starts");
+    assert_has(&String::from_utf8_lossy(&reduced.stderr), &["still fails"]);
+    let replayed = command(&["replay", &shrunk]).current_dir(folder.path()).output();
+    assert_eq!(replayed.expect("it starts").status.code(), Some(1));
+}

@@ -76,3 +76,8 @@ pub fn sometimes(mark: &str) -> ExpectEntry {
 pub fn allowed_loss(records: &str, rule: &str) -> ExpectEntry {
     expect_entry("allowed-losses", "records", records).with("rule", rule)
 }
+
+/// This known behaviour of Kafka (`hanging-transaction`) is reported, and does not fail the run.
+pub fn known(name: &str) -> ExpectEntry {
+    expect_entry("known", "condition", name)
+}

@@ -9,7 +9,7 @@ mod steps;
 mod value;
 
 pub use expectations::{
-    ExpectEntry, allowed_loss, always, eventually, finally, never, outage, sometimes,
+    ExpectEntry, allowed_loss, always, eventually, finally, known, never, outage, sometimes,
 };
 pub use parts::{Client, Cluster, Topic, WorkloadEntry};
 pub use parts::{

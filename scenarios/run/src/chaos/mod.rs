@@ -20,6 +20,7 @@ use machine::{Duration, Rng, RngKey, SortedSet};
 use scenario::chaos::{ChaosFault, ChaosSection};
 use scenario::client::Acks;
 use scenario::cluster_section::ServerSource;
+use scenario::expect::ALL_KNOWN;
 use scenario::{ScenarioFile, ScenarioNames};
 
 use crate::build::{self, Builder, Table, restart};
@@ -121,7 +122,7 @@ fn draw_text(base: &ScenarioFile, cluster: &Cluster, seed: u64) -> String {
 }
 
 /// Clients may be interrupted at any time, and may lose what Kafka's rules allow after these
-/// faults. In the end everything works again.
+/// faults. In the end everything works again. Known behaviours are reported, and fail nothing.
 fn add_expectations(
     mut scenario: Builder,
     base: &ScenarioFile,
@@ -158,6 +159,7 @@ fn add_expectations(
     recovery.set("nodes", nodes);
     recovery.set("ends-run", !swarm.goes_on);
     scenario.expect.set("recovers", recovery);
+    scenario.expect.push("known", ALL_KNOWN);
     scenario
 }
 

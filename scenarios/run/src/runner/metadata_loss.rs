@@ -59,7 +59,8 @@ impl MetadataLoss {
                 world.name_of(leader),
                 wipe.from
             );
-            let failure = CheckFailure { check: metadata_loss::check_of(wipe.store), message };
+            let check = metadata_loss::check_of(wipe.store);
+            let failure = CheckFailure { check, message, anomaly: None };
             failures.extend(self.judge(failure, at, history).map(|failure| (failure, at)));
         }
         (self.allowed, failures)

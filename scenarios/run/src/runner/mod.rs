@@ -28,7 +28,7 @@ use std::io::Write;
 use std::sync::Arc;
 
 use checks::history::MetadataOwner;
-use checks::{CheckFailure, CheckSet, NodeEvent};
+use checks::{CheckFailure, CheckSet, KnownCauses, NodeEvent};
 use cluster::Cluster;
 use machine::{Duration, Event, Instant, Level, SortedSet};
 use reports::run::{ExecutedStep, Run, StepEffect, Verdict};
@@ -38,7 +38,7 @@ use scenario::plan::{Plan, Step, Trigger};
 use sim::Trace;
 use sim::world::{Fault, NodeId, Output};
 
-use crate::check_list;
+use crate::check_list::{self, KnownBehaviour};
 use crate::deploy::{self, Deployment, Node};
 
 pub(crate) use cluster_view::SimWorldQuery;
@@ -96,7 +96,7 @@ pub fn run_with_deployment(
 
 /// How often progress is reported, in simulated time.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
-/// A run ends early after this number of violations.
+/// A run ends early after this number of violations, not counting those by known behaviours.
 const VIOLATIONS_MAX: usize = 20;
 
 /// A run in progress.
@@ -108,6 +108,9 @@ pub(crate) struct Runner<'w> {
     setup: SetupPhase,
     firings: StepFirings,
     checks: CheckSet,
+    known: KnownCauses,
+    /// Whether an accepted known behaviour has corrupted data, which ends the run.
+    is_cut_short: bool,
     expectations: ExpectationTracker,
 
     recovery: RecoveryTracker,
@@ -160,6 +163,8 @@ impl<'w> Runner<'w> {
             setup: SetupPhase::new(&deployment),
             firings: StepFirings::new(),
             checks: CheckSet::default(),
+            known: KnownCauses::default(),
+            is_cut_short: false,
             expectations: ExpectationTracker::new(&plan),
 
             recovery: RecoveryTracker::new(&plan),
@@ -197,6 +202,12 @@ impl<'w> Runner<'w> {
         Instant::ZERO + self.plan.duration
     }
 
+    /// Whether the rest of the scenario is left out, although nothing has failed.
+    #[inline]
+    fn ends_early(&self) -> bool {
+        self.is_cut_short || self.recovery.ends_run(&self.plan)
+    }
+
     fn now(&self) -> Instant {
         self.deployment.world.now()
     }
@@ -216,7 +227,7 @@ impl<'w> Runner<'w> {
     /// Executes one step of the world or one scheduled action, whichever is due first, unless it is
     /// due after `until`.
     fn step(&mut self, until: Instant) -> StepOutcome {
-        if self.log.violations.len() >= VIOLATIONS_MAX || self.recovery.ends_run(&self.plan) {
+        if self.log.other_violations >= VIOLATIONS_MAX || self.ends_early() {
             return StepOutcome::Finished;
         }
         let due = self.schedule.next_at();
@@ -263,7 +274,7 @@ impl<'w> Runner<'w> {
         self.deployment.world.recycle_events(events);
         if let Some(message) = &panicked {
             let message = format!("{} panicked: {message}", self.deployment.world.name_of(node));
-            self.log.add_violation(&check_list::PANIC, at, message, true);
+            self.log.add_broken_invariant(&check_list::PANIC, None, at, message, true);
         }
         if exited || panicked.is_some() {
             self.process_exited(node, at);
@@ -278,6 +289,7 @@ impl<'w> Runner<'w> {
             listener(at, world.name_of(node), event);
         }
         history.apply_event(at, node, event);
+        self.known.on_event(node, event, history);
         self.log.marks.extend(event.coverage_mark());
         let kind = match event.level() {
             Level::Debug => None,
@@ -327,9 +339,36 @@ impl<'w> Runner<'w> {
 
     fn add_failures(&mut self, failures: Vec<CheckFailure>, at: Instant, is_event: bool) {
         for failure in failures {
-            if let Some(failure) = self.metadata_loss.judge(failure, at, &self.deployment.history) {
-                self.log.add_violation(failure.check, at, failure.message, is_event);
+            if self.is_cut_short {
+                return;
             }
+            let Deployment { history, world, .. } = &self.deployment;
+            let Some(failure) = self.metadata_loss.judge(failure, at, history) else { continue };
+            let CheckFailure { check, message, anomaly } = failure;
+            if checks::metadata_loss::explains(check, at, history) {
+                self.log.add_violation(check, at, message, is_event);
+                continue;
+            }
+            let explain = |anomaly| self.known.explain(anomaly, history, &SimWorldQuery(world));
+            let known = anomaly.as_ref().and_then(explain);
+            self.log.add_broken_invariant(check, known, at, message, is_event);
+            if let Some(behaviour) = known
+                && anomaly.is_some_and(|anomaly| anomaly.corrupts_data())
+            {
+                self.data_corrupted(behaviour);
+            }
+        }
+    }
+
+    /// Nothing that follows can be judged, so a run that accepts the behaviour ends here.
+    fn data_corrupted(&mut self, behaviour: KnownBehaviour) {
+        self.log.is_corrupted = true;
+        if self.log.accepts(behaviour.name()) && !self.is_cut_short {
+            self.is_cut_short = true;
+            let (now, name) = (self.now(), behaviour.name());
+            let notice = format!("the run ends at {now}: after {name}, a server has wrong data");
+            self.log.add_line(now, TimelineKind::KeyEvent, "run", notice.clone());
+            self.deployment.notices.push(notice);
         }
     }
 
@@ -353,10 +392,16 @@ impl<'w> Runner<'w> {
         self.add_failures(failures, now, false);
 
         if self.recovery.is_due(now) {
-            let Self { plan, deployment, firings, recovery, .. } = self;
+            let Self { plan, deployment, firings, recovery, known, .. } = self;
             let view = ClusterView { plan, deployment, firings };
-            if let Some(message) = recovery.check(now, &view) {
-                self.log.add_violation(&check_list::RECOVERY, now, message, false);
+            for (behaviour, message) in recovery.check(now, &view, known) {
+                self.log.add_broken_invariant(
+                    &check_list::RECOVERY,
+                    behaviour,
+                    now,
+                    message,
+                    false,
+                );
             }
         }
         if now >= self.next_progress_at {
@@ -397,6 +442,7 @@ impl<'w> Runner<'w> {
 
     fn process_exited(&mut self, node: NodeId, now: Instant) {
         self.deployment.history.process_exited(node);
+        self.known.process_exited(node, &self.deployment.history);
         self.step_effects.process_exited(node, &self.deployment);
         self.declared_topics.process_exited(node, &self.plan, &self.deployment);
         if self.step_effects.has_waiting_start(node) {
@@ -640,6 +686,7 @@ impl<'w> Runner<'w> {
         state.now = now;
         for node in &killed {
             state.process_exited(*node);
+            self.known.process_exited(*node, state);
         }
         state.apply_fault(fault, &SimWorldQuery(world));
         if let Some((node, before)) = started
@@ -656,14 +703,14 @@ impl<'w> Runner<'w> {
     // -- the end
 
     fn finish(mut self) -> (Run, Deployment) {
-        let end = self.now();
+        let (end, has_ended_early) = (self.now(), self.ends_early());
         self.deployment.history.now = end;
         let Deployment { history, world, obstacles, .. } = &mut self.deployment;
         obstacles.update(history, &SimWorldQuery(world));
         let failures = self.checks.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false);
         let (losses, violations) = verdict::judge_losses(&self.plan, &mut self.checks);
-        for (CheckFailure { check, message }, at) in violations {
+        for (CheckFailure { check, message, .. }, at) in violations {
             self.log.add_violation(check, at, message, false);
         }
         let view = self.view();
@@ -684,7 +731,7 @@ impl<'w> Runner<'w> {
             self.log.add_violation(&check_list::OUTAGE, at, message, false);
         }
         let (metadata_loss, failures) = self.metadata_loss.finish(&self.deployment);
-        for (CheckFailure { check, message }, at) in failures {
+        for (CheckFailure { check, message, .. }, at) in failures {
             self.log.add_violation(check, at, message, false);
             // What follows from the loss comes after it.
             self.log.violations.sort_by_key(|violation| violation.at);
@@ -694,7 +741,7 @@ impl<'w> Runner<'w> {
         self.deployment.notices.extend(step_effects::partial_effects(&self.log.steps));
         self.log.mark_idle_steps();
         for step in &self.plan.steps {
-            if !self.firings.contains_key(&step.id) && !self.recovery.ends_run(&self.plan) {
+            if !self.firings.contains_key(&step.id) && !has_ended_early {
                 undecided.push(format!(
                     "step `{}` was never executed: its trigger did not fire",
                     step.id
@@ -734,6 +781,7 @@ impl<'w> Runner<'w> {
             verdict,
             fingerprint: format!("{:016x}", self.deployment.world.fingerprint()),
             violations: self.log.violations,
+            accepted: self.log.accepted,
             inconclusive_reasons: undecided,
             not_simulated: self.plan.not_simulated.clone(),
             platform: None,
@@ -754,6 +802,7 @@ impl<'w> Runner<'w> {
             remarks: std::mem::take(&mut self.deployment.notices),
             statistics: summary::statistics(end, self.deployment.world.step_count()),
             reproduce: self.observer.reproduce_command,
+            shrink: None,
             story,
         };
         (run, self.deployment)

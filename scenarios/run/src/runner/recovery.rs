@@ -13,14 +13,16 @@
 
 use broker::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use checks::history::MetadataOwner;
+use checks::{Anomaly, KnownCauses};
 use kafka_wire::id::BrokerId;
-use machine::{Duration, Instant, Machine, SortedSet};
+use machine::{Duration, Instant, Machine, SortedMap, SortedSet};
 use scenario::action::{ActionKind, DiskAction};
 use scenario::client::ClientWorkload;
 use scenario::cluster_query::{ClusterQuery, KafkaQuery, NodeState};
+use scenario::known_behaviour::KnownBehaviour;
 use scenario::plan::Plan;
 
-use super::cluster_view::ClusterView;
+use super::cluster_view::{ClusterView, SimWorldQuery};
 use super::outages;
 use crate::deploy::{Deployment, NodeView};
 
@@ -42,7 +44,8 @@ pub(super) struct RecoveryTracker {
 /// What does not work, in words.
 #[derive(Debug, Default)]
 pub(super) struct RecoveryStatus {
-    pub broken: Vec<String>,
+    /// Each with its anomaly, if a known behaviour can lead to it.
+    pub broken: Vec<(Option<Anomaly>, String)>,
     /// What cannot work, by which rule.
     pub excused: Vec<String>,
 }
@@ -59,8 +62,33 @@ impl RecoveryTracker {
         now >= self.next_check_at
     }
 
-    /// Returns a violation when the time has passed. [`Self::is_due`] must be true.
-    pub fn check(&mut self, now: Instant, view: &ClusterView<'_>) -> Option<String> {
+    /// Returns the violations when the time has passed: one for all that a known behaviour
+    /// explains, and one for the rest. [`Self::is_due`] must be true.
+    pub fn check(
+        &mut self,
+        now: Instant,
+        view: &ClusterView<'_>,
+        known: &KnownCauses,
+    ) -> Vec<(Option<KnownBehaviour>, String)> {
+        let Some(within) = self.missed_limit(now, view) else { return Vec::new() };
+        let Deployment { history, world, .. } = view.deployment;
+        let mut by_cause: SortedMap<_, Vec<&str>> = SortedMap::new();
+        for (anomaly, text) in &self.last.broken {
+            let explain = |anomaly| known.explain(anomaly, history, &SimWorldQuery(world));
+            by_cause.entry(anomaly.as_ref().and_then(explain)).or_default().push(text);
+        }
+        let describe = |(behaviour, mut broken): (_, Vec<&str>)| {
+            let more = broken.len().saturating_sub(REASONS_MAX);
+            broken.truncate(REASONS_MAX);
+            let more = if more == 0 { String::new() } else { format!("; and {more} more") };
+            let reasons = broken.join("; ");
+            (behaviour, format!("not everything works again after {within}: {reasons}{more}"))
+        };
+        by_cause.into_iter().map(describe).collect()
+    }
+
+    /// Looks at the cluster. Returns the time limit if it has passed, and something is broken.
+    fn missed_limit(&mut self, now: Instant, view: &ClusterView<'_>) -> Option<Duration> {
         let recovery = view.plan.expectations.recovery.as_ref()?;
         self.next_check_at = now + CHECK_INTERVAL;
         let time = |moment| view.plan.time_of(moment, |step| view.last_fired_at(step));
@@ -82,11 +110,7 @@ impl RecoveryTracker {
             return None;
         }
         self.next_check_at = Instant::NEVER;
-        let more = self.last.broken.len().saturating_sub(REASONS_MAX);
-        self.last.broken.truncate(REASONS_MAX);
-        let more = if more == 0 { String::new() } else { format!("; and {more} more") };
-        let (within, reasons) = (to.duration_since(from), self.last.broken.join("; "));
-        Some(format!("not everything works again after {within}: {reasons}{more}"))
+        Some(to.duration_since(from))
     }
 
     /// Whether everything works again, so that the run can end.
@@ -126,7 +150,7 @@ impl RecoveryStatus {
                 status.excused.push(format!("no active controller: {obstacle}"));
                 return status;
             }
-            status.broken.extend(why.map(|why| format!("no active controller: {why}")));
+            status.broken.extend(why.map(|why| (None, format!("no active controller: {why}"))));
         } else if view.leader().is_none() && view.plan.servers.len() > 1 {
             let back = view.plan.servers.iter().filter(|server| is_back(server)).count();
             if 2 * back <= view.plan.servers.len() {
@@ -134,26 +158,28 @@ impl RecoveryStatus {
                 status.excused.push(format!("{back} of {all} ZooKeeper servers are no majority"));
                 return status;
             }
-            status.broken.push("ZooKeeper has no leader".to_owned());
+            status.broken.push((None, "ZooKeeper has no leader".to_owned()));
         }
         for node in view.plan.cluster_nodes().filter(|one| is_back(one)) {
             if !view.has_role(node, NodeState::Serving) {
                 let exit = view.exit_reason(node).map(|why| format!(": {why}"));
-                status.broken.push(format!("{node} does not serve{}", exit.unwrap_or_default()));
+                let text = format!("{node} does not serve{}", exit.unwrap_or_default());
+                status.broken.push((Some(Anomaly::NotServing(view.deployment.nodes[node])), text));
             } else if view.plan.brokers.contains(node) && !view.is_registered(node) {
                 let state = if view.metadata_owner() == MetadataOwner::KRaft {
                     "fenced"
                 } else {
                     "not registered in ZooKeeper"
                 };
-                status.broken.push(format!("{node} is {state}"));
+                let anomaly = Anomaly::NotRegistered(view.deployment.nodes[node]);
+                status.broken.push((Some(anomaly), format!("{node} is {state}")));
             }
         }
         if view.metadata_owner() == MetadataOwner::ZooKeeper
             && !view.plan.brokers.is_empty()
             && view.controller().is_none_or(|one| !is_back(&one))
         {
-            status.broken.push("Kafka has no controller".to_owned());
+            status.broken.push((None, "Kafka has no controller".to_owned()));
         }
         let limited_topics = status.add_partitions(view, &nodes);
         status.add_clients(view, &nodes, &limited_topics);
@@ -180,12 +206,15 @@ impl RecoveryStatus {
             if leader.as_ref().is_none_or(|leader| !nodes.contains(leader)) {
                 limited.insert(partition.topic.to_string());
                 // The first of these that is not empty can lead: any replica a new partition.
-                let eligible = [isr, view.elr(&partition, false)].concat();
+                let mut elr = view.elr(&partition, false);
+                elr.retain(|broker| replicas.contains(broker));
+                let eligible = [isr, elr].concat();
                 let choices = [eligible, view.elr(&partition, true), replicas];
                 let candidates =
                     choices.into_iter().find(|these| !these.is_empty()).unwrap_or_default();
                 if candidates.iter().any(|one| nodes.contains(one)) {
-                    self.broken.push(format!("{partition} has no leader"));
+                    let anomaly = Anomaly::NoLeader(partition.clone());
+                    self.broken.push((Some(anomaly), format!("{partition} has no leader")));
                 } else {
                     let last = candidates.join(", ");
                     self.excused.push(format!(
@@ -195,7 +224,9 @@ impl RecoveryStatus {
                 continue;
             }
             for replica in back.into_iter().filter(|one| !isr.contains(one)) {
-                self.broken.push(format!("{replica} is not in sync for {partition}"));
+                let anomaly = Anomaly::NotInIsr(view.deployment.nodes[replica], partition.clone());
+                self.broken
+                    .push((Some(anomaly), format!("{replica} is not in sync for {partition}")));
             }
         }
         limited
@@ -223,7 +254,8 @@ impl RecoveryStatus {
             } else if knows_only_lost_brokers(client, view.deployment, nodes) {
                 self.excused.push(format!("{service} knows only brokers that are lost (KIP-899)"));
             } else {
-                self.broken.push(format!("{service} is interrupted"));
+                let anomaly = Anomaly::Interrupted(view.deployment.nodes[client]);
+                self.broken.push((Some(anomaly), format!("{service} is interrupted")));
             }
         }
     }

@@ -2,16 +2,17 @@
 //! marks.
 
 use machine::{Instant, SortedSet};
+use reports::known::ViolationKind;
 use reports::run::{ExecutedStep, Violation};
 use reports::timeline::{Timeline, TimelineEntry, TimelineKind};
 
 use scenario::plan::Plan;
 
-use crate::check_list::{self, CheckDescription};
+use crate::check_list::{self, CheckDescription, KnownBehaviour};
 
 /// The number of timeline entries that are shown with a violation.
 const TRAIL_LENGTH: usize = 12;
-/// The maximum number of reported violations per check.
+/// The maximum number of reported violations per check. Those of each known behaviour count apart.
 const VIOLATIONS_PER_CHECK: usize = 3;
 
 #[derive(Default)]
@@ -19,6 +20,15 @@ pub(super) struct RunLog {
     pub timeline: Timeline,
     pub steps: Vec<ExecutedStep>,
     pub violations: Vec<Violation>,
+    /// The violations by known behaviours that the scenario accepts.
+    pub accepted: Vec<Violation>,
+    /// How many of `violations` are not by known behaviours.
+    pub other_violations: usize,
+    accepted_behaviours: Vec<KnownBehaviour>,
+    /// Whether all nodes behave as their releases do.
+    is_faithful: bool,
+    /// Whether a known behaviour has left a server with wrong data.
+    pub is_corrupted: bool,
     /// Unmet expectations, if the scenario is written for another platform.
     pub differences: Option<Vec<String>>,
     pub marks: SortedSet<&'static str>,
@@ -26,7 +36,12 @@ pub(super) struct RunLog {
 
 impl RunLog {
     pub(super) fn new(plan: &Plan) -> Self {
-        Self { differences: plan.is_moved.then(Vec::new), ..Self::default() }
+        Self {
+            differences: plan.is_moved.then(Vec::new),
+            accepted_behaviours: plan.expectations.known.clone(),
+            is_faithful: plan.is_faithful(),
+            ..Self::default()
+        }
     }
 
     /// Adds a line about something that happens in the current step.
@@ -64,7 +79,8 @@ impl RunLog {
         }
     }
 
-    /// `is_event`: whether the current step has violated the rule, and not the passing of time.
+    /// Something that the scenario itself demands or forbids. `is_event`: whether the current step
+    /// has violated the rule, and not the passing of time.
     pub(super) fn add_violation(
         &mut self,
         check: &CheckDescription,
@@ -72,8 +88,43 @@ impl RunLog {
         message: String,
         is_event: bool,
     ) {
+        self.add(check, ViolationKind::Scenario, at, message, is_event);
+    }
+
+    /// An invariant is broken, by this known behaviour or by something else.
+    pub(super) fn add_broken_invariant(
+        &mut self,
+        check: &CheckDescription,
+        known: Option<KnownBehaviour>,
+        at: Instant,
+        message: String,
+        is_event: bool,
+    ) {
+        let kind = match known {
+            Some(behaviour) => ViolationKind::Known(check_list::describe_known(behaviour).into()),
+            None if self.is_corrupted => ViolationKind::Consequence,
+            None if self.is_faithful => ViolationKind::Unexplained,
+            None => ViolationKind::Scenario,
+        };
+        self.add(check, kind, at, message, is_event);
+    }
+
+    pub(super) fn accepts(&self, name: &str) -> bool {
+        self.accepted_behaviours.iter().any(|behaviour| behaviour.name() == name)
+    }
+
+    fn add(
+        &mut self,
+        check: &CheckDescription,
+        kind: ViolationKind,
+        at: Instant,
+        message: String,
+        is_event: bool,
+    ) {
         let CheckDescription { name: check, rule, .. } = *check;
-        if self.violations.iter().filter(|one| one.check == check).count() >= VIOLATIONS_PER_CHECK {
+        let all = self.violations.iter().chain(&self.accepted);
+        let alike = all.filter(|one| one.check == check && one.kind.known() == kind.known());
+        if alike.count() >= VIOLATIONS_PER_CHECK {
             return;
         }
         let step = is_event.then(|| self.timeline.current_step());
@@ -83,11 +134,15 @@ impl RunLog {
         let entry =
             TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
         self.timeline.add(TimelineEntry { step: step.unwrap_or(0), ..entry });
-        self.violations.push(Violation {
+        let is_accepted = kind.known().is_some_and(|behaviour| self.accepts(&behaviour.name));
+        self.other_violations += usize::from(kind.known().is_none());
+        let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
+        list.push(Violation {
             check: check.to_owned(),
             property: rule.to_owned(),
             at: at.as_micros(),
             message,
+            kind,
             preceding_steps,
         });
     }

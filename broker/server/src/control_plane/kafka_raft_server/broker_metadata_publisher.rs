@@ -169,6 +169,7 @@ impl BrokerMetadataPublisher {
                 zk_version: state.partition_epoch,
                 replicas: state.replicas.clone(),
                 needs_live_leader: false,
+                reloads_transactions: true,
             };
             commands.push((name.clone(), PartitionCommand::LeaderAndIsr(decision, config.clone())));
             if broker_state == BrokerState::PendingControlledShutdown && !state.isr.contains(&id) {

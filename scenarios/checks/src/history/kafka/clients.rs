@@ -302,6 +302,15 @@ impl ObservedKafkaClient {
         self.producing.values().flat_map(|one| one.pending.values())
     }
 
+    /// The pending batches of one partition, each with its number, in order.
+    pub fn pending_batches_of(
+        &self,
+        partition: PartitionKey,
+    ) -> impl Iterator<Item = (u64, &PendingBatch)> {
+        let pending = self.producing.get(&partition).into_iter().flat_map(|one| &one.pending);
+        pending.map(|(number, batch)| (*number, batch))
+    }
+
     pub(super) fn pending_batch(
         &mut self,
         partition: PartitionKey,

@@ -51,8 +51,9 @@ pub use partition::{ObservedPartition, ObservedReplica, ReplicaRole};
 pub use queries::{PartitionSummary, TopicSummary};
 pub use readers::{Reader, ReaderCounts};
 pub use state_change::{
-    Assignment, ClientBatch, ConsumedBatch, ControlRequest, ControllerChange, DiskDamage,
-    OpenedReplica, ReceivedAck, ReplicaKey, RoleChange, StateChange, StoredTransaction, ZkState,
+    Assignment, ClientBatch, ClientBatchId, ConsumedBatch, ControlRequest, ControllerChange,
+    DiskDamage, OpenedReplica, ReceivedAck, ReplicaKey, RoleChange, StateChange, StoredTransaction,
+    ZkState,
 };
 pub use transactions::{BatchKey, BatchOutcome, ObservedTransactionalId, ObservedTransactions};
 use znodes::KafkaZnode;
@@ -1056,6 +1057,13 @@ impl KafkaState {
                 let partition = self.key_or_insert(partition);
                 self.clients[index].fetched_nothing(partition, now);
             }
+            KafkaClientEvent::ConnectionAttemptBegan { .. }
+            | KafkaClientEvent::ConnectionAttemptEnded { .. }
+            | KafkaClientEvent::MetadataAwaitsConnection { .. }
+            | KafkaClientEvent::MetadataReceived { .. }
+            | KafkaClientEvent::SendBufferFilled { .. }
+            | KafkaClientEvent::JoinGroupSent { .. }
+            | KafkaClientEvent::JoinGroupEnded => {}
         }
     }
 

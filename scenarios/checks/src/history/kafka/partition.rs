@@ -343,6 +343,12 @@ impl ObservedPartition {
         };
         let mut lost = Vec::new();
         let has_them = [base, last].iter().all(|offset| replica.log.containing(*offset).is_some());
+        if !has_them && last < self.deleted_before.min(replica.log_start) {
+            // The response has waited for another partition for longer than the retention.
+            let committed = self.committed.containing(base).copied();
+            let is_committed = committed.is_some_and(|it| self.committed.mark_acked(&it, level));
+            return (is_committed, broker, Vec::new());
+        }
         let mut index = replica.log.index_of(base);
         while let Some(batch) = replica.log.get(index).filter(|batch| batch.base_offset <= last) {
             index += 1;

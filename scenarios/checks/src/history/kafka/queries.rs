@@ -12,7 +12,7 @@ use sim::world::NodeId;
 use super::partition::{ObservedPartition, ObservedReplica};
 use super::readers::{ReadPartition, Reader, ReaderCounts};
 use super::{
-    BatchOutcome, BrokerKey, KafkaState, MetadataOwner, NodeRole, ObservedBroker,
+    BatchOutcome, BrokerKey, ClientKey, KafkaState, MetadataOwner, NodeRole, ObservedBroker,
     ObservedController, ObservedKafkaClient, PartitionKey,
 };
 
@@ -317,6 +317,11 @@ impl KafkaState {
     pub fn client_on(&self, node: NodeId) -> Option<&ObservedKafkaClient> {
         let NodeRole::Client(key) = self.role_of(node) else { return None };
         Some(self.client(key))
+    }
+
+    /// All clients with their keys.
+    pub fn keyed_clients(&self) -> impl Iterator<Item = (ClientKey, &ObservedKafkaClient)> {
+        (0..).map(ClientKey).zip(&self.clients)
     }
 
     pub fn node_of(&self, id: BrokerId) -> Option<NodeId> {

@@ -272,6 +272,15 @@ pub struct ClientBatch {
     pub base: Offset,
 }
 
+/// A client, a partition, and the client's number of a batch.
+pub type ClientBatchId = (ClientKey, PartitionKey, u64);
+
+impl ClientBatch {
+    pub fn id(&self) -> ClientBatchId {
+        (self.client, self.partition, self.number)
+    }
+}
+
 /// An acknowledgement that a producer has received.
 #[derive(Clone, Copy, Debug)]
 pub struct ReceivedAck {

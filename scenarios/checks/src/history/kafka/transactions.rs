@@ -107,6 +107,23 @@ impl ObservedTransactions {
         }
     }
 
+    /// The producers whose transactions are open in this log, each with its first offset.
+    pub fn open_in(&self, partition: PartitionKey, log: &Batches) -> SortedMap<i64, Offset> {
+        let has = |base, crc| log.containing(base).is_some_and(|it| it.crc == crc);
+        let mut open = SortedMap::new();
+        for (&(of, base, crc), producer) in &self.batches {
+            let Some(producer) = producer.filter(|_| of == partition && has(base, crc)) else {
+                continue;
+            };
+            let key = |offset| (producer, (partition, offset, 0));
+            let mut markers = self.markers.range(key(base)..key(Offset(i64::MAX)));
+            if !markers.any(|((_, (_, at, crc)), _)| has(*at, *crc)) {
+                open.entry(producer).or_insert(base);
+            }
+        }
+        open
+    }
+
     /// The lowest offset from `from` on at which any leader has appended a marker of a producer.
     pub fn next_marker(
         &self,

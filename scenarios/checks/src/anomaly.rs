@@ -1,0 +1,69 @@
+//! What a violation is about, as a type. A known behaviour explains a violation only if its rule
+//! has acted on the same partition, client or node, and leads to this anomaly.
+
+use std::sync::Arc;
+
+use kafka_wire::id::{BrokerId, Offset, TopicPartition};
+use sim::world::NodeId;
+use zookeeper::id::{Epoch, Zxid};
+
+use crate::history::kafka::{Assignment, ClientBatchId};
+
+/// Only violations to which some known behaviour leads have an anomaly.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Anomaly {
+    // -- of a topic or a partition
+    NoLeader(TopicPartition),
+    ReassignmentUnfinished(TopicPartition),
+    /// Partitions have vanished or moved.
+    AssignmentReplaced {
+        topic: Arc<str>,
+        was: Arc<Assignment>,
+        now: Arc<Assignment>,
+    },
+    /// There are two different batches at this offset.
+    RecordsDiffer(TopicPartition, Offset),
+
+    // -- of a broker and a partition
+    OutdatedMetadata(NodeId, TopicPartition),
+    /// It has no role, or one in an old epoch.
+    TakesNoPart(NodeId, TopicPartition),
+    CopiesNothing(NodeId, TopicPartition),
+    NotInIsr(NodeId, TopicPartition),
+    JoinsInOldEpoch(NodeId, TopicPartition),
+    /// It is in the ISR or the ELR, and lacks committed records.
+    ElectableWithoutRecords(NodeId, TopicPartition),
+    LeaderLacksRecords(BrokerId, TopicPartition),
+
+    // -- of a client
+    Duplicate(ClientBatchId),
+    OutOfOrder(ClientBatchId),
+    /// A batch is neither acknowledged nor given up.
+    BatchUnanswered(NodeId, TopicPartition),
+    /// A healthy leader does not answer a request.
+    LeaderSilent(NodeId, TopicPartition),
+    Interrupted(NodeId),
+
+    // -- of a server
+    NotServing(NodeId),
+    NotRegistered(NodeId),
+    /// A ZooKeeper server goes on without this transaction.
+    HistoryGap(NodeId, Zxid),
+    /// It is in an epoch, without the history up to the transaction with which that began.
+    EpochWithoutHistory(NodeId, Epoch, Zxid),
+    /// It had stored this epoch, and recovers an earlier one.
+    EpochForgotten(NodeId, Epoch),
+}
+
+impl Anomaly {
+    /// Whether a server has wrong data from now on, so that many other checks can fail.
+    pub fn corrupts_data(&self) -> bool {
+        matches!(
+            self,
+            Self::HistoryGap(..)
+                | Self::EpochWithoutHistory(..)
+                | Self::RecordsDiffer(..)
+                | Self::LeaderLacksRecords(..)
+        )
+    }
+}

@@ -1,0 +1,200 @@
+//! Known behaviours of the Java client: times in which it waits for a broker that is gone, although
+//! others could serve it.
+
+use std::sync::Arc;
+
+use kafka_client::event::KafkaClientEvent;
+use kafka_wire::id::{BrokerId, TopicPartition};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use scenario::known_behaviour::KnownBehaviour;
+use sim::world::NodeId;
+
+use crate::history::{History, WorldQuery};
+
+/// The default of `socket.connection.setup.timeout.ms`. A shorter wait is an ordinary one.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// After a wait, a client needs up to this time to connect, join its group and catch up.
+const RESUME_TIME: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub(super) struct ConnectionCauses {
+    clients: SortedMap<NodeId, ClientConnections>,
+}
+
+#[derive(Debug, Default)]
+struct ClientConnections {
+    /// The attempts to connect that are in progress.
+    attempts: SortedMap<BrokerId, Attempt>,
+    /// For each node, the last attempt without a timeout that took longer than one would allow.
+    long_attempts: SortedMap<BrokerId, EndedWait>,
+    metadata_wait: Option<MetadataWait>,
+    /// The last wait for metadata that a known behaviour has caused.
+    last_metadata_wait: Option<EndedWait>,
+    /// The brokers whose send buffers are full, until the client has new metadata.
+    full_buffers: SortedSet<BrokerId>,
+    /// According to its metadata.
+    leaders: Arc<[(TopicPartition, BrokerId)]>,
+    /// The broker that has sent that metadata.
+    metadata_source: Option<BrokerId>,
+    /// The coordinator that has not answered JoinGroup yet, and its incarnation.
+    join: Option<(NodeId, u64)>,
+}
+
+#[derive(Debug)]
+struct Attempt {
+    began: Instant,
+    has_timeout: bool,
+    is_awaited_for_metadata: bool,
+}
+
+/// The time in which a client has chosen connections that were not open yet for its metadata.
+#[derive(Debug)]
+struct MetadataWait {
+    since: Instant,
+    has_timeout: bool,
+    attempts: u32,
+    last_attempt_ended: Instant,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct EndedWait {
+    behaviour: KnownBehaviour,
+    at: Instant,
+}
+
+impl EndedWait {
+    fn explain(&self, now: Instant) -> Option<KnownBehaviour> {
+        (now <= self.at + RESUME_TIME).then_some(self.behaviour)
+    }
+}
+
+impl Attempt {
+    fn explain(&self, now: Instant) -> Option<KnownBehaviour> {
+        let is_cause = !self.has_timeout && now > self.began + SETUP_TIMEOUT;
+        is_cause.then_some(KnownBehaviour::NoConnectionTimeout)
+    }
+}
+
+impl MetadataWait {
+    fn explain(&self, now: Instant) -> Option<KnownBehaviour> {
+        if now <= self.since + SETUP_TIMEOUT {
+            None
+        } else if self.has_timeout {
+            (self.attempts > 1).then_some(KnownBehaviour::SilentBrokersBlockMetadata)
+        } else {
+            Some(KnownBehaviour::NoConnectionTimeout)
+        }
+    }
+}
+
+impl ClientConnections {
+    fn explain_metadata_wait(&self, now: Instant) -> Option<KnownBehaviour> {
+        let wait = self.metadata_wait.as_ref()?;
+        let is_waiting = self.attempts.values().any(|attempt| attempt.is_awaited_for_metadata)
+            || now <= wait.last_attempt_ended + RESUME_TIME;
+        wait.explain(now).filter(|_| is_waiting)
+    }
+}
+
+impl ConnectionCauses {
+    pub fn on_event(&mut self, node: NodeId, event: &KafkaClientEvent, history: &History) {
+        let (client, now) = (self.clients.entry(node).or_default(), history.now);
+        match *event {
+            KafkaClientEvent::ConnectionAttemptBegan { to, has_timeout } => {
+                let attempt = Attempt { began: now, has_timeout, is_awaited_for_metadata: false };
+                client.attempts.insert(to, attempt);
+            }
+            KafkaClientEvent::ConnectionAttemptEnded { to } => {
+                let attempt = client.attempts.remove(&to).expect("it has begun");
+                if let Some(behaviour) = attempt.explain(now) {
+                    client.long_attempts.insert(to, EndedWait { behaviour, at: now });
+                }
+                if attempt.is_awaited_for_metadata
+                    && let Some(wait) = &mut client.metadata_wait
+                {
+                    wait.last_attempt_ended = now;
+                }
+            }
+            KafkaClientEvent::MetadataAwaitsConnection { to } => {
+                let attempt = client.attempts.get_mut(&to).expect("it has begun");
+                attempt.is_awaited_for_metadata = true;
+                let wait = client.metadata_wait.get_or_insert(MetadataWait {
+                    since: now,
+                    has_timeout: attempt.has_timeout,
+                    attempts: 0,
+                    last_attempt_ended: now,
+                });
+                wait.attempts += 1;
+            }
+            KafkaClientEvent::MetadataReceived { from, ref leaders } => {
+                if let Some(behaviour) = client.explain_metadata_wait(now) {
+                    client.last_metadata_wait = Some(EndedWait { behaviour, at: now });
+                }
+                client.metadata_wait = None;
+                client.full_buffers.clear();
+                client.attempts.values_mut().for_each(|it| it.is_awaited_for_metadata = false);
+                (client.leaders, client.metadata_source) = (leaders.clone(), Some(from));
+            }
+            KafkaClientEvent::JoinGroupSent { to } => {
+                let coordinator = history.kafka.broker_by_id(to).map(|it| history.kafka.broker(it));
+                client.join = coordinator.map(|broker| (broker.node, broker.incarnation));
+            }
+            KafkaClientEvent::SendBufferFilled { to } => _ = client.full_buffers.insert(to),
+            KafkaClientEvent::JoinGroupEnded => client.join = None,
+            _ => {}
+        }
+    }
+
+    pub fn process_exited(&mut self, node: NodeId) {
+        self.clients.remove(&node);
+    }
+
+    /// The partitions of a client with their leaders, according to its metadata.
+    pub fn believed_leaders(&self, client: NodeId) -> &[(TopicPartition, BrokerId)] {
+        self.clients.get(&client).map_or(&[], |client| &client.leaders)
+    }
+
+    pub fn believed_leader(&self, client: NodeId, name: &TopicPartition) -> Option<BrokerId> {
+        let mut leaders = self.believed_leaders(client).iter();
+        leaders.find(|(partition, _)| partition == name).map(|(_, leader)| *leader)
+    }
+
+    pub fn metadata_source(&self, client: NodeId) -> Option<BrokerId> {
+        self.clients.get(&client)?.metadata_source
+    }
+
+    /// Why a client can do nothing at all.
+    pub fn explain_wait(
+        &self,
+        node: NodeId,
+        history: &History,
+        world: &dyn WorldQuery,
+    ) -> Option<KnownBehaviour> {
+        let (client, now) = (self.clients.get(&node)?, history.now);
+        if let Some((coordinator, incarnation)) = client.join
+            && let Some(broker) = history.kafka.broker_on(coordinator)
+            && (broker.incarnation != incarnation
+                || !world.is_up(coordinator)
+                || !world.can_reach(coordinator, node))
+        {
+            return Some(KnownBehaviour::JoinWaitsForDeadCoordinator);
+        }
+        client.explain_metadata_wait(now).or_else(|| client.last_metadata_wait?.explain(now))
+    }
+
+    /// Why a client cannot use the broker that it takes for the leader of a partition.
+    pub fn explain_partition_wait(
+        &self,
+        node: NodeId,
+        name: &TopicPartition,
+        history: &History,
+    ) -> Option<KnownBehaviour> {
+        let (client, broker) = (self.clients.get(&node)?, self.believed_leader(node, name)?);
+        let is_replaced = history.kafka.leader(&name.topic, name.partition) != Some(broker);
+        if is_replaced && client.full_buffers.contains(&broker) {
+            return Some(KnownBehaviour::AcksZeroMissesNewLeader);
+        }
+        let current = client.attempts.get(&broker).and_then(|attempt| attempt.explain(history.now));
+        current.or_else(|| client.long_attempts.get(&broker)?.explain(history.now))
+    }
+}

@@ -1,0 +1,255 @@
+//! Recognises the known behaviours of Kafka and ZooKeeper by their causes.
+//!
+//! ```text
+//! event in which a known rule acts ─► a cause, on one partition, client or node
+//! violation with its anomaly ───────► a cause on the same subject that still holds, if any
+//! ```
+//!
+//! A cause never excuses a check: the violation is reported in any case, with the name of the
+//! behaviour or without one. So another bug that breaks the same check elsewhere stays visible.
+
+mod connections;
+mod controller;
+mod eligible_replicas;
+mod producers;
+mod quorum;
+mod replicas;
+mod transactions;
+mod zookeeper;
+
+use std::sync::Arc;
+
+use broker::event::BrokerEvent;
+use kafka_client::event::KafkaClientEvent;
+use kafka_wire::id::TopicPartition;
+use machine::SortedMap;
+use reports::run::Symptom;
+use scenario::known_behaviour::KnownBehaviour;
+use sim::world::NodeId;
+
+use crate::anomaly::Anomaly;
+use crate::history::kafka::StateChange;
+use crate::history::{History, Service, WorldQuery};
+use crate::node_event::NodeEvent;
+use connections::ConnectionCauses;
+use controller::ControllerCauses;
+use eligible_replicas::EligibleReplicaCauses;
+use producers::ProducerCauses;
+use replicas::ReplicaCauses;
+use transactions::TransactionCauses;
+use zookeeper::ZooKeeperCauses;
+
+/// Where known rules have acted in a run.
+#[derive(Debug, Default)]
+pub struct KnownCauses {
+    connections: ConnectionCauses,
+    controller: ControllerCauses,
+    eligible_replicas: EligibleReplicaCauses,
+    producers: ProducerCauses,
+    replicas: ReplicaCauses,
+    transactions: TransactionCauses,
+    zookeeper: ZooKeeperCauses,
+    /// The group and the transactional producer id of each client that has one.
+    groups: SortedMap<NodeId, Arc<str>>,
+    producer_ids: SortedMap<NodeId, i64>,
+}
+
+impl KnownCauses {
+    /// Must be called for every event, after the history and before the checks.
+    #[inline(always)]
+    pub fn on_event(&mut self, node: NodeId, event: &NodeEvent, history: &History) {
+        match event {
+            // Nearly all events are these.
+            NodeEvent::Broker(
+                BrokerEvent::Appended { .. }
+                | BrokerEvent::HighWatermarkUpdated { .. }
+                | BrokerEvent::ProduceAcknowledged { .. },
+            )
+            | NodeEvent::KafkaClient(
+                KafkaClientEvent::Offered { .. }
+                | KafkaClientEvent::Produced { .. }
+                | KafkaClientEvent::Sent { .. }
+                | KafkaClientEvent::Acknowledged { .. }
+                | KafkaClientEvent::Consumed { .. }
+                | KafkaClientEvent::FetchedNothing { .. },
+            ) => {}
+            _ => self.on_other_event(node, event, history),
+        }
+    }
+
+    #[inline(never)]
+    fn on_other_event(&mut self, node: NodeId, event: &NodeEvent, history: &History) {
+        let kafka = &history.kafka;
+        match event {
+            NodeEvent::ZooKeeper(event) => self.zookeeper.on_event(node, event),
+            NodeEvent::KafkaClient(KafkaClientEvent::PartitionsAssigned { group, .. }) => {
+                self.groups.insert(node, group.clone());
+            }
+            NodeEvent::KafkaClient(KafkaClientEvent::TransactionsInitialized {
+                producer, ..
+            }) => {
+                self.producer_ids.insert(node, producer.id);
+            }
+            NodeEvent::KafkaClient(event) => self.connections.on_event(node, event, history),
+            NodeEvent::Broker(event) if kafka.broker_on(node).is_some() => {
+                self.controller.on_event(event, kafka);
+                self.producers.on_event(node, event, kafka);
+                self.replicas.on_event(node, event, kafka);
+                if let BrokerEvent::IsrUpdated { partition, .. } = event
+                    && let Some(min_isr) = self.replicas.min_isr(partition, node)
+                {
+                    self.eligible_replicas.isr_updated(partition, min_isr, kafka);
+                }
+            }
+            _ => {}
+        }
+        for change in &kafka.changes {
+            self.controller.on_change(change, kafka);
+            self.eligible_replicas.on_change(change, kafka);
+            self.producers.on_change(change, kafka);
+            self.transactions.on_change(change, kafka);
+            if let StateChange::TopicRemoved(topic) = change {
+                self.replicas.topic_removed(topic);
+            }
+        }
+    }
+
+    /// A client's next process begins with other connections and batches.
+    pub fn process_exited(&mut self, node: NodeId, history: &History) {
+        self.connections.process_exited(node);
+        self.producers.process_exited(node, &history.kafka);
+    }
+
+    /// The known behaviour that has led to an anomaly which is seen now.
+    pub fn explain(
+        &self,
+        anomaly: &Anomaly,
+        history: &History,
+        world: &dyn WorldQuery,
+    ) -> Option<KnownBehaviour> {
+        Inquiry { causes: self, history, world }.explain(anomaly)
+    }
+}
+
+/// Follows an anomaly back to a cause: from a client to the partitions that it needs, and from
+/// those to their replicas and the controller.
+#[derive(Clone, Copy)]
+struct Inquiry<'a> {
+    causes: &'a KnownCauses,
+    history: &'a History,
+    world: &'a dyn WorldQuery,
+}
+
+impl Inquiry<'_> {
+    fn explain(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
+        let (Self { causes, history, world }, kafka) = (*self, &self.history.kafka);
+        match anomaly {
+            Anomaly::Interrupted(client) => {
+                self.stopped_client(*client).or_else(|| self.every_wait(*client))
+            }
+            Anomaly::BatchUnanswered(client, name) => {
+                self.wait(*client, name).or_else(|| self.stopped_client(*client))
+            }
+            Anomaly::LeaderSilent(client, name) => self.silent_leader(*client, name),
+            _ => causes
+                .eligible_replicas
+                .explain(anomaly, kafka)
+                .or_else(|| causes.controller.explain(anomaly, kafka))
+                .or_else(|| causes.replicas.explain(anomaly, kafka))
+                .or_else(|| causes.producers.explain(anomaly))
+                .or_else(|| causes.zookeeper.explain(anomaly, history))
+                .or_else(|| quorum::explain(anomaly, history, world)),
+        }
+    }
+
+    /// Why a client can do nothing at all: it has no connection, or its group or transaction needs
+    /// a partition that does not work.
+    fn stopped_client(&self, client: NodeId) -> Option<KnownBehaviour> {
+        let Self { causes, history, world } = *self;
+        let offsets = || history.kafka.offsets_partition(causes.groups.get(&client)?);
+        causes
+            .connections
+            .explain_wait(client, history, world)
+            .or_else(|| self.unavailable(&offsets()?.name))
+            .or_else(|| self.blocked_transaction(*causes.producer_ids.get(&client)?))
+    }
+
+    /// The first cause, if there is one for every partition for which a client waits.
+    fn every_wait(&self, client: NodeId) -> Option<KnownBehaviour> {
+        let (kafka, mut first) = (&self.history.kafka, None);
+        let waits = self.history.open_waits(client, Service::Operations);
+        for wait in waits.iter().filter(|wait| wait.is_overdue(self.history.now)) {
+            match (wait.partition, wait.symptom) {
+                (Some(index), _) => {
+                    first.get_or_insert(self.wait(client, &kafka.partitions[index].name)?);
+                }
+                // `send` and the end of a transaction wait for the batches before them.
+                (None, Symptom::SendBlocks | Symptom::NoAnswer) => {}
+                // A consumer that has started has not reached any partition yet.
+                (None, Symptom::CannotRead) => {
+                    let mut partitions = self.causes.connections.believed_leaders(client).iter();
+                    first.get_or_insert(partitions.find_map(|(name, _)| self.wait(client, name))?);
+                }
+                (None, _) => return None,
+            }
+        }
+        first
+    }
+
+    /// Why a client waits for a partition.
+    fn wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let (Self { causes, history, .. }, kafka) = (*self, &self.history.kafka);
+        let believed_leader = causes.connections.believed_leader(client, name);
+        self.unavailable(name)
+            .or_else(|| self.silent_leader(client, name))
+            .or_else(|| causes.producers.explain_wait(client, name, kafka))
+            .or_else(|| causes.transactions.explain_wait(client, name, kafka))
+            .or_else(|| {
+                let mut reached = transactions::reached_transactions(client, name, kafka);
+                reached.find_map(|((producer, _), _)| self.blocked_transaction(producer))
+            })
+            .or_else(|| causes.connections.explain_partition_wait(client, name, history))
+            .or_else(|| causes.controller.explain_stray_leader(believed_leader?, name, kafka))
+            .or_else(|| self.outdated_leader(client, name))
+    }
+
+    /// Why a client takes another broker for the leader: that one, or the one that has told it, no
+    /// longer gets any metadata.
+    fn outdated_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let (Self { causes, history, world }, kafka) = (*self, &self.history.kafka);
+        let believed = causes.connections.believed_leader(client, name);
+        let involved = believed.into_iter().chain(causes.connections.metadata_source(client));
+        let mut nodes = involved.filter_map(|id| kafka.node_of(id));
+        let is_cause = believed != kafka.leader(&name.topic, name.partition)
+            && nodes.any(|node| quorum::is_ahead(node, history, world));
+        is_cause.then_some(KnownBehaviour::BrokerAheadOfQuorum)
+    }
+
+    /// Why a leader does not answer a producer. A broker handles the requests of a connection one
+    /// after the other, so a batch for any partition that it leads can hold up all others.
+    fn silent_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let kafka = &self.history.kafka;
+        let leader_of = |name: &TopicPartition| kafka.leader(&name.topic, name.partition);
+        let leader = leader_of(name)?;
+        let pending = kafka.client_on(client)?.pending_batches();
+        let mut names = pending.map(|batch| &kafka.partition(batch.partition).name);
+        names.find_map(|it| self.uncommitted(it).filter(|_| leader_of(it) == Some(leader)))
+    }
+
+    fn blocked_transaction(&self, producer: i64) -> Option<KnownBehaviour> {
+        let needed = self.causes.transactions.needed_partitions(producer, &self.history.kafka);
+        needed.iter().find_map(|name| self.unavailable(name))
+    }
+
+    /// Why a partition does not work for any client.
+    fn unavailable(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
+        self.explain(&Anomaly::NoLeader(name.clone())).or_else(|| self.uncommitted(name))
+    }
+
+    /// Why the leader of a partition commits nothing.
+    fn uncommitted(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let (causes, kafka) = (self.causes, &self.history.kafka);
+        let of_controller = causes.controller.explain_uncommitted(name, kafka);
+        of_controller.or_else(|| causes.replicas.explain_uncommitted(name, kafka))
+    }
+}

@@ -1,0 +1,191 @@
+//! Known behaviours of Kafka are recognised by their causes, and hide nothing else.
+//! `scenarios/failing/SWEEP.md` is generated here; with `INSTA_UPDATE=always` the test writes it.
+
+use std::fs;
+
+use rehearsal::chaos::ChaosSource;
+use rehearsal::check_list::{self, KnownBehaviour, describe_known};
+use reports::known::ViolationKind;
+use reports::run::{Run, Verdict};
+use reports::style::Style;
+use tests::{assert_generated, check_named, problems, root, run_source};
+
+/// The scenario of `scenarios/failing` that shows a behaviour.
+fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
+    use KnownBehaviour::*;
+    match behaviour {
+        EligibleWithoutLog => "isr-has-committed-records--eligible-without-a-log",
+        RemovedReplicaBlocksElection => "recovery--removed-replica-blocks-the-election",
+        MinIsrChangeErasesElr => "recovery--min-isr-changed-without-a-leader",
+        MinIsrRaisedBehindLeader => "isr-has-committed-records--min-isr-raised-behind-the-leader",
+        BrokerAheadOfQuorum => "broker-rejoins--ahead-of-the-quorum",
+        EpochReusedAfterPowerLoss => "replicas-agree--same-epoch-after-power-loss",
+        FirstStateAbandoned => "partition-gets-leader--reply-to-the-first-state-lost",
+        CancellationRemovesLastReplica => CANCELLATION,
+        ReassignmentNotResumed => "admin-operation-completes--reassigned-before-its-first-leader",
+        StrayLeader => "recovery--stray-leader",
+        RepeatedIsrWrite => "leader-answers-producer--controller-repeats-an-isr-write",
+        ConcurrentPartitionIncrease => "partitions-keep-replicas--two-requests-at-once",
+        MinIsrLoweredTooLate => "leader-answers-producer--min-isr-lowered-too-late",
+        HighWatermarkAwaitsLostFollower => "leader-answers-producer--waits-for-a-lost-follower",
+        FollowerJoinsInOldEpoch => "isr-joined-too-early--joins-in-an-old-epoch",
+        EmptyEpochStallsFollower => "isr-follows-replicas--epoch-without-records",
+        NewerBrokerEpochRejected => "broker-rejoins--refuses-what-comes-too-early",
+        SnapshotHasOnlyLastBatch => "idempotent-once-in-order--snapshot-has-only-the-last-batch",
+        ProducerForgottenInRestart => "idempotent-once-in-order--forgotten-in-a-restart",
+        ProducerForgottenWithRecords => "idempotent-once-in-order--forgotten-with-its-records",
+        FirstBatchOvertaken => "idempotent-once-in-order--first-batch-overtaken",
+        HangingTransaction => "recovery--hanging-transaction",
+        SilentBrokersBlockMetadata => "recovery--client-waits-for-two-silent-brokers",
+        NoConnectionTimeout => "recovery--no-timeout-for-a-connection",
+        AcksZeroMissesNewLeader => "recovery--acks-zero-misses-the-new-leader",
+        JoinWaitsForDeadCoordinator => "recovery--join-waits-for-a-dead-coordinator",
+        UnsyncedSnapshotLost => "zookeeper-recovers-history--snapshot-lost-with-the-power",
+        EpochEnteredBeforeHistory => "zookeeper-epoch-order--epoch-ahead-of-its-history",
+        EpochRenameUndone => "zookeeper-epoch-order--promised-epoch-taken-back",
+        EmptyLogStopsZookeeper => "recovery--empty-log-after-a-full-disk",
+    }
+}
+
+const CANCELLATION: &str = "partition-gets-leader--cancellation-removes-the-last-replica";
+
+fn source_of(scenario: &str) -> String {
+    let path = root().join(format!("scenarios/failing/{scenario}.toml"));
+    fs::read_to_string(path).unwrap_or_else(|error| panic!("{scenario}: {error}"))
+}
+
+/// Runs a scenario that accepts these known behaviours.
+fn run_accepting(source: &str, known: &str) -> Run {
+    let expect = format!("\n[expect]\nknown = [\"{known}\"]\n");
+    let (before, after) = source.split_once("\n[expect]\n").unwrap_or((source, ""));
+    run_source(&format!("{before}{expect}{after}"), "accepting", 1)
+}
+
+#[test]
+fn each_behaviour_is_recognised_in_its_scenario_and_can_be_accepted() {
+    let mut wrong = Vec::new();
+    for behaviour in KnownBehaviour::ALL {
+        let (name, scenario) = (behaviour.name(), scenario_of(*behaviour));
+        let run = run_accepting(&source_of(scenario), name);
+        let names: Vec<_> = run.known_behaviours().iter().map(|it| it.name.as_str()).collect();
+        let mut rest = run.violations.iter();
+        if names != [name]
+            || rest
+                .any(|it| it.kind != ViolationKind::Scenario || it.check == check_named(scenario))
+        {
+            wrong.push(format!("{scenario} shows {names:?}, and:\n{}", problems(&run)));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn accepting_one_behaviour_does_not_accept_another() {
+    let run = run_accepting(&source_of(CANCELLATION), "stray-leader");
+    assert_eq!((run.verdict, run.accepted.len()), (Verdict::Fail, 0));
+    assert_eq!(run_accepting(&source_of(CANCELLATION), "*").verdict, Verdict::Pass);
+}
+
+#[test]
+fn random_runs_accept_all_behaviours() {
+    let (script, _) = ChaosSource::Default.draw(1).expect("the default needs no files");
+    assert_eq!(script.expect.known, KnownBehaviour::ALL);
+}
+
+/// 24 partitions lose their leaders by a known behaviour, which is more than the number of
+/// violations after which a run ends. Then a defect takes the leader of another one.
+#[test]
+fn the_same_check_still_fails_for_another_partition() {
+    let each = |replicas: &str| format!("[{}]", [replicas; 24].join(", "));
+    let source = format!(
+        r#"
+        name = "two-causes"
+        duration = "110s"
+        [cluster]
+        zookeeper = 1
+        brokers = 4
+        kafka-mechanisms = {{ injected-defects = ["elects-no-leader"] }}
+        topics = [{{ name = "orders", replicas = {} }}, {{ name = "other", replicas = [[4, 2]] }}]
+        [timeline]
+        steps = [
+          {{ at = "10s", do = "stop", nodes = "kafka-3" }},
+          {{ at = "12s", do = "reassign-partitions", topic = "orders", replicas = {} }},
+          {{ at = "16s", do = "stop", nodes = "kafka-1" }},
+          {{ at = "20s", do = "reassign-partitions", topic = "orders", cancel = true }},
+          {{ at = "25s", do = "kill", nodes = "kafka-4" }},
+        ]"#,
+        each("[1, 3]"),
+        each("[1, 2, 3]"),
+    );
+    let run = run_accepting(&source, "*");
+    assert!(run.accepted.iter().any(|it| it.check == "partition-gets-leader"));
+    let failed = run.violations.iter().find(|it| it.check == "partition-gets-leader");
+    assert!(failed.is_some_and(|it| it.message.starts_with("other-0")), "{}", problems(&run));
+}
+
+/// The broker restarts as in the known story, but a defect has appended the retry before that.
+#[test]
+fn the_same_check_still_fails_for_another_reason() {
+    let source = source_of(scenario_of(KnownBehaviour::SnapshotHasOnlyLastBatch));
+    let defect =
+        "[cluster]\nkafka-mechanisms = { injected-defects = [\"appends-repeated-batches\"] }";
+    let run = run_accepting(&source.replace("[cluster]", defect), "*");
+    assert!(run.violations.iter().any(|it| it.check == "idempotent-once-in-order"));
+    assert_eq!(run.accepted, []);
+}
+
+#[test]
+fn recovery_fails_for_what_no_behaviour_explains() {
+    let source = source_of(scenario_of(KnownBehaviour::MinIsrChangeErasesElr));
+    let lost = "steps = [\n{ at = \"50s\", do = \"kill\", nodes = \"controller-1\" },";
+    let run = run_accepting(&source.replace("steps = [", lost), "*");
+    let [violation] = &run.violations[..] else { panic!("{}", problems(&run)) };
+    assert!(violation.message.ends_with(": controller-1 does not serve"), "{}", violation.message);
+    assert_eq!((&violation.kind, run.accepted.len()), (&ViolationKind::Unexplained, 1));
+    let text = reports::text::answer(&run, &Style { colour: false, width: 400 });
+    assert!(text.contains("either a new finding or a bug of the simulator"), "{text}");
+}
+
+#[test]
+fn no_name_is_used_twice() {
+    for behaviour in KnownBehaviour::ALL {
+        assert_eq!(KnownBehaviour::named(behaviour.name()), Some(*behaviour));
+        assert_eq!(check_list::find(behaviour.name()), None);
+    }
+}
+
+const INTRODUCTION: &str = "# What random faults find
+
+Real Kafka and ZooKeeper break some of [the checks](../CHECKS.md), and so does a faithful simulation
+of them. These known behaviours have names. A violation gets one only if that rule has acted on the
+same partition, client or server, and still holds; the same check failing elsewhere stays a failure.
+
+- A run with random faults reports them and passes, unless `--deny known` is given.
+- A scripted scenario fails, unless its `[expect]` table has `known = [\"NAME\"]`.
+- A run that accepts a behaviour ends when that has left a server with wrong data: diverged logs, a
+  leader without committed records, or a ZooKeeper server without a part of its history.
+- Any other failure of a sweep is a new finding or a bug of the simulator. Please `shrink` it, and
+  attach the file to an issue.
+
+What cannot recover by design fails no run either, and is named in its report: a partition whose
+last in-sync replica is lost, a ZooKeeper server that refuses a file with a torn write, or a client
+that [knows only lost brokers](../library/client-knows-only-lost-brokers.toml).
+
+`rehearsal explain-code NAME` prints one entry. This page is generated from
+`scenarios/language/src/known_behaviour.rs`.
+";
+
+#[test]
+fn the_page_lists_every_behaviour() {
+    let style = Style { colour: false, width: 100 };
+    let mut page = INTRODUCTION.to_owned();
+    for behaviour in KnownBehaviour::ALL {
+        let (known, scenario) = (describe_known(*behaviour), scenario_of(*behaviour));
+        page += &format!("\n## {}\n\n{}\n", known.name, style.wrap_after("", &known.what_happens));
+        for (label, fact) in known.facts() {
+            page += &style.wrap_after("- ", &format!("**{label}**: {fact}"));
+        }
+        page += &format!("- **scenario**: [{}]({scenario}.toml)\n", check_named(scenario));
+    }
+    assert_generated("scenarios/failing/SWEEP.md", &page);
+}

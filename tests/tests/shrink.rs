@@ -1,0 +1,71 @@
+//! What `shrink` writes runs, and fails in the same way as the run from which it was made.
+
+use std::fs;
+
+use rehearsal::chaos::ChaosSource;
+use rehearsal::runner::{self, RunObserver};
+use rehearsal::shrink::shrink;
+use rehearsal::{Cluster, Run, TargetCluster, Verdict};
+use scenario::{ScenarioFile, plan};
+use tests::{root, seeds_or};
+
+fn load(source: &str, file: &str) -> (ScenarioFile, Cluster) {
+    let script = scenario::parse(source, file).unwrap_or_else(|_| panic!("not valid:\n{source}"));
+    let cluster = TargetCluster::FromScenario.resolve(&script);
+    (script, cluster.unwrap_or_else(|error| panic!("{error}\n{source}")))
+}
+
+fn run(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Run {
+    runner::run(&plan::make_plan(script, cluster, seed), cluster, &mut RunObserver::default())
+}
+
+/// Shrinks a run, and runs the result as a file in another directory. Returns its text.
+fn assert_same_failure((script, cluster): (ScenarioFile, Cluster), seed: u64) -> String {
+    let before = run(&script, &cluster, seed);
+    let before = before.main_violation().expect("the run has a violation");
+    let text = shrink(&script, &cluster, seed, &mut |_| {}).expect("it fails").text;
+    let (script, cluster) = load(&text, "elsewhere/shrunk.toml");
+    let after = run(&script, &cluster, script.seed.expect("it has its seed"));
+    assert_eq!(
+        (after.verdict, Some(&after.fingerprint)),
+        (Verdict::Fail, script.fingerprint.as_ref())
+    );
+    let after = after.main_violation().expect("it fails");
+    assert_eq!((&after.check, &after.kind), (&before.check, &before.kind), "{text}");
+    text
+}
+
+#[test]
+fn random_runs_with_a_defect() {
+    let defect =
+        "[cluster]\nkafka-mechanisms = { injected-defects = [\"answers-wrong-offset\"] }\n";
+    for seed in seeds_or(1..=2) {
+        let (drawn, _) = ChaosSource::Default.draw(seed).expect("the default needs no files");
+        assert_same_failure(load(&drawn.source.replacen("[cluster]\n", defect, 1), "chaos"), seed);
+    }
+}
+
+#[test]
+fn a_run_that_passes_with_a_known_behaviour() {
+    let path =
+        root().join("scenarios/failing/isr-has-committed-records--eligible-without-a-log.toml");
+    let source = fs::read_to_string(path).expect("it is text") + "known = [\"*\"]\n";
+    assert_same_failure(load(&source, "known"), 1);
+}
+
+/// The topic is the scenario's, but looks like one of the imported cluster once that is built.
+#[test]
+fn an_imported_cluster_loses_a_topic_and_what_is_expected_of_it() {
+    let source = r#"
+        name = "imported"
+        duration = "20s"
+        [cluster]
+        from = ["kraft-apache-dedicated/docker-compose.yml"]
+        topics = [{ name = "orders", replication-factor = 3 }]
+        [expect]
+        allowed-losses = [{ records = "acked(orders)", rule = "E2" }]
+        finally = ["offline-partitions = 1"]
+    "#;
+    let file = root().join("scenarios/clusters/imported.toml").display().to_string();
+    assert!(!assert_same_failure(load(source, &file), 1).contains("orders"));
+}
