@@ -27,7 +27,14 @@ pub fn explain(run: &Run, at: Option<u64>, style: &Style) -> Option<String> {
     };
     let mut text = style.paint(Paint::Bold, &diagnosis.heading(run)) + "\n";
     text += &diagnosis_text(run, diagnosis, style);
-    Some(format!("{text}\n{}", chain(run, &diagnosis.chain, style)))
+    text += &format!("\n{}", chain(run, &diagnosis.chain, style));
+    if let Subject::Violation(index) = diagnosis.subject
+        && let Some(known) = run.violations[index].kind.known()
+    {
+        let heading = style.paint(Paint::Bold, &format!("Known behaviour: {}", known.name));
+        text += &format!("\n{heading}\n{}", known.render("  ", style));
+    }
+    Some(text)
 }
 
 /// What led to the last event before a time.

@@ -16,4 +16,5 @@ mod reports_at_size;
 mod second_opinion;
 mod shrink;
 mod tidy;
+mod trusted_verdicts;
 mod wrong_cluster_files;

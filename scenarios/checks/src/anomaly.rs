@@ -56,6 +56,25 @@ pub enum Anomaly {
 }
 
 impl Anomaly {
+    /// The partition that it is about, if it names one.
+    pub fn partition(&self) -> Option<&TopicPartition> {
+        match self {
+            Self::NoLeader(name)
+            | Self::ReassignmentUnfinished(name)
+            | Self::RecordsDiffer(name, _)
+            | Self::OutdatedMetadata(_, name)
+            | Self::TakesNoPart(_, name)
+            | Self::CopiesNothing(_, name)
+            | Self::NotInIsr(_, name)
+            | Self::JoinsInOldEpoch(_, name)
+            | Self::ElectableWithoutRecords(_, name)
+            | Self::LeaderLacksRecords(_, name)
+            | Self::BatchUnanswered(_, name)
+            | Self::LeaderSilent(_, name) => Some(name),
+            _ => None,
+        }
+    }
+
     /// Whether a server has wrong data from now on, so that many other checks can fail.
     pub fn corrupts_data(&self) -> bool {
         matches!(

@@ -79,6 +79,9 @@ fn what_is_left(subject: Subject, rerun: &Rerun, run: &Run) -> Option<u64> {
         return Some(0);
     }
     let Subject::Outage(index) = subject else { return None };
+    if rerun.fails_before(subject, run) {
+        return None;
+    }
     let outage = &run.outages[index];
     let length = run.length_of(outage);
     let left = rerun.interrupted(outage, run)?;

@@ -60,7 +60,8 @@ pub fn diagnose(run: &mut Run, plan: &Plan, cluster: &Cluster, deployment: Deplo
 /// The main subject first, in case the run cannot be repeated often enough for all.
 fn subjects(run: &Run) -> Vec<Subject> {
     let violations = run.violations.iter().enumerate().filter(|(index, one)| {
-        !one.is_about_outages() && run.violations[..*index].iter().all(|it| it.check != one.check)
+        let mut earlier = run.violations[..*index].iter();
+        !one.is_about_outages() && earlier.all(|it| it.check != one.check || it.kind != one.kind)
     });
     let violations = violations.map(|(index, _)| Subject::Violation(index));
     let mut subjects: Vec<_> =

@@ -96,7 +96,8 @@ pub(super) fn find(
                     && rerun.all_interruptions() < original.all_interruptions()
             }
         };
-        if is_better && !breaks_more(&rerun, &original, &change) {
+        let is_whole = !rerun.fails_before(diagnosis.subject, run);
+        if is_better && is_whole && !breaks_more(&rerun, &original, &change) {
             remedies.push(Remedy { change: words, before, after, price: change.price() });
         }
     }

@@ -30,6 +30,7 @@ pub(super) struct Reruns<'a> {
 /// What is kept of a repetition.
 pub(super) struct Rerun {
     outages: Vec<Outage>,
+    /// Including those that the scenario accepts.
     pub violations: Vec<Violation>,
     /// Acknowledged records.
     pub lost: u64,
@@ -73,7 +74,7 @@ impl Rerun {
     pub fn of(run: &Run) -> Self {
         Self {
             outages: run.outages.clone(),
-            violations: run.violations.clone(),
+            violations: [&run.violations[..], &run.accepted].concat(),
             lost: run.clients.iter().map(|client| client.lost).sum(),
             end: run.end(),
         }
@@ -104,14 +105,26 @@ impl Rerun {
         self.outages.iter().map(|one| one.to.unwrap_or(self.end) - one.from).sum()
     }
 
+    /// Whether a failure has ended it before the subject could show.
+    pub fn fails_before(&self, subject: Subject, run: &Run) -> bool {
+        let at = match subject {
+            Subject::Outage(index) => run.outages[index].to.unwrap_or(run.end()),
+            Subject::Violation(index) => run.violations[index].at,
+        };
+        self.end < at && self.violations.iter().any(|one| !one.is_about_outages())
+    }
+
     /// Whether nothing is left of an interruption or a violation of `run`.
     pub fn is_free_of(&self, subject: Subject, run: &Run) -> bool {
         match subject {
+            _ if self.fails_before(subject, run) => false,
             Subject::Outage(index) => self.interrupted(&run.outages[index], run).is_none(),
             Subject::Violation(index) => {
-                let Violation { check, message, .. } = &run.violations[index];
+                let Violation { check, message, kind, .. } = &run.violations[index];
                 let is_same = |one: &Violation| {
-                    one.check == *check && (check != EXPECT.name || one.message == *message)
+                    one.check == *check
+                        && one.kind.known() == kind.known()
+                        && (check != EXPECT.name || one.message == *message)
                 };
                 !self.violations.iter().any(is_same)
             }

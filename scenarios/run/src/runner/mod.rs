@@ -28,7 +28,7 @@ use std::io::Write;
 use std::sync::Arc;
 
 use checks::history::MetadataOwner;
-use checks::{CheckFailure, CheckSet, KnownCauses, NodeEvent};
+use checks::{Anomaly, CheckFailure, CheckSet, KnownCauses, NodeEvent};
 use cluster::Cluster;
 use machine::{Duration, Event, Instant, Level, SortedSet};
 use reports::run::{ExecutedStep, Run, StepEffect, Verdict};
@@ -274,7 +274,8 @@ impl<'w> Runner<'w> {
         self.deployment.world.recycle_events(events);
         if let Some(message) = &panicked {
             let message = format!("{} panicked: {message}", self.deployment.world.name_of(node));
-            self.log.add_broken_invariant(&check_list::PANIC, None, at, message, true);
+            let failure = CheckFailure { check: &check_list::PANIC, message, anomaly: None };
+            self.log.add_broken_invariant(failure, None, at, true);
         }
         if exited || panicked.is_some() {
             self.process_exited(node, at);
@@ -344,17 +345,15 @@ impl<'w> Runner<'w> {
             }
             let Deployment { history, world, .. } = &self.deployment;
             let Some(failure) = self.metadata_loss.judge(failure, at, history) else { continue };
-            let CheckFailure { check, message, anomaly } = failure;
-            if checks::metadata_loss::explains(check, at, history) {
-                self.log.add_violation(check, at, message, is_event);
+            if checks::metadata_loss::explains(failure.check, at, history) {
+                self.log.add_violation(failure.check, at, failure.message, is_event);
                 continue;
             }
             let explain = |anomaly| self.known.explain(anomaly, history, &SimWorldQuery(world));
-            let known = anomaly.as_ref().and_then(explain);
-            self.log.add_broken_invariant(check, known, at, message, is_event);
-            if let Some(behaviour) = known
-                && anomaly.is_some_and(|anomaly| anomaly.corrupts_data())
-            {
+            let known = failure.anomaly.as_ref().and_then(explain);
+            let corrupts_data = failure.anomaly.as_ref().is_some_and(Anomaly::corrupts_data);
+            self.log.add_broken_invariant(failure, known, at, is_event);
+            if let Some(behaviour) = known.filter(|_| corrupts_data) {
                 self.data_corrupted(behaviour);
             }
         }
@@ -395,13 +394,8 @@ impl<'w> Runner<'w> {
             let Self { plan, deployment, firings, recovery, known, .. } = self;
             let view = ClusterView { plan, deployment, firings };
             for (behaviour, message) in recovery.check(now, &view, known) {
-                self.log.add_broken_invariant(
-                    &check_list::RECOVERY,
-                    behaviour,
-                    now,
-                    message,
-                    false,
-                );
+                let failure = CheckFailure { check: &check_list::RECOVERY, message, anomaly: None };
+                self.log.add_broken_invariant(failure, behaviour, now, false);
             }
         }
         if now >= self.next_progress_at {

@@ -1,6 +1,7 @@
 //! Collects the results of a run in progress: the timeline, executed steps, violations and coverage
 //! marks.
 
+use checks::{Anomaly, CheckFailure};
 use machine::{Instant, SortedSet};
 use reports::known::ViolationKind;
 use reports::run::{ExecutedStep, Violation};
@@ -83,21 +84,25 @@ impl RunLog {
     /// has violated the rule, and not the passing of time.
     pub(super) fn add_violation(
         &mut self,
-        check: &CheckDescription,
+        check: &'static CheckDescription,
         at: Instant,
         message: String,
         is_event: bool,
     ) {
-        self.add(check, ViolationKind::Scenario, at, message, is_event);
+        self.add(
+            CheckFailure { check, message, anomaly: None },
+            ViolationKind::Scenario,
+            at,
+            is_event,
+        );
     }
 
     /// An invariant is broken, by this known behaviour or by something else.
     pub(super) fn add_broken_invariant(
         &mut self,
-        check: &CheckDescription,
+        failure: CheckFailure,
         known: Option<KnownBehaviour>,
         at: Instant,
-        message: String,
         is_event: bool,
     ) {
         let kind = match known {
@@ -106,7 +111,7 @@ impl RunLog {
             None if self.is_faithful => ViolationKind::Unexplained,
             None => ViolationKind::Scenario,
         };
-        self.add(check, kind, at, message, is_event);
+        self.add(failure, kind, at, is_event);
     }
 
     pub(super) fn accepts(&self, name: &str) -> bool {
@@ -115,10 +120,9 @@ impl RunLog {
 
     fn add(
         &mut self,
-        check: &CheckDescription,
+        CheckFailure { check, message, anomaly }: CheckFailure,
         kind: ViolationKind,
         at: Instant,
-        message: String,
         is_event: bool,
     ) {
         let CheckDescription { name: check, rule, .. } = *check;
@@ -128,12 +132,17 @@ impl RunLog {
             return;
         }
         let step = is_event.then(|| self.timeline.current_step());
-        let trail = self.timeline.lead_up(step, at.as_micros(), None, TRAIL_LENGTH);
+        let partition = anomaly.as_ref().and_then(Anomaly::partition).map(ToString::to_string);
+        let trail = self.timeline.lead_up(step, at.as_micros(), partition.as_deref(), TRAIL_LENGTH);
         let preceding_steps =
             trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
         let entry =
             TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
-        self.timeline.add(TimelineEntry { step: step.unwrap_or(0), ..entry });
+        self.timeline.add(TimelineEntry {
+            step: step.unwrap_or(0),
+            partition: partition.map(Into::into),
+            ..entry
+        });
         let is_accepted = kind.known().is_some_and(|behaviour| self.accepts(&behaviour.name));
         self.other_violations += usize::from(kind.known().is_none());
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };

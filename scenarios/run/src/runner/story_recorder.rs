@@ -3,6 +3,7 @@
 
 use broker::event::BrokerEvent;
 use checks::NodeEvent;
+use checks::history::MetadataOwner;
 use checks::history::kafka::{PartitionKey, ReplicaKey, ReplicaRole, StateChange};
 use checks::history::{History, ObservedServerState, ObservedZkServer};
 use kafka_client::event::KafkaClientEvent;
@@ -70,13 +71,14 @@ impl StoryRecorder {
             epoch: Default::default(),
             zxid: Default::default(),
         };
-        let controllers = plan.servers.iter().filter(|_| plan.is_kraft);
+        let is_kraft = history.kafka.metadata_owner() == MetadataOwner::KRaft;
+        let controllers = plan.servers.iter().filter(|_| is_kraft);
         let controllers: Vec<_> = controllers.map(|name| deployment.nodes[name]).collect();
         for node in &controllers {
             let id = history.raft.replica(*node).map_or(0, |it| it.id.0.unsigned_abs());
             servers.push(server(*node, id.into()));
         }
-        for (node, observed) in history.servers.iter().filter(|_| !plan.is_kraft) {
+        for (node, observed) in history.servers.iter().filter(|_| !is_kraft) {
             roles[node.0 as usize] = NodeRole::Server(servers.len());
             servers.push(server(*node, observed.sid.0));
         }
@@ -91,7 +93,7 @@ impl StoryRecorder {
                 state: Default::default(),
             }
         };
-        let ensembles = match (plan.is_kraft, controllers.len()) {
+        let ensembles = match (is_kraft, controllers.len()) {
             (true, voters) => {
                 vec![Ensemble { servers: (0..voters).collect(), voters, state: Track::default() }]
             }
@@ -125,7 +127,7 @@ impl StoryRecorder {
             version: STORY_VERSION,
             about: plan.about.split_whitespace().collect::<Vec<_>>().join(" "),
             end: 0,
-            is_kraft: plan.is_kraft,
+            is_kraft,
             servers,
             ensembles,
             brokers,

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use checks::history::MetadataOwner;
 use checks::history::kafka::KafkaState;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use scenario::cluster_query::{ClusterQuery, KafkaQuery};
@@ -31,7 +32,7 @@ impl ClusterState<'_> {
 
     /// The ZooKeeper server that leads with a quorum.
     pub fn zookeeper_leader(&self) -> Option<String> {
-        self.quorum_leader().filter(|_| !self.0.plan.is_kraft)
+        self.quorum_leader().filter(|_| self.0.metadata_owner() == MetadataOwner::ZooKeeper)
     }
 
     /// The ZooKeeper server or KRaft controller that leads with a quorum.
@@ -66,7 +67,7 @@ impl ClusterState<'_> {
 
     /// The ids of the registered brokers, ascending.
     pub fn registered_brokers(&self) -> Vec<i32> {
-        self.kafka().registered_brokers.keys().map(|id| id.0).collect()
+        self.kafka().registered_brokers.iter().map(|id| id.0).collect()
     }
 
     /// Whether this topic exists.
@@ -138,7 +139,10 @@ impl ClusterState<'_> {
 impl fmt::Display for ClusterState<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plan = self.0.plan;
-        let kind = if plan.is_kraft { "controllers" } else { "zookeeper" };
+        let kind = match self.0.metadata_owner() {
+            MetadataOwner::ZooKeeper => "zookeeper",
+            MetadataOwner::KRaft => "controllers",
+        };
         let leader = self.quorum_leader().unwrap_or_else(|| "none".to_owned());
         writeln!(f, "{kind:<11} leader with a quorum: {leader}")?;
         let nodes = plan.cluster_nodes().chain(&plan.guests);

@@ -1,6 +1,5 @@
-//! The state of a KRaft cluster: what its committed metadata records say, and which controller is
-//! active. It takes the same form as the state that is read from znodes, so that checks and
-//! conditions need not tell the two apart. An unfenced broker counts as registered.
+//! The KRaft quorum as the source of [`super::metadata`]: what its committed records say, and which
+//! controller is active.
 
 use std::sync::Arc;
 
@@ -12,9 +11,8 @@ use kraft::controller::ControllerEvent;
 use kraft::metadata::{MetadataDelta, MetadataRecord, PartitionRegistration};
 use kraft::raft::Batch;
 use sim::world::NodeId;
-use zookeeper::id::SessionId;
 
-use super::{Assignment, BrokerKey, KafkaState, PartitionKey, StateChange};
+use super::{Assignment, BrokerKey, KafkaState, MetadataOwner, PartitionKey, StateChange};
 
 /// A process with the role `controller`.
 #[derive(Clone, Debug)]
@@ -127,6 +125,9 @@ impl KafkaState {
     }
 
     fn apply_delta(&mut self, delta: &MetadataDelta, offset: Offset) {
+        if self.metadata_owner() != MetadataOwner::KRaft {
+            return;
+        }
         for (topic, image) in &delta.deleted_topics {
             for partition in &image.partitions {
                 self.retire_replicas(&TopicPartition::new(topic.clone(), partition.partition_id));
@@ -141,7 +142,7 @@ impl KafkaState {
             self.racks.insert(*id, broker.rack.as_deref().map(Into::into));
             match broker.fenced {
                 true => self.registered_brokers.remove(id),
-                false => self.registered_brokers.insert(*id, SessionId::default()),
+                false => self.registered_brokers.insert(*id),
             };
             self.registrations_changed();
         }

@@ -1,8 +1,8 @@
 //! The actual state of one Kafka cluster, independent of what single nodes believe.
 //!
 //! ```text
-//! committed transactions ─► znodes    leaders, ISRs, assignments, brokers, the controller
-//! or metadata records    ─► image     the same on KRaft
+//! committed transactions ─► znodes ───────┬► metadata  leaders, ISRs, assignments, brokers
+//! committed records      ─► metadata_log ─┘
 //! events of brokers      ─► replicas  logs, high watermarks and roles, as each broker believes
 //! events of clients      ─► clients   what was acknowledged, given up and consumed
 //!                             └─► which records are committed, which are lost, and why
@@ -17,6 +17,7 @@ mod brokers;
 mod clients;
 mod cluster_limits;
 mod groups;
+mod metadata;
 mod metadata_log;
 mod partition;
 mod queries;
@@ -27,7 +28,7 @@ mod znodes;
 use std::sync::Arc;
 
 use broker::event::{BrokerEvent, RecoveredLog};
-use broker::zk::znode::{self, BrokerInfo, TopicPartitionState};
+
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_client::{ClientConfig, ClientKind, Command};
 
@@ -37,14 +38,13 @@ use kraft::metadata::MetadataImage;
 use machine::{Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
 use sim::world::NodeId;
-use zookeeper::id::SessionId;
-use zookeeper::txn::{Txn, TxnLogEntry};
 
 use super::waits::Moment;
 use batches::{AckLevel, BatchInfo};
 pub use brokers::ObservedBroker;
 pub use clients::{ClientRecordCounts, ObservedKafkaClient, PendingBatch};
 pub use cluster_limits::ClusterLimits;
+pub use metadata::{MetadataOwner, ObservedTopic};
 pub use metadata_log::ObservedController;
 use partition::LostBatch;
 pub use partition::{ObservedPartition, ObservedReplica, ReplicaRole};
@@ -56,8 +56,6 @@ pub use state_change::{
     ZkState,
 };
 pub use transactions::{BatchKey, BatchOutcome, ObservedTransactionalId, ObservedTransactions};
-use znodes::KafkaZnode;
-pub use znodes::ObservedTopic;
 
 /// An index into [`KafkaState::brokers`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -91,14 +89,6 @@ enum NodeRole {
     Client(ClientKey),
 }
 
-/// The system whose committed state says who leads, and which brokers and topics exist.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum MetadataOwner {
-    #[default]
-    ZooKeeper,
-    KRaft,
-}
-
 /// A broker with its rack (`broker.rack`), if it has one.
 pub type RackedBroker = (BrokerId, Option<Arc<str>>);
 
@@ -124,8 +114,8 @@ pub struct KafkaState {
     /// All partitions that ever existed.
     pub partitions: Vec<ObservedPartition>,
     pub topics: SortedMap<Arc<str>, ObservedTopic>,
-    /// The entries of `/brokers/ids`, each with its session. On KRaft, the unfenced brokers.
-    pub registered_brokers: SortedMap<BrokerId, SessionId>,
+    /// The brokers that the controller may use: those in `/brokers/ids`, or the unfenced ones.
+    pub registered_brokers: SortedSet<BrokerId>,
     /// The history of the set of registered brokers, with the start time of each set. The last one
     /// is current.
     pub registration_history: Vec<(Instant, Vec<RackedBroker>)>,
@@ -141,8 +131,7 @@ pub struct KafkaState {
     pub may_have_lost_metadata: bool,
     /// The changes made by the last event.
     pub changes: Vec<StateChange>,
-    /// `/controller`, with its session.
-    controller: Option<(BrokerId, SessionId)>,
+    ephemerals: znodes::EphemeralZnodes,
     controller_epoch: Option<ControllerEpoch>,
     /// The racks in the last registrations.
     racks: SortedMap<BrokerId, Option<Arc<str>>>,
@@ -181,13 +170,6 @@ const RETRY_SEARCH_MAX: usize = 10_000;
 
 impl KafkaState {
     // -- nodes
-
-    /// From now on, what this owner commits is the state of the cluster.
-    pub fn hand_metadata_to(&mut self, owner: MetadataOwner) {
-        if self.metadata_owner() != owner {
-            self.owners.push((self.now, owner));
-        }
-    }
 
     pub fn add_broker(&mut self, node: NodeId, name: &str, id: BrokerId) {
         let key = BrokerKey(u16::try_from(self.brokers.len()).expect("far fewer brokers"));
@@ -424,7 +406,7 @@ impl KafkaState {
                 broker.startup_failure = Some(why.clone());
                 broker.is_alive = false;
                 broker.has_met_former_session =
-                    broker.incarnation > 1 && self.registered_brokers.contains_key(&broker.id);
+                    broker.incarnation > 1 && self.registered_brokers.contains(&broker.id);
             }
             BrokerEvent::Registered { epoch } => {
                 broker.broker_epoch = Some(*epoch);
@@ -1119,215 +1101,5 @@ impl KafkaState {
             batch: pending.into(),
             error,
         });
-    }
-
-    // -- transactions of ZooKeeper
-
-    pub(super) fn apply_committed(&mut self, record: &TxnLogEntry) {
-        let mut controller = ControllerChange::default();
-        self.apply_txn(record, &record.txn, &mut controller);
-        if controller.elected.is_some() || controller.epoch.is_some() {
-            self.changes.push(StateChange::ControllerChanged(controller));
-        }
-    }
-
-    /// ZooKeeper has lost its data, and has now only these transactions. The step back is not a
-    /// decision of a controller, so checks only see the records and topics that it costs.
-    pub(super) fn znodes_replaced<'r>(&mut self, records: impl Iterator<Item = &'r TxnLogEntry>) {
-        (self.controller, self.controller_epoch) = (None, None);
-        self.registered_brokers.clear();
-        self.registrations_changed();
-        self.topics_to_be_deleted.clear();
-        // Nobody has deleted the topics, so brokers rightly keep their replicas.
-        for name in self.topics.keys().cloned().collect::<Vec<_>>() {
-            self.topic_removed(&name);
-            self.topics.insert(name, ObservedTopic::default());
-        }
-        records.for_each(|record| self.apply_committed(record));
-        self.changes.retain(|change| {
-            matches!(change, StateChange::RecordsLost { .. } | StateChange::TopicRemoved(_))
-        });
-    }
-
-    fn apply_txn(&mut self, record: &TxnLogEntry, txn: &Txn, controller: &mut ControllerChange) {
-        match txn {
-            Txn::Create { path, data, .. } | Txn::SetData { path, data, .. } => {
-                if let Some(znode) = KafkaZnode::from_path(path, &self.chroot) {
-                    let (session, is_new) =
-                        (record.header.session, matches!(txn, Txn::Create { .. }));
-                    let data = data.as_deref().unwrap_or_default();
-                    self.znode_written(znode, data, session, is_new, controller);
-                }
-            }
-            Txn::Delete { path } => {
-                if let Some(znode) = KafkaZnode::from_path(path, &self.chroot) {
-                    self.znode_deleted(znode);
-                }
-            }
-            Txn::CloseSession => self.session_closed(record.header.session),
-            Txn::Multi(parts) if !parts.iter().any(|part| matches!(part, Txn::Error { .. })) => {
-                parts.iter().for_each(|part| self.apply_txn(record, part, controller));
-            }
-            _ => {}
-        }
-    }
-
-    fn znode_written(
-        &mut self,
-        znode: KafkaZnode<'_>,
-        data: &[u8],
-        session: SessionId,
-        is_new: bool,
-        controller: &mut ControllerChange,
-    ) {
-        match znode {
-            KafkaZnode::Controller => {
-                if let Some(id) = znode::controller_from_json(data) {
-                    self.controller = Some((id, session));
-                    controller.elected = is_new.then_some(id);
-                }
-            }
-            KafkaZnode::ControllerEpoch => {
-                let now = std::str::from_utf8(data).ok().and_then(|text| text.parse().ok());
-                if let Some(now) = now.map(ControllerEpoch) {
-                    controller.epoch = Some((self.controller_epoch.replace(now), now));
-                }
-            }
-            KafkaZnode::Broker(id) => {
-                // It is created and then set in one transaction.
-                let rack = BrokerInfo::from_json(data).and_then(|broker| broker.rack);
-                self.racks.insert(id, rack.map(Into::into));
-                if is_new {
-                    self.registered_brokers.insert(id, session);
-                }
-                self.registrations_changed();
-            }
-            KafkaZnode::PartitionState(topic, number) => {
-                if let Some(state) = TopicPartitionState::from_json(data) {
-                    let key = self.key_or_insert(&TopicPartition::new(topic, number));
-                    self.partition_state_changed(key, Arc::new(state), false);
-                }
-            }
-            KafkaZnode::Topic(topic) => {
-                if let Some(assignment) = znode::topic_from_json(data) {
-                    self.assignment_changed(topic, assignment);
-                    self.topics.entry(topic.into()).or_default().reassignments =
-                        znode::reassignments_from_json(data);
-                }
-            }
-            KafkaZnode::Config(topic) => {
-                let config = znode::config_from_json(data).unwrap_or_default();
-                let topic = self.topics.entry(topic.into()).or_default();
-                topic.config_changed_at = topic.exists.then_some(self.now);
-                topic.config = Some(config);
-                topic.is_config_announced = false;
-            }
-            KafkaZnode::ConfigChange => {
-                let name = znode::config_change_from_json(data);
-                if let Some(topic) = name.and_then(|name| self.topics.get_mut(&*name)) {
-                    topic.is_config_announced = true;
-                    self.changes.push(StateChange::ConfigAnnounced);
-                }
-            }
-            KafkaZnode::Deletion(topic) => {
-                self.topics_to_be_deleted.insert(topic.into());
-                self.topology_version += 1;
-            }
-        }
-    }
-
-    fn znode_deleted(&mut self, znode: KafkaZnode<'_>) {
-        match znode {
-            KafkaZnode::Controller => self.controller = None,
-            KafkaZnode::ControllerEpoch => {}
-            // A broker that has not read the notification yet never will.
-            KafkaZnode::ConfigChange => {
-                self.topics.values_mut().for_each(|topic| topic.is_config_announced = false);
-            }
-            KafkaZnode::Broker(id) => {
-                self.registered_brokers.remove(&id);
-                self.registrations_changed();
-            }
-            KafkaZnode::PartitionState(topic, number) => {
-                let key = self.key_or_insert(&TopicPartition::new(topic, number));
-                self.topology_version += 1;
-                self.partitions[key.index()].state_deleted();
-            }
-            KafkaZnode::Topic(topic) => self.topic_removed(topic),
-            KafkaZnode::Config(topic) => {
-                if let Some(topic) = self.topics.get_mut(topic) {
-                    topic.config = None;
-                }
-            }
-            KafkaZnode::Deletion(topic) => {
-                self.topics_to_be_deleted.remove(topic);
-                self.topology_version += 1;
-                self.changes.push(StateChange::TopicDeletionCompleted(topic.into()));
-            }
-        }
-    }
-
-    fn session_closed(&mut self, session: SessionId) {
-        self.controller.take_if(|(_, owner)| *owner == session);
-        let before = self.registered_brokers.len();
-        self.registered_brokers.retain(|_, owner| *owner != session);
-        if self.registered_brokers.len() != before {
-            self.registrations_changed();
-        }
-    }
-
-    fn registrations_changed(&mut self) {
-        let rack = |id: &BrokerId| self.racks.get(id).cloned().flatten();
-        let now = self.registered_brokers.keys().map(|id| (*id, rack(id))).collect();
-        self.registration_history.push((self.now, now));
-    }
-
-    /// `is_eligible`: the leader may be elected even if it was not in the ISR.
-    fn partition_state_changed(
-        &mut self,
-        partition: PartitionKey,
-        now: Arc<TopicPartitionState>,
-        is_eligible: bool,
-    ) {
-        let (leader, isr) = (self.broker_by_id(now.leader), self.broker_keys(&now.isr));
-        let is_allowed = self.allows_unclean_election(&self.partition(partition).name);
-        let known = &mut self.partitions[partition.index()];
-        let was_in_sync = known.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));
-        let is_unclean = now.leader.is_some() && !was_in_sync && !is_eligible;
-        let was = known.state_changed(now.clone(), leader, isr, is_unclean && is_allowed);
-        if is_unclean && let Some(was) = was.clone() {
-            self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });
-        }
-        self.changes.push(StateChange::PartitionStateChanged { partition, was, now });
-        self.update_confirmed_leader(partition);
-    }
-
-    fn assignment_changed(&mut self, topic: &str, now: Assignment) {
-        self.topology_version += 1;
-        for (number, replicas) in &now {
-            let key = self.key_or_insert(&TopicPartition::new(topic, *number));
-            self.partitions[key.index()].assigned_replicas.clone_from(replicas);
-        }
-        let (topic, now): (Arc<str>, _) = (topic.into(), Arc::new(now));
-        let known = self.topics.entry(topic.clone()).or_default();
-        known.exists = true;
-        let was = std::mem::replace(&mut known.assignment, now.clone());
-        self.changes.push(StateChange::AssignmentChanged { topic, was, now });
-    }
-
-    fn topic_removed(&mut self, topic: &str) {
-        let Some(known) = self.topics.get_mut(topic) else { return };
-        known.exists = false;
-        known.deletions += 1;
-        for number in std::mem::take(&mut known.assignment).keys() {
-            let key = self.key_or_insert(&TopicPartition::new(topic, *number));
-            self.topology_version += 1;
-            self.partitions[key.index()].topic_removed();
-            self.groups.partition_removed(key);
-            self.readers.iter_mut().for_each(|reader| reader.partition_removed(key));
-            let now = self.moment();
-            self.clients.iter_mut().for_each(|client| client.partition_removed(key, now));
-        }
-        self.changes.push(StateChange::TopicRemoved(topic.into()));
     }
 }

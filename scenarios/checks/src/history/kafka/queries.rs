@@ -102,7 +102,10 @@ impl KafkaState {
     }
 
     pub fn controller(&self) -> Option<BrokerId> {
-        self.controller.map(|(id, _)| id).or_else(|| Some(self.active_controller()?.id))
+        match self.metadata_owner() {
+            MetadataOwner::ZooKeeper => self.ephemerals.controller.map(|(id, _)| id),
+            MetadataOwner::KRaft => Some(self.active_controller()?.id),
+        }
     }
 
     pub fn controller_node(&self) -> Option<NodeId> {
@@ -133,7 +136,7 @@ impl KafkaState {
     }
 
     pub fn is_id_registered(&self, id: BrokerId) -> bool {
-        self.registered_brokers.contains_key(&id)
+        self.registered_brokers.contains(&id)
     }
 
     /// With ZooKeeper: whether the broker was registered, and is no longer.

@@ -1,43 +1,194 @@
-//! Parses the paths of Kafka's znodes.
+//! ZooKeeper as the source of [`super::metadata`]: what its committed transactions do to Kafka's
+//! znodes.
+
 use std::sync::Arc;
 
-use broker::zk::znode::Reassignments;
-use kafka_wire::id::{BrokerId, Offset};
-use machine::{Instant, SortedMap};
+use broker::zk::znode::{self, BrokerInfo, TopicPartitionState};
+use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
+use machine::SortedMap;
+use zookeeper::id::SessionId;
+use zookeeper::txn::{Txn, TxnLogEntry};
 
-use super::state_change::Assignment;
+use super::{ControllerChange, KafkaState, MetadataOwner, ObservedTopic, StateChange};
 
-/// A topic in ZooKeeper.
+/// The znodes that vanish with a session.
 #[derive(Clone, Debug, Default)]
-pub struct ObservedTopic {
-    /// Whether `/brokers/topics/T` exists.
-    pub exists: bool,
-    pub assignment: Arc<Assignment>,
-    pub reassignments: Reassignments,
-    /// `None` without `/config/topics/T`.
-    pub config: Option<SortedMap<String, String>>,
-    /// When the config of the existing topic was changed last.
-    pub config_changed_at: Option<Instant>,
-    /// On KRaft, where its last change is in the metadata log.
-    pub config_offset: Option<Offset>,
-    /// Whether brokers are told of this config: by the metadata log, or in `/config/changes`.
-    pub is_config_announced: bool,
-    pub deletions: u32,
+pub(super) struct EphemeralZnodes {
+    /// `/controller`
+    pub controller: Option<(BrokerId, SessionId)>,
+    /// `/brokers/ids`
+    brokers: SortedMap<BrokerId, SessionId>,
 }
 
-impl ObservedTopic {
-    /// The replicas of a partition, without those that a reassignment is removing.
-    pub fn target_replicas(&self, partition: i32) -> Vec<BrokerId> {
-        let mut replicas = self.assignment.get(&partition).cloned().unwrap_or_default();
-        if let Some(ongoing) = self.reassignments.get(&partition) {
-            replicas.retain(|id| !ongoing.removing.contains(id));
+impl KafkaState {
+    pub(in crate::history) fn apply_committed(&mut self, record: &TxnLogEntry) {
+        if self.metadata_owner() != MetadataOwner::ZooKeeper {
+            return;
         }
-        replicas
+        let mut controller = ControllerChange::default();
+        self.apply_txn(record, &record.txn, &mut controller);
+        if controller.elected.is_some() || controller.epoch.is_some() {
+            self.changes.push(StateChange::ControllerChanged(controller));
+        }
+    }
+
+    /// ZooKeeper has lost its data, and has now only these transactions. The step back is not a
+    /// decision of a controller, so checks only see the records and topics that it costs.
+    pub(in crate::history) fn znodes_replaced<'r>(
+        &mut self,
+        records: impl Iterator<Item = &'r TxnLogEntry>,
+    ) {
+        if self.metadata_owner() != MetadataOwner::ZooKeeper {
+            return;
+        }
+        (self.ephemerals, self.controller_epoch) = Default::default();
+        self.registered_brokers.clear();
+        self.registrations_changed();
+        self.topics_to_be_deleted.clear();
+        // Nobody has deleted the topics, so brokers rightly keep their replicas.
+        for name in self.topics.keys().cloned().collect::<Vec<_>>() {
+            self.topic_removed(&name);
+            self.topics.insert(name, ObservedTopic::default());
+        }
+        records.for_each(|record| self.apply_committed(record));
+        self.changes.retain(|change| {
+            matches!(change, StateChange::RecordsLost { .. } | StateChange::TopicRemoved(_))
+        });
+    }
+
+    fn apply_txn(&mut self, record: &TxnLogEntry, txn: &Txn, controller: &mut ControllerChange) {
+        match txn {
+            Txn::Create { path, data, .. } | Txn::SetData { path, data, .. } => {
+                if let Some(znode) = KafkaZnode::from_path(path, &self.chroot) {
+                    let (session, is_new) =
+                        (record.header.session, matches!(txn, Txn::Create { .. }));
+                    let data = data.as_deref().unwrap_or_default();
+                    self.znode_written(znode, data, session, is_new, controller);
+                }
+            }
+            Txn::Delete { path } => {
+                if let Some(znode) = KafkaZnode::from_path(path, &self.chroot) {
+                    self.znode_deleted(znode);
+                }
+            }
+            Txn::CloseSession => self.session_closed(record.header.session),
+            Txn::Multi(parts) if !parts.iter().any(|part| matches!(part, Txn::Error { .. })) => {
+                parts.iter().for_each(|part| self.apply_txn(record, part, controller));
+            }
+            _ => {}
+        }
+    }
+
+    fn znode_written(
+        &mut self,
+        znode: KafkaZnode<'_>,
+        data: &[u8],
+        session: SessionId,
+        is_new: bool,
+        controller: &mut ControllerChange,
+    ) {
+        match znode {
+            KafkaZnode::Controller => {
+                if let Some(id) = znode::controller_from_json(data) {
+                    self.ephemerals.controller = Some((id, session));
+                    controller.elected = is_new.then_some(id);
+                }
+            }
+            KafkaZnode::ControllerEpoch => {
+                let now = std::str::from_utf8(data).ok().and_then(|text| text.parse().ok());
+                if let Some(now) = now.map(ControllerEpoch) {
+                    controller.epoch = Some((self.controller_epoch.replace(now), now));
+                }
+            }
+            KafkaZnode::Broker(id) => {
+                // It is created and then set in one transaction.
+                let rack = BrokerInfo::from_json(data).and_then(|broker| broker.rack);
+                self.racks.insert(id, rack.map(Into::into));
+                if is_new {
+                    self.ephemerals.brokers.insert(id, session);
+                    self.registered_brokers.insert(id);
+                }
+                self.registrations_changed();
+            }
+            KafkaZnode::PartitionState(topic, number) => {
+                if let Some(state) = TopicPartitionState::from_json(data) {
+                    let key = self.key_or_insert(&TopicPartition::new(topic, number));
+                    self.partition_state_changed(key, Arc::new(state), false);
+                }
+            }
+            KafkaZnode::Topic(topic) => {
+                if let Some(assignment) = znode::topic_from_json(data) {
+                    self.assignment_changed(topic, assignment);
+                    self.topics.entry(topic.into()).or_default().reassignments =
+                        znode::reassignments_from_json(data);
+                }
+            }
+            KafkaZnode::Config(topic) => {
+                let config = znode::config_from_json(data).unwrap_or_default();
+                let topic = self.topics.entry(topic.into()).or_default();
+                topic.config_changed_at = topic.exists.then_some(self.now);
+                topic.config = Some(config);
+                topic.is_config_announced = false;
+            }
+            KafkaZnode::ConfigChange => {
+                let name = znode::config_change_from_json(data);
+                if let Some(topic) = name.and_then(|name| self.topics.get_mut(&*name)) {
+                    topic.is_config_announced = true;
+                    self.changes.push(StateChange::ConfigAnnounced);
+                }
+            }
+            KafkaZnode::Deletion(topic) => {
+                self.topics_to_be_deleted.insert(topic.into());
+                self.topology_version += 1;
+            }
+        }
+    }
+
+    fn znode_deleted(&mut self, znode: KafkaZnode<'_>) {
+        match znode {
+            KafkaZnode::Controller => self.ephemerals.controller = None,
+            KafkaZnode::ControllerEpoch => {}
+            // A broker that has not read the notification yet never will.
+            KafkaZnode::ConfigChange => {
+                self.topics.values_mut().for_each(|topic| topic.is_config_announced = false);
+            }
+            KafkaZnode::Broker(id) => {
+                self.ephemerals.brokers.remove(&id);
+                self.registered_brokers.remove(&id);
+                self.registrations_changed();
+            }
+            KafkaZnode::PartitionState(topic, number) => {
+                let key = self.key_or_insert(&TopicPartition::new(topic, number));
+                self.topology_version += 1;
+                self.partitions[key.index()].state_deleted();
+            }
+            KafkaZnode::Topic(topic) => self.topic_removed(topic),
+            KafkaZnode::Config(topic) => {
+                if let Some(topic) = self.topics.get_mut(topic) {
+                    topic.config = None;
+                }
+            }
+            KafkaZnode::Deletion(topic) => {
+                self.topics_to_be_deleted.remove(topic);
+                self.topology_version += 1;
+                self.changes.push(StateChange::TopicDeletionCompleted(topic.into()));
+            }
+        }
+    }
+
+    fn session_closed(&mut self, session: SessionId) {
+        self.ephemerals.controller.take_if(|(_, owner)| *owner == session);
+        let before = self.registered_brokers.len();
+        self.ephemerals.brokers.retain(|_, owner| *owner != session);
+        self.registered_brokers.retain(|id| self.ephemerals.brokers.contains_key(id));
+        if self.registered_brokers.len() != before {
+            self.registrations_changed();
+        }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum KafkaZnode<'a> {
+enum KafkaZnode<'a> {
     Controller,
     ControllerEpoch,
     Broker(BrokerId),
@@ -49,7 +200,7 @@ pub(super) enum KafkaZnode<'a> {
 }
 
 impl<'a> KafkaZnode<'a> {
-    pub(super) fn from_path(path: &'a str, chroot: &str) -> Option<Self> {
+    fn from_path(path: &'a str, chroot: &str) -> Option<Self> {
         let parts: Vec<&str> = path.strip_prefix(chroot)?.strip_prefix('/')?.split('/').collect();
         Some(match parts[..] {
             ["controller"] => Self::Controller,

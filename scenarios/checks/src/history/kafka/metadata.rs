@@ -1,0 +1,109 @@
+//! Which brokers and topics exist, and who leads. This has two sources, [`super::znodes`] and
+//! [`super::metadata_log`]. Only the one that owns the metadata changes it.
+
+use std::sync::Arc;
+
+use broker::zk::znode::{Reassignments, TopicPartitionState};
+use kafka_wire::id::{BrokerId, Offset, TopicPartition};
+use machine::{Instant, SortedMap};
+
+use super::{Assignment, KafkaState, PartitionKey, StateChange};
+
+/// The system whose committed state says who leads, and which brokers and topics exist.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum MetadataOwner {
+    #[default]
+    ZooKeeper,
+    KRaft,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct ObservedTopic {
+    pub exists: bool,
+    pub assignment: Arc<Assignment>,
+    pub reassignments: Reassignments,
+    /// `None` while none is stored.
+    pub config: Option<SortedMap<String, String>>,
+    /// When the config of the existing topic was changed last.
+    pub config_changed_at: Option<Instant>,
+    /// On KRaft, where its last change is in the metadata log.
+    pub config_offset: Option<Offset>,
+    /// Whether brokers are told of this config: by the metadata log, or in `/config/changes`.
+    pub is_config_announced: bool,
+    pub deletions: u32,
+}
+
+impl ObservedTopic {
+    /// The replicas of a partition, without those that a reassignment is removing.
+    pub fn target_replicas(&self, partition: i32) -> Vec<BrokerId> {
+        let mut replicas = self.assignment.get(&partition).cloned().unwrap_or_default();
+        if let Some(ongoing) = self.reassignments.get(&partition) {
+            replicas.retain(|id| !ongoing.removing.contains(id));
+        }
+        replicas
+    }
+}
+
+impl KafkaState {
+    /// From now on, what this owner commits is the state of the cluster.
+    pub fn hand_metadata_to(&mut self, owner: MetadataOwner) {
+        if self.metadata_owner() != owner {
+            self.owners.push((self.now, owner));
+        }
+    }
+
+    pub(super) fn registrations_changed(&mut self) {
+        let rack = |id: &BrokerId| self.racks.get(id).cloned().flatten();
+        let now = self.registered_brokers.iter().map(|id| (*id, rack(id))).collect();
+        self.registration_history.push((self.now, now));
+    }
+
+    /// `is_eligible`: the leader may be elected even if it was not in the ISR.
+    pub(super) fn partition_state_changed(
+        &mut self,
+        partition: PartitionKey,
+        now: Arc<TopicPartitionState>,
+        is_eligible: bool,
+    ) {
+        let (leader, isr) = (self.broker_by_id(now.leader), self.broker_keys(&now.isr));
+        let is_allowed = self.allows_unclean_election(&self.partition(partition).name);
+        let known = &mut self.partitions[partition.index()];
+        let was_in_sync = known.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));
+        let is_unclean = now.leader.is_some() && !was_in_sync && !is_eligible;
+        let was = known.state_changed(now.clone(), leader, isr, is_unclean && is_allowed);
+        if is_unclean && let Some(was) = was.clone() {
+            self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });
+        }
+        self.changes.push(StateChange::PartitionStateChanged { partition, was, now });
+        self.update_confirmed_leader(partition);
+    }
+
+    pub(super) fn assignment_changed(&mut self, topic: &str, now: Assignment) {
+        self.topology_version += 1;
+        for (number, replicas) in &now {
+            let key = self.key_or_insert(&TopicPartition::new(topic, *number));
+            self.partitions[key.index()].assigned_replicas.clone_from(replicas);
+        }
+        let (topic, now): (Arc<str>, _) = (topic.into(), Arc::new(now));
+        let known = self.topics.entry(topic.clone()).or_default();
+        known.exists = true;
+        let was = std::mem::replace(&mut known.assignment, now.clone());
+        self.changes.push(StateChange::AssignmentChanged { topic, was, now });
+    }
+
+    pub(super) fn topic_removed(&mut self, topic: &str) {
+        let Some(known) = self.topics.get_mut(topic) else { return };
+        known.exists = false;
+        known.deletions += 1;
+        for number in std::mem::take(&mut known.assignment).keys() {
+            let key = self.key_or_insert(&TopicPartition::new(topic, *number));
+            self.topology_version += 1;
+            self.partitions[key.index()].topic_removed();
+            self.groups.partition_removed(key);
+            self.readers.iter_mut().for_each(|reader| reader.partition_removed(key));
+            let now = self.moment();
+            self.clients.iter_mut().for_each(|client| client.partition_removed(key, now));
+        }
+        self.changes.push(StateChange::TopicRemoved(topic.into()));
+    }
+}

@@ -1,0 +1,147 @@
+//! Runs that were once judged wrongly: what the application saw, and what a fault may excuse.
+
+use reports::run::{Run, Symptom, Verdict};
+use reports::style::Style;
+use tests::{problems, run_source};
+
+/// A run on Kafka 4.1. `rest` continues the table `[cluster]`.
+fn run(seconds: u32, rest: &str, seed: u64) -> Run {
+    let head = format!("name = 'test'\nduration = '{seconds}s'\n[cluster]\ncontrollers = 3\n");
+    run_source(&(head + rest), "test", seed)
+}
+
+fn answer(run: &Run) -> String {
+    reports::text::answer(run, &Style { colour: false, width: 400 })
+}
+
+#[test]
+fn records_that_linger_behind_a_dead_broker_are_waiting() {
+    let rest = r#"
+        brokers = 3
+        topics = [{ name = "t", replicas = [[1]] }]
+        [[clients]]
+        id = "p"
+        produce = { topic = "t", rate = "1000/s", acks = "all" }
+        [timeline]
+        steps = [{ at = "6s..10s", do = "kill", nodes = "kafka-1" }]"#;
+    for seed in 1..=6 {
+        let run = run(20, rest, seed);
+        let ([outage], [p]) = (&run.outages[..], &run.clients[..]) else { panic!("seed {seed}") };
+        assert!(outage.to.is_none() && outage.from.abs_diff(run.steps[0].at) < 100_000);
+        assert_eq!(p.offered, p.acknowledged + p.waiting);
+        assert_eq!(p.oldest_waiting, run.end() - outage.from);
+    }
+}
+
+#[test]
+fn a_backlog_in_the_producer_is_an_interruption_and_its_expired_records_are_told() {
+    let rest = r#"
+        brokers = 2
+        topics = [{ name = "t", replicas = [[1], [2]] }]
+        [[clients]]
+        id = "p"
+        produce = { topic = "t", rate = "50/s", bytes = 10000, delivery-timeout = "31s" }
+        [timeline]
+        steps = [{ at = "10s", do = "service-time", nodes = "kafka-2", per-input = "150ms" }]"#;
+    let run = run(90, rest, 1);
+    let p = &run.clients[0];
+    assert!(p.expired > 0 && p.longest_wait >= 31_000_000, "{p:?}");
+    assert!(run.outages.iter().any(|outage| outage.to.is_none()));
+    assert!(answer(&run).contains("expired"), "{}", answer(&run));
+}
+
+const NEW_PARTITIONS: &str = r#"
+    brokers = 3
+    kafka-config = { "offsets.topic.num.partitions" = 1 }
+    topics = [{ name = "t", partitions = 1 }]
+    [[clients]]
+    id = "p"
+    produce = { topic = "t", rate = "2/s" }
+    [[clients]]
+    id = "c"
+    start = "100s"
+    consume = { topic = "t", group = "g", from = "end" }
+    [timeline]
+    steps = [{ at = "150s", do = "add-partitions", topic = "t", partitions = 2 }]"#;
+
+/// The producer learns of the second partition after 300 s, and the consumer 100 s later.
+#[test]
+fn records_of_a_new_partition_are_unread_until_the_group_skips_them() {
+    let before = run(390, NEW_PARTITIONS, 1);
+    assert!(
+        before.readers[0].unread > 60 && before.readers[0].skipped == 0,
+        "{:?}",
+        before.readers
+    );
+    let after = run(430, NEW_PARTITIONS, 1);
+    let g = &after.readers[0];
+    assert!(g.skipped > 60 && g.committed == g.read + g.skipped + g.unread, "{g:?}");
+    assert!(answer(&after).contains("auto.offset.reset=latest"), "{}", answer(&after));
+}
+
+#[test]
+fn a_consumer_does_not_wait_for_records_that_were_truncated() {
+    let rest = r#"
+        brokers = 3
+        topics = [{ name = "t", replicas = [[1, 2, 3]] }]
+        [[clients]]
+        id = "p"
+        produce = { topic = "t", rate = "200/s", acks = 1 }
+        [[clients]]
+        id = "c"
+        consume = { topic = "t" }
+        [timeline]
+        steps = [{ at = "10s", do = "pause", nodes = "kafka-1", for = "20s" }]"#;
+    let run = run(60, rest, 1);
+    let ends: Vec<_> = run.outages.iter().map(|outage| outage.to).collect();
+    assert!(!ends.is_empty() && ends.iter().all(|to| to.is_some_and(|to| to < 32_000_000)));
+}
+
+#[test]
+fn fetches_that_come_back_empty_are_not_failures_to_read() {
+    let rest = r#"
+        brokers = 2
+        topics = [{ name = "t", replicas = [[1, 2]], min-insync-replicas = 2 }]
+        [[clients]]
+        id = "p"
+        produce = { topic = "t", acks = 1 }
+        [[clients]]
+        id = "c"
+        consume = { topic = "t" }
+        [timeline]
+        steps = [{ at = "10s", do = "stop", nodes = "kafka-2" }]"#;
+    let run = run(30, rest, 1);
+    let outage = run.outages.iter().find(|outage| outage.operation == "consume(c)");
+    assert_eq!(outage.map(|it| (it.symptom, it.to)), Some((Symptom::NothingCommitted, None)));
+}
+
+/// With a defect, the quorum finds no leader after 8 s.
+fn without_elections(slow_disk: &str) -> Run {
+    let rest = format!(
+        r#"
+        kafka-version = "3.9"
+        kraft-mechanisms = {{ injected-defects = ["never-repeats-election"] }}
+        [timeline]
+        steps = [
+          {{ do = "slow-fsync", nodes = "controllers", {slow_disk} }},
+          {{ at = "8s", do = "kill", nodes = "controller.leader" }},
+        ]"#
+    );
+    run(50, &rest, 1)
+}
+
+#[test]
+fn a_slow_disk_excuses_by_its_size_and_while_it_lasts() {
+    let small = without_elections(r#"at = "1s", min = "1ms", max = "4ms""#);
+    assert_eq!(small.verdict, Verdict::Fail);
+    assert!(small.suspensions.iter().all(|it| it.exemption != "slow-quorum"));
+
+    let large = without_elections(r#"at = "3s", min = "900ms", max = "900ms", for = "1s""#);
+    let slow = large.suspensions.iter().filter(|it| it.exemption == "slow-quorum");
+    let ends: Vec<_> = slow.map(|it| it.to).collect();
+    assert!(ends.len() == 3 && ends.iter().all(|to| to.is_some_and(|to| to <= 5_000_000)));
+
+    let lasting = without_elections(r#"at = "3s", min = "900ms", max = "900ms""#);
+    assert_eq!(lasting.verdict, Verdict::Pass, "{}", problems(&lasting));
+    assert!(answer(&lasting).contains("elections can time out"), "{}", answer(&lasting));
+}
