@@ -345,15 +345,16 @@ impl Run {
     }
 
     /// What a reader wants explained first: the first failure, or else the interruption that
-    /// lasts, or else the longest one.
+    /// lasts, or else the longest one. Kafka's clients come before ZooKeeper's.
     pub fn main_subject(&self) -> Option<Subject> {
         let mut violations = self.violations.iter();
         let main = violations.clone().position(|one| Some(one) == self.main_violation());
         let main = main.filter(|index| !self.violations[*index].is_about_outages());
         let violation = main.or_else(|| violations.position(|one| !one.is_about_outages()));
         let outages = self.outages.iter().enumerate().rev();
-        let outage = outages
-            .max_by_key(|(_, one)| (self.is_failure(one), one.to.is_none(), self.length_of(one)));
+        let outage = outages.max_by_key(|(_, one)| {
+            (self.is_failure(one), one.to.is_none(), one.topic.is_some(), self.length_of(one))
+        });
         violation.map(Subject::Violation).or(outage.map(|(index, _)| Subject::Outage(index)))
     }
 

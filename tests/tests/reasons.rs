@@ -88,7 +88,7 @@ fn assert_same_words(run: &Run, context: &str) {
     let style = Style { colour: false, width: 160 };
     let page = html::page(run).expect("its story was recorded");
     let explanation = explain::explain(run, None, &style).expect("there is something to explain");
-    let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
     for report in [text::answer(run, &style), explanation, page] {
         for (_, line) in main.lines(run) {
             assert!(words(&report).contains(&words(&line)), "{context}: {line}");

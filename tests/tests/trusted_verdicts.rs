@@ -141,7 +141,7 @@ fn a_slow_disk_excuses_by_its_size_and_while_it_lasts() {
     let ends: Vec<_> = slow.map(|it| it.to).collect();
     assert!(ends.len() == 3 && ends.iter().all(|to| to.is_some_and(|to| to <= 5_000_000)));
 
-    let lasting = without_elections(r#"at = "3s", min = "900ms", max = "900ms""#);
+    let lasting = without_elections(r#"at = "7900ms", min = "900ms", max = "900ms""#);
     assert_eq!(lasting.verdict, Verdict::Pass, "{}", problems(&lasting));
     assert!(answer(&lasting).contains("elections can time out"), "{}", answer(&lasting));
 }

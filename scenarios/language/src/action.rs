@@ -162,6 +162,30 @@ impl Action {
 }
 
 impl ActionKind {
+    /// Whether it ends a fault.
+    pub fn is_repair(&self) -> bool {
+        matches!(
+            self,
+            Self::Restart
+                | Self::AddMembers { .. }
+                | Self::Resume
+                | Self::Heal
+                | Self::HealAll
+                | Self::Rejoin
+                | Self::Latency { bounds: None }
+                | Self::Loss { per_million: 0 }
+                | Self::Disk(
+                    DiskAction::SyncLatency { bounds: None }
+                        | DiskAction::Resume
+                        | DiskAction::Freed
+                        | DiskAction::Mend
+                        | DiskAction::LyingSync { on: false }
+                        | DiskAction::LoseRenames { on: false }
+                        | DiskAction::TornTail { on: false },
+                )
+        )
+    }
+
     /// The action that undoes this one on the same nodes; `None` if it cannot be undone.
     pub fn undo(&self) -> Option<Self> {
         Some(match self {

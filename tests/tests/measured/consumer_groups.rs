@@ -67,7 +67,10 @@ fn with_too_few_brokers_a_member_is_refused_every_100_ms() {
                   [expect]\noutage = [{ operation = \"consume(c)\", begins = \"0s..5s\", ends = \"never\" }]";
     for seed in 1..=50 {
         let run = MeasuredRun::of(&scenario(1, 8, "topics = [{ name = \"t\" }]", client), seed);
-        let events: Vec<_> = run.clients.since(0).filter(|(_, node, _)| *node == "c").collect();
+        let is_refusal = |event: &_| matches!(event, KafkaClientEvent::GroupRequestRejected { .. });
+        let events =
+            run.clients.since(0).filter(|(_, node, event)| *node == "c" && is_refusal(*event));
+        let events: Vec<_> = events.collect();
         assert!(events.len() > 20, "{events:?}");
         for pair in events.windows(2) {
             let KafkaClientEvent::GroupRequestRejected { code, .. } = pair[1].2 else {

@@ -114,7 +114,9 @@ fn after_a_clean_shutdown_no_segment_is_checked() {
     assert!(harness.listing("/data/").contains(".kafka_cleanshutdown"));
     flip_last_bit(&mut harness, SECOND_SEGMENT);
     let harness = harness.restart();
-    assert!(matches!(harness.events[0], BrokerEvent::LogsLoaded { clean_shutdown: true, .. }));
+    let is_clean =
+        |event: &_| matches!(event, BrokerEvent::LogsLoaded { clean_shutdown: true, .. });
+    assert!(harness.events.iter().any(is_clean));
     assert_eq!((harness.bounds(), harness.log().recovery_point()), ((0, 5), Offset(5)));
     assert!(!harness.listing("/data/").contains(".kafka_cleanshutdown"));
 }

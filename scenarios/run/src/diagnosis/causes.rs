@@ -13,6 +13,7 @@ struct Candidate<'a> {
     executed: usize,
     /// Whether that was before the effect began.
     is_before: bool,
+    is_repair: bool,
 }
 
 pub(super) fn find(subject: Subject, reruns: &mut Reruns<'_>) -> Cause {
@@ -94,7 +95,8 @@ fn what_is_left(subject: Subject, rerun: &Rerun, run: &Run) -> Option<u64> {
     is_shorter.then_some(left.max(1))
 }
 
-/// The steps before the effect, the last one first, and then those during it.
+/// The steps before the effect, the last one first, and then those during it. A repair may be
+/// needed for a failure to show, but faults come first.
 fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
     let run = reruns.run;
     let (begins, ends) = match subject {
@@ -111,10 +113,13 @@ fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
     let mut candidates: Vec<Candidate<'a>> = Vec::new();
     for (executed, step) in before.chain(during) {
         // The end of a step goes with the step.
-        let is_planned = reruns.plan.steps.iter().any(|planned| planned.id == step.id);
-        if is_planned && step.had_effect() && candidates.iter().all(|known| known.id != step.id) {
-            candidates.push(Candidate { id: &step.id, executed, is_before: step.at <= begins });
+        let planned = reruns.plan.steps.iter().find(|planned| planned.id == step.id);
+        let Some(planned) = planned.filter(|_| step.had_effect()) else { continue };
+        if candidates.iter().all(|known| known.id != step.id) {
+            let (is_before, is_repair) = (step.at <= begins, planned.action.kind.is_repair());
+            candidates.push(Candidate { id: &step.id, executed, is_before, is_repair });
         }
     }
+    candidates.sort_by_key(|candidate| candidate.is_repair);
     candidates
 }

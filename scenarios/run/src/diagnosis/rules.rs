@@ -63,7 +63,14 @@ pub fn hindrances(wait: &Wait, deployment: &Deployment, cluster: &Cluster) -> Ve
     let mut all: Vec<Hindrance> = Vec::new();
     for interval in intervals {
         let topic = interval.found_in.map(|it| history.kafka.partitions[it].name.topic.to_string());
-        let rule = rules.of(interval.obstacle, topic.as_deref());
+        let has_one_replica = |it: usize| history.kafka.partitions[it].assigned_replicas.len() == 1;
+        let rule = match interval.obstacle {
+            // With another replica, nobody would wait for the start.
+            Obstacle::BrokerStarts(_) if interval.found_in.is_some_and(has_one_replica) => {
+                rules.of(Obstacle::OnlyReplica, topic.as_deref())
+            }
+            obstacle => rules.of(obstacle, topic.as_deref()),
+        };
         let index = all.iter().position(|it| it.rule.setting == rule.setting).unwrap_or(all.len());
         if index == all.len() {
             all.push(Hindrance {

@@ -629,23 +629,7 @@ fn step_kind(action: &ActionKind) -> StepKind {
         | ActionKind::PowerLoss
         | ActionKind::Wipe => StepKind::Process,
         ActionKind::Cut { .. } | ActionKind::Isolate => StepKind::Network,
-        ActionKind::Restart
-        | ActionKind::AddMembers { .. }
-        | ActionKind::Resume
-        | ActionKind::Heal
-        | ActionKind::HealAll
-        | ActionKind::Rejoin
-        | ActionKind::Latency { bounds: None }
-        | ActionKind::Loss { per_million: 0 }
-        | ActionKind::Disk(
-            DiskAction::SyncLatency { bounds: None }
-            | DiskAction::Resume
-            | DiskAction::Freed
-            | DiskAction::Mend
-            | DiskAction::LyingSync { on: false }
-            | DiskAction::LoseRenames { on: false }
-            | DiskAction::TornTail { on: false },
-        ) => StepKind::Repair,
+        _ if action.is_repair() => StepKind::Repair,
         ActionKind::ForceStandalone | ActionKind::Admin(_) => StepKind::Command,
         _ => StepKind::Condition,
     }

@@ -48,6 +48,8 @@ pub struct Answer {
     pub deciding_settings: Vec<DecidingSetting>,
     /// Changes that shorten the worst interruption, as tried with the first seed.
     pub remedies: Vec<Remedy>,
+    /// The topic of that interruption; `None` for ZooKeeper's own clients.
+    pub remedied_topic: Option<String>,
     /// Warnings, the most severe first.
     pub warnings: Vec<String>,
     /// Where real Kafka would behave differently.
@@ -152,6 +154,7 @@ impl Answer {
             records,
             deciding_settings,
             remedies: Vec::new(),
+            remedied_topic: None,
             warnings: find_warnings(acks, experiment, runs, cluster),
             not_simulated: runs[0].not_simulated.clone(),
             seeds: (*question.seeds.start(), *question.seeds.end()),

@@ -29,6 +29,7 @@ use std::path::Path;
 
 use cluster::Cluster;
 use machine::Duration;
+use reports::diagnosis::{Diagnosis, Subject};
 use reports::run::Run;
 use scenario::selector::Selector;
 use scenario::{ScenarioFile, ScenarioNames, plan};
@@ -80,7 +81,10 @@ pub fn answer(
     add_cluster_errors(&mut run, &cluster);
     answer.verdict = run.verdict;
     let main = run.main_subject().and_then(|subject| run.diagnosis(subject));
-    answer.remedies = main.map(|main| main.remedies.clone()).unwrap_or_default();
+    if let Some(Diagnosis { subject: Subject::Outage(index), remedies, .. }) = main {
+        answer.remedies.clone_from(remedies);
+        answer.remedied_topic.clone_from(&run.outages[*index].topic);
+    }
     answer.scenario = format!("{}{}", answer.as_comment(&question.command_line), text.text);
     Ok(answer)
 }

@@ -154,7 +154,8 @@ fn lost_zookeepers() {
         ZOOKEEPER_ALONE,
         question,
         &[
-            "What if zk.leader (zk-5) is disconnected from all others?\n5 ZooKeepers\n",
+            "What if zk.leader (zk-5) is disconnected from all others?\n",
+            "\n5 ZooKeepers\n",
             "interrupted    ZooKeeper for its own clients: for 11.",
             "syncLimit=5 × tickTime=2000",
         ],

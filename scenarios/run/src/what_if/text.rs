@@ -126,7 +126,12 @@ impl Answer {
             lines.push((Label::Rule.words(), Paint::Bold, setting.to_string()));
         }
         for remedy in &self.remedies {
-            lines.push((Label::Remedy.words(), Paint::Success, remedy.to_string()));
+            let of = self.remedied_topic.as_deref().unwrap_or("ZooKeeper");
+            lines.push((
+                Label::Remedy.words(),
+                Paint::Success,
+                format!("for clients of {of}, {remedy}"),
+            ));
         }
         let warnings = self.warnings.iter();
         lines.extend(warnings.map(|warning| ("warning", Paint::Warning, warning.clone())));
