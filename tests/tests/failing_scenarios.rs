@@ -49,3 +49,32 @@ fn every_check_has_a_failing_scenario() {
     let missing: Vec<_> = checks.filter(|name| !has_scenario(name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }
+
+/// Broker 4 is in sync for `orders`, and fetches it together with the backlog of `big`.
+#[test]
+fn a_slow_reassignment_fails_no_check() {
+    let each = |replicas: &str| format!("[{}]", [replicas; 12].join(", "));
+    let (before, after) = (each("[1, 2, 3]"), each("[1, 2, 4]"));
+    let source = format!(
+        r#"
+        name = "slow-reassignment"
+        duration = "60s"
+        [cluster]
+        zookeeper = 1
+        brokers = 4
+        link-speed = 1250000
+        topics = [{{ name = "big", replicas = {before} }}, {{ name = "orders", replicas = [[1, 2, 4]] }}]
+        [[clients]]
+        id = "filler"
+        produce = {{ topic = "big", rate = "10/s", bytes = 40000 }}
+        [[clients]]
+        id = "shop"
+        produce = {{ topic = "orders" }}
+        [timeline]
+        steps = [{{ at = "45s", do = "reassign-partitions", topic = "big", replicas = {after} }}]
+        "#
+    );
+    let run = tests::run_source(&source, "slow-reassignment", 1);
+    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
+    assert!(run.clients.iter().any(|client| client.longest_wait > 6_000_000));
+}

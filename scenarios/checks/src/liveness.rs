@@ -480,9 +480,9 @@ declare_check! {
     /// The limit: the maximum wait of a follower's fetch, and 5 s. It starts when the request was
     /// sent or when all conditions were met, whichever is later.
     ///
-    /// Not judged while an in-sync replica copies the backlog of another partition from the same
-    /// leader, as in a reassignment. It fetches both with the same requests, and a response of
-    /// 10 MiB may take longer than the limit.
+    /// A producer's requests to a leader are not judged while one of them needs an in-sync replica
+    /// that copies the backlog of another partition from that leader, as in a reassignment. It
+    /// fetches both together, and a response of 10 MiB may take longer than the limit.
     ProduceResponse {
         name: "leader-answers-producer",
         rule: "A leader with enough in-sync replicas answers producers at once.",
@@ -505,7 +505,7 @@ impl Check for ProduceResponse {
         let (stability, world) = (cx.stability, cx.world);
         let limit = kafka.limits.replica_fetch_wait_max + RESPONSE_SLACK;
         let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
-        let backlogs = followers_with_backlog(cx);
+        let held_up = producers_behind_backlogs(cx);
         let pairs = pending_batches(cx).filter_map(|(index, client, batch)| {
             let partition = kafka.partition(batch.partition);
             let (leader, replica) = stability.stable_leader(partition, failover, state)?;
@@ -514,7 +514,7 @@ impl Check for ProduceResponse {
             };
             let in_order = !replica.isr_update_pending
                 && partition.isr.iter().all(is_stable)
-                && !partition.isr.iter().any(|it| backlogs.contains(&(leader, it.index())))
+                && !held_up.contains(&(index, leader))
                 && partition.isr.len() >= kafka.effective_min_isr(partition)
                 && world.has_healthy_connection(client, kafka.broker(leader).node);
             in_order.then_some((index, batch.partition.index(), leader.index()))
@@ -542,6 +542,25 @@ impl Check for ProduceResponse {
         }
         self.overdue.end_tick(state.now);
     }
+}
+
+/// Clients, each with a leader at which one of its batches needs a follower that has a backlog. The
+/// client's later requests to that leader wait behind it.
+fn producers_behind_backlogs(cx: &CheckContext<'_>) -> SortedSet<(usize, BrokerKey)> {
+    let backlogs = followers_with_backlog(cx);
+    let mut found = SortedSet::new();
+    if backlogs.is_empty() {
+        return found;
+    }
+    for (client, _, batch) in pending_batches(cx) {
+        let partition = cx.state.kafka.partition(batch.partition);
+        if let Some(leader) = partition.confirmed_leader
+            && partition.isr.iter().any(|member| backlogs.contains(&(leader, member.index())))
+        {
+            found.insert((client, leader));
+        }
+    }
+    found
 }
 
 /// Leaders, each with a follower that is out of sync in one of its partitions and has records to
