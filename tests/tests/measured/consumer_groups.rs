@@ -64,7 +64,7 @@ fn groups_need_the_recorded_times() {
 #[test]
 fn with_too_few_brokers_a_member_is_refused_every_100_ms() {
     let client = "[[clients]]\nid = \"c\"\nconsume = { topic = \"t\", group = \"g\" }\n\
-                  [expect]\noutage = [{ operation = \"consume(c)\", begins = \"0s..5s\", ends = \"never\" }]";
+                  [expect]\noutage = [{ operation = \"consume(c)\", may-begin = \"0s..5s\", ends = \"never\" }]";
     for seed in 1..=50 {
         let run = MeasuredRun::of(&scenario(1, 8, "topics = [{ name = \"t\" }]", client), seed);
         let is_refusal = |event: &_| matches!(event, KafkaClientEvent::GroupRequestRejected { .. });
