@@ -38,6 +38,7 @@ fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
         HangingTransaction => "recovery--hanging-transaction",
         SilentBrokersBlockMetadata => "recovery--client-waits-for-two-silent-brokers",
         NoConnectionTimeout => "recovery--no-timeout-for-a-connection",
+        NewPartitionsUnnoticed => "recovery--consumer-misses-new-partitions",
         AcksZeroMissesNewLeader => "recovery--acks-zero-misses-the-new-leader",
         JoinWaitsForDeadCoordinator => "recovery--join-waits-for-a-dead-coordinator",
         UnsyncedSnapshotLost => "zookeeper-recovers-history--snapshot-lost-with-the-power",

@@ -459,7 +459,12 @@ impl<T> NetworkClient<T> {
                     if self.metadata.update(metadata, cx.now()) {
                         self.metadata_wanted_since = None;
                         let leaders = self.metadata.leaders().collect();
-                        cx.emit(KafkaClientEvent::MetadataReceived { from: node, leaders });
+                        let partitions = self.metadata.partitions().len() as u32;
+                        cx.emit(KafkaClientEvent::MetadataReceived {
+                            from: node,
+                            partitions,
+                            leaders,
+                        });
                         self.events.push(NetworkEvent::MetadataUpdated);
                     }
                 }

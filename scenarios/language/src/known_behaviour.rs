@@ -313,6 +313,16 @@ known_behaviours! {
         avoided_by: "A client of Kafka 2.7 or later, which has socket.connection.setup.timeout.ms.",
         seen_on: &[],
     }
+    NewPartitionsUnnoticed {
+        name: "new-partitions-unnoticed",
+        what_happens: "A consumer gets its metadata from a broker that has not heard of the new \
+            partitions of its topic yet. It does not ask again while no request fails, and reads \
+            nothing of them for up to five minutes.",
+        affects: "the Java client",
+        source: "Metadata.timeToNextUpdate",
+        avoided_by: "A shorter metadata.max.age.ms.",
+        seen_on: &[],
+    }
     AcksZeroMissesNewLeader {
         name: "acks-zero-misses-new-leader",
         what_happens: "A producer with acks=0 gets no answers, so it does not notice that its \

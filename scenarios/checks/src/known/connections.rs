@@ -13,6 +13,8 @@ use crate::history::{History, WorldQuery};
 
 /// The default of `socket.connection.setup.timeout.ms`. A shorter wait is an ordinary one.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The default of `metadata.max.age.ms`.
+const METADATA_MAX_AGE: Duration = Duration::from_secs(300);
 /// After a wait, a client needs up to this time to connect, join its group and catch up.
 const RESUME_TIME: Duration = Duration::from_secs(10);
 
@@ -34,10 +36,16 @@ struct ClientConnections {
     full_buffers: SortedSet<BrokerId>,
     /// According to its metadata.
     leaders: Arc<[(TopicPartition, BrokerId)]>,
-    /// The broker that has sent that metadata.
-    metadata_source: Option<BrokerId>,
+    last_metadata: Option<ReceivedMetadata>,
     /// The coordinator that has not answered JoinGroup yet, and its incarnation.
     join: Option<(NodeId, u64)>,
+}
+
+#[derive(Debug)]
+struct ReceivedMetadata {
+    at: Instant,
+    from: BrokerId,
+    partitions: u32,
 }
 
 #[derive(Debug)]
@@ -126,14 +134,15 @@ impl ConnectionCauses {
                 });
                 wait.attempts += 1;
             }
-            KafkaClientEvent::MetadataReceived { from, ref leaders } => {
+            KafkaClientEvent::MetadataReceived { from, partitions, ref leaders } => {
                 if let Some(behaviour) = client.explain_metadata_wait(now) {
                     client.last_metadata_wait = Some(EndedWait { behaviour, at: now });
                 }
                 client.metadata_wait = None;
                 client.full_buffers.clear();
                 client.attempts.values_mut().for_each(|it| it.is_awaited_for_metadata = false);
-                (client.leaders, client.metadata_source) = (leaders.clone(), Some(from));
+                client.leaders = leaders.clone();
+                client.last_metadata = Some(ReceivedMetadata { at: now, from, partitions });
             }
             KafkaClientEvent::JoinGroupSent { to } => {
                 let coordinator = history.kafka.broker_by_id(to).map(|it| history.kafka.broker(it));
@@ -160,7 +169,7 @@ impl ConnectionCauses {
     }
 
     pub fn metadata_source(&self, client: NodeId) -> Option<BrokerId> {
-        self.clients.get(&client)?.metadata_source
+        Some(self.clients.get(&client)?.last_metadata.as_ref()?.from)
     }
 
     /// Why a client can do nothing at all.
@@ -180,6 +189,19 @@ impl ConnectionCauses {
             return Some(KnownBehaviour::JoinWaitsForDeadCoordinator);
         }
         client.explain_metadata_wait(now).or_else(|| client.last_metadata_wait?.explain(now))
+    }
+
+    /// Whether a partition is beyond those in the client's metadata, which is not too old yet.
+    pub fn explain_unknown_partition(
+        &self,
+        client: NodeId,
+        name: &TopicPartition,
+        now: Instant,
+    ) -> Option<KnownBehaviour> {
+        let metadata = self.clients.get(&client)?.last_metadata.as_ref()?;
+        let is_cause = (1..=name.partition.unsigned_abs()).contains(&metadata.partitions)
+            && now <= metadata.at + METADATA_MAX_AGE;
+        is_cause.then_some(KnownBehaviour::NewPartitionsUnnoticed)
     }
 
     /// Why a client cannot use the broker that it takes for the leader of a partition.

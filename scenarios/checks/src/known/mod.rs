@@ -211,6 +211,7 @@ impl Inquiry<'_> {
             .or_else(|| causes.connections.explain_partition_wait(client, name, history))
             .or_else(|| causes.controller.explain_stray_leader(believed_leader?, name, kafka))
             .or_else(|| self.outdated_leader(client, name))
+            .or_else(|| causes.connections.explain_unknown_partition(client, name, history.now))
     }
 
     /// Why a client takes another broker for the leader: that one, or the one that has told it, no

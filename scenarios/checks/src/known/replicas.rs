@@ -130,9 +130,12 @@ impl ReplicaCauses {
             Anomaly::RecordsDiffer(name, offset) => self
                 .is_in_reused_epoch(name, *offset, kafka)
                 .then_some(KnownBehaviour::EpochReusedAfterPowerLoss),
-            Anomaly::JoinsInOldEpoch(node, name) => {
-                let accepted_in = self.outdated_fetches.get(&(name.clone(), *node))?;
-                let is_cause = *accepted_in == find(&leader_of(name, kafka)?, kafka)?.epoch;
+            // In its old epoch, the follower has not truncated what the leader does not have.
+            Anomaly::JoinsInOldEpoch(node, name) | Anomaly::ElectableWithoutRecords(node, name) => {
+                let at = (name.clone(), *node);
+                let epoch = find(&leader_of(name, kafka)?, kafka)?.epoch;
+                let is_cause = self.outdated_fetches.get(&at) == Some(&epoch)
+                    && find(&at, kafka)?.epoch < epoch;
                 is_cause.then_some(KnownBehaviour::FollowerJoinsInOldEpoch)
             }
             Anomaly::CopiesNothing(node, name) | Anomaly::NotInIsr(node, name) => {
