@@ -244,7 +244,22 @@ impl Inquiry<'_> {
 
     /// Why a partition does not work for any client.
     fn unavailable(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
-        self.explain(&Anomaly::NoLeader(name.clone())).or_else(|| self.uncommitted(name))
+        self.explain(&Anomaly::NoLeader(name.clone()))
+            .or_else(|| self.uncommitted(name))
+            .or_else(|| self.too_few_in_sync(name))
+    }
+
+    /// The first cause, if the replicas that known behaviours keep out of the ISR leave fewer than
+    /// `min.insync.replicas`.
+    fn too_few_in_sync(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let kafka = &self.history.kafka;
+        let partition = kafka.find_partition(&name.topic, name.partition)?;
+        let (isr, replicas) = (&partition.state.as_ref()?.isr, &partition.assigned_replicas);
+        let explain = |id| self.explain(&Anomaly::NotInIsr(kafka.node_of(id)?, name.clone()));
+        let missing = replicas.iter().filter(|id| !isr.contains(id));
+        let causes: Vec<_> = missing.filter_map(|id| explain(*id)).collect();
+        let is_cause = replicas.len() - causes.len() < kafka.effective_min_isr(partition);
+        causes.first().copied().filter(|_| is_cause)
     }
 
     /// Why the leader of a partition commits nothing.
