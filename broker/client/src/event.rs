@@ -72,8 +72,8 @@ pub enum KafkaClientEvent {
     ConnectionAttemptEnded { to: BrokerId },
     /// The client needs metadata and waits for this attempt, although it could try another broker.
     MetadataAwaitsConnection { to: BrokerId },
-    /// The client has new metadata from this broker, with so many partitions and these leaders.
-    MetadataReceived { from: BrokerId, partitions: u32, leaders: Arc<[(TopicPartition, BrokerId)]> },
+    /// The client has new metadata from this broker, with `count` partitions and these leaders.
+    MetadataReceived { from: BrokerId, count: u32, leaders: Arc<[(TopicPartition, BrokerId)]> },
     /// Requests that get no response have filled the send buffer of the connection to this broker.
     SendBufferFilled { to: BrokerId },
     /// A member sends JoinGroup to this broker.

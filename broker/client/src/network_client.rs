@@ -459,12 +459,8 @@ impl<T> NetworkClient<T> {
                     if self.metadata.update(metadata, cx.now()) {
                         self.metadata_wanted_since = None;
                         let leaders = self.metadata.leaders().collect();
-                        let partitions = self.metadata.partitions().len() as u32;
-                        cx.emit(KafkaClientEvent::MetadataReceived {
-                            from: node,
-                            partitions,
-                            leaders,
-                        });
+                        let count = self.metadata.partitions().len() as u32;
+                        cx.emit(KafkaClientEvent::MetadataReceived { from: node, count, leaders });
                         self.events.push(NetworkEvent::MetadataUpdated);
                     }
                 }

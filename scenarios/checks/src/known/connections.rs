@@ -134,7 +134,7 @@ impl ConnectionCauses {
                 });
                 wait.attempts += 1;
             }
-            KafkaClientEvent::MetadataReceived { from, partitions, ref leaders } => {
+            KafkaClientEvent::MetadataReceived { from, count: partitions, ref leaders } => {
                 if let Some(behaviour) = client.explain_metadata_wait(now) {
                     client.last_metadata_wait = Some(EndedWait { behaviour, at: now });
                 }
