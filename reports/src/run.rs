@@ -163,6 +163,8 @@ impl Violation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Symptom {
+    /// The process has ended with an error of its own.
+    Exited,
     /// Records or operations end with an error.
     Fails,
     /// A ZooKeeper client has no connection.
@@ -173,6 +175,8 @@ pub enum Symptom {
     SendBlocks,
     /// A consumer that has started has no assignment yet.
     NotInGroup,
+    /// Records arrive in a partition whose member of the group is dead or paused.
+    NoMemberReads,
     /// Fetches fail or are not answered.
     CannotRead,
     /// Fetches succeed, but the records that the leader has are not committed.
@@ -184,11 +188,13 @@ pub enum Symptom {
 impl Symptom {
     /// Whether it is an interruption however short it is.
     pub fn is_failure(self) -> bool {
-        matches!(self, Self::Fails | Self::Disconnected)
+        matches!(self, Self::Exited | Self::Fails | Self::Disconnected)
     }
 
     pub fn words(self) -> &'static str {
         match self {
+            Self::Exited => "has exited",
+            Self::NoMemberReads => "a partition has no member",
             Self::Fails => "gets errors",
             Self::Disconnected => "is disconnected",
             Self::NoAnswer => "waits for answers",
@@ -245,6 +251,8 @@ pub struct ClientSummary {
     /// The age of the oldest of those.
     #[serde(serialize_with = "seconds")]
     pub oldest_waiting: u64,
+    /// Those of `acknowledged` that were sent with acks=0, and that the cluster does not have.
+    pub never_arrived: u64,
     /// Acknowledged, and lost later.
     pub lost: u64,
     /// Consumed, each counted once.

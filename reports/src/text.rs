@@ -1,6 +1,8 @@
 //! Formats one run as text: [`answer`] fits on a screen, [`everything`] is the complete report, and
 //! [`failure`] is the message of a failed test.
 
+use std::cmp::Reverse;
+
 use crate::diagnosis::{Diagnosis, Subject};
 use crate::headline;
 use crate::known::UNEXPLAINED;
@@ -18,6 +20,7 @@ use crate::why::Label;
 
 /// The maximum number of decisive events in the short report.
 const DECISIVE_EVENTS_MAX: usize = 25;
+const CLIENTS_MAX: usize = 8;
 /// The maximum number of violations in the message of a test. Later ones usually follow from the
 /// first.
 const TEST_VIOLATIONS_MAX: usize = 3;
@@ -37,7 +40,7 @@ const IN_FLIGHT_MICROS: u64 = 1_000_000;
 pub fn answer(run: &Run, style: &Style) -> String {
     let mut page = Page::new(run, style);
     page.outages(|expected| if expected.is_some() { "yes" } else { "NO" }.to_owned());
-    page.clients();
+    page.clients(CLIENTS_MAX);
     page.losses();
     page.violations(&run.violations, false);
     page.known_behaviours();
@@ -61,7 +64,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     page.list(DIFFERENCES, &run.differences);
     page.expectations();
     page.outages(|expected| expected.unwrap_or(NOT_EXPECTED).to_owned());
-    page.clients();
+    page.clients(usize::MAX);
     page.losses();
     page.main_diagnosis();
     page.list(SUSPENDED, &suspensions(run, true));
@@ -284,18 +287,32 @@ impl<'r> Page<'r> {
     }
 
     /// One line for each client.
-    fn clients(&mut self) {
+    /// At most `limit` clients and as many readers: first those that lack records or waited
+    /// longest.
+    fn clients(&mut self, limit: usize) {
         if self.run.clients.is_empty() {
             return;
         }
         self.heading("What clients did", "");
-        let width = self.run.clients.iter().map(|client| client.operation.chars().count()).max();
-        for client in &self.run.clients {
+        let mut clients: Vec<_> = self.run.clients.iter().collect();
+        let mut readers: Vec<_> = self.run.readers.iter().collect();
+        let more = clients.len().saturating_sub(limit) + readers.len().saturating_sub(limit);
+        if more > 0 {
+            clients.sort_by_key(|it| Reverse((it.lost + it.never_arrived, it.longest_wait)));
+            readers.sort_by_key(|it| Reverse((it.skipped, it.unread)));
+            clients.truncate(limit);
+            readers.truncate(limit);
+        }
+        let width = clients.iter().map(|client| client.operation.chars().count()).max();
+        for client in clients {
             let name = pad_to(&escape_control_chars(&client.operation), width.unwrap_or(0));
             self.wrapped(&format!("  {name}  "), &client_summary(client));
         }
-        for reader in &self.run.readers {
+        for reader in readers {
             self.wrapped("  ", &reader_summary(reader));
+        }
+        if more > 0 {
+            self.text.push_str(&format!("  and {more} more (--verbose)\n"));
         }
     }
 
@@ -462,6 +479,7 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
         (client.expired, "expired"),
         (client.given_up - client.expired, "given up without an answer"),
         (client.stranded, "stranded in a process that ended"),
+        (client.never_arrived, "NEVER STORED (acks=0)"),
         (client.lost, "LOST"),
         (client.duplicated, "duplicated"),
     ];
@@ -547,6 +565,7 @@ pub(crate) fn missing_records(run: &Run) -> Vec<String> {
     let records = |count| pluralize(count, "record", "records");
     let counts = [
         (sum(|it| it.lost), "lost after the acknowledgement"),
+        (sum(|it| it.never_arrived), "sent with acks=0 and never stored"),
         (sum(|it| it.refused), "refused"),
         (sum(|it| it.expired), "expired in a producer"),
         (sum(|it| it.given_up - it.expired), "given up without an answer"),

@@ -47,7 +47,7 @@ fn run(seed: u64) -> (Run, NaiveObserver, String) {
         "partitions = 2, replication-factor = 3, min-insync-replicas = 2",
     ]);
     let rate = draw(&["1/s", "7/s", "40/s", "200/s"]);
-    let linger = draw(&["0ms", "5ms", "100ms"]);
+    let linger = draw(&["0", "5", "100", "1500"]);
     let bytes = draw(&["20", "500", "9000"]);
     let records = draw(&["1", "1", "4"]);
     let acks = draw(&["0", "1", "'all'", "'all'"]);
@@ -57,7 +57,7 @@ fn run(seed: u64) -> (Run, NaiveObserver, String) {
         "name = 'drawn'\nduration = '60s'\n\
          [cluster]\n{platform}\nbrokers = 3\ntopics = [{{ name = 't', {topic} }}]\n\
          [[clients]]\nid = 'p'\n\
-         produce = {{ topic = 't', rate = '{rate}', linger = '{linger}', bytes = {bytes}, \
+         produce = {{ topic = 't', rate = '{rate}', linger = '{linger}ms', bytes = {bytes}, \
          records = {records}, acks = {acks}{patience} }}\n\
          [[clients]]\nid = 'c'\nconsume = {{ topic = 't' }}\n"
     );
@@ -67,7 +67,8 @@ fn run(seed: u64) -> (Run, NaiveObserver, String) {
     let (script, cluster) =
         ChaosSource::Scenario(base.into(), cluster.into()).draw(seed).expect("its nodes exist");
 
-    let mut observer = NaiveObserver::default();
+    let linger = linger.parse::<u64>().expect("it is a number") * 1_000;
+    let mut observer = NaiveObserver { linger, ..NaiveObserver::default() };
     let mut on_event = |at: Instant, _: &str, event: &NodeEvent| {
         if let NodeEvent::KafkaClient(event) = event {
             observer.note(at.as_micros(), event);
@@ -90,6 +91,7 @@ struct Call {
 
 #[derive(Default)]
 struct NaiveObserver {
+    linger: u64,
     sends: Vec<Call>,
     /// Indices into `sends`.
     batches: BTreeMap<u64, Vec<usize>>,
@@ -173,8 +175,10 @@ impl NaiveObserver {
     fn interruptions(&self, run: &Run) -> Vec<(u64, u64)> {
         let mut waits: Vec<_> = self.called_at.map(|at| (at, NEVER)).into_iter().collect();
         for send in &self.sends {
-            waits
-                .extend([(send.called_at, send.returned_at), (send.returned_at, send.answered_at)]);
+            waits.push((send.called_at, send.returned_at));
+            if send.answered_at.min(run.end()) - send.returned_at > SECOND + self.linger {
+                waits.push((send.returned_at, send.answered_at));
+            }
         }
         let first_step = run.steps[0].at;
         waits.retain(|(from, to)| run.end().min(*to) - from > SECOND && *to > first_step);
@@ -231,7 +235,8 @@ impl NaiveObserver {
             silences.extend(times().zip(times().skip(1)).filter(|(from, to)| to - from > SECOND));
         }
         // With acks=all, a record that is committed late is also acknowledged late.
-        silences.extend(outages(run, "produce(p)"));
+        let answers = self.sends.iter().map(|send| (send.returned_at, send.answered_at));
+        silences.extend(answers.filter(|(from, to)| to - from > SECOND));
         for (from, to) in &reported {
             let has_silence = silences.iter().any(|it| it.0 < *to && *from < it.1);
             assert!(has_silence || self.reads.is_empty(), "reads all along at {from}: {context}");

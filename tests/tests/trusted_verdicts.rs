@@ -115,6 +115,62 @@ fn fetches_that_come_back_empty_are_not_failures_to_read() {
     assert_eq!(outage.map(|it| (it.symptom, it.to)), Some((Symptom::NothingCommitted, None)));
 }
 
+/// One topic on three brokers, a producer with these settings, other clients, and a step at 15 s.
+fn run_with(producer: &str, others: &str, step: &str) -> Run {
+    let rest = format!(
+        "brokers = 3\ntopics = [{{ name = 't', replicas = [[1, 2, 3], [2, 3, 1]] }}]\n\
+         [[clients]]\nid = 'p'\nproduce = {{ topic = 't', {producer} }}\n{others}\n\
+         [timeline]\nsteps = [{{ at = '15s', {step} }}]"
+    );
+    run(80, &rest, 1)
+}
+
+const GROUP: &str = "[[clients]]\nid = 'c'\nconsume = { topic = 't', group = 'g', members = 2 }";
+
+#[test]
+fn a_group_is_interrupted_until_the_partitions_of_a_lost_member_are_read_again() {
+    for fault in ["kill", "pause", "isolate"] {
+        let run = run_with("rate = '20/s'", GROUP, &format!("do = '{fault}', nodes = 'c-1'"));
+        let [outage] = &run.outages[..] else { panic!("{fault}: {:?}", run.outages) };
+        let to = outage.to.expect("the other member takes over");
+        assert!(outage.from < 16_000_000 && (55_000_000..70_000_000).contains(&to), "{outage:?}");
+    }
+}
+
+#[test]
+fn what_acks_0_sends_into_the_void_is_told() {
+    let reader = "[[clients]]\nid = 'c'\nconsume = { topic = 't' }";
+    let run = run_with("rate = '20/s', acks = 0", reader, "do = 'isolate', nodes = 'kafka-1'");
+    let (p, c) = (&run.clients[0], &run.readers[0]);
+    assert!(p.never_arrived > 100 && (p.acknowledged - p.never_arrived).abs_diff(c.committed) < 3);
+    assert!(answer(&run).contains("sent with acks=0 and never stored"), "{}", answer(&run));
+}
+
+#[test]
+fn a_producer_that_is_fenced_for_good_does_not_recover_by_exiting() {
+    let settings = "transactional = true, transaction-timeout = '10s'";
+    let run = run_with(settings, "", "do = 'isolate', nodes = 'p', for = '30s'");
+    let last = run.outages.last().expect("it was cut off");
+    assert_eq!((last.symptom, last.to), (Symptom::Exited, None));
+}
+
+#[test]
+fn waits_that_the_settings_ask_for_are_no_interruptions() {
+    let reader =
+        "[[clients]]\nid = 'c'\nconsume = { topic = 't', isolation-level = 'read_committed' }";
+    for settings in ["linger = '2s'", "transactional = true, commit-after = '3s'"] {
+        let run = run_with(settings, reader, "do = 'describe-topic', topic = 't'");
+        assert!(run.outages.is_empty(), "{settings}: {:?}", run.outages);
+    }
+}
+
+#[test]
+fn a_client_that_misses_the_story_makes_the_run_inconclusive() {
+    let late = "[[clients]]\nid = 'c'\nstart = '200s'\nconsume = { topic = 't' }";
+    let run = run_with("rate = '1/s'", late, "do = 'describe-topic', topic = 't'");
+    assert_eq!(run.verdict, Verdict::Inconclusive);
+}
+
 /// With a defect, the quorum finds no leader after 8 s.
 fn without_elections(slow_disk: &str) -> Run {
     let rest = format!(

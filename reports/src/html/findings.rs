@@ -63,6 +63,11 @@ fn headline(run: &Run) -> String {
     } else if !run.violations.is_empty() {
         sentences.push("The run did not go as the scenario expects.".to_owned());
     }
+    let never_arrived: u64 = run.clients.iter().map(|client| client.never_arrived).sum();
+    if never_arrived > 0 {
+        let records = pluralize(never_arrived, "record", "records");
+        sentences.push(format!("With acks=0, {records} never reached the log."));
+    }
     if skipped > 0 {
         sentences.push(format!("Readers skipped {}.", pluralize(skipped, "record", "records")));
     }
@@ -74,7 +79,7 @@ fn headline(run: &Run) -> String {
     }
     let has_producers =
         run.clients.iter().any(|client| client.counts_records && client.offered > 0);
-    let has_lost = lost > 0 || run.losses.iter().any(|loss| loss.records > 0);
+    let has_lost = lost > 0 || never_arrived > 0 || run.losses.iter().any(|loss| loss.records > 0);
     if has_producers && !has_lost && run.main_violation().is_none() {
         sentences.push("No acknowledged record was lost.".to_owned());
     }

@@ -53,6 +53,12 @@ pub enum Obstacle {
     SlowNode(NodeId),
     /// The cluster is ready, and the client waits for a node that will not answer.
     RequestTimeout,
+    /// A member of the group is gone, and keeps its partitions until its session ends.
+    MemberSession,
+    /// The client has exited with an error.
+    ClientExited,
+    /// A disk with a replica has corrupted data.
+    CorruptRecords,
     Rebalance,
     /// A `read_committed` consumer waits for the end of a transaction.
     OpenTransaction,
@@ -187,7 +193,8 @@ impl Survey<'_> {
     ) -> (Obstacle, Option<usize>) {
         let kafka = &self.history.kafka;
         let need = match wait.symptom {
-            Symptom::CannotRead | Symptom::NotInGroup => Need::Leader,
+            Symptom::Exited => return (Obstacle::ClientExited, None),
+            Symptom::CannotRead | Symptom::NotInGroup | Symptom::NoMemberReads => Need::Leader,
             Symptom::NothingCommitted | Symptom::ReadsLate => Need::Commits,
             _ if client.needs_only_leader => Need::Leader,
             _ => Need::FullAcks,
@@ -207,10 +214,25 @@ impl Survey<'_> {
                 return (obstacle, key.map(|key| key.index()));
             }
         }
+        // `send` and the start of a consumer can be held up by any partition of the topic.
+        if own.is_none() {
+            let all = kafka.active_partitions();
+            let mut of_topic = all.filter(|(_, it)| Some(&it.name.topic) == client.topic.as_ref());
+            let found = of_topic.find_map(|(index, partition)| {
+                Some((self.in_partition(partition, client.node, need)?, Some(index)))
+            });
+            if let Some(found) = found {
+                return found;
+            }
+        }
         let key = own.and_then(|it| kafka.find_partition_key(&it.name.topic, it.name.partition));
         let leader = own.and_then(|partition| Some(partition.state.as_ref()?.leader));
         let obstacle = if client.group.as_ref().is_some_and(|it| kafka.groups.is_rebalancing(it)) {
             Obstacle::Rebalance
+        } else if wait.symptom == Symptom::NoMemberReads {
+            Obstacle::MemberSession
+        } else if client.is_consumer() && own.is_some_and(|it| it.may_be_corrupt) {
+            Obstacle::CorruptRecords
         } else if client.reads_committed && wait.symptom == Symptom::NothingCommitted {
             Obstacle::OpenTransaction
         } else if need != Need::Commits

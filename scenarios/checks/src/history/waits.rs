@@ -3,11 +3,13 @@
 //! A record waits from `send` until it is acknowledged, wherever it lies meanwhile. One that fails
 //! waits on until the next acknowledgement of its partition. A consumer waits for each record that
 //! a leader has appended, and for each fetch that fails or is overdue. Nobody waits while the
-//! client's own process is paused or down.
+//! client's own process is paused or killed, but one that exits with an error waits until it is
+//! started again. If a member of a group is gone, another one waits for its partitions.
 //!
 //! A client is **interrupted** during every wait that fails or is longer than
-//! [`INTERRUPTION_MIN`]. Such waits are one interruption if less than [`STABLE_TIME`] lies between
-//! them. Only the first success of a process may take longer: see [`Wait::tolerance`].
+//! [`INTERRUPTION_MIN`] beyond what the settings ask for. Such waits are one interruption if less
+//! than [`STABLE_TIME`] lies between them. Only the first success of a process may take longer: see
+//! [`Wait::tolerance`].
 
 use machine::{Duration, Instant};
 use reports::run::Symptom;
@@ -47,6 +49,8 @@ pub struct Wait {
     pub to: Option<Moment>,
     /// Whether it began before the first success of the process.
     pub is_startup: bool,
+    /// How long the settings make it wait: `linger.ms`, or the length of a transaction.
+    pub configured: Duration,
 }
 
 impl Wait {
@@ -56,11 +60,12 @@ impl Wait {
 
     /// Whether it has failed or is too long, if the start of a process is no excuse.
     pub fn is_overdue(&self, now: Instant) -> bool {
-        self.symptom.is_failure() || self.length(now) > INTERRUPTION_MIN
+        self.symptom.is_failure() || self.length(now) > self.configured + INTERRUPTION_MIN
     }
 
     pub fn is_interruption(&self, faults: &Faults, now: Instant) -> bool {
-        self.symptom.is_failure() || self.length(now) > self.tolerance(faults, now)
+        self.symptom.is_failure()
+            || self.length(now) > self.configured + self.tolerance(faults, now)
     }
 
     /// A process that starts may wait for a cluster that does so, too, but not for one that is
@@ -86,6 +91,10 @@ pub struct WaitLog {
     /// The first success of the process.
     worked_at: Option<Instant>,
     ended: Vec<Wait>,
+    /// `linger.ms` of a producer.
+    pub(super) linger: Duration,
+    /// How long the transactions stay open whose records a `read_committed` consumer reads.
+    pub(super) transaction_time: Duration,
 }
 
 impl WaitLog {
@@ -96,8 +105,12 @@ impl WaitLog {
 
     /// The process is paused or has ended. `open` are its waits.
     pub(super) fn stops(&mut self, open: Vec<Wait>, now: Moment) {
-        self.ended.extend(open.into_iter().map(|wait| Wait { to: Some(now), ..wait }));
+        self.close(open, now);
         self.running_since = None;
+    }
+
+    pub(super) fn close(&mut self, open: impl IntoIterator<Item = Wait>, now: Moment) {
+        self.ended.extend(open.into_iter().map(|wait| Wait { to: Some(now), ..wait }));
     }
 
     pub(super) fn process_exited(&mut self) {
@@ -130,7 +143,12 @@ impl WaitLog {
     ) -> Option<Wait> {
         let from = since.max(self.running_since?);
         let is_startup = self.worked_at.is_none_or(|at| from < at);
-        Some(Wait { partition, symptom, from, to: None, is_startup })
+        let configured = match symptom {
+            Symptom::NoAnswer if partition.is_some() => self.linger,
+            Symptom::NothingCommitted | Symptom::ReadsLate => self.transaction_time,
+            _ => Duration::ZERO,
+        };
+        Some(Wait { partition, symptom, from, to: None, is_startup, configured })
     }
 
     #[inline]
@@ -164,7 +182,7 @@ pub struct Interruption {
 
 impl Interruption {
     /// What the application noticed: the most severe symptom of those that account for half of
-    /// the time that the commonest one does.
+    /// the time that the commonest one does. An exit is always told.
     pub fn symptom(&self, now: Instant) -> Symptom {
         let time_of = |symptom: Symptom| {
             let mut sum = Duration::ZERO;
@@ -180,7 +198,9 @@ impl Interruption {
         symptoms.sort();
         symptoms.dedup();
         let longest = symptoms.iter().map(|symptom| time_of(*symptom)).max().unwrap_or_default();
-        let is_common = |symptom: &Symptom| time_of(*symptom).saturating_mul(2) >= longest;
+        let is_common = |symptom: &Symptom| {
+            *symptom == Symptom::Exited || time_of(*symptom).saturating_mul(2) >= longest
+        };
         symptoms.into_iter().find(is_common).expect("an interruption has a wait")
     }
 }

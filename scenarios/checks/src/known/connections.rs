@@ -113,7 +113,8 @@ impl ConnectionCauses {
                 client.attempts.insert(to, attempt);
             }
             KafkaClientEvent::ConnectionAttemptEnded { to } => {
-                let attempt = client.attempts.remove(&to).expect("it has begun");
+                // The consumer and the producer of a pipeline may both have connected to it.
+                let Some(attempt) = client.attempts.remove(&to) else { return };
                 if let Some(behaviour) = attempt.explain(now) {
                     client.long_attempts.insert(to, EndedWait { behaviour, at: now });
                 }
@@ -124,7 +125,7 @@ impl ConnectionCauses {
                 }
             }
             KafkaClientEvent::MetadataAwaitsConnection { to } => {
-                let attempt = client.attempts.get_mut(&to).expect("it has begun");
+                let Some(attempt) = client.attempts.get_mut(&to) else { return };
                 attempt.is_awaited_for_metadata = true;
                 let wait = client.metadata_wait.get_or_insert(MetadataWait {
                     since: now,

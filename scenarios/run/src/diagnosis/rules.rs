@@ -44,10 +44,17 @@ pub struct Hindrance {
 impl Hindrance {
     /// Whether it goes away without anybody's help.
     pub fn passes(&self) -> bool {
-        use Obstacle::{BrokerSession, BrokerStarts, Rebalance, ReplicaLag, RequestTimeout};
+        use Obstacle::{
+            BrokerSession, BrokerStarts, MemberSession, Rebalance, ReplicaLag, RequestTimeout,
+        };
         matches!(
             self.obstacle,
-            BrokerSession(_) | BrokerStarts(_) | Rebalance | ReplicaLag | RequestTimeout
+            BrokerSession(_)
+                | BrokerStarts(_)
+                | MemberSession
+                | Rebalance
+                | ReplicaLag
+                | RequestTimeout
         )
     }
 }
@@ -122,10 +129,9 @@ pub fn fact(fact: impl Into<String>, effect: impl Into<String>) -> DecidingSetti
 }
 
 /// What is left as a reason when nothing in the cluster stands in the way.
-pub fn client_itself() -> DecidingSetting {
-    let effect =
-        "the partitions have leaders; it backs off, looks for them, or works off a backlog";
-    fact("the client itself", effect)
+pub fn no_obstacle() -> DecidingSetting {
+    let effect = "the client may be backing off, looking for a leader, or working off a backlog";
+    fact("nothing that was found in the cluster", effect)
 }
 
 struct Rules<'a> {
@@ -207,11 +213,26 @@ impl Rules<'_> {
                 "a rebalance of the group",
                 "nobody reads until all members have joined again, or their sessions have ended",
             ),
+            Obstacle::MemberSession => {
+                let client = deployment.history.kafka.client_on(self.client).expect("a member");
+                let value = client.session_timeout.as_millis().to_string();
+                let origin = Origin::Derived("the consumers".to_owned());
+                Setting { key: "session.timeout.ms", value, origin }
+                    .decides("a member that is gone keeps its partitions this long")
+            }
+            Obstacle::ClientExited => fact(
+                format!("the exit of {}", name(self.client)),
+                "it has ended with an error, and nothing starts it again",
+            ),
+            Obstacle::CorruptRecords => fact(
+                "a corrupt disk",
+                format!("it has a replica of {topic_name}, and consumers stop at a damaged batch"),
+            ),
             Obstacle::OpenTransaction => fact(
                 "isolation.level=read_committed",
                 "nothing is read beyond an open transaction, until it ends or times out",
             ),
-            Obstacle::None => client_itself(),
+            Obstacle::None => no_obstacle(),
         }
     }
 

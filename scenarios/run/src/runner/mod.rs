@@ -96,6 +96,8 @@ pub fn run_with_deployment(
 
 /// How often progress is reported, in simulated time.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+/// Clients may start this much later than a step without missing anything of note.
+const LATE_START: Duration = Duration::from_secs(5);
 /// A run ends early after this number of violations, not counting those by known behaviours.
 const VIOLATIONS_MAX: usize = 20;
 
@@ -111,6 +113,8 @@ pub(crate) struct Runner<'w> {
     known: KnownCauses,
     /// Whether an accepted known behaviour has corrupted data, which ends the run.
     is_cut_short: bool,
+    /// Why clients have missed a part of the story.
+    late_start: Option<String>,
     expectations: ExpectationTracker,
 
     recovery: RecoveryTracker,
@@ -165,6 +169,7 @@ impl<'w> Runner<'w> {
             checks: CheckSet::default(),
             known: KnownCauses::default(),
             is_cut_short: false,
+            late_start: None,
             expectations: ExpectationTracker::new(&plan),
 
             recovery: RecoveryTracker::new(&plan),
@@ -435,6 +440,9 @@ impl<'w> Runner<'w> {
     }
 
     fn process_exited(&mut self, node: NodeId, now: Instant) {
+        if self.deployment.world.exit_of(node).is_some_and(|(code, _)| code != 0) {
+            self.deployment.history.kafka.client_crashes(node, now);
+        }
         self.deployment.history.process_exited(node);
         self.known.process_exited(node, &self.deployment.history);
         self.step_effects.process_exited(node, &self.deployment);
@@ -452,7 +460,9 @@ impl<'w> Runner<'w> {
             && !is_client
         {
             let message = format!("exits {code}: {why}");
-            self.log.add_line(now, TimelineKind::Event, world.name_of(node), message);
+            let is_decisive = code != 0 && self.deployment.clients.contains(&node);
+            let kind = if is_decisive { TimelineKind::KeyEvent } else { TimelineKind::Event };
+            self.log.add_line(now, kind, world.name_of(node), message);
             if let Some(pause) = self.restart_manager.exited(node, code, now) {
                 self.schedule(now + pause, ScheduledAction::RestartContainer(node));
             }
@@ -477,7 +487,24 @@ impl<'w> Runner<'w> {
         for (client, node) in plan.clients.iter().zip(self.deployment.clients.clone()) {
             if let (Some(_), Some(start)) = (client.work.topic(), client.start) {
                 self.schedule(start.max(at), ScheduledAction::StartClient(node));
+                self.note_late_start(start, at);
             }
+        }
+    }
+
+    /// A client that was due at `start` has missed a part of the story, because its topics only
+    /// existed at `at`.
+    fn note_late_start(&mut self, start: Instant, at: Instant) {
+        let is_scripted =
+            |id: &String| self.plan.steps.iter().any(|it| it.id == *id && !it.is_best_effort);
+        if let Some(step) = self.log.steps.iter().find(|step| is_scripted(&step.id))
+            && start.max(Instant::from_micros(step.at)) + LATE_START < at
+        {
+            self.late_start = Some(format!(
+                "clients started only at {at}, because step `{}` came before their topics were \
+                 created",
+                step.id
+            ));
         }
     }
 
@@ -740,6 +767,12 @@ impl<'w> Runner<'w> {
                     "step `{}` was never executed: its trigger did not fire",
                     step.id
                 ));
+            }
+        }
+        undecided.extend(self.late_start.take());
+        for client in self.plan.clients.iter().filter(|_| !has_ended_early) {
+            if let Some(start) = client.start.filter(|start| *start >= end) {
+                undecided.push(format!("client `{}` would only start at {start}", client.id));
             }
         }
         undecided.dedup();

@@ -3,6 +3,7 @@
 use checks::history::waits::{INTERRUPTION_MIN, Interruption};
 use checks::history::{History, Service};
 use machine::{Duration, Instant, SortedMap};
+use reports::run::Symptom;
 use reports::run::{Outage, Work};
 use reports::timeline::{TimelineEntry, TimelineKind};
 use scenario::client::ClientWorkload;
@@ -77,12 +78,14 @@ pub fn expected_interruptions(
     interruptions.collect()
 }
 
-/// The clients that are waiting for too long now, by name, each with its service (`produce(p1)`).
+/// The running clients that are waiting for too long now, by name, each with its service
+/// (`produce(p1)`).
 pub fn interrupted_now<'v>(view: &ClusterView<'v>) -> Vec<(&'v str, String)> {
     let history = &view.deployment.history;
     let mut services = services(view.plan, &view.deployment.clients);
     services.retain(|one| {
-        history.open_waits(one.node, one.service).iter().any(|wait| wait.is_overdue(history.now))
+        let mut waits = history.open_waits(one.node, one.service).into_iter();
+        waits.any(|wait| wait.symptom != Symptom::Exited && wait.is_overdue(history.now))
     });
     services.into_iter().map(|one| (view.deployment.world.name_of(one.node), one.name)).collect()
 }

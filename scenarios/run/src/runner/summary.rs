@@ -146,6 +146,7 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
                 stranded: counts.stranded,
                 waiting: known.pending_records(),
                 oldest_waiting: age(oldest),
+                never_arrived: state.kafka.never_arrived(known, now),
                 lost: counts.lost,
                 read: counts.read,
                 duplicated: counts.duplicated,

@@ -118,7 +118,7 @@ impl Answer {
         let records = RecordCounts::new(runs, acks != Acks::All && lost_broker);
         let stops_broker =
             lost_broker && matches!(question.how, FailureMode::Stop | FailureMode::Restart);
-        if stops_broker && deciding_settings.iter().all(|one| *one == rules::client_itself()) {
+        if stops_broker && deciding_settings.iter().all(|one| *one == rules::no_obstacle()) {
             let effect = "other brokers take over before this one stops";
             deciding_settings.push(rules::fact("controlled.shutdown.enable=true", effect));
         } else if deciding_settings.is_empty() && lost_server {
@@ -126,7 +126,7 @@ impl Answer {
             let left = format!("{} are left", end.servers_up.len());
             deciding_settings.push(rules::quorum(end.owner, end.voters, &left, cluster));
         }
-        deciding_settings.splice(..0, settings_that_lose(&records, experiment, cluster));
+        deciding_settings.splice(..0, settings_that_lose(&records, acks, experiment, cluster));
 
         let (started, never_started): (Vec<Operation>, Vec<_>) =
             Operation::all(experiment).iter().partition(|one| one.had_started(experiment, runs));
@@ -228,14 +228,18 @@ fn victims(experiment: &Experiment, runs: &[Measurement]) -> SortedSet<String> {
 /// The settings by which acknowledged records are or may be lost.
 fn settings_that_lose(
     records: &RecordCounts,
+    acks: Acks,
     experiment: &Experiment,
     cluster: &Cluster,
 ) -> Vec<DecidingSetting> {
     let mut settings = Vec::new();
     if records.is_at_risk {
         let origin = Some(Origin::Derived("set by the producer".to_owned()));
-        let effect = "records that followers had not fetched are lost with the leader";
-        settings.push(DecidingSetting { origin, ..rules::fact("acks=1", effect) });
+        let (setting, effect) = match acks {
+            Acks::None => ("acks=0", "the producer does not learn that records have not arrived"),
+            _ => ("acks=1", "records that followers had not fetched are lost with the leader"),
+        };
+        settings.push(DecidingSetting { origin, ..rules::fact(setting, effect) });
     }
     let mut topics = experiment.topics.iter();
     if records.lost.contains_key(LossCause::UncleanElection.keyword())

@@ -132,6 +132,13 @@ impl Measurement {
             let rule = loss.cause.map_or("", |cause| cause.keyword());
             *measurement.lost.entry((loss.topic.to_string(), rule)).or_default() += loss.records;
         }
+        for client in &kafka.clients {
+            if let (Some(topic), missing @ 1..) =
+                (&client.topic, kafka.never_arrived(client, history.now))
+            {
+                *measurement.lost.entry((topic.to_string(), "acks=0")).or_default() += missing;
+            }
+        }
         let servers = history.servers.values().map(|it| (&it.name, &it.startup_failure));
         for (name, why) in
             servers.chain(kafka.brokers.iter().map(|it| (&it.name, &it.startup_failure)))

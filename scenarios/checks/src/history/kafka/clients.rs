@@ -34,6 +34,16 @@ pub struct ObservedKafkaClient {
     /// The group of a consumer.
     pub group: Option<Arc<str>>,
     pub transactional_id: Option<Arc<str>>,
+    /// The topic to which it writes in transactions, and how long each stays open.
+    transactions: Option<(Arc<str>, Duration)>,
+    /// The `session.timeout.ms` of a member of a group.
+    pub session_timeout: Duration,
+    /// The generation of its last assignment.
+    generation: i32,
+    /// Partitions of its group that no running member reads, each since its first new record.
+    orphans: SortedMap<PartitionKey, Instant>,
+    /// The wait that began when its process ended with an error.
+    crash: Option<Wait>,
     /// The books in which the records that a consumer reads are entered.
     pub(super) reader: Option<usize>,
     pub waits: WaitLog,
@@ -102,6 +112,15 @@ struct ProducerPartition {
     acknowledged: BTreeMap<(Offset, u32), u32>,
     /// Later entries of `acknowledged`. They are sorted into it only when records are lost.
     recently_acknowledged: Vec<((Offset, u32), u32)>,
+    /// The batches that were sent with acks=0.
+    unanswered: Vec<UnansweredBatch>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct UnansweredBatch {
+    pub crc: u32,
+    pub records: u32,
+    pub sent_at: Instant,
 }
 
 /// A batch that is neither acknowledged nor given up.
@@ -136,6 +155,8 @@ struct ConsumerPartition {
     /// End offsets of records that the leader has appended and that were not consumed yet, each
     /// with the time of the append.
     unread: VecDeque<(Offset, Instant)>,
+    /// The group has given it to another member, and this one does not know that yet.
+    is_taken_over: bool,
 }
 
 impl ObservedKafkaClient {
@@ -146,6 +167,9 @@ impl ObservedKafkaClient {
             ClientKind::Admin(_) => (None, None),
         };
         let transactions = producer.and_then(|it| it.transactions.as_ref());
+        let group = consumer.and_then(|it| it.group.as_ref());
+        let mut waits = WaitLog::default();
+        waits.linger = producer.map(|it| it.linger).unwrap_or_default();
         Self {
             node,
             name: config.id.clone(),
@@ -159,11 +183,18 @@ impl ObservedKafkaClient {
                 .unwrap_or_default(),
             fetch_wait: consumer.map(|it| it.fetch_wait_max).unwrap_or_default(),
             topic: consumer.map(|it| &it.topic).or(producer.map(|it| &it.topic)).cloned(),
-            group: consumer.and_then(|it| Some(it.group.as_ref()?.id.clone())),
+            group: group.map(|it| it.id.clone()),
+            session_timeout: group.map(|it| it.session_timeout).unwrap_or_default(),
+            generation: 0,
+            orphans: SortedMap::new(),
+            crash: None,
+            transactions: producer
+                .zip(transactions)
+                .map(|(it, each)| (it.topic.clone(), each.duration + it.linger)),
             transactional_id: transactions
                 .map(|it| it.id.as_ref().unwrap_or(&config.id)[..].into()),
             reader: None,
-            waits: WaitLog::default(),
+            waits,
             reordered_batches: 0,
             ended_transactions: [0; 2],
             call_since: None,
@@ -184,14 +215,33 @@ impl ObservedKafkaClient {
         self.positions.get(&partition).copied()
     }
 
+    pub fn is_consumer(&self) -> bool {
+        self.reader.is_some()
+    }
+
     pub fn positions(&self) -> impl Iterator<Item = (PartitionKey, Offset)> {
         self.positions.iter().map(|(partition, offset)| (*partition, *offset))
+    }
+
+    /// With `read_committed`, it is meant to wait for the transactions of this writer.
+    pub(super) fn expect_transactions_of(&mut self, writer: &Self) {
+        if let Some((topic, open_for)) = &writer.transactions
+            && self.reads_committed
+            && self.topic.as_ref() == Some(topic)
+        {
+            self.waits.transaction_time = self.waits.transaction_time.max(*open_for);
+        }
     }
 
     // -- the process
 
     /// `partitions` are those that a consumer without a group is going to read.
-    pub(super) fn process_started(&mut self, partitions: &[PartitionKey], now: Instant) {
+    pub(super) fn process_started(&mut self, partitions: &[PartitionKey], now: Moment) {
+        if let Some(crash) = self.crash.take() {
+            self.waits.close([crash], now);
+            self.waits.process_exited();
+        }
+        let now = now.at;
         self.waits.runs(now);
         self.starting_since = self.reader.map(|_| now);
         for partition in partitions {
@@ -200,18 +250,26 @@ impl ObservedKafkaClient {
     }
 
     pub(super) fn paused(&mut self, now: Moment) {
-        self.waits.stops(self.open_waits(now.at), now);
+        self.waits.stops(self.waits_of_process(now.at), now);
+        self.orphans.clear();
     }
 
     pub(super) fn resumed(&mut self, now: Instant) {
         self.waits.runs(now);
     }
 
+    /// The process is about to end with an error, and no other has taken its place.
+    pub(super) fn crashes(&mut self, now: Instant) {
+        self.crash = self.waits.open(None, Symptom::Exited, now);
+    }
+
     pub(super) fn process_exited(&mut self, now: Moment) {
         self.longest_wait = self.longest_wait(now.at);
         self.counts.stranded += self.pending_records();
         self.paused(now);
-        self.waits.process_exited();
+        if self.crash.is_none() {
+            self.waits.process_exited();
+        }
         for partition in self.producing.values_mut() {
             partition.pending.clear();
             partition.failing_since = None;
@@ -229,6 +287,10 @@ impl ObservedKafkaClient {
 
     /// The oldest wait of each kind for each partition.
     pub fn open_waits(&self, now: Instant) -> Vec<Wait> {
+        self.crash.map_or_else(|| self.waits_of_process(now), |crash| vec![crash])
+    }
+
+    fn waits_of_process(&self, now: Instant) -> Vec<Wait> {
         let mut waits = Vec::new();
         let mut add = |partition: Option<&PartitionKey>, symptom, since: Option<Instant>| {
             let since = since.filter(|since| *since <= now);
@@ -243,7 +305,10 @@ impl ObservedKafkaClient {
             add(Some(key), Symptom::NoAnswer, oldest.map(|batch| batch.offered_at));
             add(Some(key), Symptom::Fails, one.failing_since);
         }
-        for (key, one) in &self.consuming {
+        for (key, since) in &self.orphans {
+            add(Some(key), Symptom::NoMemberReads, Some(*since));
+        }
+        for (key, one) in self.consuming.iter().filter(|(_, one)| !one.is_taken_over) {
             add(Some(key), Symptom::CannotRead, Some(one.fetch_due_at));
             if let Some((symptom, since)) = one.oldest_unread() {
                 add(Some(key), symptom, Some(since));
@@ -401,7 +466,13 @@ impl ObservedKafkaClient {
         self.reordered_batches +=
             u64::from(partition.last_acked.is_some_and(|(last, at, _)| last > number && at < base));
         partition.last_acked = Some((number, base, crc));
-        if !is_lost {
+        if base == Offset::UNKNOWN {
+            partition.unanswered.push(UnansweredBatch {
+                crc,
+                records: batch.records,
+                sent_at: now.at,
+            });
+        } else if !is_lost {
             partition.recently_acknowledged.push(((base, crc), batch.records));
         }
         let last = partition.last_acknowledged.max(Some(number));
@@ -426,6 +497,13 @@ impl ObservedKafkaClient {
         }
         let since = &mut self.producing.entry(partition).or_default().failing_since;
         *since = Some(since.unwrap_or(Instant::NEVER).min(batch.offered_at));
+    }
+
+    pub(super) fn unanswered_batches(
+        &self,
+    ) -> impl Iterator<Item = (PartitionKey, &[UnansweredBatch])> {
+        let all = self.producing.iter().map(|(key, one)| (*key, &one.unanswered[..]));
+        all.filter(|(_, batches)| !batches.is_empty())
     }
 
     /// The partitions whose last batches have failed.
@@ -481,20 +559,62 @@ impl ObservedKafkaClient {
             has_failed: false,
             empty_at: Instant::ZERO,
             unread: VecDeque::new(),
+            is_taken_over: false,
         })
     }
 
     /// The group has given the other partitions to other members.
-    pub(super) fn assigned(&mut self, partitions: &[PartitionKey], now: Moment) {
+    pub(super) fn assigned(&mut self, partitions: &[PartitionKey], generation: i32, now: Moment) {
         let revoked: Vec<_> = self.consuming.keys().copied().collect();
         for key in revoked.into_iter().filter(|key| !partitions.contains(key)) {
             self.stop_consuming(key, now);
         }
+        self.consuming.retain(|_, partition| !partition.is_taken_over);
         for key in partitions {
             self.consuming_mut(*key, now.at);
         }
+        self.generation = generation;
         self.assigned_partitions = partitions.len() as u64;
         self.has_started(now);
+    }
+
+    /// Another member has got these partitions. If that is news, nobody waits for this one.
+    pub(super) fn assigned_to_other(
+        &mut self,
+        partitions: &[PartitionKey],
+        generation: i32,
+        now: Moment,
+    ) {
+        if generation <= self.generation {
+            return;
+        }
+        for key in
+            partitions.iter().filter(|key| self.consuming.contains_key(key)).collect::<Vec<_>>()
+        {
+            let mut waits = self.waits_of_process(now.at);
+            waits.retain(|it| {
+                it.partition == Some(key.index()) && it.symptom != Symptom::NoMemberReads
+            });
+            self.waits.close(waits, now);
+            self.consuming_mut(*key, now.at).is_taken_over = true;
+        }
+    }
+
+    /// Whether it runs, and has this partition.
+    pub(super) fn reads(&self, key: PartitionKey) -> bool {
+        self.waits.is_running() && self.consuming.get(&key).is_some_and(|it| !it.is_taken_over)
+    }
+
+    /// A record has arrived in a partition of its group that no member reads.
+    pub(super) fn orphan_grew(&mut self, key: PartitionKey, now: Instant) {
+        self.orphans.entry(key).or_insert(now);
+    }
+
+    /// Some member reads this partition.
+    pub(super) fn orphan_adopted(&mut self, key: PartitionKey, now: Moment) {
+        if let Some(since) = self.orphans.remove(&key) {
+            self.record_waited(Some(key), Symptom::NoMemberReads, since, now);
+        }
     }
 
     fn stop_consuming(&mut self, key: PartitionKey, now: Moment) {
@@ -513,7 +633,7 @@ impl ObservedKafkaClient {
     /// Ends the wait for the records before this offset. Returns the previous position.
     fn move_to(&mut self, key: PartitionKey, to: Offset, now: Moment) -> Option<Offset> {
         let partition = self.consuming_mut(key, now.at);
-        let oldest = partition.oldest_unread();
+        let oldest = partition.oldest_unread().filter(|_| !partition.is_taken_over);
         let mut has_passed = false;
         while partition.unread.pop_front_if(|(end, _)| *end <= to).is_some() {
             has_passed = true;
@@ -556,7 +676,9 @@ impl ObservedKafkaClient {
         let partition = self.consuming_mut(key, now.at);
         partition.has_failed = false;
         let due_at = std::mem::replace(&mut partition.fetch_due_at, next);
-        self.waits.end(Some(key.index()), Symptom::CannotRead, due_at, now);
+        if !partition.is_taken_over {
+            self.waits.end(Some(key.index()), Symptom::CannotRead, due_at, now);
+        }
     }
 
     /// The log of the leader now ends at this offset.
@@ -578,6 +700,10 @@ impl ObservedKafkaClient {
     /// Nobody waits for the records of a deleted topic. Its fetches fail.
     pub(super) fn partition_removed(&mut self, key: PartitionKey, now: Moment) {
         self.truncated(key, Offset::ZERO, now);
+        self.orphan_adopted(key, now);
+        if let Some(partition) = self.producing.get_mut(&key) {
+            partition.unanswered.clear();
+        }
     }
 }
 

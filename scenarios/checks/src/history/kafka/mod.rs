@@ -197,6 +197,10 @@ impl KafkaState {
                 self.readers.push(new);
             }
         }
+        for other in &mut self.clients {
+            other.expect_transactions_of(&client);
+            client.expect_transactions_of(other);
+        }
         self.clients.push(client);
     }
 
@@ -511,6 +515,7 @@ impl KafkaState {
                     for client in &mut self.clients {
                         client.appended(at.partition, batch.next_offset(), now);
                     }
+                    self.note_orphan(at.partition);
                 }
                 self.changes.push(StateChange::Appended { at, batch, as_leader });
             }
@@ -860,7 +865,43 @@ impl KafkaState {
                 assigned = keys;
             }
         }
-        self.clients[index].process_started(&assigned, self.now);
+        let now = self.moment();
+        self.clients[index].process_started(&assigned, now);
+    }
+
+    /// A client is about to exit with an error. That is no loss if it was fenced by its successor.
+    pub fn client_crashes(&mut self, node: NodeId, now: Instant) {
+        let NodeRole::Client(key) = self.role_of(node) else { return };
+        let ObservedKafkaClient { topic, transactional_id: id, .. } = self.client(key);
+        let mut others = self.clients.iter().filter(|it| it.node != node && it.waits.is_running());
+        let has_successor = id.is_some() && others.any(|other| other.transactional_id == *id);
+        if topic.is_some() && !has_successor {
+            self.clients[usize::from(key.0)].crashes(now);
+        }
+    }
+
+    /// Records have arrived. For each group that has lost the member with this partition, the first
+    /// member that runs waits for them.
+    fn note_orphan(&mut self, key: PartitionKey) {
+        for (index, reader) in self.readers.iter().enumerate() {
+            let is_member = |it: &ObservedKafkaClient| it.reader == Some(index);
+            if reader.is_group
+                && reader.has_begun(key)
+                && !self.clients.iter().any(|it| is_member(it) && it.reads(key))
+                && let Some(member) =
+                    self.clients.iter_mut().find(|it| is_member(it) && it.waits.is_running())
+            {
+                member.orphan_grew(key, self.now);
+            }
+        }
+    }
+
+    /// The members of the group of a client, including itself. None if it has no group.
+    fn members_with(&mut self, client: usize) -> impl Iterator<Item = &mut ObservedKafkaClient> {
+        let ObservedKafkaClient { reader, group, .. } = &self.clients[client];
+        let reader = *reader;
+        let clients = if group.is_some() { &mut self.clients[..] } else { &mut [] };
+        clients.iter_mut().filter(move |it| it.reader == reader)
     }
 
     pub(super) fn on_client_event(&mut self, node: NodeId, event: &KafkaClientEvent) {
@@ -945,6 +986,7 @@ impl KafkaState {
                 let range = (Offset(last.0 + 1 - i64::from(*records)), Offset(last.0 + 1));
                 self.groups.consumed(client, partition, range);
                 let position = self.clients[index].consumed(partition, range, now);
+                self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
                 if let Some(reader) = self.clients[index].reader {
                     let reader = &mut self.readers[reader];
                     reader.consumed(partition, base..range.1);
@@ -981,7 +1023,10 @@ impl KafkaState {
             KafkaClientEvent::PartitionsAssigned { group, generation, partitions } => {
                 let partitions: Vec<_> =
                     partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
-                self.clients[index].assigned(&partitions, now);
+                self.clients[index].assigned(&partitions, *generation, now);
+                for member in self.members_with(index) {
+                    member.assigned_to_other(&partitions, *generation, now);
+                }
                 self.groups.joined(client, group);
                 let (group, generation) = (group.clone(), *generation);
                 self.changes.push(StateChange::Assigned { client, group, generation, partitions });
@@ -1038,6 +1083,7 @@ impl KafkaState {
             KafkaClientEvent::FetchedNothing { partition } => {
                 let partition = self.key_or_insert(partition);
                 self.clients[index].fetched_nothing(partition, now);
+                self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
             }
             KafkaClientEvent::ConnectionAttemptBegan { .. }
             | KafkaClientEvent::ConnectionAttemptEnded { .. }

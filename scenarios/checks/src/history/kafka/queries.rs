@@ -1,6 +1,8 @@
 //! Read-only queries about a Kafka cluster by names and ids.
 
+use crate::history::waits::INTERRUPTION_MIN;
 use kafka_client::Command;
+use machine::SortedSet;
 use scenario::cluster_query::GroupMetric;
 use std::ops::Range;
 
@@ -257,6 +259,22 @@ impl KafkaState {
             counts.unread += records(&(books.reached..end));
         }
         counts
+    }
+
+    /// The records that a producer has sent with acks=0 more than a second before `now`, and that
+    /// are neither committed nor on the leader.
+    pub fn never_arrived(&self, client: &ObservedKafkaClient, now: Instant) -> u64 {
+        let mut missing = 0;
+        for (key, batches) in client.unanswered_batches() {
+            let partition = self.partition(key);
+            let logs = partition.leader_replica().map(|it| &it.log).into_iter();
+            let stored = logs.chain([&partition.committed]).flat_map(|log| log.from_index(0));
+            let stored: SortedSet<u32> = stored.map(|batch| batch.crc).collect();
+            let old = batches.iter().filter(|batch| batch.sent_at + INTERRUPTION_MIN < now);
+            let absent = old.filter(|batch| !stored.contains(&batch.crc));
+            missing += absent.map(|batch| u64::from(batch.records)).sum::<u64>();
+        }
+        missing
     }
 
     fn skipped_records(&self, reader: &Reader) -> u64 {

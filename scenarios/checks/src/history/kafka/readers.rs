@@ -113,6 +113,11 @@ impl Reader {
         self.partitions.remove(&key);
     }
 
+    /// Whether it has ever had a position in this partition.
+    pub(super) fn has_begun(&self, key: PartitionKey) -> bool {
+        self.partitions.get(&key).is_some_and(|partition| !partition.awaits_start)
+    }
+
     pub(super) fn partition(&self, key: PartitionKey) -> Option<&ReadPartition> {
         self.partitions.get(&key)
     }
