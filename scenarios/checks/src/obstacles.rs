@@ -45,6 +45,8 @@ pub enum Obstacle {
     FormerSession(NodeId),
     /// This broker is needed, and is not serving yet.
     BrokerStarts(NodeId),
+    /// This broker could lead, but does not reach the quorum.
+    CutFromQuorum(NodeId),
     /// A follower has stopped fetching, and is still in the ISR.
     ReplicaLag,
     /// The client cannot reach this node, which the cluster counts on.
@@ -199,6 +201,9 @@ impl Survey<'_> {
             _ if client.needs_only_leader => Need::Leader,
             _ => Need::FullAcks,
         };
+        if self.is_being_replaced(client) {
+            return (Obstacle::MemberSession, wait.partition);
+        }
         let own = wait.partition.map(|index| &kafka.partitions[index]);
         let own_obstacle =
             own.and_then(|partition| self.in_partition(partition, client.node, need));
@@ -238,6 +243,9 @@ impl Survey<'_> {
         } else if need != Need::Commits
             && key.zip(leader).is_some_and(|(key, to)| client.awaits_other_broker(key, to))
             && self.was_any_broker_silent(client.node, wait.from)
+            && (client.positions().any(|(known, _)| Some(known) == key)
+                || !client.is_consumer()
+                || wait.length(self.history.now) <= client.request_timeout)
         {
             Obstacle::RequestTimeout
         } else if client.topic.as_ref().is_some_and(|topic| !kafka.topic_exists(topic)) {
@@ -246,6 +254,18 @@ impl Survey<'_> {
             Obstacle::None
         };
         (obstacle, wait.partition)
+    }
+
+    /// Whether a member of a group reaches no broker, while another one could take over.
+    fn is_being_replaced(&self, client: &ObservedKafkaClient) -> bool {
+        let kafka = &self.history.kafka;
+        let is_connected = |it: &ObservedKafkaClient| {
+            kafka.brokers.iter().any(|broker| self.is_connected(it.node, broker.node))
+        };
+        let mut members = kafka.clients.iter().filter(|it| it.group == client.group);
+        client.group.is_some()
+            && !is_connected(client)
+            && members.any(|other| other.is_at_work() && is_connected(other))
     }
 
     /// The partitions whose leaders coordinate the client's group and transactions.
@@ -324,7 +344,16 @@ impl Survey<'_> {
             });
             return self
                 .without_controller()
-                .or(away.map(|key| Obstacle::BrokerSession(node(&key))));
+                .or(away.map(|key| Obstacle::BrokerSession(node(&key))))
+                .or_else(|| {
+                    let quorum = self.history.quorum_leader(self.world)?;
+                    let mut candidates =
+                        replicas.iter().filter(is_there).filter(|it| can_lead(it)).map(node);
+                    let first = candidates.clone().next()?;
+                    candidates
+                        .all(|it| !self.is_connected(it, quorum))
+                        .then_some(Obstacle::CutFromQuorum(first))
+                });
         };
         let leader_node = node(&leader);
         if !self.is_connected(client, leader_node) {

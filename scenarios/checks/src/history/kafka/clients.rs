@@ -600,6 +600,11 @@ impl ObservedKafkaClient {
         }
     }
 
+    /// Whether it runs, and is past its start.
+    pub fn is_at_work(&self) -> bool {
+        self.waits.is_running() && self.waits.has_worked()
+    }
+
     /// Whether it runs, and has this partition.
     pub(super) fn reads(&self, key: PartitionKey) -> bool {
         self.waits.is_running() && self.consuming.get(&key).is_some_and(|it| !it.is_taken_over)

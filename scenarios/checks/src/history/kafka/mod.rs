@@ -881,7 +881,7 @@ impl KafkaState {
     }
 
     /// Records have arrived. For each group that has lost the member with this partition, the first
-    /// member that runs waits for them.
+    /// member that is at work waits for them.
     fn note_orphan(&mut self, key: PartitionKey) {
         for (index, reader) in self.readers.iter().enumerate() {
             let is_member = |it: &ObservedKafkaClient| it.reader == Some(index);
@@ -889,7 +889,7 @@ impl KafkaState {
                 && reader.has_begun(key)
                 && !self.clients.iter().any(|it| is_member(it) && it.reads(key))
                 && let Some(member) =
-                    self.clients.iter_mut().find(|it| is_member(it) && it.waits.is_running())
+                    self.clients.iter_mut().find(|it| is_member(it) && it.is_at_work())
             {
                 member.orphan_grew(key, self.now);
             }
