@@ -7,6 +7,9 @@ use crate::style::{first_names, format_length};
 /// How many topics are named in a list.
 const TOPICS_MAX: usize = 3;
 
+/// Stands for the topic of its clients.
+const ZOOKEEPER: &str = "ZooKeeper";
+
 /// `For 66 s, from 25 s on, clients could not write to or read from orders.` `None` without
 /// interruptions.
 pub fn interruptions(run: &Run) -> Option<String> {
@@ -37,6 +40,12 @@ pub fn interruptions(run: &Run) -> Option<String> {
 
 /// `write to or read from orders`, `write to a and b, or get new records from a`
 fn what_failed(outages: &[&Outage]) -> String {
+    let mut all: Vec<_> = outages.iter().map(|one| object(one).0).collect();
+    all.sort_unstable();
+    all.dedup();
+    if all.len() > TOPICS_MAX {
+        return many_topics(outages, &all);
+    }
     let mut clauses: Vec<(String, String)> = Vec::new();
     for wanted in ["write to", "read from", "get new records from", "use"] {
         let of_verb = outages.iter().filter(|one| verb(one) == wanted);
@@ -44,22 +53,10 @@ fn what_failed(outages: &[&Outage]) -> String {
         topics.sort();
         topics.dedup_by(|one, other| one.0 == other.0);
         let names: Vec<_> = topics.into_iter().map(|(_, words)| words).collect();
-        let topics = match names.len() {
-            0 => continue,
-            count if count > TOPICS_MAX => {
-                let is_partly = outages.iter().any(|one| verb(one) == wanted && is_partial(one));
-                let all = if is_partly { "some or all partitions of " } else { "" };
-                let mut plain: Vec<_> = outages
-                    .iter()
-                    .filter(|one| verb(one) == wanted)
-                    .filter_map(|one| one.topic.as_deref())
-                    .collect();
-                plain.sort_unstable();
-                plain.dedup();
-                format!("{all}{count} topics ({})", first_names(&plain, 2))
-            }
-            _ => first_names(&names, TOPICS_MAX),
-        };
+        if names.is_empty() {
+            continue;
+        }
+        let topics = first_names(&names, TOPICS_MAX);
         match clauses.last_mut() {
             Some((verbs, same)) if *same == topics => *verbs += &format!(" or {wanted}"),
             _ => clauses.push((wanted.to_owned(), topics)),
@@ -68,6 +65,16 @@ fn what_failed(outages: &[&Outage]) -> String {
     let clauses: Vec<_> =
         clauses.iter().map(|(verbs, topics)| format!("{verbs} {topics}")).collect();
     clauses.join(", or ")
+}
+
+/// `write to 5 topics (a, b and 3 more)`, or `fully use` them if they do not all fail alike.
+fn many_topics(outages: &[&Outage], names: &[&str]) -> String {
+    let is_alike = outages.iter().all(|one| verb(one) == verb(outages[0]) && !is_partial(one));
+    let what = if is_alike { verb(outages[0]) } else { "fully use" };
+    let (zookeeper, topics): (Vec<_>, Vec<_>) =
+        names.iter().copied().partition(|it| *it == ZOOKEEPER);
+    let zookeeper = if zookeeper.is_empty() { "" } else { " or ZooKeeper" };
+    format!("{what} {} topics ({}){zookeeper}", topics.len(), first_names(&topics, 2))
 }
 
 fn verb(outage: &Outage) -> &'static str {
@@ -85,7 +92,7 @@ fn is_partial(outage: &Outage) -> bool {
 
 /// The topic, and the words for the part of it that is affected.
 fn object(outage: &Outage) -> (&str, String) {
-    let topic = outage.topic.as_deref().unwrap_or("ZooKeeper");
+    let topic = outage.topic.as_deref().unwrap_or(ZOOKEEPER);
     let part = if is_partial(outage) { "a part of " } else { "" };
     (topic, format!("{part}{topic}"))
 }

@@ -142,7 +142,9 @@ fn what_acks_0_sends_into_the_void_is_told() {
     let reader = "[[clients]]\nid = 'c'\nconsume = { topic = 't' }";
     let run = run_with("rate = '20/s', acks = 0", reader, "do = 'isolate', nodes = 'kafka-1'");
     let (p, c) = (&run.clients[0], &run.readers[0]);
-    assert!(p.never_arrived > 100 && (p.acknowledged - p.never_arrived).abs_diff(c.committed) < 3);
+    // What was sent in the last second may still arrive.
+    let stored = p.acknowledged - p.never_arrived;
+    assert!(p.never_arrived > 100 && (c.committed..=c.committed + 20).contains(&stored));
     assert!(answer(&run).contains("sent with acks=0 and never stored"), "{}", answer(&run));
 }
 

@@ -45,8 +45,8 @@ pub enum Obstacle {
     FormerSession(NodeId),
     /// This broker is needed, and is not serving yet.
     BrokerStarts(NodeId),
-    /// This broker could lead, but does not reach the quorum.
-    CutFromQuorum(NodeId),
+    /// The brokers that could lead do not reach the quorum.
+    CutFromQuorum,
     /// A follower has stopped fetching, and is still in the ISR.
     ReplicaLag,
     /// The client cannot reach this node, which the cluster counts on.
@@ -349,10 +349,10 @@ impl Survey<'_> {
                     let quorum = self.history.quorum_leader(self.world)?;
                     let mut candidates =
                         replicas.iter().filter(is_there).filter(|it| can_lead(it)).map(node);
-                    let first = candidates.clone().next()?;
+
                     candidates
                         .all(|it| !self.is_connected(it, quorum))
-                        .then_some(Obstacle::CutFromQuorum(first))
+                        .then_some(Obstacle::CutFromQuorum)
                 });
         };
         let leader_node = node(&leader);

@@ -195,10 +195,9 @@ impl Rules<'_> {
                 "the start of a broker",
                 format!("{} loads its logs and registers", name(node)),
             ),
-            Obstacle::CutFromQuorum(node) => fact(
-                format!("the network of {}", name(node)),
-                "no replica that could lead reaches the quorum",
-            ),
+            Obstacle::CutFromQuorum => {
+                fact("the brokers' network", "no replica that could lead reaches the quorum")
+            }
             Obstacle::ReplicaLag => broker_setting(REPLICA_LAG, &cluster.brokers[0])
                 .decides("a silent replica stays in the ISR this long, and nothing is committed"),
             Obstacle::Unreachable(node) => fact(

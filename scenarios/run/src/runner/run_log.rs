@@ -138,11 +138,7 @@ impl RunLog {
             trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
         let entry =
             TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
-        self.timeline.add(TimelineEntry {
-            step: step.unwrap_or(0),
-            partition: partition.map(Into::into),
-            ..entry
-        });
+        self.timeline.add(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
         let is_accepted = kind.known().is_some_and(|behaviour| self.accepts(&behaviour.name));
         self.other_violations += usize::from(kind.known().is_none());
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };

@@ -15,6 +15,9 @@ use crate::deploy::Deployment;
 use crate::diagnosis::rules::{self, Hindrance};
 use crate::runner::SimWorldQuery;
 
+/// The rule by which records are lost that a producer only sends.
+pub const NEVER_ARRIVED: &str = "acks=0";
+
 /// A client must have worked at least this long before the first loss to count as working.
 const STARTED_BEFORE_LOSS: Duration = Duration::from_secs(2);
 
@@ -136,7 +139,7 @@ impl Measurement {
             if let (Some(topic), missing @ 1..) =
                 (&client.topic, kafka.never_arrived(client, history.now))
             {
-                *measurement.lost.entry((topic.to_string(), "acks=0")).or_default() += missing;
+                *measurement.lost.entry((topic.to_string(), NEVER_ARRIVED)).or_default() += missing;
             }
         }
         let servers = history.servers.values().map(|it| (&it.name, &it.startup_failure));

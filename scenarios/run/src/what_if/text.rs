@@ -6,6 +6,7 @@ use scenario::expect::LossCause;
 
 use super::answer::{Answer, NodeLoss};
 use super::interruptions::{AffectedPartitions, Interruption, list_topics};
+use super::measurement::NEVER_ARRIVED;
 use super::question::FailureMode;
 
 /// The maximum width of comments in a scenario.
@@ -271,6 +272,9 @@ fn describe_partitions(one: &Interruption) -> String {
 }
 
 pub(super) fn loss_rule(keyword: &str) -> String {
+    if keyword == NEVER_ARRIVED {
+        return "which never arrived (acks=0)".into();
+    }
     let cause = LossCause::ALL.into_iter().find(|(known, _)| *known == keyword);
     cause.map_or_else(
         || "which no rule of Kafka allows".to_owned(),
