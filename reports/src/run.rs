@@ -224,6 +224,8 @@ pub struct ReaderSummary {
     pub skipped: u64,
     /// Still to read at the end of the run.
     pub unread: u64,
+    /// Those of `unread` in partitions that were added later, and that it has not found yet.
+    pub unnoticed: u64,
 }
 
 /// What one client has done in the whole run. Kafka's clients count records, ZooKeeper's clients

@@ -574,6 +574,10 @@ pub(crate) fn missing_records(run: &Run) -> Vec<String> {
             sum(|it| if it.oldest_waiting > IN_FLIGHT_MICROS { it.waiting } else { 0 }),
             "still waiting in a producer",
         ),
+        (
+            run.readers.iter().map(|it| it.unnoticed).sum(),
+            "unread in new partitions that readers have not found",
+        ),
     ];
     let counts = counts.into_iter().filter(|(count, _)| *count > 0);
     let mut parts: Vec<_> =

@@ -102,6 +102,8 @@ struct NaiveObserver {
     read_at: BTreeMap<(i32, i64, u32), u64>,
     /// By partition.
     reads: BTreeMap<i32, Vec<u64>>,
+    /// When the consumer learnt of each partition.
+    begun_at: BTreeMap<i32, u64>,
     read_offsets: BTreeSet<(i32, i64)>,
     records_read: u64,
 }
@@ -124,6 +126,9 @@ impl NaiveObserver {
             Acknowledged { partition, batch, base, crc, .. } => {
                 self.answered(*batch, now, None);
                 self.acknowledged_at.insert((partition.partition, base.0, *crc), now);
+            }
+            PositionSet { partition, .. } => {
+                _ = self.begun_at.entry(partition.partition).or_insert(now)
             }
             DeliveryFailed { batch, reason, .. } => self.answered(*batch, now, Some(*reason)),
             Consumed { partition, base, last, crc, records } => {
@@ -220,7 +225,11 @@ impl NaiveObserver {
                 None if has_lost || batch.1 < 0 => continue,
                 None => run.end(),
             };
-            if read_at > acknowledged_at + SECOND && *acknowledged_at > run.steps[0].at {
+            // Nobody waits for a partition that they do not know.
+            let is_known =
+                self.begun_at.get(&batch.0).is_some_and(|at| at + SECOND < *acknowledged_at);
+            if read_at > acknowledged_at + SECOND && *acknowledged_at > run.steps[0].at && is_known
+            {
                 assert!(
                     is_reported(*acknowledged_at, read_at),
                     "{batch:?} {acknowledged_at} {read_at} {reported:?} {context}"

@@ -73,6 +73,7 @@ fn records_of_a_new_partition_are_unread_until_the_group_skips_them() {
         "{:?}",
         before.readers
     );
+    assert!(answer(&before).contains("unread in new partitions"), "{}", answer(&before));
     let after = run(430, NEW_PARTITIONS, 1);
     let g = &after.readers[0];
     assert!(g.skipped > 60 && g.committed == g.read + g.skipped + g.unread, "{g:?}");

@@ -2,9 +2,10 @@
 //!
 //! A record waits from `send` until it is acknowledged, wherever it lies meanwhile. One that fails
 //! waits on until the next acknowledgement of its partition. A consumer waits for each record that
-//! a leader has appended, and for each fetch that fails or is overdue. Nobody waits while the
-//! client's own process is paused or killed, but one that exits with an error waits until it is
-//! started again. If a member of a group is gone, another one waits for its partitions.
+//! a leader has appended to a partition that it knows, and for each fetch that fails or is overdue.
+//! Nobody waits while the client's own process is paused or killed, but one that exits with an
+//! error waits until it is started again. If a member of a group is gone, another one waits for its
+//! partitions.
 //!
 //! A client is **interrupted** during every wait that fails or is longer than
 //! [`INTERRUPTION_MIN`] beyond what the settings ask for. Such waits are one interruption if less

@@ -173,7 +173,8 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
 /// The books of all readers that have started.
 pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
     let summary = |reader: &Reader| {
-        let ReaderCounts { committed, read, skipped, unread } = kafka.reader_counts(reader);
+        let ReaderCounts { committed, read, skipped, unread, unnoticed } =
+            kafka.reader_counts(reader);
         assert_eq!(committed, read + skipped + unread, "the books of {} balance", reader.name);
         ReaderSummary {
             name: reader.name.to_string(),
@@ -184,6 +185,7 @@ pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
             read,
             skipped,
             unread,
+            unnoticed,
         }
     };
     kafka.readers.iter().filter(|reader| reader.has_started).map(summary).collect()

@@ -257,6 +257,9 @@ impl KafkaState {
             counts.committed += records(&(books.start..end)) - compacted;
             counts.read += books.passed.0.iter().map(records).sum::<u64>() - compacted;
             counts.unread += records(&(books.reached..end));
+            if reader.partition(key).is_none() {
+                counts.unnoticed += records(&(books.reached..end));
+            }
         }
         counts
     }

@@ -39,6 +39,8 @@ pub struct ReaderCounts {
     /// The reader has passed them without reading them.
     pub skipped: u64,
     pub unread: u64,
+    /// Those of `unread` in partitions that were added later, and that it has not found yet.
+    pub unnoticed: u64,
 }
 
 /// What a reader has done with the offsets of one partition.
