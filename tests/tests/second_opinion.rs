@@ -241,7 +241,9 @@ impl NaiveObserver {
         let mut silences = late;
         for reads in self.reads.values() {
             let times = || [0].into_iter().chain(reads.iter().copied()).chain([run.end()]);
-            silences.extend(times().zip(times().skip(1)).filter(|(from, to)| to - from > SECOND));
+            // Earlier records may still be read after the late one was written.
+            let gaps = times().zip(times().skip(1));
+            silences.extend(gaps.filter(|(from, to)| to - from > SECOND / 2));
         }
         // With acks=all, a record that is committed late is also acknowledged late.
         let answers = self.sends.iter().map(|send| (send.returned_at, send.answered_at));

@@ -189,11 +189,12 @@ impl Faults {
         })
     }
 
-    /// Whether the node's disk has ignored syncs since the power loss before the one at `now`.
-    pub(super) fn has_ignored_syncs(&self, node: NodeId, now: Instant) -> bool {
+    /// Whether the node's disk has ignored syncs after `from`, and since the power loss before the
+    /// one at `now`.
+    pub(super) fn has_ignored_syncs(&self, node: NodeId, from: Instant, now: Instant) -> bool {
         let own = || self.between(Instant::ZERO, now).filter(|fault| fault.node == node);
         let losses = own().filter(|fault| fault.kind == FaultKind::PowerLoss && fault.from < now);
-        let since = losses.map(|fault| fault.from).max().unwrap_or(Instant::ZERO);
+        let since = losses.map(|fault| fault.from).fold(from, Instant::max);
         own().any(|fault| fault.kind == FaultKind::IgnoredSyncs && fault.to > since)
     }
 

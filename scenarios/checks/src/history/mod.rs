@@ -244,7 +244,8 @@ impl History {
             Fault::Wipe { node } => self.disk_damaged(node, DiskDamage::Wiped, ""),
             Fault::PowerLoss { host } => {
                 for node in self.faults.nodes_on(host) {
-                    let has_lied = self.faults.has_ignored_syncs(node, now.at);
+                    let has_lied =
+                        self.faults.has_ignored_syncs(node, self.has_data_since(node), now.at);
                     let how = if has_lied { DiskDamage::Corrupted } else { DiskDamage::PowerLoss };
                     self.disk_damaged(node, how, "");
                     if let Some(server) = self.servers.get_mut(&node) {
@@ -324,6 +325,13 @@ impl History {
         }
         self.raft.process_exited(node);
         self.kafka.process_exited(node);
+    }
+
+    /// From when on a node has had something to lose. A broker without a metadata log has only
+    /// its records.
+    fn has_data_since(&self, node: NodeId) -> Instant {
+        let broker = self.kafka.broker_on(node).filter(|_| self.raft.replica(node).is_none());
+        broker.map_or(Instant::ZERO, |broker| broker.first_append_at.unwrap_or(self.now))
     }
 
     /// A disk may have lost data, in the files whose paths contain `path`.

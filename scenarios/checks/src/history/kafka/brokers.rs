@@ -38,6 +38,8 @@ pub struct ObservedBroker {
     pub zk_connected_at: Option<Instant>,
     /// Its current or last session.
     pub zk_session: SessionId,
+    /// When it first stored a record.
+    pub first_append_at: Option<Instant>,
     /// The last metadata record that it has applied, according to its last heartbeat.
     pub metadata_offset: Offset,
     /// According to the broker, when it last loaded its logs.
@@ -71,6 +73,7 @@ impl ObservedBroker {
             last_controller_epoch_at: Instant::ZERO,
             zk_connected_at: None,
             zk_session: SessionId::NONE,
+            first_append_at: None,
             metadata_offset: Offset::UNKNOWN,
             was_shutdown_clean: false,
             log_dir: String::new(),

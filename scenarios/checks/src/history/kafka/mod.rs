@@ -509,9 +509,10 @@ impl KafkaState {
                 let crc = self.partition(at.partition).original_crc(*base, *crc);
                 let batch = BatchInfo::new(*base, *last, crc, *epoch);
                 self.partitions[at.partition.index()].appended(by, batch);
-                // What a replaced leader appends will never be read.
-                let state = self.partition(at.partition).state.as_ref();
-                if as_leader && state.is_some_and(|state| state.leader == self.broker(by).id) {
+                self.brokers[by.index()].first_append_at.get_or_insert(now);
+                // Once another broker leads, what a former leader appends will never be read.
+                let confirmed = self.partition(at.partition).confirmed_leader;
+                if as_leader && confirmed.is_none_or(|leader| leader == by) {
                     for client in &mut self.clients {
                         client.appended(at.partition, batch.next_offset(), now);
                     }
