@@ -254,7 +254,9 @@ impl NaiveObserver {
         }
 
         let books = &run.readers[0];
-        if !has_lost {
+        // What a deposed leader has served counts as committed only when there is a new one.
+        let has_leaders = reported.iter().all(|(_, to)| *to != NEVER);
+        if !has_lost && has_leaders {
             assert_eq!(
                 (books.read, books.skipped),
                 (self.read_offsets.len() as u64, 0),
