@@ -269,6 +269,7 @@ impl ObservedKafkaClient {
         self.paused(now);
         if self.crash.is_none() {
             self.waits.process_exited();
+            self.last_error = None;
         }
         for partition in self.producing.values_mut() {
             partition.pending.clear();
