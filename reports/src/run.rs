@@ -61,6 +61,10 @@ pub struct Run {
     /// The final state of the servers and brokers.
     #[serde(skip)]
     pub final_state: Vec<Table>,
+    /// What a client could read back after the end: `partitions: 3, records: 1200, …`. `None` if
+    /// nothing was tried: without brokers, with guests, and after a violation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub read_back: Option<String>,
     /// The topics at the end of the run, in the format of `kafka-topics --describe`.
     #[serde(skip)]
     pub topics: String,

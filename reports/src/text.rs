@@ -399,6 +399,9 @@ impl<'r> Page<'r> {
             text.push_str(&format!("; at most {} MiB of memory", group_digits(mib)));
         }
         self.wrapped("  ", &text);
+        if let Some(contents) = &self.run.read_back {
+            self.wrapped("  ", &format!("read back at the end: {contents}"));
+        }
         if !self.run.marks.is_empty() {
             self.wrapped("  ", &format!("marks reached: {}", self.run.marks.join(", ")));
         }

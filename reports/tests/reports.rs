@@ -86,6 +86,7 @@ fn passed() -> Run {
             line(20_000_250, TimelineKind::Outage, "write(w1)", "is interrupted"),
             line(20_400_100, TimelineKind::KeyEvent, "zk-2", "leads epoch 2"),
         ]),
+        read_back: None,
         final_state: vec![Table {
             columns: ["server", "state"].map(str::to_owned).to_vec(),
             rows: vec![["zk-2", "leading"].map(str::to_owned).to_vec()],

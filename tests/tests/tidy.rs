@@ -68,7 +68,7 @@ fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
 
 /// The crates of this workspace from bottom to top, each with its folder and the workspace crates
 /// on which it may depend. `protocols` stands for [`PROTOCOLS`].
-const CRATES: [(&str, &str, &[&str]); 16] = [
+const CRATES: [(&str, &str, &[&str]); 17] = [
     ("machine", "sim/machine", &[]),
     ("sim", "sim/world", &["machine"]),
     ("live", "sim/live", &["machine"]),
@@ -81,11 +81,17 @@ const CRATES: [(&str, &str, &[&str]); 16] = [
     ("reports", "reports", &[]),
     ("cluster", "scenarios/cluster", &["protocols", "reports"]),
     ("scenario", "scenarios/language", &["protocols", "reports", "cluster"]),
-    ("checks", "scenarios/checks", &["protocols", "reports", "sim", "cluster", "scenario"]),
+    // The model of what clients may expect knows no server.
+    ("guarantees", "scenarios/guarantees", &["machine", "kafka-wire", "kafka-client"]),
+    (
+        "checks",
+        "scenarios/checks",
+        &["protocols", "reports", "sim", "cluster", "scenario", "guarantees"],
+    ),
     (
         "rehearsal",
         "scenarios/run",
-        &["protocols", "reports", "sim", "guest", "cluster", "scenario", "checks"],
+        &["protocols", "reports", "sim", "guest", "cluster", "scenario", "guarantees", "checks"],
     ),
     (
         "rehearsal-cli",

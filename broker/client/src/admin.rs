@@ -19,6 +19,7 @@ use crate::event::{AdminCommandResult, KafkaClientEvent};
 use crate::metadata::Metadata;
 use crate::network_client::{NetworkClient, NetworkClientConfig, NetworkEvent};
 use crate::{AdminConfig, ClientConfig, Cx, KafkaClientView};
+pub use command::summary;
 use command::{Call, CommandExecution, NextAction};
 use output::CommandError;
 
@@ -81,7 +82,7 @@ impl AdminTool {
         let metadata = Metadata::new(None, client, RETRY_BACKOFF, METADATA_AGE_MAX);
         cx.emit(KafkaClientEvent::AdminCommandStarted {
             id: config.step_id.clone(),
-            summary: command::summary(&config.command).into(),
+            summary: summary(&config.command).into(),
             command: config.command.clone().into(),
         });
         let mut admin = Self {
@@ -175,6 +176,7 @@ impl AdminTool {
     /// The call failed with a retriable error.
     fn fail_attempt(&mut self, error: CommandError, cx: &mut Cx<'_>) {
         let Some(call) = &mut self.call else { return };
+        call.call = self.command.call_to_repeat(call.call);
         call.in_flight = None;
         call.has_node = false;
         call.attempts += 1;
@@ -237,7 +239,9 @@ impl AdminTool {
         }
         call.backoff_until = None;
         // The brokers are unknown until the first metadata response.
-        let node = if self.command.needs_controller(call.call) {
+        let node = if let Some(coordinator) = self.command.coordinator() {
+            Some(coordinator)
+        } else if self.command.needs_controller(call.call) {
             self.client.metadata.controller()
         } else if self.client.metadata.has_been_updated() {
             self.client.least_loaded_node(cx)

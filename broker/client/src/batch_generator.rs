@@ -14,6 +14,8 @@ pub struct BatchGenerator {
     records: u32,
     /// How many different keys the records have in turn.
     keys: Option<u32>,
+    /// One in this many records with a key has no value.
+    tombstone_every: Option<u32>,
     /// A batch with one group. All others differ only in the numbers and the time of their records.
     batch_template: Vec<u8>,
     /// Where the values of that batch begin.
@@ -37,7 +39,18 @@ impl BatchGenerator {
             value_positions.push(batch.len() - value_template.len() - 1);
         }
         let batch_template = batch.finish().0.into();
-        Self { value_template, records, keys, batch_template, value_positions }
+        Self {
+            value_template,
+            records,
+            keys,
+            tombstone_every: None,
+            batch_template,
+            value_positions,
+        }
+    }
+
+    pub fn with_tombstones(self, tombstone_every: Option<u32>) -> Self {
+        Self { tombstone_every, ..self }
     }
 
     /// A batch of these groups, whose checksum is yet to be set.
@@ -66,11 +79,15 @@ impl BatchGenerator {
         for group in groups {
             let mut number = digits(first_number(group));
             for index in 0..u64::from(self.records) {
-                let key = self
-                    .keys
-                    .map(|keys| digits(first_number(group).wrapping_add(index) % u64::from(keys)));
+                let record = first_number(group).wrapping_add(index);
+                let key = self.keys.map(|keys| digits(record % u64::from(keys)));
                 value[..len].copy_from_slice(&number[DIGITS - len..]);
-                batch.push(group.wall_ms, key.as_ref().map(|key| &key[..]), Some(&value));
+                let is_tombstone = key.is_some()
+                    && self
+                        .tombstone_every
+                        .is_some_and(|every| (record + 1).is_multiple_of(every.into()));
+                let value = if is_tombstone { None } else { Some(&value[..]) };
+                batch.push(group.wall_ms, key.as_ref().map(|key| &key[..]), value);
                 increment(&mut number);
             }
         }

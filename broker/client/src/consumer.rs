@@ -22,12 +22,12 @@ use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::{Request, Response, error, record_batch};
 use machine::{Duration, Input, Instant, SortedMap, SortedSet};
 
-use crate::event::{KafkaClientEvent, RequestFailure};
+use crate::event::{KafkaClientEvent, OffsetCommit, RequestFailure};
 use crate::metadata::Metadata;
 use crate::network_client::{NetworkClient, NetworkClientConfig, NetworkEvent};
 use crate::pipeline::Pipeline;
 use crate::{ClientConfig, ConsumerConfig, Cx, InjectedDefects, KafkaClientView, errors};
-use aborted_transactions::AbortedTransactions;
+pub use aborted_transactions::AbortedTransactions;
 use consumer_coordinator::{
     CommittedOffset, ConsumerCoordinator, GroupRequest, coordinator_connection,
 };
@@ -321,7 +321,19 @@ impl Consumer {
                 let position = assigned.fetch_state.position()?;
                 Some((*partition, (position.offset, position.offset_epoch)))
             });
-            let mut body = group.build(request, &positions.collect::<Vec<_>>(), cx.now());
+            let positions: Vec<_> = positions.collect();
+            let mut body = group.build(request, &positions, cx.now());
+            if let Request::OffsetCommit(commit) = &body {
+                let name = |number| TopicPartition::new(self.config.topic.clone(), number);
+                let offsets =
+                    positions.iter().map(|(number, (offset, _))| (name(*number), *offset));
+                cx.emit(KafkaClientEvent::CommitSent(Box::new(OffsetCommit {
+                    group: commit.group_id.as_str().into(),
+                    generation: commit.generation_id_or_member_epoch,
+                    is_transactional: false,
+                    offsets: offsets.collect(),
+                })));
+            }
             if let Request::OffsetFetch(fetch) = &mut body {
                 // The previous owner may still have offsets in a transaction (KIP-447).
                 fetch.require_stable = self.pipeline.is_some() && group.preset != Preset::V2_3;
@@ -376,6 +388,13 @@ impl Consumer {
         self.awaiting_validation.clear();
         self.backing_off.clear();
         if let Some(group) = &self.config.group {
+            for (partition, committed) in &assignment {
+                cx.emit(KafkaClientEvent::OffsetFetched {
+                    group: group.id.clone(),
+                    partition: self.partition(*partition),
+                    offset: committed.map_or(Offset::UNKNOWN, |(offset, _)| offset),
+                });
+            }
             let partitions = assignment.iter().map(|(partition, _)| self.partition(*partition));
             let (group, partitions) = (group.id.clone(), partitions.collect());
             cx.emit(KafkaClientEvent::PartitionsAssigned { group, generation, partitions });

@@ -3,12 +3,14 @@
 use std::fmt;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
-use machine::{Event, Level};
+use machine::{Duration, Event, Level};
 use serde::Serialize;
 
 use crate::Command;
+use crate::cluster_contents::ClusterContents;
 
 /// `batch` is the client's own number of a batch, `crc` the checksum of the batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -20,7 +22,14 @@ pub enum KafkaClientEvent {
     /// room in the buffer, or a transaction is ending.
     SendBlocked,
     /// The batch is closed. It keeps its bytes when it is retried.
-    Produced { partition: TopicPartition, batch: u64, records: u32, crc: u32 },
+    Produced {
+        partition: TopicPartition,
+        batch: u64,
+        records: u32,
+        crc: u32,
+        #[serde(skip)]
+        bytes: Bytes,
+    },
     /// The batch was sent to a broker, for the first time or again.
     Sent { partition: TopicPartition, batch: u64, to: BrokerId },
     /// The batch will be sent again.
@@ -58,6 +67,14 @@ pub enum KafkaClientEvent {
     PositionSet { partition: TopicPartition, offset: Offset, reset: bool },
     /// The consumer has these partitions from now on, and no others. It is a member of a group.
     PartitionsAssigned { group: Arc<str>, generation: i32, partitions: Arc<[TopicPartition]> },
+    /// A member or its transactional producer sends a commit of these offsets.
+    CommitSent(Box<OffsetCommit>),
+    /// The last OffsetCommit was answered without an error.
+    CommitAcknowledged,
+    /// A member that has joined its group is told where to continue; `UNKNOWN` without an offset.
+    OffsetFetched { group: Arc<str>, partition: TopicPartition, offset: Offset },
+    /// A heartbeat was answered without an error. The session lasts for at least this long.
+    HeartbeatAccepted { session_left: Duration },
     /// A request for a group was answered with this error code. `is_commit`: it was OffsetCommit.
     GroupRequestRejected { group: Arc<str>, is_commit: bool, code: ErrorCode },
     /// A fetch of the partition has succeeded without records. Not repeated within 100 ms.
@@ -82,8 +99,20 @@ pub enum KafkaClientEvent {
     JoinGroupEnded,
     /// An admin tool starts; `id` is the step of the scenario, `summary` its command.
     AdminCommandStarted { id: Arc<str>, summary: Arc<str>, command: Arc<Command> },
+    /// What [`Command::ReadBack`] has found.
+    ReadBack(#[serde(skip)] Arc<ClusterContents>),
     /// The tool has exited.
     AdminCommandFinished { id: Arc<str>, result: AdminCommandResult },
+}
+
+/// An OffsetCommit or TxnOffsetCommit request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct OffsetCommit {
+    pub group: Arc<str>,
+    /// -1 in a transaction before Kafka 2.5 (KIP-447).
+    pub generation: i32,
+    pub is_transactional: bool,
+    pub offsets: Vec<(TopicPartition, Offset)>,
 }
 
 /// How an admin command ended.
@@ -164,6 +193,13 @@ impl fmt::Display for KafkaClientEvent {
                     if *is_commit { "cannot commit the offsets of" } else { "gets an error for" };
                 write!(f, "{what} group {group}: {code}")
             }
+            Self::CommitSent(commit) => write!(f, "commits offsets of group {}", commit.group),
+            Self::CommitAcknowledged => f.write_str("has its commit acknowledged"),
+            Self::OffsetFetched { group, partition, offset } => {
+                write!(f, "is told that group {group} has committed {partition}:{offset}")
+            }
+            Self::HeartbeatAccepted { .. } => f.write_str("has its heartbeat accepted"),
+            Self::ReadBack(contents) => write!(f, "has read back {contents}"),
             Self::Processed { source, offset, to, .. } => {
                 write!(f, "processes {source}:{offset} for {to}")
             }

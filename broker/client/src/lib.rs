@@ -4,6 +4,7 @@
 
 mod admin;
 mod batch_generator;
+pub mod cluster_contents;
 mod consumer;
 pub mod describe;
 mod errors;
@@ -12,6 +13,7 @@ mod metadata;
 mod network_client;
 mod pipeline;
 mod producer;
+mod read_back;
 mod record_accumulator;
 #[cfg(test)]
 mod tests;
@@ -26,6 +28,7 @@ use serde::Serialize;
 
 use crate::admin::metadata_quorum_command::MetadataQuorumCommand;
 use crate::event::KafkaClientEvent;
+use crate::read_back::ReadBack;
 
 /// The context of a client.
 type Cx<'a> = Context<'a, KafkaClientEvent>;
@@ -78,6 +81,8 @@ pub struct ProducerConfig {
     pub record_bytes: u32,
     /// The number of different keys; `None` for records without keys.
     pub keys: Option<u32>,
+    /// One in this many records with a key has no value.
+    pub tombstone_every: Option<u32>,
     /// The producer ends after this many batches.
     pub batches_max: Option<u64>,
     /// `acks`: 0, 1, or -1 for all.
@@ -199,6 +204,10 @@ pub enum Command {
     /// `kafka-leader-election`, `kafka-preferred-replica-election`; without partitions for all.
     /// `unclean` is `--election-type unclean` instead of preferred (2.4 and later).
     ElectLeaders { partitions: Option<Vec<TopicPartition>>, unclean: bool },
+    /// `Admin.deleteConsumerGroups`, with the output of `kafka-consumer-groups --delete`
+    DeleteGroup { group: String },
+    /// Reads all topics, configs, logs and committed offsets: see [`cluster_contents`].
+    ReadBack,
     /// `kafka-metadata-quorum describe --status`
     DescribeQuorum,
     /// `kafka-metadata-quorum add-controller`; `address` is `host:port` of its controller listener.
@@ -225,6 +234,7 @@ enum ClientRole {
     Consumer(Box<consumer::Consumer>),
     Admin(Box<admin::AdminTool>),
     QuorumAdmin(Box<MetadataQuorumCommand>),
+    ReadBack(Box<ReadBack>),
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -273,6 +283,9 @@ impl Client {
                 | Command::RemoveVoter { .. } => ClientRole::QuorumAdmin(Box::new(
                     MetadataQuorumCommand::new(client, config, cx),
                 )),
+                Command::ReadBack => {
+                    ClientRole::ReadBack(Box::new(ReadBack::new(client, config, cx)))
+                }
                 _ => ClientRole::Admin(Box::new(admin::AdminTool::new(client, config, cx))),
             },
         }
@@ -308,6 +321,7 @@ impl Machine for Client {
             ClientRole::Consumer(consumer) => consumer.handle(&input, cx),
             ClientRole::Admin(admin) => admin.handle(&input, cx),
             ClientRole::QuorumAdmin(admin) => admin.handle(&input, cx),
+            ClientRole::ReadBack(read_back) => read_back.handle(&input, cx),
         };
         if matches!(&self.role, ClientRole::Consumer(consumer) if consumer.is_closed()) {
             self.stop(cx);
@@ -324,7 +338,9 @@ impl Machine for Client {
             ClientRole::Producer(producer) => producer.view(),
             ClientRole::Consumer(consumer) => consumer.view(),
             ClientRole::Admin(admin) => admin.view(),
-            ClientRole::QuorumAdmin(_) => KafkaClientView { in_progress: 1, ..Default::default() },
+            ClientRole::QuorumAdmin(_) | ClientRole::ReadBack(_) => {
+                KafkaClientView { in_progress: 1, ..Default::default() }
+            }
         }
     }
 }

@@ -74,7 +74,8 @@ impl Producer {
             config.record_bytes,
             config.keys,
             &origin,
-        );
+        )
+        .with_tombstones(config.tombstone_every);
         let accumulator = AccumulatorConfig {
             preset: client.preset,
             linger: config.linger,
@@ -302,6 +303,7 @@ impl Producer {
                 batch: batch.number,
                 records: batch.records,
                 crc: batch.crc,
+                bytes: batch.bytes.clone(),
             });
         }
     }
@@ -325,6 +327,7 @@ impl Producer {
             batch: batch.number,
             records: batch.records,
             crc: batch.crc,
+            bytes: batch.bytes.clone(),
         });
     }
 

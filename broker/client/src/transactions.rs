@@ -14,11 +14,11 @@ use std::sync::Arc;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::Preset;
-use kafka_wire::id::{BrokerId, ProducerIdAndEpoch, TransactionResult};
+use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use kafka_wire::{Request, Response, error};
 use machine::{Duration, Instant, SortedSet};
 
-use crate::event::KafkaClientEvent;
+use crate::event::{KafkaClientEvent, OffsetCommit};
 use crate::network_client::NetworkClient;
 use crate::{ClientConfig, Cx, ProducerConfig, TransactionConfig, errors};
 
@@ -196,6 +196,9 @@ impl Transactions {
         match node.filter(|node| client.is_ready(*node, cx)) {
             Some(node) => {
                 self.in_flight = Some(to);
+                if let Request::TxnOffsetCommit(commit) = &request {
+                    cx.emit(KafkaClientEvent::CommitSent(Box::new(offsets_of(commit))));
+                }
                 client.send(node, &request, Some(T::default()), cx);
             }
             None if node.is_none() => self.retry_at = cx.now() + self.retry_backoff,
@@ -337,6 +340,18 @@ impl Transactions {
         }
         None
     }
+}
+
+fn offsets_of(commit: &m::TxnOffsetCommitRequest) -> OffsetCommit {
+    let mut offsets = Vec::new();
+    for topic in &commit.topics {
+        for one in &topic.partitions {
+            let partition = TopicPartition::new(topic.name.as_str(), one.partition_index);
+            offsets.push((partition, Offset(one.committed_offset)));
+        }
+    }
+    let group = commit.group_id.as_str().into();
+    OffsetCommit { group, generation: commit.generation_id, is_transactional: true, offsets }
 }
 
 /// The error of a response, or of the first partition that has one of its own.

@@ -403,6 +403,12 @@ pub fn read_records(batch: &Bytes) -> Result<Vec<(Offset, Record)>, Malformed> {
     Ok(records)
 }
 
+/// Whether the first record of an uncompressed batch has a key.
+pub fn starts_with_key(header: &RecordBatchHeader, batch: &Bytes) -> bool {
+    let mut reader = RecordReader { bytes: batch, position: RECORD_BATCH_OVERHEAD };
+    !header.is_compressed() && reader.record(header).is_ok_and(|(_, record)| record.key.is_some())
+}
+
 /// Calls `visit` with the offset, the fields and the bytes of each record of a complete batch,
 /// which may be compressed.
 ///

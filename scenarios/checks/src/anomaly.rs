@@ -23,6 +23,8 @@ pub enum Anomaly {
     },
     /// There are two different batches at this offset.
     RecordsDiffer(TopicPartition, Offset),
+    /// The tombstone at this offset is gone, and an earlier value of its key is not.
+    TombstoneMissing(TopicPartition, Offset),
 
     // -- of a broker and a partition
     OutdatedMetadata(NodeId, TopicPartition),
@@ -62,6 +64,7 @@ impl Anomaly {
             Self::NoLeader(name)
             | Self::ReassignmentUnfinished(name)
             | Self::RecordsDiffer(name, _)
+            | Self::TombstoneMissing(name, _)
             | Self::OutdatedMetadata(_, name)
             | Self::TakesNoPart(_, name)
             | Self::CopiesNothing(_, name)

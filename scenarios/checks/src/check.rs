@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use guarantees::{Finding, KafkaModel};
 use kraft::raft::RaftEvent;
 use machine::{Duration, Instant};
 use scenario::expect::LossCause;
@@ -44,7 +45,7 @@ pub struct CheckDefinition {
     pub(crate) new: fn() -> Box<dyn Check>,
 }
 
-/// The events for which a check is called. All checks get ticks and the end of the run.
+/// The events for which a check is called. All checks get findings, ticks and the end.
 pub(crate) enum Subscription {
     /// Events of ZooKeeper servers.
     Servers,
@@ -107,6 +108,9 @@ pub trait Check {
 
     fn on_change(&mut self, _change: &StateChange, _cx: &mut CheckContext<'_>) {}
 
+    /// What a client has seen contradicts the model. Called for all checks.
+    fn on_finding(&mut self, _finding: &Finding, _cx: &mut CheckContext<'_>) {}
+
     /// Called twice per simulated second, for everything that must happen within a time limit.
     fn on_tick(&mut self, _cx: &mut CheckContext<'_>) {}
 
@@ -144,6 +148,7 @@ pub struct RaftReplicaEvent<'a> {
 /// What a check can read, and where it reports violations.
 pub struct CheckContext<'a> {
     pub state: &'a History,
+    pub model: &'a KafkaModel,
     pub world: &'a dyn WorldQuery,
     pub stability: &'a StabilityTracker,
     pub unsettled: &'a UnsettledPartitions,

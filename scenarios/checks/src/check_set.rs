@@ -4,6 +4,9 @@
 use std::mem::{Discriminant, discriminant};
 
 use broker::event::BrokerEvent;
+use guarantees::{ClientId, KafkaModel, Subject};
+use kafka_client::event::KafkaClientEvent;
+use kafka_wire::id::BrokerId;
 use machine::{Duration, Instant};
 use sim::world::NodeId;
 
@@ -47,6 +50,19 @@ pub struct CheckFailure {
     pub anomaly: Option<Anomaly>,
 }
 
+/// An answer to a read-back that violates a rule, unless its broker was only behind.
+pub struct OutdatedAnswer {
+    pub failure: CheckFailure,
+    subject: Subject,
+}
+
+impl OutdatedAnswer {
+    /// Whether both are about the same rule and subject.
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.failure.check == other.failure.check && self.subject == other.subject
+    }
+}
+
 /// All checks of a run, in the order in which they are called.
 pub struct CheckSet {
     checks: Vec<RunningCheck>,
@@ -56,6 +72,10 @@ pub struct CheckSet {
     /// The checks for each kind of change. Computed when that kind first occurs.
     on_change: Vec<(ChangeKind, CheckIndexSet)>,
     stability: StabilityTracker,
+    model: KafkaModel,
+    /// Of the last read-back: the brokers that have answered, and what they may not know yet.
+    read_brokers: Vec<BrokerId>,
+    outdated_answers: Vec<OutdatedAnswer>,
     unsettled: UnsettledPartitions,
     suspensions: SuspensionLog,
     next_tick_at: Instant,
@@ -97,13 +117,12 @@ impl CheckIndexSet {
     }
 }
 
-impl Default for CheckSet {
-    fn default() -> Self {
-        Self::new(ALL_CHECKS)
-    }
-}
-
 impl CheckSet {
+    /// All checks. Those from outside get their findings from `model`.
+    pub fn all_with(model: KafkaModel) -> Self {
+        Self { model, ..Self::new(ALL_CHECKS) }
+    }
+
     pub(crate) fn new(definitions: impl IntoIterator<Item = &'static CheckDefinition>) -> Self {
         let start = |definition: &'static CheckDefinition| RunningCheck {
             definition,
@@ -121,6 +140,9 @@ impl CheckSet {
             checks,
             on_change: Vec::new(),
             stability: StabilityTracker::default(),
+            model: KafkaModel::default(),
+            read_brokers: Vec::new(),
+            outdated_answers: Vec::new(),
             unsettled: UnsettledPartitions::default(),
             suspensions: SuspensionLog::default(),
             next_tick_at: Instant::ZERO,
@@ -234,6 +256,60 @@ impl CheckSet {
         })
     }
 
+    /// A process of a Kafka client starts. It is going to use these topics.
+    pub fn kafka_client_started<'a>(
+        &mut self,
+        node: NodeId,
+        topics: impl Iterator<Item = &'a str>,
+    ) {
+        self.model.client_started(ClientId(node.0), topics);
+    }
+
+    /// Feeds the model, and runs the checks from outside for what it finds.
+    #[inline]
+    pub fn on_kafka_client_event(
+        &mut self,
+        node: NodeId,
+        event: &KafkaClientEvent,
+        state: &History,
+        world: &dyn WorldQuery,
+    ) -> Vec<CheckFailure> {
+        if let KafkaClientEvent::ReadBack(contents) = event {
+            self.read_brokers = contents.topics.keys().copied().collect();
+            self.outdated_answers.clear();
+        }
+        let mut failures = Vec::new();
+        for finding in self.model.observe(state.now, ClientId(node.0), event) {
+            for failure in self.call(self.all(), state, world, |it, cx| it.on_finding(&finding, cx))
+            {
+                if finding.may_be_outdated {
+                    let subject = finding.subject.clone();
+                    self.outdated_answers.push(OutdatedAnswer { failure, subject });
+                } else {
+                    failures.push(failure);
+                }
+            }
+        }
+        failures
+    }
+
+    pub fn take_outdated_answers(&mut self) -> Vec<OutdatedAnswer> {
+        std::mem::take(&mut self.outdated_answers)
+    }
+
+    /// For how long the controller and all brokers that have answered the last read-back have been
+    /// healthy and connected; `None` if one of them is not.
+    pub fn read_brokers_stable_for(
+        &mut self,
+        state: &History,
+        world: &dyn WorldQuery,
+    ) -> Option<Duration> {
+        self.stability.update(state, world);
+        let brokers = self.read_brokers.iter().map(|id| state.kafka.node_of(*id));
+        let nodes = brokers.chain([state.kafka.controller_node()]);
+        nodes.map(|node| self.stability.stable_for(node?, state)).min().flatten()
+    }
+
     #[inline]
     pub fn is_tick_due(&self, now: Instant) -> bool {
         now >= self.next_tick_at
@@ -277,6 +353,7 @@ impl CheckSet {
         let (stability, unsettled) = (&self.stability, &self.unsettled);
         let mut cx = CheckContext {
             state,
+            model: &self.model,
             world,
             stability,
             unsettled,

@@ -23,6 +23,7 @@ pub enum Exemption {
     LostRecords,
     LostMetadata,
     ForeignBrokers,
+    Guests,
 }
 
 /// To what an exemption applies.
@@ -48,6 +49,7 @@ impl Exemption {
             Self::LostRecords => "lost-records",
             Self::LostMetadata => "lost-metadata",
             Self::ForeignBrokers => "foreign-brokers",
+            Self::Guests => "guests",
         }
     }
 
@@ -64,6 +66,7 @@ impl Exemption {
             Self::LostRecords => "it had a leader that may lack committed records",
             Self::LostMetadata => "committed metadata was lost, or the disks of a majority",
             Self::ForeignBrokers => "clients may reach the brokers of another cluster",
+            Self::Guests => "a test's own programs may send requests that no model has seen",
         }
     }
 
@@ -73,6 +76,7 @@ impl Exemption {
         match (self, scope) {
             (Self::LostMetadata, Scope::Cluster) => kafka.may_have_lost_metadata,
             (Self::ForeignBrokers, Scope::Cluster) => kafka.has_foreign_brokers,
+            (Self::Guests, Scope::Cluster) => history.has_guests,
             (Self::CorruptDisk, Scope::Partition(key)) => kafka.partition(key).may_be_corrupt,
             (Self::LostRecords, Scope::Partition(key)) => {
                 !kafka.partition(key).loss_events.is_empty()
@@ -144,7 +148,7 @@ impl SuspensionLog {
             let found = exemptions.iter().filter(|it| it.applies(scope, history, world));
             applying.extend(found.map(|exemption| (*exemption, scope)));
         };
-        add(&[LostMetadata, ForeignBrokers], Scope::Cluster);
+        add(&[LostMetadata, ForeignBrokers, Guests], Scope::Cluster);
         for node in history.faults.cluster_nodes() {
             add(&[Disturbed, SlowQuorum, IgnoredSyncs], Scope::Node(*node));
         }

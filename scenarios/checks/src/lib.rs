@@ -16,6 +16,7 @@ mod liveness;
 pub mod metadata_loss;
 mod node_event;
 pub mod obstacles;
+mod outside;
 mod raft;
 mod registry;
 mod stability;
@@ -25,7 +26,7 @@ mod zk;
 
 pub use anomaly::Anomaly;
 pub use check::{CheckDefinition, CheckDescription, PermissibleLoss};
-pub use check_set::{CheckFailure, CheckSet};
+pub use check_set::{CheckFailure, CheckSet, OutdatedAnswer};
 pub use exemption::{Exemption, Scope, Suspension};
 pub use known::KnownCauses;
 pub use node_event::NodeEvent;

@@ -1,7 +1,7 @@
 //! The list of all checks. Each is declared beside its code, with `declare_check!`.
 
 use crate::check::CheckDefinition;
-use crate::{kafka, liveness, raft, zk};
+use crate::{kafka, liveness, outside, raft, zk};
 
 /// All checks. They are always enabled. Guarantees to clients come first, so that they are reported
 /// first if one event violates several rules.
@@ -20,6 +20,13 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     zk::client_replies::ReadOnlyZnodes::DEFINITION,
     zk::client_replies::TransactionTimes::DEFINITION,
     zk::session_expiry::SessionOwnership::DEFINITION,
+    outside::ReplicationFactor::DEFINITION,
+    outside::TopicsAsRequested::DEFINITION,
+    outside::LogHasWhatWasWritten::DEFINITION,
+    outside::CompactionKeepsLatest::DEFINITION,
+    outside::ExactlyOnce::DEFINITION,
+    outside::GroupStartsWhereItCommitted::DEFINITION,
+    outside::HealthyMemberStays::DEFINITION,
     kafka::clients::AckedOffset::DEFINITION,
     kafka::clients::OnceInOrder::DEFINITION,
     kafka::clients::ProducerOrder::DEFINITION,
@@ -41,7 +48,6 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     kafka::transactions::CoordinatorAborts::DEFINITION,
     kafka::groups::GroupProgress::DEFINITION,
     kafka::groups::GenerationFencing::DEFINITION,
-    kafka::groups::OffsetsTopic::DEFINITION,
     kafka::groups::CoordinatorLeads::DEFINITION,
     kafka::groups::OffsetRetention::DEFINITION,
     kafka::groups::MemberSessions::DEFINITION,

@@ -307,7 +307,7 @@ impl fmt::Display for DiskAction {
 }
 
 /// All verbs.
-pub const VERBS: [&str; 42] = [
+pub const VERBS: [&str; 44] = [
     "kill",
     "stop",
     "restart",
@@ -346,6 +346,8 @@ pub const VERBS: [&str; 42] = [
     "alter-config",
     "elect-leaders",
     "list-topics",
+    "delete-group",
+    "read-back",
     "describe-quorum",
     "add-voter",
     "remove-voter",

@@ -11,7 +11,8 @@
 //! | `reassign-partitions` | `topic`, `replicas` (broker ids by partition) or `cancel`; `partition` (the first) |
 //! | `alter-config` | `topic`, `config` |
 //! | `elect-leaders` | `topic` or `partitions` (`["orders-0"]`); without either all; `unclean` |
-//! | `list-topics`, `describe-quorum` | |
+//! | `delete-group` | `group` |
+//! | `list-topics`, `describe-quorum`, `read-back` | |
 //! | `add-voter`, `remove-voter` | `nodes` (one controller) |
 //! | each of them | `bootstrap` (addresses), `timeout`, `expect-exit`, `expect-output` (a text or several) |
 use std::fmt;
@@ -83,6 +84,10 @@ pub enum AdminToolCommand {
     },
     /// `kafka-topics --list`
     ListTopics,
+    /// `kafka-consumer-groups --delete`
+    DeleteGroup { group: String },
+    /// Reads all topics, configs, logs and committed offsets, for the checks from outside.
+    ReadBack,
     /// `kafka-metadata-quorum describe --status`
     DescribeQuorum,
     /// `kafka-metadata-quorum add-controller`, for the target of the step.
@@ -114,6 +119,8 @@ impl From<&AdminToolCommand> for Command {
     fn from(command: &AdminToolCommand) -> Self {
         match command.clone() {
             AdminToolCommand::ListTopics => Self::ListTopics,
+            AdminToolCommand::DeleteGroup { group } => Self::DeleteGroup { group },
+            AdminToolCommand::ReadBack => Self::ReadBack,
             AdminToolCommand::DescribeQuorum => Self::DescribeQuorum,
             // The controller is only known when the step is executed.
             AdminToolCommand::AddVoter => Self::AddVoter {
@@ -154,6 +161,8 @@ impl fmt::Display for AdminToolCommand {
                 write!(f, "create topic {} ({partitions} × {replicas})", topic.name)
             }
             Self::ListTopics => f.write_str("list topics"),
+            Self::DeleteGroup { group } => write!(f, "delete group {group}"),
+            Self::ReadBack => f.write_str("read everything back"),
             Self::DescribeQuorum => f.write_str("describe the quorum"),
             Self::AddVoter => f.write_str("add the voter"),
             Self::RemoveVoter => f.write_str("remove the voter"),
@@ -191,7 +200,7 @@ impl fmt::Display for AdminToolCommand {
 }
 
 /// The verbs of steps that use an admin tool.
-pub const VERBS: [&str; 11] = [
+pub const VERBS: [&str; 13] = [
     "create-topic",
     "delete-topic",
     "describe-topic",
@@ -200,6 +209,8 @@ pub const VERBS: [&str; 11] = [
     "alter-config",
     "elect-leaders",
     "list-topics",
+    "delete-group",
+    "read-back",
     "describe-quorum",
     "add-voter",
     "remove-voter",
@@ -236,6 +247,13 @@ fn read_expected_output(fields: &mut TableReader<'_>) -> Vec<String> {
 fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCommand> {
     match verb {
         "list-topics" => return Some(AdminToolCommand::ListTopics),
+        "read-back" => return Some(AdminToolCommand::ReadBack),
+        "delete-group" => {
+            fields.require("group", "");
+            let group = fields.text("group", "The consumer group")?;
+            fields.cx.mention(ReferenceKind::Group, &group, &group.span);
+            return Some(AdminToolCommand::DeleteGroup { group: group.value });
+        }
         "describe-quorum" => return Some(AdminToolCommand::DescribeQuorum),
         "add-voter" => return Some(AdminToolCommand::AddVoter),
         "remove-voter" => return Some(AdminToolCommand::RemoveVoter),

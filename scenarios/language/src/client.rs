@@ -107,6 +107,9 @@ pub struct ProducerWorkload {
     /// The number of different keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<u32>,
+    /// One in this many records has a key and no value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tombstone_every: Option<u32>,
     pub acks: Acks,
     /// `enable.idempotence`
     #[serde(default)]
@@ -188,6 +191,7 @@ impl ProducerWorkload {
             records_per_batch: self.records,
             record_bytes: self.bytes,
             keys: self.keys,
+            tombstone_every: self.tombstone_every,
             batches_max: self.batches,
             acks: match self.acks {
                 Acks::None => 0,
@@ -494,6 +498,7 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     let produce = ProducerWorkload {
         in_flight: fields.number("in-flight", about, 1..=1_000),
         keys: fields.number("keys", "How many different keys the records have", 1..=1_000_000),
+        tombstone_every: read_tombstones(fields),
         batches: None,
         retries: fields.number("retries", "retries", 0..=2_147_483_647),
         topic: topic?,
@@ -708,4 +713,13 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
         session_timeout: session_timeout.map(|span| span.value),
         request_timeout: request_timeout.map(|span| span.value),
     })
+}
+
+fn read_tombstones(fields: &mut TableReader<'_>) -> Option<u32> {
+    let every =
+        fields.number("tombstone-every", "One in this many records has no value", 1..=1_000_000)?;
+    if !fields.has("keys") {
+        fields.report_missing("keys").help("a tombstone deletes a key, as in `keys = 10`");
+    }
+    Some(every)
 }

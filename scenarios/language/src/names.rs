@@ -655,6 +655,7 @@ impl NameChecker<'_> {
                 }
                 AdminToolCommand::DescribeTopic { topic: None }
                 | AdminToolCommand::ListTopics
+                | AdminToolCommand::ReadBack
                 | AdminToolCommand::ElectLeaders { topic: None, .. } => {
                     self.reports_no_brokers(&step.span);
                 }

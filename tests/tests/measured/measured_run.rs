@@ -84,7 +84,7 @@ impl MeasuredRun {
             }
         };
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
-        let (run, deployment) = runner::run_with_deployment(&plan, &cluster, &mut observer);
+        let (run, deployment) = runner::run_for_final_state(&plan, &cluster, &mut observer);
         let (brokers, clients, servers) = (Events(brokers), Events(clients), Events(servers));
         let run = Self { run, deployment, brokers, clients, servers, committed_at };
         assert!(run.run.violations.is_empty(), "seed {seed}\n{}", run.describe());

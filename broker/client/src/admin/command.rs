@@ -4,7 +4,7 @@
 //!   create     list topics ─► create                     delete   list topics ─► delete
 //!   describe   list topics ─► configs ─► topics          alter    list topics ─► create partitions
 //!   config     configs ─► alter configs                  elect    elect leaders
-//!   reassign   alter reassignments
+//!   reassign   alter reassignments                       group    find coordinator ─► delete
 //! ```
 //! The tools of 2.8 and later create without listing, and end a description by asking the
 //! controller for reassignments. So they cannot describe a topic without a controller.
@@ -46,6 +46,7 @@ pub enum Call {
     DescribeConfigs,
     DescribeTopics,
     ListReassignments,
+    FindCoordinator,
     /// The last call, which executes the command.
     Execute,
 }
@@ -72,6 +73,8 @@ pub struct CommandExecution {
     described: SortedMap<String, TopicDescription>,
     /// Where the description continues, if it needs several requests.
     cursor: Option<Cursor>,
+    /// The coordinator of the group, once it is found.
+    coordinator: Option<BrokerId>,
 }
 
 impl CommandExecution {
@@ -83,6 +86,7 @@ impl CommandExecution {
             configs: SortedMap::new(),
             described: SortedMap::new(),
             cursor: None,
+            coordinator: None,
         }
     }
 
@@ -91,6 +95,8 @@ impl CommandExecution {
         match (call, &self.command) {
             (Call::ListTopics, _) | (_, Command::ListTopics) => "listTopics",
             (Call::DescribeConfigs, _) => "describeConfigs",
+            (Call::FindCoordinator, _) => "findCoordinator",
+            (_, Command::DeleteGroup { .. }) => "deleteConsumerGroups",
             (Call::ListReassignments, _) => "listPartitionReassignments",
             (Call::DescribeTopics, _) | (_, Command::DescribeTopic { .. }) => "describeTopics",
             (_, Command::CreateTopic { .. }) => "createTopics",
@@ -105,18 +111,28 @@ impl CommandExecution {
                 "electPreferredLeaders"
             }
             (_, Command::ElectLeaders { .. }) => "electLeaders",
-            _ => unreachable!("the quorum has its own tool"),
+            _ => unreachable!("the others have tools of their own"),
         }
     }
 
     /// Whether a call must go to the controller instead of any broker.
     pub fn needs_controller(&self, call: Call) -> bool {
         match call {
-            Call::ListTopics | Call::DescribeConfigs => false,
+            Call::ListTopics | Call::DescribeConfigs | Call::FindCoordinator => false,
             Call::DescribeTopics => self.preset < Preset::V2_8,
             Call::ListReassignments => true,
             Call::Execute => !matches!(self.command, Command::AlterConfig { .. }),
         }
+    }
+
+    /// The broker to which the next call must go, if it is about a group.
+    pub fn coordinator(&self) -> Option<BrokerId> {
+        self.coordinator
+    }
+
+    /// The call with which to go on after this one has failed: a coordinator may have moved.
+    pub fn call_to_repeat(&mut self, failed: Call) -> Call {
+        if self.coordinator.take().is_some() { Call::FindCoordinator } else { failed }
     }
 
     /// Checks the arguments as the tool does, and returns the first action.
@@ -138,6 +154,7 @@ impl CommandExecution {
             }
             Command::CreateTopic { .. } => create,
             Command::AlterConfig { .. } => Call::DescribeConfigs,
+            Command::DeleteGroup { .. } => Call::FindCoordinator,
             Command::ElectLeaders { .. } | Command::ReassignPartitions { .. } => Call::Execute,
             _ => Call::ListTopics,
         })
@@ -178,6 +195,12 @@ impl CommandExecution {
                     topic.with_resource_type(TOPIC).with_configuration_keys(None)
                 });
                 m::DescribeConfigsRequest::default().with_resources(resources.collect()).into()
+            }
+            Call::FindCoordinator => {
+                let Command::DeleteGroup { group } = &self.command else {
+                    unreachable!("only a group has a coordinator")
+                };
+                m::FindCoordinatorRequest::default().with_key(text(group)).into()
             }
             Call::Execute => self.execute_request(timeout_ms),
         }
@@ -255,8 +278,15 @@ impl CommandExecution {
                     .with_configs(configs.collect());
                 m::AlterConfigsRequest::default().with_resources(vec![resource]).into()
             }
-            Command::DescribeQuorum | Command::AddVoter { .. } | Command::RemoveVoter { .. } => {
-                unreachable!("the quorum has its own tool")
+            Command::DeleteGroup { group } => {
+                let groups = vec![m::GroupId(text(group))];
+                m::DeleteGroupsRequest::default().with_groups_names(groups).into()
+            }
+            Command::DescribeQuorum
+            | Command::AddVoter { .. }
+            | Command::RemoveVoter { .. }
+            | Command::ReadBack => {
+                unreachable!("these have tools of their own")
             }
             Command::ElectLeaders { partitions, unclean } => {
                 let by_topic = partitions.as_ref().map(|partitions| {
@@ -298,6 +328,14 @@ impl CommandExecution {
             }
             (_, Response::ListPartitionReassignments(response)) => {
                 return self.reassignments_listed(&response);
+            }
+            (_, Response::FindCoordinator(response)) if response.error_code == error::NONE => {
+                self.coordinator = Some(BrokerId(response.node_id.0));
+                return NextAction::Call(Call::Execute);
+            }
+            (_, Response::FindCoordinator(response)) => Some((response.error_code, None)),
+            (_, Response::DeleteGroups(response)) => {
+                response.results.first().map(|one| (one.error_code, None))
             }
             (_, Response::IncrementalAlterConfigs(response)) => {
                 response.responses.into_iter().next().map(|one| (one.error_code, one.error_message))
@@ -497,10 +535,17 @@ impl CommandExecution {
     }
 }
 
-/// `KafkaAdminClient` retries only if the broker is not the controller. Other errors are final,
-/// even retriable ones. (For elections, that error is final as well.)
+/// `KafkaAdminClient` retries only if the broker is not the controller or the coordinator. Other
+/// errors are final, even retriable ones. (For elections, that error is final as well.)
 fn error_action(code: i16, message: Option<&StrBytes>) -> NextAction {
-    if code == error::NOT_CONTROLLER {
+    let is_wrong_broker = matches!(
+        code,
+        error::NOT_CONTROLLER
+            | error::NOT_COORDINATOR
+            | error::COORDINATOR_NOT_AVAILABLE
+            | error::COORDINATOR_LOAD_IN_PROGRESS
+    );
+    if is_wrong_broker {
         return NextAction::RetryCall(code);
     }
     NextAction::Failed(CommandError::from_broker(code, message.map(StrBytes::as_str)))
@@ -522,6 +567,8 @@ fn topic_name(topic: &str) -> m::TopicName {
 pub fn summary(command: &Command) -> String {
     match command {
         Command::CreateTopic { topic, .. } => format!("create topic {topic}"),
+        Command::DeleteGroup { group } => format!("delete group {group}"),
+        Command::ReadBack => "read everything back".into(),
         Command::DescribeQuorum => "describe the quorum".into(),
         Command::AddVoter { id, .. } => format!("add controller {id} to the voters"),
         Command::RemoveVoter { id } => format!("remove controller {id} from the voters"),

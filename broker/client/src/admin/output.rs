@@ -115,6 +115,9 @@ pub fn success_output(command: &Command, preset: Preset) -> String {
     match (command, preset) {
         (Command::CreateTopic { .. }, Preset::V2_3) => String::new(),
         (Command::CreateTopic { topic, .. }, _) => format!("Created topic {topic}.\n"),
+        (Command::DeleteGroup { group }, _) => {
+            format!("Deletion of requested consumer groups ('{group}') was successful.\n")
+        }
         (Command::ReassignPartitions { topic, replicas }, _) => {
             let names: Vec<_> = replicas.keys().map(|number| format!("{topic}-{number}")).collect();
             let (plural, names) = (if names.len() == 1 { "" } else { "s" }, names.join(","));
@@ -230,7 +233,14 @@ pub fn failure_output(
         Command::ReassignPartitions { .. } => {
             format!("Error reassigning partition(s):\n{}\n", error.message)
         }
-        Command::DescribeQuorum | Command::AddVoter { .. } | Command::RemoveVoter { .. } => thrown,
+        Command::DeleteGroup { group } => format!(
+            "Error: Deletion of some consumer groups failed:\n\
+             * Group '{group}' could not be deleted due to: {thrown}\n"
+        ),
+        Command::DescribeQuorum
+        | Command::AddVoter { .. }
+        | Command::RemoveVoter { .. }
+        | Command::ReadBack => thrown,
         Command::ElectLeaders { partitions, .. } => {
             elections_failure_output(partitions.as_deref(), error, preset)
         }

@@ -82,6 +82,7 @@ pub struct ConsumerCoordinator {
     in_flight: Vec<GroupRequest>,
     retry_at: Instant,
     next_heartbeat: Instant,
+    heartbeat_sent_at: Instant,
     last_response: Instant,
     next_commit: Instant,
 }
@@ -111,6 +112,7 @@ impl ConsumerCoordinator {
             in_flight: Vec::new(),
             retry_at: Instant::ZERO,
             next_heartbeat: Instant::NEVER,
+            heartbeat_sent_at: Instant::ZERO,
             last_response: Instant::ZERO,
             next_commit: Instant::NEVER,
         }
@@ -262,6 +264,7 @@ impl ConsumerCoordinator {
                     .into()
             }
             GroupRequest::Heartbeat => {
+                self.heartbeat_sent_at = now;
                 self.next_heartbeat = now + self.config.heartbeat_interval;
                 m::HeartbeatRequest::default()
                     .with_group_id(group())
@@ -342,6 +345,9 @@ impl ConsumerCoordinator {
                 code: error::ErrorCode(code),
             });
         }
+        if code == error::NONE {
+            self.report_success(request, cx);
+        }
         match response {
             // An earlier commit, which lacks the latest positions.
             Response::OffsetCommit(_) if self.committed_in != self.phase => {}
@@ -378,6 +384,18 @@ impl ConsumerCoordinator {
             _ => {}
         }
         None
+    }
+
+    fn report_success(&self, request: GroupRequest, cx: &mut Cx<'_>) {
+        match request {
+            GroupRequest::OffsetCommit => cx.emit(KafkaClientEvent::CommitAcknowledged),
+            GroupRequest::Heartbeat => {
+                let session_end = self.heartbeat_sent_at + self.config.session_timeout;
+                let session_left = session_end.duration_since(cx.now());
+                cx.emit(KafkaClientEvent::HeartbeatAccepted { session_left });
+            }
+            _ => {}
+        }
     }
 
     fn handle_error(&mut self, code: i16, now: Instant) {

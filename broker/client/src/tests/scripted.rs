@@ -192,6 +192,7 @@ pub fn producer() -> ProducerConfig {
         acks: -1,
         idempotent: false,
         keys: None,
+        tombstone_every: None,
         transactions: None,
         retries: u32::MAX,
         retry_backoff: Duration::from_millis(100),

@@ -93,6 +93,8 @@ pub struct History {
     pub raft: RaftState,
     pub kafka: KafkaState,
     pub metadata_wipes: MetadataWipes,
+    /// Whether a test's own programs take part. They have no events.
+    pub has_guests: bool,
 }
 
 impl History {

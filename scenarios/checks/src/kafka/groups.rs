@@ -19,7 +19,7 @@ use crate::stability::ConditionTimers;
 /// The partition that stores a group, unless it has lost records or may drop them by retention. A
 /// loss is judged by `committed-record-lost` and `acks-one-record-lost`, and explains whatever the
 /// group forgets, unless it is due to an acks=1 that nobody has configured.
-fn intact_partition<'a>(group: &str, cx: &CheckContext<'a>) -> Option<&'a ObservedPartition> {
+pub fn intact_partition<'a>(group: &str, cx: &CheckContext<'a>) -> Option<&'a ObservedPartition> {
     let kafka = &cx.state.kafka;
     let partition = kafka.offsets_partition(group)?;
     let scope =
@@ -205,39 +205,6 @@ impl Check for GenerationFencing {
                 ));
             }
             _ => {}
-        }
-    }
-}
-
-declare_check! {
-    /// Brokers create the offsets topic compacted, and with `offsets.topic.replication.factor`
-    /// replicas (KIP-115).
-    ///
-    /// Otherwise a consumer that comes while the cluster starts leaves all groups on one broker for
-    /// good. To break it: use the brokers that are alive.
-    OffsetsTopic {
-        name: "offsets-topic-settings",
-        rule: "The offsets topic is created compacted and with all its replicas.",
-        subscription: Kafka(AssignmentChanged { .. }),
-    }
-}
-
-#[derive(Default)]
-pub struct OffsetsTopic;
-
-impl Check for OffsetsTopic {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let StateChange::AssignmentChanged { topic, was, now } = change else { return };
-        let kafka = &cx.state.kafka;
-        if **topic != *CONSUMER_OFFSETS || !was.is_empty() || kafka.has_manual_offsets_topic {
-            return;
-        }
-        let required = kafka.limits.offsets_topic_replicas;
-        let replicas = now.values().map(Vec::len).min().unwrap_or_default();
-        if usize::try_from(required).is_ok_and(|required| replicas < required) {
-            cx.fail(format!("{topic} is created with {replicas} replicas instead of {required}"));
-        } else if !is_compacted(kafka) {
-            cx.fail(format!("{topic} is created without cleanup.policy=compact"));
         }
     }
 }

@@ -247,7 +247,13 @@ fn topics_only_grow_and_disappear_completely() {
 
 fn send(kafka: &mut CheckHarness, batch: u64, crc: u32) {
     kafka.client_event(KafkaClientEvent::Offered { partition: orders(), batch, records: 1 });
-    kafka.client_event(KafkaClientEvent::Produced { partition: orders(), batch, records: 1, crc });
+    kafka.client_event(KafkaClientEvent::Produced {
+        partition: orders(),
+        batch,
+        records: 1,
+        crc,
+        bytes: bytes::Bytes::new(),
+    });
     kafka.client_event(KafkaClientEvent::Sent { partition: orders(), batch, to: BrokerId(1) });
 }
 

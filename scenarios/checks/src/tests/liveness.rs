@@ -16,7 +16,13 @@ fn with_controller() -> CheckHarness {
 fn send_to(kafka: &mut CheckHarness, to: i32) {
     let (batch, crc, to) = (1, 8, BrokerId(to));
     kafka.client_event(KafkaClientEvent::Offered { partition: orders(), batch, records: 1 });
-    kafka.client_event(KafkaClientEvent::Produced { partition: orders(), batch, records: 1, crc });
+    kafka.client_event(KafkaClientEvent::Produced {
+        partition: orders(),
+        batch,
+        records: 1,
+        crc,
+        bytes: bytes::Bytes::new(),
+    });
     kafka.client_event(KafkaClientEvent::Sent { partition: orders(), batch, to });
 }
 

@@ -197,6 +197,7 @@ impl CheckHarness {
             records_per_batch: 1,
             record_bytes: 1,
             keys: None,
+            tombstone_every: None,
             batches_max: None,
             acks: -1,
             idempotent: false,

@@ -210,6 +210,8 @@ keys!(WorkloadEntry {
     idempotent = "idempotent",
     /// The number of different keys.
     keys = "keys",
+    /// One in this many records has no value.
+    tombstone_every = "tombstone-every",
     /// Writes in transactions, with the client's name as `transactional.id`.
     transactional = "transactional",
     /// Writes in transactions, with this `transactional.id`.

@@ -217,6 +217,10 @@ verbs!(
     elect_leaders() = "elect-leaders",
     /// `kafka-topics --list`
     list_topics() = "list-topics",
+    /// `kafka-consumer-groups --delete`
+    delete_group(group) = "delete-group",
+    /// Reads everything back, for the checks from outside.
+    read_back() = "read-back",
     /// `kafka-metadata-quorum describe --status`
     describe_quorum() = "describe-quorum",
     /// `kafka-metadata-quorum add-controller`

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use broker::mechanism::{InjectedDefect, Mechanisms};
-use broker::topic_names::CONSUMER_OFFSETS;
+
 use checks::history::zk_server::EnsembleConfig;
 use checks::history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
 use checks::obstacles::ObstacleLog;
@@ -70,6 +70,8 @@ pub struct Deployment {
     pub notices: Vec<String>,
     /// All networks of the cluster. Nodes outside of the cluster are connected to all of them.
     networks: SortedSet<String>,
+    /// Where clients reach the brokers.
+    broker_addresses: Vec<String>,
     /// The client port of each ZooKeeper server.
     client_ports: Vec<(NodeId, u16)>,
     generated_ids: GeneratedIds,
@@ -122,6 +124,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
             .map_or_else(Default::default, |one| one.preset),
         notices: Vec::new(),
         networks: all_networks,
+        broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
         client_ports: Vec::new(),
         generated_ids: GeneratedIds::default(),
         kraft_nodes: KRaftNodes::default(),
@@ -167,7 +170,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
         };
         deployment.clients.push(node);
     }
-    deployment.add_admins(plan, cluster);
+    deployment.add_admins(plan);
     deployment.notices.extend(cluster.not_deployed.iter().cloned());
     let mut seen = SortedSet::new();
     deployment.notices.retain(|notice| seen.insert(notice.clone()));
@@ -497,7 +500,7 @@ impl Deployment {
     }
 
     /// Adds the admin tools that create topics, and those used by steps.
-    fn add_admins(&mut self, plan: &Plan, cluster: &Cluster) {
+    fn add_admins(&mut self, plan: &Plan) {
         let commands = plan.steps.iter().filter_map(|step| match &step.action.kind {
             ActionKind::Admin(admin) => Some(&admin.command),
             _ => None,
@@ -506,25 +509,34 @@ impl Deployment {
             AdminToolCommand::CreateTopic(topic) => Some(topic),
             _ => None,
         });
-        self.history.kafka.has_manual_offsets_topic =
-            plan.topics.iter().chain(steps.clone()).any(|it| it.name == CONSUMER_OFFSETS);
         let manual = plan.topics.iter().chain(steps).filter(|topic| !topic.assignment.is_empty());
         let manual = manual.map(|topic| Arc::from(&*topic.name));
         self.history.kafka.manually_assigned_topics.extend(manual);
         for topic in &plan.topics {
-            let admin = AdminAction {
-                command: AdminToolCommand::CreateTopic(topic.clone()),
-                bootstrap: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
-                timeout: None,
-                expect_exit: None,
-                expected_output: Vec::new(),
-            };
-            let node = self.add_admin(format!("create-{}", topic.name), &admin);
+            let command = AdminToolCommand::CreateTopic(topic.clone());
+            let node = self.add_own_admin(format!("create-{}", topic.name), command);
             self.topic_creators.push(node);
         }
         for (index, step) in plan.steps.iter().enumerate() {
             self.add_step_admin(index, step);
         }
+    }
+
+    /// Adds the client that reads everything back at the end of the run.
+    pub(crate) fn add_final_read_back(&mut self) -> NodeId {
+        self.add_own_admin("final read-back".to_owned(), AdminToolCommand::ReadBack)
+    }
+
+    /// Adds an admin tool that no step has asked for.
+    fn add_own_admin(&mut self, name: String, command: AdminToolCommand) -> NodeId {
+        let admin = AdminAction {
+            command,
+            bootstrap: self.broker_addresses.clone(),
+            timeout: None,
+            expect_exit: None,
+            expected_output: Vec::new(),
+        };
+        self.add_admin(name, &admin)
     }
 
     /// Adds the admin tool of a step, if the step uses one.
@@ -580,6 +592,7 @@ impl Deployment {
         let host = self.add_external_host(name);
         let node = self.add_node(name, host, move |_| Node::Guest(guest.clone()));
         self.guests.push(node);
+        self.history.has_guests = true;
         node
     }
 

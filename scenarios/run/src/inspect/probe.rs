@@ -69,7 +69,7 @@ impl<'c> ClusterProbe<'c> {
         let mut simulated = cluster.clone();
         simulated.zookeepers.iter_mut().for_each(|server| server.container = None);
         simulated.kafka_nodes_mut().for_each(|broker| broker.container = None);
-        let (run, deployment) = runner::run_with_deployment(&plan, &simulated, &mut observer);
+        let (run, deployment) = runner::run_for_final_state(&plan, &simulated, &mut observer);
         Self { cluster, deployment, run, sessions, elections }
     }
 

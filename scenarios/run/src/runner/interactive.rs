@@ -10,7 +10,7 @@ use scenario::plan::{Plan, Step};
 
 use super::cluster_view::ClusterView;
 use super::schedule::ScheduledAction;
-use super::{RunObserver, Runner, StepOutcome};
+use super::{FinalReadBack, RunObserver, Runner, StepOutcome};
 
 /// A guest program of a test.
 #[cfg(feature = "guests")]
@@ -101,7 +101,7 @@ impl InteractiveRun {
     pub(crate) fn finish(mut self) -> Run {
         let end = self.runner.end_time();
         self.run_until(end, &mut |_| false);
-        self.runner.finish().0
+        self.runner.finish(FinalReadBack::Run).0
     }
 }
 

@@ -15,6 +15,7 @@ mod fault_injection;
 pub(crate) mod interactive;
 mod metadata_loss;
 pub(crate) mod outages;
+mod read_back;
 mod recovery;
 mod restart_manager;
 mod run_log;
@@ -30,11 +31,12 @@ use std::sync::Arc;
 use checks::history::MetadataOwner;
 use checks::{Anomaly, CheckFailure, CheckSet, KnownCauses, NodeEvent};
 use cluster::Cluster;
+use guarantees::{KafkaModel, ServerProperties};
 use machine::{Duration, Event, Instant, Level, SortedSet};
 use reports::run::{ExecutedStep, Run, StepEffect, Verdict};
 use reports::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
-use scenario::plan::{Plan, Step, Trigger};
+use scenario::plan::{Client, Plan, Step, Trigger};
 use sim::Trace;
 use sim::world::{Fault, NodeId, Output};
 
@@ -80,18 +82,44 @@ pub fn run(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Ru
     run_with_deployment(plan, cluster, observer).0
 }
 
-/// Like [`run`], and also returns the final state of all nodes and their disks.
+/// Like [`run`], and also returns the history. The world has gone on for the final read-back.
 pub fn run_with_deployment(
     plan: &Plan,
     cluster: &Cluster,
     observer: &mut RunObserver<'_>,
 ) -> (Run, Deployment) {
-    let (plan, observer) = (Arc::new(plan.clone()), std::mem::take(observer));
-    let mut runner = Runner::new(plan, cluster, observer);
+    run_to_end(plan, cluster, observer).finish(FinalReadBack::Run)
+}
+
+/// Like [`run`] without the final read-back, so that all nodes and their disks are returned as they
+/// are at the end of the scenario.
+pub fn run_for_final_state(
+    plan: &Plan,
+    cluster: &Cluster,
+    observer: &mut RunObserver<'_>,
+) -> (Run, Deployment) {
+    run_to_end(plan, cluster, observer).finish(FinalReadBack::Skip)
+}
+
+fn run_to_end<'w>(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'w>) -> Runner<'w> {
+    let mut runner = Runner::new(Arc::new(plan.clone()), cluster, std::mem::take(observer));
     runner.boot_servers();
     let end = runner.end_time();
     while runner.step(end) == StepOutcome::Progressed {}
-    runner.finish()
+    runner
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FinalReadBack {
+    Run,
+    Skip,
+}
+
+fn server_properties(cluster: &Cluster) -> ServerProperties {
+    let of_server = |server: &cluster::Broker| {
+        server.properties.iter().map(|it| (it.key.clone(), it.value.clone())).collect()
+    };
+    ServerProperties(cluster.brokers.iter().chain(&cluster.controllers).map(of_server).collect())
 }
 
 /// How often progress is reported, in simulated time.
@@ -166,7 +194,7 @@ impl<'w> Runner<'w> {
             schedule,
             setup: SetupPhase::new(&deployment),
             firings: StepFirings::new(),
-            checks: CheckSet::default(),
+            checks: CheckSet::all_with(KafkaModel::new(server_properties(cluster))),
             known: KnownCauses::default(),
             is_cut_short: false,
             late_start: None,
@@ -309,7 +337,15 @@ impl<'w> Runner<'w> {
             self.log.add_entry(TimelineEntry { rule: event.rule(), partition, ..entry });
         }
 
-        let failures = self.checks.on_event(node, event, history, &SimWorldQuery(world));
+        let mut failures = self.checks.on_event(node, event, history, &SimWorldQuery(world));
+        if let NodeEvent::KafkaClient(event) = event {
+            failures.extend(self.checks.on_kafka_client_event(
+                node,
+                event,
+                history,
+                &SimWorldQuery(world),
+            ));
+        }
         if !failures.is_empty() {
             self.add_failures(failures, at, true);
         }
@@ -714,6 +750,10 @@ impl<'w> Runner<'w> {
             && world.incarnation(node) != before
         {
             state.process_started(node);
+            let clients = self.deployment.clients.iter().zip(&self.plan.clients);
+            for (_, Client { work, .. }) in clients.filter(|(it, _)| **it == node) {
+                self.checks.kafka_client_started(node, work.written_topics().chain(work.topic()));
+            }
         }
         let Deployment { world, history, .. } = &self.deployment;
         if let Some(story) = &mut self.story {
@@ -723,7 +763,7 @@ impl<'w> Runner<'w> {
 
     // -- the end
 
-    fn finish(mut self) -> (Run, Deployment) {
+    fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
         let (end, has_ended_early) = (self.now(), self.ends_early());
         self.deployment.history.now = end;
         let Deployment { history, world, obstacles, .. } = &mut self.deployment;
@@ -757,8 +797,11 @@ impl<'w> Runner<'w> {
             // What follows from the loss comes after it.
             self.log.violations.sort_by_key(|violation| violation.at);
         }
-        let mut undecided = self.declared_topics.finish(&self.plan, &self.deployment);
-        undecided.extend(self.step_effects.finish(&mut self.log.steps, &self.deployment));
+        let mut undecided =
+            std::mem::take(&mut self.declared_topics).finish(&self.plan, &self.deployment);
+        undecided.extend(
+            std::mem::take(&mut self.step_effects).finish(&mut self.log.steps, &self.deployment),
+        );
         self.deployment.notices.extend(step_effects::partial_effects(&self.log.steps));
         self.log.mark_idle_steps();
         for step in &self.plan.steps {
@@ -785,13 +828,26 @@ impl<'w> Runner<'w> {
                 self.deployment.notices.push(notice);
             }
         }
-        if let (Some(out), Some(trace)) = (&mut self.observer.trace, self.trace) {
+        if let (Some(out), Some(trace)) = (&mut self.observer.trace, self.trace.take()) {
             let bytes = trace.into_inner().expect("writing to memory cannot fail");
             if let Err(error) = out.write_all(&bytes) {
                 undecided.push(format!("the trace could not be written: {error}"));
             }
         }
-        self.deployment.notices.extend(self.recovery.into_excused());
+        self.deployment.notices.extend(self.recovery.take_excused());
+        let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
+        let clients = summary::clients(&self.plan, &self.deployment);
+        let final_state = summary::final_state(&self.plan, &self.deployment);
+        let statistics = summary::statistics(end, self.deployment.world.step_count());
+        // After a violation it would only show the consequences. Guests cannot go on without a test.
+        if read_back == FinalReadBack::Run
+            && !self.deployment.brokers.is_empty()
+            && self.log.violations.is_empty()
+            && !self.is_cut_short
+            && self.deployment.guests.is_empty()
+        {
+            self.read_back();
+        }
         let verdict = match (self.log.violations.is_empty(), undecided.is_empty()) {
             (false, _) => Verdict::Fail,
             (true, false) => Verdict::Inconclusive,
@@ -806,7 +862,7 @@ impl<'w> Runner<'w> {
             scenario: self.plan.scenario.clone(),
             seed: self.plan.seed,
             verdict,
-            fingerprint: format!("{:016x}", self.deployment.world.fingerprint()),
+            fingerprint,
             violations: self.log.violations,
             accepted: self.log.accepted,
             inconclusive_reasons: undecided,
@@ -814,7 +870,7 @@ impl<'w> Runner<'w> {
             platform: None,
             differences: self.log.differences.unwrap_or_default(),
             outages,
-            clients: summary::clients(&self.plan, &self.deployment),
+            clients,
             readers: summary::readers(&self.deployment.history.kafka),
             diagnoses: Vec::new(),
             suspensions: summary::suspensions(&self.checks, &self.deployment),
@@ -822,12 +878,13 @@ impl<'w> Runner<'w> {
             expectations: results.expectations,
             marks: self.log.marks.iter().map(|mark| (*mark).to_owned()).collect(),
             timeline: self.log.timeline,
-            final_state: summary::final_state(&self.plan, &self.deployment),
+            final_state,
+            read_back: self.log.read_back,
             topics: summary::describe_topics(&self.deployment),
             losses,
             metadata_loss,
             remarks: std::mem::take(&mut self.deployment.notices),
-            statistics: summary::statistics(end, self.deployment.world.step_count()),
+            statistics,
             reproduce: self.observer.reproduce_command,
             shrink: None,
             story,

@@ -119,8 +119,8 @@ impl RecoveryTracker {
     }
 
     /// What could not recover, by which rule.
-    pub fn into_excused(self) -> Vec<String> {
-        self.last.excused
+    pub fn take_excused(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.last.excused)
     }
 }
 

@@ -33,6 +33,8 @@ pub(super) struct RunLog {
     /// Unmet expectations, if the scenario is written for another platform.
     pub differences: Option<Vec<String>>,
     pub marks: SortedSet<&'static str>,
+    /// What the read-back at the end has found.
+    pub read_back: Option<String>,
 }
 
 impl RunLog {

@@ -188,7 +188,7 @@ impl QuestionRunner<'_> {
         let (script, cluster) = self.parse(&text)?;
         let plan = plan::make_plan(&script, &cluster, seed);
         let (run, deployment) =
-            runner::run_with_deployment(&plan, &cluster, &mut RunObserver::default());
+            runner::run_for_final_state(&plan, &cluster, &mut RunObserver::default());
         Ok(Measurement::new(experiment, &run, &deployment, &cluster))
     }
 }

@@ -27,8 +27,6 @@ pub struct ClusterLimits {
     pub flushes_every_batch: bool,
     /// `log.retention.ms`, `None` if records also expire by size.
     pub retention: Option<Duration>,
-    /// The smallest `offsets.topic.replication.factor`.
-    pub offsets_topic_replicas: i32,
     /// `offsets.commit.required.acks=-1` on all brokers.
     pub replicates_commits: bool,
     /// The shortest time for which a log remembers an idle producer.
@@ -54,7 +52,7 @@ impl Default for ClusterLimits {
             unclean_leader_election: false,
             flushes_every_batch: false,
             retention: None,
-            offsets_topic_replicas: 3,
+
             replicates_commits: true,
             producer_expiration: Duration::from_secs(7 * 24 * 3600),
             has_broker_config: false,
@@ -104,7 +102,7 @@ impl ClusterLimits {
                 .topic_defaults
                 .retention
                 .filter(|_| config.topic_defaults.retention_bytes.is_none()),
-            offsets_topic_replicas: config.group.offsets_topic_replication_factor,
+
             replicates_commits: self.replicates_commits && config.group.offsets_commit_acks == -1,
             producer_expiration: self.producer_expiration.min(config.producer_expiration),
             has_broker_config: true,
@@ -124,7 +122,7 @@ impl ClusterLimits {
             min_insync_replicas: old.min_insync_replicas.max(new.min_insync_replicas),
             flushes_every_batch: old.flushes_every_batch && new.flushes_every_batch,
             retention: old.retention.zip(new.retention).map(|(a, b)| a.min(b)),
-            offsets_topic_replicas: old.offsets_topic_replicas.min(new.offsets_topic_replicas),
+
             ..new
         };
     }

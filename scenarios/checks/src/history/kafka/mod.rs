@@ -40,7 +40,8 @@ use scenario::expect::LossCause;
 use sim::world::NodeId;
 
 use super::waits::Moment;
-use batches::{AckLevel, BatchInfo};
+use batches::AckLevel;
+pub use batches::BatchInfo;
 pub use brokers::ObservedBroker;
 pub use clients::{ClientRecordCounts, ObservedKafkaClient, PendingBatch};
 pub use cluster_limits::ClusterLimits;
@@ -123,8 +124,7 @@ pub struct KafkaState {
     pub topics_to_be_deleted: SortedSet<Arc<str>>,
     /// Topics that were created with an explicit replica assignment.
     pub manually_assigned_topics: SortedSet<Arc<str>>,
-    /// Whether the scenario creates `__consumer_offsets` itself.
-    pub has_manual_offsets_topic: bool,
+
     /// Whether clients may reach brokers of another cluster.
     pub has_foreign_brokers: bool,
     /// Whether ZooKeeper or the controllers may have lost committed data.
@@ -1092,7 +1092,12 @@ impl KafkaState {
             | KafkaClientEvent::MetadataReceived { .. }
             | KafkaClientEvent::SendBufferFilled { .. }
             | KafkaClientEvent::JoinGroupSent { .. }
-            | KafkaClientEvent::JoinGroupEnded => {}
+            | KafkaClientEvent::JoinGroupEnded
+            | KafkaClientEvent::CommitSent(_)
+            | KafkaClientEvent::CommitAcknowledged
+            | KafkaClientEvent::OffsetFetched { .. }
+            | KafkaClientEvent::HeartbeatAccepted { .. }
+            | KafkaClientEvent::ReadBack(_) => {}
         }
     }
 

@@ -1,0 +1,194 @@
+//! The offsets that consumer groups have committed, and the membership of their consumers
+//! ("Consumer Offset Tracking" in the documentation, KIP-229, KIP-345).
+
+use std::sync::Arc;
+
+use kafka_client::cluster_contents::ClusterContents;
+use kafka_client::event::OffsetCommit;
+use kafka_wire::error::ErrorCode;
+use kafka_wire::id::{Offset, TopicPartition};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+
+use crate::finding::{Finding, Guarantee, Subject};
+use crate::operations::{OperationId, Operations, Read, Register};
+use crate::topics::Topics;
+
+#[derive(Debug, Default)]
+pub struct Groups(SortedMap<Arc<str>, CommittedGroup>);
+
+#[derive(Debug, Default)]
+struct CommittedGroup {
+    /// A deletion writes `UNKNOWN`.
+    offsets: SortedMap<TopicPartition, Register<Offset>>,
+    deletions: Vec<OperationId>,
+}
+
+impl Groups {
+    pub fn commit_sent(&mut self, commit: &OffsetCommit, operation: OperationId) {
+        let CommittedGroup { offsets, deletions } = self.0.entry(commit.group.clone()).or_default();
+        for (partition, offset) in &commit.offsets {
+            let register = offsets.entry(partition.clone()).or_default();
+            if register.is_empty() {
+                deletions.iter().for_each(|deletion| register.write(*deletion, Offset::UNKNOWN));
+            }
+            register.write(operation, *offset);
+        }
+    }
+
+    pub fn deletion_sent(&mut self, group: &str, operation: OperationId) {
+        let group = self.0.entry(group.into()).or_default();
+        group.deletions.push(operation);
+        for register in group.offsets.values_mut() {
+            register.write(operation, Offset::UNKNOWN);
+        }
+    }
+
+    pub fn may_be_deleted(&self, group: &str) -> bool {
+        self.0.get(group).is_some_and(|group| !group.deletions.is_empty())
+    }
+
+    fn register(&self, group: &str, partition: &TopicPartition) -> Option<&Register<Offset>> {
+        self.0.get(group)?.offsets.get(partition)
+    }
+
+    /// Judges where a member is told to continue. It has joined its group at `joined_at` or later.
+    pub fn judge_fetch(
+        &self,
+        group: &Arc<str>,
+        partition: &TopicPartition,
+        offset: Offset,
+        joined_at: Instant,
+        operations: &Operations,
+    ) -> Vec<Finding> {
+        Vec::from_iter(self.impossible_offset(
+            group,
+            partition,
+            offset,
+            operations.read_at(joined_at),
+        ))
+    }
+
+    /// An offset that nobody has committed, or that was deleted since.
+    fn impossible_offset(
+        &self,
+        group: &Arc<str>,
+        partition: &TopicPartition,
+        offset: Offset,
+        read: Read<'_>,
+    ) -> Option<Finding> {
+        if offset == Offset::UNKNOWN {
+            return None;
+        }
+        let finding = |guarantee, what: &str| {
+            let message = format!("group {group} is at {partition}:{offset}, {what}");
+            Some(Finding::new(guarantee, Subject::Group(group.clone()), message))
+        };
+        let register = self.register(group, partition);
+        let mut commits = register.into_iter().flat_map(Register::writes).rev();
+        let Some((last, _)) = commits.find(|(it, value)| **value == offset && read.may_see(*it))
+        else {
+            return finding(Guarantee::GroupOffsets, "which it has never committed");
+        };
+        let committed_at = read.operations.requested_at(last);
+        let is_later = |it: &OperationId| {
+            read.must_see(*it) && read.operations.requested_at(*it) > committed_at
+        };
+        if self.0[group].deletions.iter().any(is_later)
+            && !register?.possible(read).contains(&&offset)
+        {
+            return finding(Guarantee::DeletedOffsets, "which was deleted with the group");
+        }
+        None
+    }
+
+    pub fn compare(
+        &self,
+        contents: &ClusterContents,
+        topics: &Topics,
+        read: Read<'_>,
+    ) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for group in self.0.keys().chain(contents.offsets.keys()).collect::<SortedSet<_>>() {
+            let found = contents.offsets.get(group);
+            let committed = self.0.get(group).into_iter().flat_map(|it| it.offsets.keys());
+            let mut partitions = committed.chain(found.into_iter().flat_map(SortedMap::keys));
+            findings.extend(partitions.find_map(|partition| {
+                let offset = found.and_then(|it| it.get(partition)).copied();
+                let finding = match offset {
+                    Some(offset) => self.wrong_offset(group, partition, offset, read),
+                    None if contents.has_all_groups => {
+                        self.missing_offset(group, partition, topics, read)
+                    }
+                    None => None,
+                };
+                finding.map(Finding::unless_outdated)
+            }));
+        }
+        findings
+    }
+
+    fn wrong_offset(
+        &self,
+        group: &Arc<str>,
+        partition: &TopicPartition,
+        offset: Offset,
+        read: Read<'_>,
+    ) -> Option<Finding> {
+        if let Some(finding) = self.impossible_offset(group, partition, offset, read) {
+            return Some(finding);
+        }
+        let possible = self.register(group, partition)?.possible(read);
+        if possible.contains(&&offset) {
+            return None;
+        }
+        let message = format!(
+            "group {group} is at {partition}:{offset}, but has committed {} since",
+            possible.last()?
+        );
+        Some(Finding::new(Guarantee::GroupOffsets, Subject::Group(group.clone()), message))
+    }
+
+    /// Offsets go with their group or their topic, or when they have expired (KIP-211).
+    fn missing_offset(
+        &self,
+        group: &Arc<str>,
+        partition: &TopicPartition,
+        topics: &Topics,
+        read: Read<'_>,
+    ) -> Option<Finding> {
+        let register = self.register(group, partition)?;
+        if register.possible(read).contains(&&Offset::UNKNOWN)
+            || topics.log_rules(&partition.topic, read).may_be_deleted
+        {
+            return None;
+        }
+        let (commit, offset) = register.writes().rfind(|(commit, _)| read.must_see(*commit))?;
+        let retention =
+            Duration::from_millis(topics.properties().offsets_retention_ms().unsigned_abs());
+        let expires_at = read.operations.requested_at(commit) + retention;
+        if expires_at <= read.started_at {
+            return None;
+        }
+        let message =
+            format!("group {group} has no offset for {partition}, but has committed {offset}");
+        let finding = Finding::new(Guarantee::GroupOffsets, Subject::Group(group.clone()), message);
+        Some(finding.early_by(expires_at.duration_since(read.started_at)))
+    }
+}
+
+/// A member stays in its group until `session_end`, which an accepted heartbeat has promised.
+pub fn judge_rejection(
+    group: &Arc<str>,
+    code: ErrorCode,
+    session_end: &mut Option<Instant>,
+    now: Instant,
+) -> Vec<Finding> {
+    if ![ErrorCode::UNKNOWN_MEMBER_ID, ErrorCode::FENCED_INSTANCE_ID].contains(&code) {
+        return Vec::new();
+    }
+    let Some(end) = session_end.take().filter(|end| *end > now) else { return Vec::new() };
+    let left = end.duration_since(now);
+    let message =
+        format!("a member of group {group} gets {code}, {left} before the end of its session");
+    vec![Finding::new(Guarantee::Membership, Subject::Group(group.clone()), message).early_by(left)]
+}

@@ -1,0 +1,151 @@
+//! What compaction must leave of each key ("What guarantees does log compaction provide?" in the
+//! documentation, KIP-58).
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use kafka_client::cluster_contents::{FetchedLog, KeyedRecord, Visibility};
+use kafka_wire::id::{Offset, TopicPartition};
+use machine::Duration;
+
+use crate::finding::{Finding, Guarantee, Subject};
+use crate::topics::LogRules;
+
+/// A record as its producer knows it.
+pub struct SentRecord<'a> {
+    pub record: &'a KeyedRecord,
+    /// Where it was acknowledged.
+    pub offset: Option<Offset>,
+    /// Whether an attempt without an answer may have put it at another offset.
+    pub may_be_elsewhere: bool,
+    /// `false` in a transaction that its producer has not committed.
+    pub may_be_committed: bool,
+    /// Whether it was committed before the read began.
+    pub is_owed: bool,
+}
+
+/// The first finding of each kind. `sent` is by key, `wall_ms` the time of the read.
+pub fn compare(
+    partition: &TopicPartition,
+    sent: &BTreeMap<&Bytes, Vec<SentRecord<'_>>>,
+    fetched: &FetchedLog,
+    rules: &LogRules,
+    wall_ms: i64,
+) -> Vec<Finding> {
+    let mut found: BTreeMap<&Bytes, Vec<_>> = sent.keys().map(|key| (*key, Vec::new())).collect();
+    for batch in &fetched.batches {
+        for record in &batch.keyed_records {
+            found.entry(&record.key).or_default().push((record, batch.visibility));
+        }
+    }
+    let mut findings: Vec<Finding> = Vec::new();
+    for (key, found) in &found {
+        let sent = sent.get(key).map_or(&[][..], Vec::as_slice);
+        let name = String::from_utf8_lossy(key);
+        let key = KeyComparison { partition, name: &name, sent, found, fetched, rules, wall_ms };
+        let mut owed = sent.iter().filter(|record| record.is_owed);
+        let all = [key.unknown_record(), owed.find_map(|it| key.missing(it)), key.resurrected()];
+        for finding in all.into_iter().flatten() {
+            if !findings.iter().any(|known| known.guarantee == finding.guarantee) {
+                findings.push(finding);
+            }
+        }
+    }
+    findings
+}
+
+struct KeyComparison<'a> {
+    partition: &'a TopicPartition,
+    name: &'a str,
+    sent: &'a [SentRecord<'a>],
+    /// In the order of the log.
+    found: &'a [(&'a KeyedRecord, Visibility)],
+    fetched: &'a FetchedLog,
+    rules: &'a LogRules,
+    wall_ms: i64,
+}
+
+impl KeyComparison<'_> {
+    fn finding(&self, guarantee: Guarantee, offset: Offset, what: &str) -> Finding {
+        let message = format!("{}:{offset} with key {} {what}", self.partition, self.name);
+        Finding::new(guarantee, Subject::Record(self.partition.clone(), offset), message)
+    }
+
+    fn found_at(&self, offset: Offset) -> Option<&KeyedRecord> {
+        let index = self.found.binary_search_by_key(&offset, |(record, _)| record.offset);
+        index.ok().map(|index| self.found[index].0)
+    }
+
+    /// Compaction changes neither the offset nor the value of a record.
+    fn unknown_record(&self) -> Option<Finding> {
+        let mut by_content: BTreeMap<_, Vec<&SentRecord<'_>>> = BTreeMap::new();
+        for sent in self.sent {
+            by_content.entry((sent.record.timestamp, &sent.record.value)).or_default().push(sent);
+        }
+        let (unknown, _) = self.found.iter().find(|(found, _)| {
+            let mut alike = by_content.get(&(found.timestamp, &found.value)).into_iter().flatten();
+            !alike.any(|sent| sent.may_be_elsewhere || sent.offset == Some(found.offset))
+        })?;
+        Some(self.finding(Guarantee::LatestValues, unknown.offset, "is not what was written there"))
+    }
+
+    /// For how much longer a record has to stay, if it must for `limit_ms`.
+    fn time_left(&self, record: &KeyedRecord, limit_ms: i64) -> Option<Duration> {
+        let left_ms = record.timestamp.saturating_add(limit_ms) - self.wall_ms;
+        u64::try_from(left_ms).ok().map(Duration::from_millis)
+    }
+
+    fn missing(&self, sent: &SentRecord<'_>) -> Option<Finding> {
+        let offset = sent.offset.expect("it was acknowledged");
+        if !(self.fetched.start..self.fetched.end).contains(&offset)
+            || self.found_at(offset).is_some()
+        {
+            return None;
+        }
+        let finding = |what: &str| self.finding(Guarantee::LatestValues, offset, what);
+        if let Some(left) = self.time_left(sent.record, self.rules.compaction_lag_ms) {
+            return Some(
+                finding(&format!("is removed {left} before min.compaction.lag.ms")).early_by(left),
+            );
+        }
+        if self.is_replaced(offset) {
+            return None;
+        }
+        if sent.record.value.is_some() {
+            return Some(finding("is removed, although it is the latest value of its key"));
+        }
+        let left = self.time_left(sent.record, self.rules.delete_retention_ms)?;
+        Some(
+            finding(&format!("is a tombstone, and is removed {left} before delete.retention.ms"))
+                .early_by(left),
+        )
+    }
+
+    /// Whether a later record of the key is there, or a later tombstone may have come and gone.
+    fn is_replaced(&self, offset: Offset) -> bool {
+        let mut later = self.found.iter().rev().take_while(|(found, _)| found.offset > offset);
+        later.any(|(_, visibility)| *visibility != Visibility::Aborted)
+            || self.sent.iter().rev().any(|other| {
+                let is_owed_later = other.is_owed && other.offset > Some(offset);
+                let may_be_later = other.may_be_elsewhere || other.offset > Some(offset);
+                let may_have_expired = other.record.value.is_none()
+                    && self.time_left(other.record, self.rules.delete_retention_ms).is_none();
+                // A later record that is owed is judged by itself.
+                is_owed_later || other.may_be_committed && may_be_later && may_have_expired
+            })
+    }
+
+    /// A tombstone may only go after all earlier values of its key.
+    fn resurrected(&self) -> Option<Finding> {
+        let (latest, _) = self.found.iter().rfind(|(_, it)| *it != Visibility::Aborted)?;
+        latest.value.as_ref()?;
+        let tombstones = self.sent.iter().filter(|it| it.is_owed && it.record.value.is_none());
+        let mut offsets = tombstones.filter_map(|tombstone| tombstone.offset);
+        let tombstone = offsets.find(|it| (latest.offset..self.fetched.end).contains(it))?;
+        let what = format!(
+            "is a tombstone that is gone, but the value at offset {} is not",
+            latest.offset
+        );
+        Some(self.finding(Guarantee::DeletedKeys, tombstone, &what))
+    }
+}

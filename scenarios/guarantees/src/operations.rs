@@ -1,0 +1,136 @@
+//! Requests that change something, with the times between which they may have taken effect, and
+//! the values that a read can therefore return. These are the rules of a regular register.
+
+use machine::Instant;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OperationId(u32);
+
+/// An admin command, a commit of offsets, or a transaction.
+#[derive(Debug)]
+struct Operation {
+    requested_at: Instant,
+    /// `false` for a transaction whose producer does not ask for a commit.
+    is_requested: bool,
+    /// When the client was told of its success.
+    succeeded_at: Instant,
+    /// After this time it cannot take effect any more.
+    over_at: Instant,
+}
+
+#[derive(Debug, Default)]
+pub struct Operations(Vec<Operation>);
+
+impl Operations {
+    pub fn request(&mut self, now: Instant) -> OperationId {
+        let id = self.prepare(now);
+        self.set_requested(id, true);
+        id
+    }
+
+    /// Begins an operation that has no effect until it is requested.
+    pub fn prepare(&mut self, now: Instant) -> OperationId {
+        self.0.push(Operation {
+            requested_at: now,
+            is_requested: false,
+            succeeded_at: Instant::NEVER,
+            over_at: Instant::NEVER,
+        });
+        OperationId(self.0.len() as u32 - 1)
+    }
+
+    pub fn set_requested(&mut self, id: OperationId, is_requested: bool) {
+        self.get_mut(id).is_requested = is_requested;
+    }
+
+    pub fn succeeded(&mut self, id: OperationId, now: Instant) {
+        let operation = self.get_mut(id);
+        operation.succeeded_at = now;
+        operation.over_at = now;
+    }
+
+    /// A copy of the request may still be on its way.
+    pub fn may_repeat(&mut self, id: OperationId) {
+        self.get_mut(id).over_at = Instant::NEVER;
+    }
+
+    pub fn requested_at(&self, id: OperationId) -> Instant {
+        self.get(id).requested_at
+    }
+
+    /// A read that has begun at this time, and ends now.
+    pub fn read_at(&self, started_at: Instant) -> Read<'_> {
+        Read { operations: self, started_at }
+    }
+
+    fn get(&self, id: OperationId) -> &Operation {
+        &self.0[id.0 as usize]
+    }
+
+    fn get_mut(&mut self, id: OperationId) -> &mut Operation {
+        &mut self.0[id.0 as usize]
+    }
+}
+
+#[derive(Clone, Copy)]
+pub struct Read<'a> {
+    pub operations: &'a Operations,
+    pub started_at: Instant,
+}
+
+impl Read<'_> {
+    pub fn may_see(&self, id: OperationId) -> bool {
+        self.operations.get(id).is_requested
+    }
+
+    pub fn must_see(&self, id: OperationId) -> bool {
+        self.operations.get(id).succeeded_at < self.started_at
+    }
+
+    pub fn has_succeeded(&self, id: OperationId) -> bool {
+        self.operations.get(id).succeeded_at != Instant::NEVER
+    }
+}
+
+/// All values that were requested for one thing, in order.
+#[derive(Debug)]
+pub struct Register<T>(Vec<(OperationId, T)>);
+
+impl<T> Default for Register<T> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl<T> Register<T> {
+    pub fn write(&mut self, operation: OperationId, value: T) {
+        self.0.push((operation, value));
+    }
+
+    pub fn writes(&self) -> impl DoubleEndedIterator<Item = (OperationId, &T)> + Clone {
+        self.0.iter().map(|(operation, value)| (*operation, value))
+    }
+
+    pub fn values(&self) -> impl Iterator<Item = &T> + Clone {
+        self.0.iter().map(|(_, value)| value)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether no write has certainly happened, so that a read may find the initial state.
+    pub fn may_be_unwritten(&self, read: Read<'_>) -> bool {
+        !self.writes().any(|(operation, _)| read.must_see(operation))
+    }
+
+    /// The written values that a read may return: all that were not certainly overwritten.
+    pub fn possible(&self, read: Read<'_>) -> Vec<&T> {
+        let certain = self.writes().filter(|(operation, _)| read.must_see(*operation));
+        let latest = certain.map(|(operation, _)| read.operations.requested_at(operation)).max();
+        let is_possible = |operation| {
+            read.may_see(operation) && Some(read.operations.get(operation).over_at) >= latest
+        };
+        self.writes().filter(|(operation, _)| is_possible(*operation)).map(|(_, it)| it).collect()
+    }
+}

@@ -1,0 +1,199 @@
+//! Exactly-once processing (KIP-98, KIP-447): an application that commits the offsets of its input
+//! in the transaction of its output has exactly one output for each input before these offsets.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use kafka_client::cluster_contents::{ClusterContents, Visibility};
+use kafka_client::event::OffsetCommit;
+use kafka_wire::id::{Offset, TopicPartition};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+
+use crate::ClientId;
+use crate::finding::{Finding, Guarantee, Subject};
+use crate::groups::Groups;
+use crate::operations::{OperationId, Read};
+use crate::topics::Topics;
+
+#[derive(Debug, Default)]
+pub struct Pipelines {
+    group_of_client: SortedMap<ClientId, Arc<str>>,
+    inputs: SortedMap<(Arc<str>, TopicPartition), ProcessedPartition>,
+    /// The input of each output that is not acknowledged, by the number of its `send`.
+    unacknowledged:
+        BTreeMap<(ClientId, TopicPartition, u64), (TopicPartition, Offset, OperationId)>,
+    /// The groups whose transactions do not name their generation. Before Kafka 2.5, a member that
+    /// has lost a partition can still commit for it.
+    unfenced_groups: SortedSet<Arc<str>>,
+}
+
+/// One partition of the input of a group.
+#[derive(Debug, Default)]
+struct ProcessedPartition {
+    /// The acknowledged outputs of each record that was processed.
+    outputs: BTreeMap<Offset, Vec<OutputRecord>>,
+    /// Whether the last member found no committed offset, and is going to choose one.
+    awaits_position: bool,
+    /// The furthest offset that a member has chosen by itself. It may have skipped what is before.
+    chosen_position: Offset,
+    /// Whether a position was out of range. Records may be processed again after that.
+    was_reset: bool,
+}
+
+#[derive(Debug)]
+struct OutputRecord {
+    partition: TopicPartition,
+    offset: Offset,
+    transaction: OperationId,
+}
+
+impl Pipelines {
+    pub fn offset_fetched(
+        &mut self,
+        client: ClientId,
+        group: &Arc<str>,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) {
+        self.group_of_client.insert(client, group.clone());
+        let input = self.inputs.entry((group.clone(), partition.clone())).or_default();
+        input.awaits_position |= offset == Offset::UNKNOWN;
+    }
+
+    fn input(
+        &mut self,
+        client: ClientId,
+        partition: &TopicPartition,
+    ) -> Option<&mut ProcessedPartition> {
+        self.inputs.get_mut(&(self.group_of_client.get(&client)?.clone(), partition.clone()))
+    }
+
+    pub fn position_set(
+        &mut self,
+        client: ClientId,
+        partition: &TopicPartition,
+        offset: Offset,
+        is_reset: bool,
+    ) {
+        let Some(input) = self.input(client, partition) else { return };
+        input.was_reset |= is_reset;
+        if std::mem::take(&mut input.awaits_position) || is_reset {
+            input.chosen_position = input.chosen_position.max(offset);
+        }
+    }
+
+    pub fn processed(
+        &mut self,
+        client: ClientId,
+        source: &TopicPartition,
+        offset: Offset,
+        to: &TopicPartition,
+        number: u64,
+        transaction: OperationId,
+    ) {
+        self.input(client, source).expect("it was assigned").outputs.entry(offset).or_default();
+        self.unacknowledged
+            .insert((client, to.clone(), number), (source.clone(), offset, transaction));
+    }
+
+    pub fn commit_sent(&mut self, commit: &OffsetCommit) {
+        if commit.generation < 0 {
+            self.unfenced_groups.insert(commit.group.clone());
+        }
+    }
+
+    /// A batch has the number of its first `send`, and one record for each.
+    #[inline]
+    pub fn acknowledged(
+        &mut self,
+        partition: &TopicPartition,
+        client: ClientId,
+        number: u64,
+        base: Offset,
+        records: u32,
+    ) {
+        if self.unacknowledged.is_empty() {
+            return;
+        }
+        let sends = (client, partition.clone(), number)..=(client, partition.clone(), u64::MAX);
+        let inputs = self.unacknowledged.extract_if(sends, |_, _| true).take(records as usize);
+        let inputs: Vec<_> = inputs.map(|(_, input)| input).collect();
+        for (offset, (source, at, transaction)) in (base.0..).map(Offset).zip(inputs) {
+            let output = OutputRecord { partition: partition.clone(), offset, transaction };
+            let input = self.input(client, &source).expect("it was assigned");
+            input.outputs.entry(at).or_default().push(output);
+        }
+    }
+
+    /// A new process numbers its sends from the beginning.
+    pub fn client_started(&mut self, client: ClientId) {
+        self.unacknowledged.retain(|(of, ..), _| *of != client);
+    }
+
+    pub fn compare(
+        &self,
+        contents: &ClusterContents,
+        topics: &Topics,
+        groups: &Groups,
+        read: Read<'_>,
+    ) -> Vec<Finding> {
+        let offsets_retention =
+            Duration::from_millis(topics.properties().offsets_retention_ms().unsigned_abs());
+        let may_expire = Instant::ZERO + offsets_retention < read.started_at;
+        let mut findings = Vec::new();
+        for ((group, partition), input) in &self.inputs {
+            let outputs = input.outputs.values().flatten().map(|output| &output.partition.topic);
+            let involved: SortedSet<_> = outputs.chain([&partition.topic]).collect();
+            if involved.iter().any(|topic| topics.log_rules(topic, read).may_be_deleted) {
+                continue;
+            }
+            let may_repeat = input.was_reset
+                || may_expire
+                || groups.may_be_deleted(group)
+                || self.unfenced_groups.contains(group);
+            let committed = contents.offsets.get(group).and_then(|offsets| offsets.get(partition));
+            let done = input.chosen_position..committed.copied().unwrap_or_default();
+            findings.extend(input.outputs.iter().find_map(|(offset, outputs)| {
+                let mut visible = outputs.iter().filter(|it| it.is_visible(contents, read));
+                let what = match (visible.next(), visible.next()) {
+                    (Some(one), Some(other)) if !may_repeat => {
+                        format!("has two outputs: {one} and {other}")
+                    }
+                    _ if done.contains(offset)
+                        && outputs.iter().all(|it| it.is_aborted(contents, read)) =>
+                    {
+                        format!("has no output, but the group has committed offset {}", done.end)
+                    }
+                    _ => return None,
+                };
+                let message = format!("in group {group}, the input {partition}:{offset} {what}");
+                Some(Finding::new(Guarantee::ExactlyOnce, Subject::Group(group.clone()), message))
+            }));
+        }
+        findings
+    }
+}
+
+impl OutputRecord {
+    /// `None` if that part of its log was not read.
+    fn visibility(&self, contents: &ClusterContents) -> Option<Visibility> {
+        let batches = &contents.logs.get(&self.partition)?.batches;
+        let batch = batches.get(batches.partition_point(|batch| batch.last < self.offset))?;
+        (batch.base <= self.offset && batch.records > 0).then_some(batch.visibility)
+    }
+
+    fn is_visible(&self, contents: &ClusterContents, read: Read<'_>) -> bool {
+        read.has_succeeded(self.transaction)
+            || self.visibility(contents) == Some(Visibility::Committed)
+    }
+
+    fn is_aborted(&self, contents: &ClusterContents, read: Read<'_>) -> bool {
+        !read.may_see(self.transaction) || self.visibility(contents) == Some(Visibility::Aborted)
+    }
+}
+
+impl std::fmt::Display for OutputRecord {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}:{}", self.partition, self.offset)
+    }
+}

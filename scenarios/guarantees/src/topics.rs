@@ -1,0 +1,472 @@
+//! Topics as operators have asked for them: whether they exist, their partitions, replicas and
+//! configs ("Basic Kafka Operations" in the documentation, KIP-4, KIP-36, KIP-195, KIP-455).
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use kafka_client::Command;
+use kafka_client::cluster_contents::{ClusterContents, PartitionInfo};
+use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::topic_names::is_internal;
+use machine::{Instant, SortedMap, SortedSet};
+
+use crate::finding::{Finding, Guarantee, Subject};
+use crate::operations::{OperationId, Operations, Read, Register};
+use crate::settings::ServerProperties;
+
+#[derive(Debug, Default)]
+pub struct Topics {
+    properties: ServerProperties,
+    topics: SortedMap<Arc<str>, RequestedTopic>,
+}
+
+/// All that was ever asked for one name.
+#[derive(Debug, Default)]
+struct RequestedTopic {
+    /// `None` for a deletion.
+    creations: Register<Option<NewTopic>>,
+    /// Whether a client asks for its metadata, which may create it.
+    is_used: bool,
+    partition_counts: Register<usize>,
+    /// By partition; `None` for a cancellation.
+    reassignments: SortedMap<i32, Register<Option<Vec<BrokerId>>>>,
+    configs: SortedMap<String, Register<String>>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct NewTopic {
+    partitions: usize,
+    replication_factor: usize,
+    /// Empty if the cluster chooses the brokers.
+    assignment: SortedMap<i32, Vec<BrokerId>>,
+    configs: SortedMap<String, String>,
+}
+
+/// By which rules the records of a topic may disappear. Each is the most generous one that was
+/// ever requested.
+#[derive(Debug)]
+pub struct LogRules {
+    /// Records may be deleted at this age, in ms; `None` if they never are.
+    pub retention_ms: Option<i64>,
+    pub is_compacted: bool,
+    pub delete_retention_ms: i64,
+    pub compaction_lag_ms: i64,
+    /// Whether somebody has tried to delete the topic.
+    pub may_be_deleted: bool,
+    /// When a deletion was requested that has certainly happened.
+    pub deleted_at: Option<Instant>,
+}
+
+impl Topics {
+    pub fn new(properties: ServerProperties) -> Self {
+        Self { properties, topics: SortedMap::new() }
+    }
+
+    pub fn properties(&self) -> &ServerProperties {
+        &self.properties
+    }
+
+    fn entry(&mut self, name: &str) -> &mut RequestedTopic {
+        self.topics.entry(name.into()).or_default()
+    }
+
+    pub fn client_uses(&mut self, topic: &str) {
+        self.entry(topic).is_used = true;
+    }
+
+    pub fn command_sent(&mut self, command: &Command, operation: OperationId) {
+        let ids = |ids: &Vec<i32>| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
+        let count = |number: i32| usize::try_from(number).unwrap_or_default();
+        match command {
+            Command::CreateTopic { topic, partitions, replication_factor, assignment, config } => {
+                let mut new = NewTopic {
+                    partitions: count(*partitions),
+                    replication_factor: count(i32::from(*replication_factor)),
+                    assignment: assignment.iter().map(|(it, on)| (*it, ids(on))).collect(),
+                    configs: config.clone(),
+                };
+                if let Some(replicas) = assignment.values().next() {
+                    new.partitions = assignment.len();
+                    new.replication_factor = replicas.len();
+                }
+                self.entry(topic).creations.write(operation, Some(new));
+            }
+            Command::DeleteTopic { topic } => self.entry(topic).creations.write(operation, None),
+            Command::AddPartitions { topic, partitions } => {
+                self.entry(topic).partition_counts.write(operation, count(*partitions));
+            }
+            Command::ReassignPartitions { topic, replicas } => {
+                for (number, target) in replicas {
+                    let register = self.entry(topic).reassignments.entry(*number).or_default();
+                    register.write(operation, target.as_ref().map(ids));
+                }
+            }
+            Command::AlterConfig { topic, config } => {
+                for (key, value) in config {
+                    let register = self.entry(topic).configs.entry(key.clone()).or_default();
+                    register.write(operation, value.clone());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn expected<'a>(&'a self, name: &'a Arc<str>, read: Read<'a>) -> ExpectedTopic<'a> {
+        static UNKNOWN: std::sync::LazyLock<RequestedTopic> =
+            std::sync::LazyLock::new(RequestedTopic::default);
+        let requested = self.topics.get(name).unwrap_or(&UNKNOWN);
+        let may_be_deleted = requested.creations.values().any(Option::is_none);
+        let is_automatic =
+            is_internal(name) || requested.is_used && self.properties.creates_topics();
+        let mut creations = requested.creations.writes();
+        let origins = match creations.find(|(operation, _)| read.has_succeeded(*operation)) {
+            // All other attempts have found that the topic exists.
+            Some((_, Some(only))) if !may_be_deleted => vec![only.clone()],
+            _ => {
+                let mut all: Vec<_> = requested.creations.values().flatten().cloned().collect();
+                if is_automatic {
+                    all.extend(self.automatic_creations(name));
+                }
+                all
+            }
+        };
+        ExpectedTopic { name, requested, origins, may_be_deleted, is_automatic, read }
+    }
+
+    /// The ways in which brokers may create a topic that a client needs.
+    fn automatic_creations(&self, name: &str) -> Vec<NewTopic> {
+        let counts: SortedSet<_> = self.properties.default_partitions(name).collect();
+        let factors: SortedSet<_> = self.properties.default_replication_factors(name).collect();
+        let mut configs = SortedMap::new();
+        if is_internal(name) {
+            configs.insert("cleanup.policy".to_owned(), "compact".to_owned());
+        }
+        let template = NewTopic { configs, ..NewTopic::default() };
+        let mut all = Vec::new();
+        for &partitions in &counts {
+            for &replication_factor in &factors {
+                all.push(NewTopic { partitions, replication_factor, ..template.clone() });
+            }
+        }
+        all
+    }
+
+    pub fn judge_replication_factor(
+        &self,
+        partition: &TopicPartition,
+        replicas: &[BrokerId],
+        operations: &Operations,
+    ) -> Option<Finding> {
+        let topic = self.expected(&partition.topic, operations.read_at(Instant::ZERO));
+        topic.wrong_replication_factor(partition.partition, replicas)
+    }
+
+    pub fn log_rules(&self, name: &Arc<str>, read: Read<'_>) -> LogRules {
+        let topic = self.expected(name, read);
+        let values = |key: &str| {
+            let mut all = Vec::new();
+            for origin in &topic.origins {
+                match origin.configs.get(key) {
+                    Some(own) => all.push(own.clone()),
+                    None => all.extend(self.properties.topic_defaults(key)),
+                }
+            }
+            all.extend(topic.requested.configs.get(key).iter().flat_map(|it| it.values().cloned()));
+            all
+        };
+        // Negative numbers stand for no limit.
+        let smallest = |key: &str| {
+            let numbers = values(key).into_iter().filter_map(|it| it.trim().parse::<i64>().ok());
+            numbers.filter(|number| *number >= 0).min()
+        };
+        let has_policy = |policy| values("cleanup.policy").iter().any(|it| it.contains(policy));
+        let retention_ms = if !has_policy("delete") {
+            None
+        } else if smallest("retention.bytes").is_some() {
+            Some(0)
+        } else {
+            smallest("retention.ms")
+        };
+        let mut creations = topic.requested.creations.writes();
+        let deletion =
+            creations.rfind(|(operation, new)| new.is_none() && read.must_see(*operation));
+        LogRules {
+            retention_ms,
+            is_compacted: has_policy("compact"),
+            delete_retention_ms: smallest("delete.retention.ms").unwrap_or_default(),
+            compaction_lag_ms: smallest("min.compaction.lag.ms").unwrap_or_default(),
+            may_be_deleted: topic.may_be_deleted,
+            deleted_at: deletion.map(|(operation, _)| read.operations.requested_at(operation)),
+        }
+    }
+
+    pub fn compare(&self, contents: &ClusterContents, read: Read<'_>) -> Vec<Finding> {
+        let described = contents.topics.values().flat_map(SortedMap::keys);
+        let names: SortedSet<&Arc<str>> = self.topics.keys().chain(described).collect();
+        let mut findings = Vec::new();
+        for name in names {
+            let topic = self.expected(name, read);
+            let mut of_brokers = contents.topics.iter();
+            findings.extend(of_brokers.find_map(|(broker, topics)| {
+                let mut finding = topic.compare(topics.get(name), &contents.racks)?;
+                finding.message = format!("according to broker {broker}, {}", finding.message);
+                Some(finding)
+            }));
+            findings.extend(contents.configs.get(name).and_then(|found| topic.wrong_config(found)));
+        }
+        findings
+    }
+}
+
+/// What a read may find under one name.
+struct ExpectedTopic<'a> {
+    name: &'a Arc<str>,
+    requested: &'a RequestedTopic,
+    /// The ways in which it may have been created.
+    origins: Vec<NewTopic>,
+    /// If so, any change may have been lost with an earlier topic, and any may still hold.
+    may_be_deleted: bool,
+    /// Whether brokers create it when it is missing.
+    is_automatic: bool,
+    read: Read<'a>,
+}
+
+impl ExpectedTopic<'_> {
+    fn finding(&self, message: String) -> Finding {
+        Finding::new(Guarantee::Topics, Subject::Topic(self.name.clone()), message)
+    }
+
+    fn partition(&self, number: i32) -> TopicPartition {
+        TopicPartition::new(self.name.clone(), number)
+    }
+
+    /// The values of a register that are possible, beside those with which the topic was created.
+    fn possible<T: Clone>(
+        &self,
+        changes: &Register<T>,
+        initial: impl Iterator<Item = T>,
+    ) -> Vec<T> {
+        if self.may_be_deleted {
+            return initial.chain(changes.values().cloned()).collect();
+        }
+        let mut all: Vec<T> = changes.possible(self.read).into_iter().cloned().collect();
+        if changes.may_be_unwritten(self.read) {
+            all.extend(initial);
+        }
+        all
+    }
+
+    /// The first difference in one broker's description.
+    fn compare(
+        &self,
+        found: Option<&Vec<PartitionInfo>>,
+        racks: &SortedMap<BrokerId, String>,
+    ) -> Option<Finding> {
+        let name = self.name;
+        let creations = &self.requested.creations;
+        let states = creations.possible(self.read);
+        let Some(partitions) = found else {
+            let must_exist =
+                !creations.may_be_unwritten(self.read) && states.iter().all(|it| it.is_some());
+            let message = format!("{name} does not exist, although its creation has succeeded");
+            return must_exist.then(|| self.finding(message).unless_outdated());
+        };
+        if self.origins.is_empty() {
+            return Some(self.finding(format!("{name} exists, although nobody has created it")));
+        }
+        if !self.is_automatic && states.iter().all(|it| it.is_none()) {
+            let message = format!("{name} exists, although its deletion has succeeded");
+            return Some(self.finding(message).unless_outdated());
+        }
+        let in_partitions = partitions.iter().find_map(|partition| {
+            self.wrong_replication_factor(partition.number, &partition.replicas)
+                .or_else(|| self.wrong_brokers(partition))
+                .or_else(|| self.unfinished_reassignment(partition))
+        });
+        in_partitions
+            .or_else(|| self.wrong_partition_count(partitions))
+            .or_else(|| self.too_few_racks(partitions, racks))
+    }
+
+    fn wrong_partition_count(&self, partitions: &[PartitionInfo]) -> Option<Finding> {
+        let initial = self.origins.iter().map(|origin| origin.partitions);
+        let possible = self.possible(&self.requested.partition_counts, initial);
+        let (name, count) = (self.name, partitions.len());
+        if possible.contains(&count) {
+            return None;
+        }
+        let message = format!("{name} has {count} partitions instead of {}", possible[0]);
+        Some(self.finding(message).unless_outdated())
+    }
+
+    /// How many replicas a partition may have at any time. During a reassignment it has the old and
+    /// the new ones. A partition that is added gets as many as the first one has then.
+    fn replica_counts(&self, number: i32) -> Option<RangeInclusive<usize>> {
+        let factors = self.origins.iter().map(|origin| origin.replication_factor);
+        let mut counts = factors.clone().min()?..=factors.max()?;
+        if number > 0 && self.origins.iter().any(|origin| origin.partitions <= number as usize) {
+            counts = self.replica_counts(0)?;
+        }
+        let Some(reassignments) = self.requested.reassignments.get(&number) else {
+            return Some(counts);
+        };
+        let targets = reassignments.values().flatten();
+        let fewest = targets.clone().map(Vec::len).fold(*counts.start(), usize::min);
+        let added: SortedSet<_> = targets.flatten().collect();
+        Some(fewest..=counts.end() + added.len())
+    }
+
+    fn wrong_replication_factor(&self, number: i32, replicas: &[BrokerId]) -> Option<Finding> {
+        let allowed = self.replica_counts(number)?;
+        let count = replicas.iter().collect::<SortedSet<_>>().len();
+        if allowed.contains(&count) && count == replicas.len() {
+            return None;
+        }
+        let requested = count.clamp(*allowed.start(), *allowed.end());
+        Some(self.replication_factor_finding(number, replicas, requested))
+    }
+
+    fn replication_factor_finding(
+        &self,
+        number: i32,
+        replicas: &[BrokerId],
+        requested: usize,
+    ) -> Finding {
+        let partition = self.partition(number);
+        let count = replicas.iter().collect::<SortedSet<_>>().len();
+        let message = format!(
+            "{partition} has a replication factor of {count} instead of {requested}: its replicas \
+             are {}",
+            list(replicas)
+        );
+        Finding::new(Guarantee::ReplicationFactor, Subject::Partition(partition), message)
+    }
+
+    /// A partition that was given its brokers by hand stays on them.
+    fn wrong_brokers(&self, partition: &PartitionInfo) -> Option<Finding> {
+        let [origin] = &self.origins[..] else { return None };
+        let requested = origin.assignment.get(&partition.number)?;
+        if self.requested.reassignments.contains_key(&partition.number)
+            || *requested == partition.replicas
+        {
+            return None;
+        }
+        let name = self.partition(partition.number);
+        Some(self.finding(format!(
+            "{name} is on {} instead of {}",
+            list(&partition.replicas),
+            list(requested)
+        )))
+    }
+
+    /// Old replicas stay only until all new ones are in sync. Where a cancellation returns to is
+    /// only certain after a single reassignment.
+    fn unfinished_reassignment(&self, partition: &PartitionInfo) -> Option<Finding> {
+        let PartitionInfo { number, replicas, isr, .. } = partition;
+        let requests = self.requested.reassignments.get(number)?;
+        if self.may_be_deleted || requests.may_be_unwritten(self.read) {
+            return None;
+        }
+        let possible = requests.possible(self.read);
+        let is_under_way = |target: &Vec<BrokerId>| {
+            target.iter().all(|id| replicas.contains(id))
+                && target.iter().any(|id| !isr.contains(id))
+        };
+        if possible.iter().copied().flatten().any(|it| it == replicas || is_under_way(it)) {
+            return None;
+        }
+        let name = self.partition(*number);
+        let Some(targets) = possible.into_iter().map(Option::as_ref).collect::<Option<Vec<_>>>()
+        else {
+            return self.wrong_cancellation(partition, requests);
+        };
+        let message = format!(
+            "{name} is on {}, although it was reassigned to {}",
+            list(replicas),
+            list(targets[0])
+        );
+        let mut finding = Finding::new(Guarantee::Reassignment, Subject::Partition(name), message);
+        if targets.iter().all(|target| replicas.len() < target.len()) {
+            finding = self.replication_factor_finding(*number, replicas, targets[0].len());
+        }
+        Some(finding.unless_outdated())
+    }
+
+    fn wrong_cancellation(
+        &self,
+        partition: &PartitionInfo,
+        requests: &Register<Option<Vec<BrokerId>>>,
+    ) -> Option<Finding> {
+        let PartitionInfo { number, replicas, .. } = partition;
+        let targets: Vec<_> = requests.values().flatten().collect();
+        let ([target], [origin]) = (&targets[..], &self.origins[..]) else { return None };
+        let is_as_requested = *target == replicas || replicas.len() == origin.replication_factor;
+        if is_as_requested || *number as usize >= origin.partitions {
+            return None;
+        }
+        let finding = self.replication_factor_finding(*number, replicas, origin.replication_factor);
+        Some(finding.unless_outdated())
+    }
+
+    /// A partition spans as many racks as it can (KIP-36). The racks that were available are known
+    /// from the other partitions that were created with it.
+    fn too_few_racks(
+        &self,
+        partitions: &[PartitionInfo],
+        racks: &SortedMap<BrokerId, String>,
+    ) -> Option<Finding> {
+        let [origin] = &self.origins[..] else { return None };
+        if !origin.assignment.is_empty() {
+            return None;
+        }
+        let mut spans = Vec::new();
+        for PartitionInfo { number, replicas, .. } in partitions {
+            if (*number as usize) < origin.partitions
+                && !self.requested.reassignments.contains_key(number)
+            {
+                let used: Option<SortedSet<_>> = replicas.iter().map(|id| racks.get(id)).collect();
+                spans.push((*number, used?));
+            }
+        }
+        let available: SortedSet<_> = spans.iter().flat_map(|(_, used)| used).collect();
+        let possible = available.len().min(origin.replication_factor);
+        let (number, used) = spans.iter().find(|(_, used)| used.len() < possible)?;
+        let name = self.partition(*number);
+        Some(self.finding(format!("{name} is in {} racks instead of {possible}", used.len())))
+    }
+
+    fn wrong_config(&self, found: &SortedMap<String, String>) -> Option<Finding> {
+        let no_changes = Register::default();
+        let initial_keys = self.origins.iter().flat_map(|origin| origin.configs.keys());
+        let keys: SortedSet<_> = initial_keys.chain(self.requested.configs.keys()).collect();
+        keys.into_iter().find_map(|key| {
+            let value = found.get(key)?;
+            let changes = self.requested.configs.get(key).unwrap_or(&no_changes);
+            let may_be_initial = self.may_be_deleted || changes.may_be_unwritten(self.read);
+            let may_be_default = self.origins.iter().any(|it| !it.configs.contains_key(key));
+            let initial = self.origins.iter().filter_map(|it| it.configs.get(key).cloned());
+            let possible = self.possible(changes, initial);
+            if may_be_initial && may_be_default
+                || possible.iter().any(|it| is_same_value(it, value))
+            {
+                return None;
+            }
+            let message =
+                format!("{key} of {} is {value} instead of {}", self.name, possible.first()?);
+            Some(self.finding(message).unless_outdated())
+        })
+    }
+}
+
+/// Brokers answer with the parsed value: `0.50` becomes `0.5`, `a, b` becomes `a,b`.
+fn is_same_value(requested: &str, found: &str) -> bool {
+    let normal = |text: &str| text.replace(' ', "").to_lowercase();
+    let number = |text: &str| text.trim().parse::<f64>().ok();
+    normal(requested) == normal(found)
+        || number(requested).is_some_and(|it| Some(it) == number(found))
+}
+
+/// `[1,2,3]`
+fn list(ids: &[BrokerId]) -> String {
+    format!("[{}]", ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
+}

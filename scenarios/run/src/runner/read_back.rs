@@ -1,0 +1,88 @@
+//! The read-back at the end of a run: a client reads everything through the protocol, and the
+//! checks from outside compare it with what was asked and answered.
+//!
+//! The world goes on for that, without further steps and without other checks. Nothing of it enters
+//! the fingerprint, the timeline or the history of the run.
+
+use checks::{CheckFailure, NodeEvent, OutdatedAnswer};
+use kafka_client::event::KafkaClientEvent;
+use machine::{Duration, Instant};
+use sim::world::{Fault, NodeId, Output};
+
+use super::{Runner, SimWorldQuery};
+use crate::check_list;
+
+/// The pause before everything is read again, if a broker seems to be behind.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+impl Runner<'_> {
+    /// Adds the violations that a read-back shows. Afterwards the world is later than the history.
+    pub(super) fn read_back(&mut self) {
+        let end = self.now();
+        let history_at_end = self.deployment.history.clone();
+        let client = self.deployment.add_final_read_back();
+        let mut failures = self.read_once(client);
+        let mut outdated = self.checks.take_outdated_answers();
+        let limits = &self.deployment.history.kafka.limits;
+        let limit = limits.max_failover_time() + limits.socket_timeout;
+        while failures.is_empty() && !outdated.is_empty() {
+            let history = &self.deployment.history;
+            let world = SimWorldQuery(&self.deployment.world);
+            let Some(stable) = self.checks.read_brokers_stable_for(history, &world) else { break };
+            if self.now() > end + limit {
+                if stable > limit {
+                    failures.extend(outdated.into_iter().map(|answer| answer.failure));
+                }
+                break;
+            }
+            failures = self.advance_unobserved(self.now() + RETRY_INTERVAL, None);
+            failures.extend(self.read_once(client));
+            let earlier = std::mem::replace(&mut outdated, self.checks.take_outdated_answers());
+            outdated.retain(|answer: &OutdatedAnswer| earlier.iter().any(|it| it.is_like(answer)));
+        }
+        self.add_failures(failures, end, false);
+        self.deployment.history = history_at_end;
+    }
+
+    fn read_once(&mut self, client: NodeId) -> Vec<CheckFailure> {
+        self.deployment.world.apply(&Fault::Restart { node: client });
+        self.advance_unobserved(Instant::NEVER, Some(client))
+    }
+
+    /// Lets the world go on until a time, or until this client exits.
+    fn advance_unobserved(&mut self, until: Instant, client: Option<NodeId>) -> Vec<CheckFailure> {
+        let Self { deployment, checks, known, log, .. } = self;
+        let (world, history) = (&mut deployment.world, &mut deployment.history);
+        let mut failures = Vec::new();
+        while let Some(step) = world.step_until(until) {
+            let (node, at) = (step.node, step.at);
+            let has_exited = step.outputs.iter().any(|it| matches!(it, Output::Exited { .. }));
+            if let Some(message) = step.panicked.clone() {
+                let message = format!("{} panicked: {message}", world.name_of(node));
+                return vec![CheckFailure { check: &check_list::PANIC, message, anomaly: None }];
+            }
+            let events = world.take_events();
+            history.now = at;
+            for event in &events {
+                history.apply_event(at, node, event);
+                known.on_event(node, event, history);
+                let NodeEvent::KafkaClient(event) = event else { continue };
+                let found =
+                    checks.on_kafka_client_event(node, event, history, &SimWorldQuery(world));
+                if let KafkaClientEvent::ReadBack(contents) = event {
+                    failures.extend(found);
+                    log.read_back = Some(contents.to_string());
+                }
+            }
+            world.recycle_events(events);
+            if has_exited {
+                history.process_exited(node);
+                if client == Some(node) {
+                    return failures;
+                }
+            }
+        }
+        world.advance_to(until);
+        failures
+    }
+}
