@@ -252,7 +252,8 @@ impl Event for KafkaClientEvent {
 
     fn coverage_mark(&self) -> Option<&'static str> {
         Some(match self {
-            Self::Retrying { .. } => "produce-retried",
+            Self::TransactionEnding { .. } => "transaction-ending",
+Self::Retrying { .. } => "produce-retried",
             Self::DeliveryFailed { .. } => "produce-given-up",
             Self::PositionSet { reset: true, .. } => "position-reset",
             Self::CorruptBatch { .. } => "corrupt-batch-seen",

@@ -68,11 +68,27 @@ pub enum ChaosFault {
     CorruptPacket,
     /// Adds and removes voters, if the KRaft quorum is dynamic.
     ChangeVoters,
+    ServiceTime,
+    /// Stops a member of a group for a while, or adds one.
+    ChangeMembers,
+    /// Lists and describes topics and the quorum.
+    Describe,
+    /// Holds up the requests of a node until after it has been restarted, or has given them up.
+    DelayRequests,
+    /// Gives one broker an empty disk. Kafka tolerates that while other replicas are in sync.
+    ReplaceDisk,
+    /// Stops the members of a group, deletes it, and starts them again.
+    DeleteGroup,
+    /// Deletes the last topic of the scenario while it has clients, and creates it again.
+    DeleteTopic,
+    UncleanElection,
+    LoseRenames,
+    ForceStandalone,
 }
 
 impl ChaosFault {
     /// All kinds with their keywords.
-    pub const ALL: [(&str, Self); 27] = [
+    pub const ALL: [(&str, Self); 37] = [
         ("kill", Self::Kill),
         ("stop", Self::Stop),
         ("power-loss", Self::PowerLoss),
@@ -100,12 +116,31 @@ impl ChaosFault {
         ("bit-rot", Self::BitRot),
         ("corrupt-packet", Self::CorruptPacket),
         ("change-voters", Self::ChangeVoters),
+("service-time", Self::ServiceTime),
+("change-members", Self::ChangeMembers),
+("describe", Self::Describe),
+("delay-requests", Self::DelayRequests),
+("replace-disk", Self::ReplaceDisk),
+("delete-group", Self::DeleteGroup),
+("delete-topic", Self::DeleteTopic),
+("unclean-election", Self::UncleanElection),
+("lose-renames", Self::LoseRenames),
+("force-standalone", Self::ForceStandalone),
     ];
 
-    /// Whether Kafka and ZooKeeper may lose acknowledged data by it. Such faults are only injected
-    /// if the scenario names them.
+    pub fn keyword(self) -> &'static str {
+        Self::ALL.into_iter().find(|(_, fault)| *fault == self).expect("all are listed").0
+    }
+
+    /// Whether acknowledged data may be lost by it. Such faults are only injected into a scenario
+    /// that names them.
     pub fn destroys_data(self) -> bool {
-        matches!(self, Self::Wipe | Self::LyingFsync | Self::BitRot | Self::CorruptPacket)
+        self.damages_disks() || matches!(self, Self::DeleteGroup | Self::DeleteTopic | Self::UncleanElection | Self::ForceStandalone)
+    }
+
+    /// Whether any number of nodes may lose or corrupt what they have synced.
+    pub fn damages_disks(self) -> bool {
+        matches!(self, Self::Wipe | Self::LyingFsync | Self::BitRot | Self::CorruptPacket | Self::LoseRenames)
     }
 }
 

@@ -144,6 +144,8 @@ pub trait ClusterQuery: KafkaQuery {
     /// The other side of this step when it last fired; empty if it has not fired or has only one
     /// side.
     fn peers(&self, step: &str) -> Vec<String>;
+    /// The node whose coverage mark has triggered a step.
+    fn marked(&self, step: &str) -> Option<String>;
 
     /// The state of this client's session.
     fn session_state(&self, client: &str) -> SessionState;

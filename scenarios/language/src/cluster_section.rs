@@ -40,6 +40,8 @@ pub struct ClusterSection {
     pub zookeeper_mechanisms: ZooKeeperOverrides,
     /// The number of brokers to add to the cluster.
     pub brokers: u64,
+    /// The number of racks that the brokers take in turn.
+    pub racks: Option<u8>,
     /// `None` uses the version in the files, or `fixed`.
     pub kafka_version: Option<KafkaPreset>,
     /// Keys of `server.properties` that override those of every broker and controller.
@@ -139,6 +141,10 @@ impl ClusterSection {
                 {
                     set_property(&mut node.properties, key, value, "kafka-config of the scenario");
                 }
+            }
+            if let Some(racks) = self.racks && index < brokers {
+                let rack = char::from(b'a' + (index % usize::from(racks)) as u8).to_string();
+                set_property(&mut node.properties, "broker.rack", &rack, "racks of the scenario");
             }
             let is_controller = node.is_controller();
             for (key, value) in self.controller_config.iter().filter(|_| is_controller) {
@@ -257,6 +263,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let zookeeper_mechanisms = MechanismOverrides::read(fields, "zookeeper-mechanisms", about);
 
     let brokers = read_brokers(fields, source.as_ref());
+let racks = fields.number("racks", "Spreads the brokers over the racks a, b, …", 1..=26);
     let versions = KafkaPreset::ALL.map(|preset| (preset.name(), preset));
     let kafka_version = fields.one_of("kafka-version", "The version of Kafka", "E0107", &versions);
     if let (Some(version), Some(source)) = (kafka_version, &source) {
@@ -318,6 +325,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     Some(ClusterSection {
         source: source?,
         platform,
+racks,
         platform_keys: keys.map(|value| Located { value, span: fields.key_span(value) }).collect(),
         controller_config: controller_config.unwrap_or_default(),
         kraft_mechanisms,

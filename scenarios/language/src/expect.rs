@@ -154,9 +154,9 @@ impl LossCause {
     }
 }
 
-/// The coverage marks that `sometimes` can name. They are derived from the events of nodes and
-/// clients.
-pub const COVERAGE_MARKS: [&str; 36] = [
+/// The coverage marks that `sometimes` and the `on` of a step can name. They are derived from the
+/// events of nodes and clients.
+pub const COVERAGE_MARKS: [&str; 54] = [
     "elected",
     "leader-established",
     "truncated",
@@ -174,10 +174,28 @@ pub const COVERAGE_MARKS: [&str; 36] = [
     "watch-fired",
     "connection-loss",
     "check-quorum-failed",
+"vote-granted",
+"metadata-snapshot-taken",
     "metadata-truncated",
     "metadata-snapshot-fetched",
     "controller-elected",
     "controller-resigned",
+"logs-loaded",
+"broker-registered",
+"shutdown-begun",
+"became-leader",
+"became-follower",
+"isr-write-begun",
+"isr-written",
+"reassignment-begun",
+"groups-loaded",
+"rebalance-begun",
+"generation-begun",
+"commit-accepted",
+"transaction-loaded",
+"transaction-prepared",
+"transaction-ending",
+"segment-rolled",
     "unclean-election",
     "preferred-election",
     "leader-elected",

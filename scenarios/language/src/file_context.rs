@@ -98,6 +98,8 @@ pub enum ReferenceKind {
     StepWithVictims,
     /// A step with two sides.
     StepWithPeers,
+    /// A step with `on`.
+    StepWithMark,
     /// An entry of `[hosts]`.
     Host,
     /// `any N of` this pattern, which must match at least N nodes.

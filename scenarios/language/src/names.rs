@@ -7,6 +7,7 @@ use kafka_wire::api_versions::Preset;
 use kafka_wire::id::TopicPartition;
 use machine::{SortedMap, SortedSet};
 
+use crate::step::StepTime;
 use crate::ScenarioFile;
 use crate::action::ActionKind;
 use crate::admin::{AdminAction, AdminToolCommand};
@@ -380,7 +381,7 @@ impl NameChecker<'_> {
     /// `false` for other kinds of references.
     fn check_in_script(&self, reference: &NameReference) -> bool {
         match reference.kind {
-            ReferenceKind::Step | ReferenceKind::StepWithVictims | ReferenceKind::StepWithPeers => {
+            ReferenceKind::Step | ReferenceKind::StepWithVictims | ReferenceKind::StepWithPeers | ReferenceKind::StepWithMark => {
                 self.check_step(reference);
             }
             ReferenceKind::Client
@@ -400,6 +401,11 @@ impl NameChecker<'_> {
             report.label("unknown step").suggest(name, steps.iter().map(|step| step.id.as_str()));
             return;
         };
+        if reference.kind == ReferenceKind::StepWithMark && !matches!(step.when, StepTime::Mark { .. }) {
+            let report = self.cx.error("E0313", span, format!("step `{name}` waits for no mark"));
+            report.also(&step.span, "it has no `on`");
+            return;
+        }
         let has_no_nodes = matches!(step.action.kind, ActionKind::HealAll | ActionKind::Admin(_))
             && !step.action.kind.changes_voters();
         let what = match reference.kind {

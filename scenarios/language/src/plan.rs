@@ -128,6 +128,8 @@ pub enum Trigger {
         /// again.
         times: u64,
     },
+    /// `after` the first time from `from` to `to` at which a node reaches this coverage mark.
+    OnMark { name: String, from: Instant, to: Instant, after: Duration },
 }
 
 impl Plan {
@@ -319,7 +321,7 @@ impl<'n> Planner<'n> {
                 Some(self.rng(&step.id, "when").between(from, to.max(from)))
             }
             StepTime::Every { first, .. } => self.time_of(first),
-            StepTime::Condition { .. } => None,
+            StepTime::Condition { .. } | StepTime::Mark { .. } => None,
         }
     }
 
@@ -351,6 +353,10 @@ impl<'n> Planner<'n> {
                     planned(repetition, self.trigger(id, first, first, later))
                 };
                 (1..=self.repetitions(first, period.value, *times)).map(one).collect()
+            }
+            StepTime::Mark { name, window, after } => {
+                let name = name.value.clone();
+                vec![planned(1, Trigger::OnMark { name, from: window.start, to: window.end, after: *after })]
             }
             StepTime::Condition { condition, after, times } => {
                 let condition = Box::new(self.condition(condition, id));

@@ -65,6 +65,8 @@ pub enum Selector {
     Peers {
         step: String,
     },
+    /// The node whose coverage mark has triggered a step.
+    Marked { step: String },
     /// The assigned replicas of this partition.
     Replicas {
         partition: TopicPartition,
@@ -187,6 +189,7 @@ impl Selector {
             }
             (Self::Victims { step }, Some(cluster)) => cluster.victims(step),
             (Self::Peers { step }, Some(cluster)) => cluster.peers(step),
+(Self::Marked { step }, Some(cluster)) => Vec::from_iter(cluster.marked(step)),
             (Self::ServerOf(clients), Some(cluster)) => {
                 let clients = clients.resolve(cluster).into_iter();
                 clients.filter_map(|client| cluster.server_of(&client)).collect()
@@ -331,7 +334,7 @@ const CONTROLLER_SELECTORS: [&str; 4] =
     ["controller.leader", "controller.followers", "controller.voters", "controller.observers"];
 
 /// The selectors with an argument in parentheses.
-const SELECTOR_FUNCTIONS: [&str; 12] = [
+const SELECTOR_FUNCTIONS: [&str; 13] = [
     "leader",
     "isr",
     "elr",
@@ -340,6 +343,7 @@ const SELECTOR_FUNCTIONS: [&str; 12] = [
     "followers",
     "victims",
     "peers",
+"marked",
     "host",
     "zone",
     "server-of",
@@ -405,12 +409,13 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
             lexer.cx.mention(ReferenceKind::Host, &host, &of.span);
             Selector::Named(NameKind::Host, host)
         }
-        "victims" | "peers" => {
+        "victims" | "peers" | "marked" => {
             let of = lexer.take_word("a name", CODE)?;
             let step = of.to_string();
             let (kind, selector) = match name.value {
                 "victims" => (ReferenceKind::StepWithVictims, Selector::Victims { step }),
-                _ => (ReferenceKind::StepWithPeers, Selector::Peers { step }),
+                "marked" => (ReferenceKind::StepWithMark, Selector::Marked { step }),
+_ => (ReferenceKind::StepWithPeers, Selector::Peers { step }),
             };
             lexer.cx.mention(kind, &of, &of.span);
             selector

@@ -1,13 +1,16 @@
 //! The steps of the timeline.
 
-use machine::Duration;
+use std::ops::Range;
+
+use machine::{Duration, Instant};
 use serde_json::Value as Json;
 
 use crate::action::{self, Action, VERBS};
 use crate::condition::{self, StatedCondition};
+use crate::expect::COVERAGE_MARKS;
 use crate::file_context::{Located, Span};
 use crate::table_reader::{TableReader, describe};
-use crate::time::{self, TimePoint, Window};
+use crate::time::{self, Anchor, TimePoint, Window};
 
 /// A step as written in the scenario.
 #[derive(Clone, Debug)]
@@ -46,6 +49,8 @@ pub enum StepTime {
         /// again.
         times: u64,
     },
+    /// `on`: once, when a node reaches a coverage mark.
+    Mark { name: Located<String>, window: Range<Instant>, after: Duration },
 }
 
 impl StepTime {
@@ -55,6 +60,7 @@ impl StepTime {
             Self::At(window) => &window.span,
             Self::Every { period, .. } => &period.span,
             Self::Condition { condition, .. } => &condition.text.span,
+Self::Mark { name, .. } => &name.span,
         }
     }
 
@@ -63,7 +69,7 @@ impl StepTime {
         match self {
             Self::At(window) => Some((&window.from, &window.to)),
             Self::Every { first, .. } => Some((first, first)),
-            Self::Condition { .. } => None,
+            Self::Condition { .. } | Self::Mark { .. } => None,
         }
     }
 }
@@ -130,13 +136,16 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
     let at = fields.time("at", "When: a time, or a window to pick one from", time::window);
     let every = fields.duration("every", "Repeatedly");
     let when = fields.text("when", "As soon as this condition is true");
-    let starting = fields.time("starting", "The first time of a repeated step", time::time_point);
+    let on = fields.text("on", "As soon as a node reaches this coverage mark");
+    let about = "The first time of a repeated step, or from when to wait for a mark";
+    let starting = fields.time("starting", about, time::time_point);
+    let within = fields.duration("within", "For how long to wait for the mark");
     let times = fields.number("times", "How often at most", 0..=u64::MAX);
-    let after = fields.duration("after", "This long after the condition became true");
-    let mut written = ["at", "every", "when"].into_iter().filter(|key| fields.has(key));
+    let after = fields.duration("after", "This long after the condition or the mark");
+    let mut written = ["at", "every", "when", "on"].into_iter().filter(|key| fields.has(key));
     let Some(first) = written.next() else {
         let report = fields.cx.error("E0401", &fields.span, "a step needs a time");
-        let report = report.label("no `at`, `every` or `when` here");
+        let report = report.label("no `at`, `every`, `when` or `on` here");
         report.help("write `at = \"10s\"`, `every = \"10s\"` or `when = \"not zk.quorum\"`");
         return None;
     };
@@ -150,9 +159,10 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
     let allowed: &[&str] = match first {
         "at" => &[],
         "every" => &["starting", "times"],
-        _ => &["after", "times"],
+        "on" => &["starting", "within", "after"],
+_ => &["after", "times"],
     };
-    for key in ["starting", "times", "after"] {
+    for key in ["starting", "times", "after", "within"] {
         if fields.has(key) && !allowed.contains(&key) {
             let message = format!("a step with `{first}` has no key `{key}`");
             fields.cx.error("E0101", &fields.key_span(key), message).label("unknown key");
@@ -171,10 +181,35 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
             let first = first.unwrap_or_else(|| TimePoint::after_start(period.value));
             Some(StepTime::Every { period, first, times })
         }
+        "on" => {
+            let from = match starting {
+                None => Instant::ZERO,
+                Some(point) if point.anchor == Anchor::Start => Instant::from_micros(point.at(0)),
+                Some(point) => {
+                    let message = "a step with `on` begins to wait at a fixed time";
+                    fields.cx.error("E0405", &point.span, message).help("as in `starting = \"10s\"`");
+                    return None;
+                }
+            };
+            Some(StepTime::Mark {
+                name: known_mark(on?, fields)?,
+                window: from..within.map_or(Instant::NEVER, |within| from + within.value),
+                after: after.map_or(Duration::ZERO, |after| after.value),
+            })
+        }
         _ => Some(StepTime::Condition {
             condition: condition::parse(when?, fields.cx)?,
             after: after.map_or(Duration::ZERO, |after| after.value),
             times: times.unwrap_or(1),
         }),
     }
+}
+
+fn known_mark(name: Located<String>, fields: &TableReader<'_>) -> Option<Located<String>> {
+    if COVERAGE_MARKS.contains(&name.as_str()) {
+        return Some(name);
+    }
+    let message = format!("`{}` is not a coverage mark", name.value);
+    fields.cx.error("E0106", &name.span, message).suggest(&name, COVERAGE_MARKS);
+    None
 }

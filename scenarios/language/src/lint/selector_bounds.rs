@@ -48,7 +48,8 @@ impl LintContext<'_> {
                 Some(step) => self.candidates_within(&step.action.targets, depth),
                 None => SortedSet::new(),
             },
-            Selector::Peers { step } => {
+            Selector::Marked { .. } => all(&self.names.all()),
+Selector::Peers { step } => {
                 let to = self.script.step(step).and_then(|step| step.action.peers.as_ref());
                 to.map_or_else(SortedSet::new, |to| self.candidates_within(to, depth))
             }

@@ -26,6 +26,8 @@ keys!(Cluster {
     spare_controllers = "spare-controllers",
     /// The number of brokers: `kafka-1` and so on.
     brokers = "brokers",
+    /// The number of racks over which the brokers are spread.
+    racks = "racks",
     /// The version of Kafka: `2.3`, `2.5`, `fixed`, `2.8`, `3.9`, `4.0` or `4.1`.
     kafka_version = "kafka-version",
     /// The version of ZooKeeper.

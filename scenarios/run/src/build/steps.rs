@@ -13,7 +13,7 @@ impl From<Step> for Value {
     fn from(Step { table: Table(mut entries) }: Step) -> Self {
         entries.sort_by_key(|(key, _)| match key.as_str() {
             "id" => 0,
-            "at" | "every" | "when" => 1,
+            "at" | "every" | "when" | "on" => 1,
             _ => 2,
         });
         Table(entries).into()
@@ -38,6 +38,10 @@ keys!(Step {
     times = "times",
     /// Runs the step as soon as this condition is true.
     when = "when",
+    /// As soon as a node reaches this coverage mark.
+    on = "on",
+    /// For how long to wait for the mark.
+    within = "within",
     /// The delay after the condition became true.
     after = "after",
     /// Undoes the step after this time (`for`).
@@ -111,7 +115,7 @@ impl Step {
     pub(crate) fn immediately(mut self, name: &str) -> Self {
         let Table(entries) = &mut self.table;
         let is_time =
-            |key: &str| matches!(key, "at" | "every" | "when" | "after" | "starting" | "times");
+            |key: &str| matches!(key, "at" | "every" | "when" | "on" | "within" | "after" | "starting" | "times");
         entries.retain(|(key, _)| !is_time(key));
         let is_named = entries.iter().any(|(key, _)| key == "id");
         let this = if is_named { self } else { self.id(name) };

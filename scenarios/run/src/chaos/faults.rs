@@ -6,9 +6,9 @@ use machine::{Duration, Rng, RngKey, SortedSet};
 use scenario::ScenarioNames;
 use scenario::chaos::ChaosFault;
 
-use super::{FIRST_FAULT_AT, LOST, Swarm};
+use super::{FIRST_FAULT_AT, LOST, Swarm, aimed};
 use crate::build::{
-    Step, add_partitions, add_voter, alter_config, bit_rot, clock_drift, clock_jump,
+    Step, add_members, delete_group, describe_quorum, describe_topic, force_standalone, list_topics, lose_renames, read_back, restart, service_time, add_partitions, add_voter, alter_config, bit_rot, clock_drift, clock_jump,
     corrupt_packet, create_topic, cut, delete_topic, elect_leaders, fail_disk, full_disk, isolate,
     kill, latency, loss, lying_fsync, pause, power_loss, reassign_partitions, remove_voter,
     slow_fsync, stall_disk, stop, torn_tail, wipe,
@@ -80,7 +80,8 @@ impl<'a> FaultGenerator<'a> {
             let step = step(node).id(format!("{LOST}{}", number + 1)).at(at.to_string());
             drawn.push((at, DrawnFault { kind, step }));
         }
-        for (number, at) in times.into_iter().enumerate() {
+        let mut has_replaced_disk = false;
+for (number, at) in times.into_iter().enumerate() {
             let kind = *self.rng(number, "kind").choose(&self.swarm.faults).expect("not empty");
             let lasts = self.draw_length(number, at);
             let busy = |one: &BrokenNode| one.from < at + lasts && at < one.to;
@@ -93,14 +94,16 @@ impl<'a> FaultGenerator<'a> {
                 nodes.retain(|node| !lost.contains(node));
             }
             let Some(node) = self.rng(number, "node").choose(&nodes).cloned() else { continue };
+            if kind == ChaosFault::ReplaceDisk && std::mem::replace(&mut has_replaced_disk, true) {
+                continue;
+            }
             let mut steps = self.steps(number, kind, &node, lost, (at, lasts));
             for peer in self.draw_peers(number, kind, &node, lost) {
                 steps.extend(self.steps(number, kind, peer, lost, (at, lasts)));
             }
             broken.push(BrokenNode { node, from: at, to: at + lasts });
-            let keyword = ChaosFault::ALL.into_iter().find(|(_, fault)| *fault == kind);
-            let keyword = keyword.map_or("", |(keyword, _)| keyword);
-            drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step })));
+            let keyword = kind.keyword();
+drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step })));
         }
         if self.swarm.splits_successors && lost.is_empty() {
             drawn.extend(self.successor_faults().into_iter().map(|fault| (FIRST_FAULT_AT, fault)));
@@ -117,8 +120,100 @@ impl<'a> FaultGenerator<'a> {
         if let (Some((client, coordinator)), []) = (&self.swarm.client_and_coordinator, lost) {
             drawn.extend(self.coordinator_faults(client, coordinator));
         }
+        if self.swarm.is_aimed {
+            drawn.extend(self.aimed_faults(lost));
+        }
+        if let (Some((topic, clients)), []) = (&self.swarm.deleted_topic, lost) {
+            drawn.extend(self.topic_deletion(topic, clients));
+        }
+        drawn.extend(self.quiet_read_back(&broken));
         drawn.sort_by_key(|(at, _)| *at);
         drawn.into_iter().map(|(_, fault)| fault).collect()
+    }
+
+    fn aimed_faults(&self, lost: &[String]) -> Vec<(Duration, DrawnFault)> {
+        let marks = aimed::marks(self.swarm, self.names, self.cluster.is_kraft());
+        let count = self.rng(0, "aimed-count").between(1, 4) as usize;
+        let faults = (1..=count).filter_map(|number| {
+            let rng = &mut self.rng(number, "aimed");
+            let marks = rng.choose(&marks)?;
+            aimed::draw(&format!("aimed-{number}"), marks, self.swarm, lost, self.healed_at, rng)
+        });
+        faults.collect()
+    }
+
+    /// Reads everything back at the end of the longest time without a fault, if there is one.
+    fn quiet_read_back(&self, broken: &[BrokenNode]) -> Option<(Duration, DrawnFault)> {
+        let quiet_time = |at: Duration| {
+            let earlier = broken.iter().filter(|one| one.from < at).map(|one| one.to).max()?;
+            (earlier < at).then(|| at.saturating_sub(earlier))
+        };
+        let starts = broken.iter().map(|one| one.from).chain([self.healed_at]);
+        let (_, end) = starts.filter_map(|at| Some((quiet_time(at)?, at))).max()?;
+        let at = end.saturating_sub(Duration::from_millis(50));
+        let fault = DrawnFault { kind: "read-back", step: read_back().at(at.to_string()) };
+        (!self.names.brokers.is_empty()).then_some((at, fault))
+    }
+
+    /// Deletes a topic under its clients and creates it again, in half of the seeds while a broker
+    /// is away. In the end its clients are restarted: they would go on with the epochs, sequence
+    /// numbers and positions of the old topic (KAFKA-12257).
+    fn topic_deletion(&self, topic: &cluster::Topic, clients: &[String]) -> Vec<(Duration, DrawnFault)> {
+        let mut rng = self.rng(0, "topic-deletion");
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        let is_missed = rng.random_ratio(1, 2);
+        let mut percent = |min: u64, max: u64| {
+            Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
+        };
+        let deleted_at = FIRST_FAULT_AT + percent(10, 40);
+        let create = create_topic(&topic.name)
+            .partitions(topic.partitions)
+            .replication_factor(i32::from(topic.replication_factor));
+        let mut steps = vec![(deleted_at, delete_topic(&topic.name)), (deleted_at + percent(0, 40), create)];
+        if is_missed && self.names.brokers.len() > 1 {
+            let away = kill("any 1 of brokers").lasting(percent(40, 90).to_string());
+            steps.push((FIRST_FAULT_AT, away));
+        }
+        if !clients.is_empty() {
+            let restarted = kill(&clients.join(", ")).lasting("10ms");
+            steps.push((self.healed_at.saturating_sub(Duration::from_millis(20)), restarted));
+        }
+        let fault = |(at, step): (Duration, Step)| {
+            (at, DrawnFault { kind: "delete-topic", step: step.at(at.to_string()) })
+        };
+        steps.into_iter().map(fault).collect()
+    }
+
+    /// A member leaves its group and returns, another one joins, or the group is deleted.
+    fn group_steps(&self, kind: ChaosFault, rng: &mut Rng, at: Duration, lasts: Duration) -> Vec<Step> {
+        let groups: Vec<_> = self.swarm.groups.iter().collect();
+        let Some((group, members)) = rng.choose(&groups) else { return Vec::new() };
+        let away = |members: &str| stop(members).at(at.to_string()).lasting(lasts.to_string());
+        if kind == ChaosFault::DeleteGroup {
+            let deleted_at = at + Duration::from_millis(rng.between(0, lasts.as_millis() / 2));
+            return vec![away(&members.join(", ")), delete_group(group).at(deleted_at.to_string())];
+        }
+        if rng.random_ratio(1, 3) {
+            return vec![add_members(group).at(at.to_string())];
+        }
+        Vec::from_iter(rng.choose(members).map(|member| away(member)))
+    }
+
+    /// TCP retransmits after 6.2, 12.6, 25.4 and 51 s. So what was sent into a cut arrives long after
+    /// its end, also if the process has closed the connection and is gone.
+    fn delay_steps(&self, rng: &mut Rng, node: &str, other: &str, at: Duration) -> Vec<Step> {
+        let room = self.healed_at.saturating_sub(at);
+        let lasts = [7, 13, 26].map(Duration::from_secs)[rng.below(3) as usize].min(room);
+        let (sender, receiver) = match rng.choose(&self.swarm.coordinated_clients) {
+            Some(client) if rng.random_ratio(1, 2) => (client.as_str(), node),
+            _ => (node, other),
+        };
+        let held_up = cut(sender, receiver).one_way(true).at(at.to_string()).lasting(lasts.to_string());
+        let third = lasts.divided_by(3);
+        if rng.random_ratio(1, 2) || third < Duration::from_millis(1) {
+            return vec![held_up];
+        }
+        vec![held_up, stop(sender).at((at + third).to_string()).lasting(third.to_string())]
     }
 
     /// Makes a broker the leader of a follower that is registered, but cannot fetch from it.
@@ -314,7 +409,8 @@ impl<'a> FaultGenerator<'a> {
         let other = rng.choose(&others).map_or(node, |other| other.as_str());
         // With more partitions, an internal topic would lose track of what it stores.
         let topics = self.names.topics.keys().filter(|it| !broker::topic_names::is_internal(it));
-        let topics: Vec<&String> = topics.collect();
+        let deleted = self.swarm.deleted_topic.as_ref().map(|(topic, _)| &topic.name);
+        let topics: Vec<&String> = topics.filter(|topic| Some(*topic) != deleted).collect();
         let topic = rng.choose(&topics).map(|topic| topic.as_str());
         let is_broker = self.names.brokers.iter().any(|broker| broker == node);
         vec![match kind {
@@ -426,10 +522,34 @@ impl<'a> FaultGenerator<'a> {
                 }))
             }
             ChaosFault::CorruptPacket => timed(corrupt_packet(node, other)),
+            ChaosFault::LoseRenames => return vec![timed(lose_renames(node)), lasting(power_loss(node))],
+            ChaosFault::ServiceTime => {
+                lasting(service_time(node).per_input(millis(rng.between(1, 30))))
+            }
+            ChaosFault::ChangeMembers | ChaosFault::DeleteGroup => {
+                return self.group_steps(kind, &mut rng, at, lasts);
+            }
+            ChaosFault::DelayRequests => return self.delay_steps(&mut rng, node, other, at),
+            ChaosFault::Describe | ChaosFault::UncleanElection if brokers.is_empty() => return Vec::new(),
+            ChaosFault::Describe => timed(match rng.below(3) {
+                0 => list_topics(),
+                1 if self.cluster.is_kraft() => describe_quorum(),
+                _ => describe_topic(),
+            }),
+            ChaosFault::UncleanElection => match topic {
+                Some(topic) if rng.random_ratio(1, 2) => timed(alter_config(topic).config("unclean.leader.election.enable", true)),
+                _ => timed(elect_leaders().unclean(true)),
+            },
+            ChaosFault::ReplaceDisk if is_broker && !servers.iter().any(|server| server == node) => {
+                return vec![timed(wipe(node)), restart(node).at((at + lasts).to_string())];
+            }
+            ChaosFault::ForceStandalone if self.cluster.is_kraft() && !is_broker => timed(force_standalone(node)),
+            ChaosFault::ReplaceDisk | ChaosFault::ForceStandalone => return Vec::new(),
+            ChaosFault::DeleteTopic => unreachable!("it is drawn once for a run"),
         }]
     }
 
-    /// Gives the first partition of a topic other replicas, at least as many as it has.
+    /// Gives a partition other replicas, at least as many as it has.
     fn reassignment_steps(
         &self,
         rng: &mut Rng,
@@ -446,7 +566,8 @@ impl<'a> FaultGenerator<'a> {
         }
         rng.shuffle(&mut ids);
         ids.truncate(fewest + usize::from(rng.random_ratio(1, 4)));
-        let start = reassign_partitions(&topic.name).replicas([ids]).at(at.to_string());
+        let partition = rng.below(topic.partitions.unsigned_abs().into()) as u32;
+        let start = reassign_partitions(&topic.name).partition(partition).replicas([ids]).at(at.to_string());
         let cancel = reassign_partitions(&topic.name).cancel(true).at((at + lasts).to_string());
         if rng.random_ratio(1, 4) { vec![start, cancel] } else { vec![start] }
     }

@@ -12,13 +12,14 @@
 //!
 //! The result is an ordinary scenario file, which can be run, changed and shrunk like any other.
 
+mod aimed;
 mod faults;
 mod workload;
 
 use cluster::Cluster;
-use machine::{Duration, Rng, RngKey, SortedSet};
+use machine::{Duration, Rng, RngKey, SortedMap, SortedSet};
 use scenario::chaos::{ChaosFault, ChaosSection};
-use scenario::client::Acks;
+use scenario::client::{Acks, ClientEntry};
 use scenario::cluster_section::ServerSource;
 use scenario::expect::ALL_KNOWN;
 use scenario::{ScenarioFile, ScenarioNames};
@@ -76,15 +77,18 @@ impl ChaosSource {
                 (Box::new(base), Box::new(cluster))
             }
         };
-        let text = draw_text(&base, &cluster, seed);
+        let mut section = base.chaos.clone().unwrap_or_default();
+        if matches!(self, Self::Default | Self::Platform(_)) {
+            section.faults.extend(workload::destructive_operations(seed));
+        }
+        let text = draw_text(&base, section, &cluster, seed);
         let script = scenario::parse(&text, &base.file)?;
         let problems = script.check(&cluster);
         if problems.is_empty() { Ok((script, *cluster)) } else { Err(problems.into()) }
     }
 }
 
-fn draw_text(base: &ScenarioFile, cluster: &Cluster, seed: u64) -> String {
-    let mut section = base.chaos.clone().unwrap_or_default();
+fn draw_text(base: &ScenarioFile, mut section: ChaosSection, cluster: &Cluster, seed: u64) -> String {
     let is_static =
         cluster.all_controllers().all(|it| it.list("controller.quorum.voters").next().is_some());
     if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
@@ -151,7 +155,7 @@ fn add_expectations(
     for (records, rule) in &losses {
         scenario = scenario.expect(build::allowed_loss(records, rule));
     }
-    if swarm.faults.contains(&ChaosFault::Wipe) {
+    if [ChaosFault::Wipe, ChaosFault::ForceStandalone].iter().any(|it| swarm.faults.contains(it)) {
         scenario = scenario.expect(build::allowed_loss("metadata", "E5"));
     }
     let mut recovery = Table::default();
@@ -174,6 +178,13 @@ struct Swarm {
     coordinated_clients: Vec<String>,
     /// One of them that fails at about the same time as its coordinator, and a selector for that.
     client_and_coordinator: Option<(String, String)>,
+    /// The consumer groups, each with the members that run from the start.
+    groups: SortedMap<String, Vec<String>>,
+    has_transactions: bool,
+    /// The topic that is deleted, if one is, and the clients that use it.
+    deleted_topic: Option<(cluster::Topic, Vec<String>)>,
+    /// Whether faults are also aimed at moments that matter.
+    is_aimed: bool,
     /// The maximum number of broken nodes.
     at_once: u64,
     /// The number of faults.
@@ -197,7 +208,12 @@ struct Swarm {
 impl Swarm {
     fn new(base: &ScenarioFile, section: &ChaosSection, names: &ScenarioNames, seed: u64) -> Self {
         let rng = |purpose| stream(seed, purpose);
-        let faults = subset(&mut rng("kinds"), &section.faults);
+        let mut faults = subset(&mut rng("kinds"), &section.faults);
+        let deleted_topic = deleted_topic(base, &faults);
+        faults.retain(|fault| *fault != ChaosFault::DeleteTopic);
+        if faults.is_empty() {
+            faults.push(ChaosFault::Describe);
+        }
         let selected = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes));
         let all = || names.cluster_nodes().cloned().collect();
         let mut nodes: Vec<String> = selected.unwrap_or_else(all);
@@ -223,18 +239,25 @@ impl Swarm {
         let may_split_successors = may_combine(&[ChaosFault::Cut, ChaosFault::Stop], &faults);
         let may_hit_controller = may_combine(&[ChaosFault::Cut, ChaosFault::CreateTopic], &faults);
         let goes_on = rng("goes-on").random_ratio(1, 12);
+        let is_transactional = |client: &&ClientEntry| {
+            client.work.producer().is_some_and(|it| it.transactions.is_some())
+        };
         let coordinated = base.clients.iter().filter(|client| {
-            let is_transactional =
-                client.work.producer().is_some_and(|it| it.transactions.is_some());
             // Members that a step adds are gone with the timeline.
             client.start.is_some()
                 && section.nodes.is_none()
-                && (is_transactional || client.work.group().is_some())
+                && (is_transactional(client) || client.work.group().is_some())
         });
         let coordinated: Vec<_> = coordinated.collect();
         let hits_coordinator = may_combine(&COORDINATOR_FAULTS, &section.faults)
             && rng("coordinator").random_ratio(2, 3);
         let client = rng("coordinated-client").choose(&coordinated).filter(|_| hits_coordinator);
+        let mut groups: SortedMap<_, Vec<_>> = SortedMap::new();
+        for client in &coordinated {
+            if let Some(group) = client.work.group() {
+                groups.entry(group.to_owned()).or_default().push(client.id.value.clone());
+            }
+        }
         Self {
             client_and_coordinator: client.map(|client| {
                 let coordinator = match client.work.group() {
@@ -246,7 +269,11 @@ impl Swarm {
             coordinated_clients: coordinated.iter().map(|client| client.id.value.clone()).collect(),
             hits_controller: may_hit_controller && rng("controller").random_ratio(1, 3),
             goes_on,
-            has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
+groups,
+has_transactions: coordinated.iter().any(is_transactional),
+deleted_topic,
+is_aimed: section.nodes.is_none() && section.at_once.is_none() && rng("aimed").random_ratio(1, 2),
+has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
                 && goes_on
                 && rng("maintenance").random_ratio(3, 4),
             seed,
@@ -287,12 +314,33 @@ impl Swarm {
 
     /// The rules by which Kafka may lose records of acks=all after these faults.
     fn allowed_losses(&self) -> Vec<&'static str> {
-        let destroyed = self.faults.iter().any(|fault| fault.destroys_data());
+        let has = |fault| self.faults.contains(&fault);
+        let is_damaged = has(ChaosFault::ReplaceDisk) || self.faults.iter().any(|it| it.damages_disks());
+        let mut rules = Vec::new();
+        if has(ChaosFault::UncleanElection) {
+            rules.push("E1");
+        }
         // Kafka does not sync records before it acknowledges them.
-        let power_loss = destroyed || self.faults.contains(&ChaosFault::PowerLoss);
-        let rules = [(power_loss, "E2"), (destroyed, "E5")].into_iter();
-        rules.filter(|(applies, _)| *applies).map(|(_, rule)| rule).collect()
+        if is_damaged || has(ChaosFault::PowerLoss) {
+            rules.push("E2");
+        }
+        if is_damaged {
+            rules.push("E5");
+        }
+        rules
     }
+}
+
+fn deleted_topic(base: &ScenarioFile, faults: &[ChaosFault]) -> Option<(cluster::Topic, Vec<String>)> {
+    if !faults.contains(&ChaosFault::DeleteTopic) {
+        return None;
+    }
+    let topic = &base.cluster_section.topics.last()?.value;
+    let users = base.clients.iter().filter(|client| {
+        let mut used = client.work.written_topics().chain(client.work.topic());
+        client.start.is_some() && used.any(|name| name == topic.name)
+    });
+    Some((topic.clone(), users.map(|client| client.id.value.clone()).collect()))
 }
 
 /// The random stream for one kind of decision.

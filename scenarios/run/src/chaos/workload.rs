@@ -1,14 +1,40 @@
 //! The clusters and clients of random runs that have no scenario of their own.
 
+use scenario::chaos::ChaosFault;
 use cluster::Cluster;
 use machine::Rng;
 
 use super::stream;
 use crate::Platform;
 use crate::build::{
-    self, Builder, Client, client, cluster, consume, lock, multi, produce, read, sequence, topic,
+    self, Builder, Client, WorkloadEntry, client, cluster, consume, lock, multi, produce, read, sequence, topic,
     watch, write,
 };
+
+/// Adds the settings and topics of some clients to a cluster, and returns these clients. They may
+/// use the given topic.
+type AddWorkload = fn(build::Cluster, &str, &mut Rng) -> (build::Cluster, Vec<Client>);
+
+/// The workloads that some seeds have beside plain producers and consumers: their random stream,
+/// and one in how many seeds has them.
+const WORKLOADS: [(&str, u64, AddWorkload); 4] = [
+    ("group", 4, consumer_group),
+    ("transactions", 5, transactional_clients),
+    ("pipeline", 6, pipeline),
+    ("compaction", 5, compacted_topic),
+];
+
+/// What an operator does to our own clusters in some seeds. Other people's must ask for it.
+pub fn destructive_operations(seed: u64) -> Vec<ChaosFault> {
+    let rng = &mut stream(seed, "destructive-operations");
+    let mut operations = vec![ChaosFault::DeleteGroup];
+    for operation in [ChaosFault::DeleteTopic, ChaosFault::UncleanElection] {
+        if rng.random_ratio(1, 5) {
+            operations.push(operation);
+        }
+    }
+    operations
+}
 
 /// A scenario for random faults, with clients that `seed` draws: on the cluster of these files, or
 /// on three brokers with three ZooKeeper servers or with KRaft controllers.
@@ -25,6 +51,7 @@ pub fn default_scenario(
     let mut topics: Vec<String> = Vec::new();
     let mut rng = stream(seed, "cluster");
     let mut section = cluster();
+let mut broker_count = 3;
     if let Some(imported) = imported {
         section = section.from(files.to_vec());
         topics.extend(imported.topics.iter().map(|topic| topic.name.clone()));
@@ -32,16 +59,24 @@ pub fn default_scenario(
             section = section.with("platform", platform.to_string());
         }
     } else {
-        section = match is_kraft {
-            true => with_controllers(section, &mut stream(seed, "quorum")),
-            false => section.zookeepers(3u32).brokers(3u32),
+        let brokers_rng = &mut stream(seed, "brokers");
+        if brokers_rng.random_ratio(1, 5) {
+            broker_count = brokers_rng.between(4, 5) as u32;
+            if brokers_rng.random_ratio(1, 2) {
+                section = section.racks(brokers_rng.between(2, 3) as u32);
+            }
+        }
+        section = if is_kraft {
+            with_controllers(section, broker_count, &mut stream(seed, "quorum"))
+        } else {
+            section.zookeepers(3u32).brokers(broker_count)
         };
         if let Some(platform) = platform {
             section = section.kafka_version(platform.version.name());
         }
         section = with_settings(section, is_kraft, &mut rng);
     }
-    let brokers = imported.map_or(3, |cluster| cluster.brokers.len());
+    let brokers = imported.map_or(broker_count as usize, |cluster| cluster.brokers.len());
     if topics.is_empty() && brokers > 0 {
         let replicas = brokers.min(3) as u64;
         for name in ["orders", "payments"].into_iter().take(1 + rng.below(4) as usize / 3) {
@@ -63,19 +98,18 @@ pub fn default_scenario(
     }
     // Other people's clusters may have too few brokers for the internal topics.
     if let (None, Some(topic)) = (imported, topics.first()) {
-        let rng = &mut stream(seed, "coordinated-clients");
-        if rng.random_ratio(1, 6) {
-            section = section.kafka_config("offsets.topic.num.partitions", 1u32);
-            scenario = scenario.client(consumer_group(rng, topic));
+        for (purpose, one_in, add) in WORKLOADS {
+            let rng = &mut stream(seed, purpose);
+            if rng.random_ratio(1, one_in) {
+                let clients;
+                (section, clients) = add(section, topic, rng);
+                scenario = clients.into_iter().fold(scenario, Builder::client);
+            }
         }
-        if rng.random_ratio(1, 6) {
-            section =
-                section.kafka_config("transaction.state.log.num.partitions", 1u32).kafka_config(
-                    "transaction.abort.timed.out.transaction.cleanup.interval.ms",
-                    2_000u32,
-                );
-            scenario =
-                transactional_clients(rng, topic).into_iter().fold(scenario, Builder::client);
+        if destructive_operations(seed).contains(&ChaosFault::DeleteTopic) {
+            let clients;
+            (section, clients) = short_lived_topic(section, &mut stream(seed, "deleted-topic"));
+            scenario = clients.into_iter().fold(scenario, Builder::client);
         }
     }
     scenario = scenario.cluster(section);
@@ -97,7 +131,7 @@ pub fn default_scenario(
 
 /// One, three or five voters: dedicated or combined, static or dynamic. Some seeds have short
 /// timeouts, and some a metadata log so short that nodes need snapshots to catch up.
-fn with_controllers(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+fn with_controllers(mut section: build::Cluster, brokers: u32, rng: &mut Rng) -> build::Cluster {
     let mut controllers: u32 = [1, 3, 3, 3, 3, 5][rng.below(6) as usize];
     section = section.controllers(controllers);
     if rng.random_ratio(1, 2) {
@@ -105,9 +139,10 @@ fn with_controllers(mut section: build::Cluster, rng: &mut Rng) -> build::Cluste
         section = section.voters("dynamic").spare_controllers(spares);
         controllers += spares;
     }
-    section = match rng.random_ratio(1, 3) {
-        true => section.combined(true).brokers(controllers.max(3)),
-        false => section.brokers(3u32),
+    section = if rng.random_ratio(1, 3) {
+        section.combined(true).brokers(controllers.max(brokers))
+    } else {
+        section.brokers(brokers)
     };
     // Settings that go together, each with its smallest and its largest value.
     let groups: [&[(&str, u64, u64)]; 4] = [
@@ -221,30 +256,130 @@ fn idle_clients(topic: &str) -> [Client; 2] {
     [client("idle-producer").does(producer), client("idle-consumer").does(consumer)]
 }
 
-fn consumer_group(rng: &mut Rng, topic: &str) -> Client {
-    let members = consume(topic)
-        .group("workers")
-        .members(rng.between(2, 3) as u32)
-        .static_membership(rng.random_ratio(2, 5))
-        .session_timeout(format!("{}s", rng.between(6, 10)))
-        .commit_interval(format!("{}s", rng.between(1, 5)));
-    client("worker").does(members)
+/// One or two partitions for the offsets of groups. In half of the seeds they are compacted soon.
+fn with_offsets_topic(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+    section = section.kafka_config("offsets.topic.num.partitions", rng.between(1, 2) as u32);
+    if rng.random_ratio(1, 2) {
+        section = with_busy_cleaner(section, rng)
+            .kafka_config("offsets.topic.segment.bytes", rng.between(2_000, 4_000) as u32);
+    }
+    section
 }
 
-/// A transactional producer, and consumers of what it commits: at once, and after the faults.
-fn transactional_clients(rng: &mut Rng, topic: &str) -> [Client; 3] {
-    let producer = produce(topic)
-        .rate("3/s")
+fn with_transaction_log(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+    section = section
+        .kafka_config("transaction.state.log.num.partitions", 1u32)
+        .kafka_config("transaction.abort.timed.out.transaction.cleanup.interval.ms", 2_000u32);
+    if rng.random_ratio(1, 2) {
+        section = with_busy_cleaner(section, rng)
+            .kafka_config("transaction.state.log.segment.bytes", rng.between(2_000, 8_000) as u32);
+    }
+    section
+}
+
+fn with_busy_cleaner(section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+    section.kafka_config("log.cleaner.backoff.ms", rng.between(500, 4_000) as u32)
+}
+
+fn members(group: &str, topic: &str, rng: &mut Rng) -> WorkloadEntry {
+    consume(topic)
+        .group(group)
+        .members(rng.between(1, 3) as u32)
+        .static_membership(rng.random_ratio(2, 5))
+        .session_timeout(format!("{}s", rng.between(6, 10)))
+}
+
+fn in_transactions(producer: WorkloadEntry, rng: &mut Rng) -> WorkloadEntry {
+    producer
         .transactional(true)
         .commit_after(format!("{}ms", rng.between(100, 600)))
         .transaction_timeout(format!("{}s", rng.between(4, 20)))
-        .abort_every(rng.between(2, 10) as u32);
+        .abort_every(rng.between(2, 10) as u32)
+}
+
+fn replicated_topic(name: &str, rng: &mut Rng) -> build::Topic {
+    topic(name)
+        .partitions(rng.between(1, 2) as u32)
+        .replication_factor(rng.between(2, 3) as u32)
+        .min_insync_replicas(rng.between(1, 2) as u32)
+}
+
+fn consumer_group(section: build::Cluster, topic: &str, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+    let members = members("workers", topic, rng).commit_interval(format!("{}s", rng.between(1, 5)));
+    (with_offsets_topic(section, rng), vec![client("worker").does(members)])
+}
+
+/// A transactional producer, and consumers of what it commits: at once, and after the faults.
+fn transactional_clients(section: build::Cluster, topic: &str, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+    let producer = in_transactions(produce(topic).rate("3/s"), rng);
     let consumer = consume(topic).isolation_level("read_committed");
-    [
+    let clients = vec![
         client("transactional-producer").does(producer),
         client("committed-consumer").does(consumer.clone()),
         client("final-committed-consumer").does(consumer).start("41s"),
-    ]
+    ];
+    (with_transaction_log(section, rng), clients)
+}
+
+/// A group that writes a record for each one that it reads, mostly in transactions.
+fn pipeline(mut section: build::Cluster, topic: &str, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+    const OUTPUT: &str = "invoices";
+    section = with_offsets_topic(section, rng).topic(replicated_topic(OUTPUT, rng));
+    let mut output = produce(OUTPUT).acks("all");
+    if rng.random_ratio(5, 6) {
+        output = in_transactions(output, rng);
+        section = with_transaction_log(section, rng);
+    }
+    let members = members("billing", topic, rng).isolation_level("read_committed").output(output);
+    (section, vec![client("biller").does(members)])
+}
+
+/// A few keys that are written all the time, and more that are written and deleted for a while.
+fn compacted_topic(section: build::Cluster, _: &str, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+    const NAME: &str = "accounts";
+    let mut topic = replicated_topic(NAME, rng)
+        .config("cleanup.policy", "compact")
+        .config("segment.bytes", rng.between(1_000, 4_000) as u32)
+        .config("min.cleanable.dirty.ratio", format!("0.{}", rng.between(1, 5)));
+    if rng.random_ratio(1, 4) {
+        topic = topic.config("min.compaction.lag.ms", rng.between(1_000, 20_000) as u32);
+    }
+    let mut section = with_busy_cleaner(section, rng);
+    let mut steady = produce(NAME).rate("4/s").acks("all").keys(rng.between(2, 7) as u32);
+    // A replica that misses a marker as well as a tombstone could show anything.
+    if rng.random_ratio(1, 4) {
+        steady = in_transactions(steady, rng);
+        section = with_transaction_log(section, rng);
+    } else if rng.random_ratio(2, 3) {
+        topic = topic.config("delete.retention.ms", rng.between(2_000, 30_000) as u32);
+    }
+    let passing = produce(NAME)
+        .rate("5/s")
+        .acks("all")
+        .records(rng.between(1, 3) as u32)
+        .keys(rng.between(10, 30) as u32)
+        .tombstone_every(rng.between(2, 7) as u32)
+        .batches(rng.between(30, 120) as u32);
+    let clients = vec![
+        client("account-producer").does(steady),
+        client("deleting-producer").does(passing),
+        client("account-consumer").does(consume(NAME)).start(format!("{}s", rng.between(0, 41))),
+    ];
+    (section.topic(topic), clients)
+}
+
+/// The topic that `delete-topic` deletes. If the operator is late, its clients create it again.
+fn short_lived_topic(section: build::Cluster, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+    const NAME: &str = "sessions";
+    let section = section
+        .topic(replicated_topic(NAME, rng))
+        .kafka_config("num.partitions", 2u32)
+        .kafka_config("default.replication.factor", rng.between(2, 3) as u32);
+    let clients = vec![
+        client("session-producer").does(produce(NAME).rate("3/s").acks("all")),
+        client("session-consumer").does(consume(NAME)),
+    ];
+    (section, clients)
 }
 
 /// Up to five of ZooKeeper's usual clients, and in some runs one that watches an ephemeral znode.

@@ -70,6 +70,8 @@ pub struct Deployment {
     pub notices: Vec<String>,
     /// All networks of the cluster. Nodes outside of the cluster are connected to all of them.
     networks: SortedSet<String>,
+    /// By step: the node whose coverage mark has triggered it.
+    pub(crate) marked_nodes: SortedMap<String, NodeId>,
     /// Where clients reach the brokers.
     broker_addresses: Vec<String>,
     /// The client port of each ZooKeeper server.
@@ -124,6 +126,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
             .map_or_else(Default::default, |one| one.preset),
         notices: Vec::new(),
         networks: all_networks,
+marked_nodes: SortedMap::new(),
         broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
         client_ports: Vec::new(),
         generated_ids: GeneratedIds::default(),

@@ -300,6 +300,10 @@ impl ClusterQuery for ClusterView<'_> {
         self.last_firing(step).map(|firing| firing.peers.clone()).unwrap_or_default()
     }
 
+    fn marked(&self, step: &str) -> Option<String> {
+        self.deployment.marked_nodes.get(step).map(|node| self.deployment.world.name_of(*node).to_owned())
+    }
+
     fn session_state(&self, client: &str) -> SessionState {
         self.zk_client(client).map_or(SessionState::New, |client| client.state)
     }

@@ -44,8 +44,7 @@ impl MetadataLoss {
 
     /// Returns the loss if it is allowed, and otherwise a failure for each time that it happened.
     pub fn finish(
-        mut self,
-        deployment: &Deployment,
+        &mut self, deployment: &Deployment,
     ) -> (Option<AllowedMetadataLoss>, Vec<(CheckFailure, Instant)>) {
         let Deployment { history, world, .. } = deployment;
         let mut failures = Vec::new();
@@ -63,6 +62,6 @@ impl MetadataLoss {
             let failure = CheckFailure { check, message, anomaly: None };
             failures.extend(self.judge(failure, at, history).map(|failure| (failure, at)));
         }
-        (self.allowed, failures)
+        (self.allowed.take(), failures)
     }
 }

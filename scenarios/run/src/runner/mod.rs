@@ -318,13 +318,18 @@ impl<'w> Runner<'w> {
     }
 
     fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
-        let Deployment { history, world, .. } = &mut self.deployment;
-        if let Some(listener) = &mut self.observer.on_event {
+        let Deployment { history, world, marked_nodes, .. } = &mut self.deployment;
+if let Some(listener) = &mut self.observer.on_event {
             listener(at, world.name_of(node), event);
         }
         history.apply_event(at, node, event);
         self.known.on_event(node, event, history);
-        self.log.marks.extend(event.coverage_mark());
+        if let Some(mark) = event.coverage_mark() {
+            self.log.marks.insert(mark);
+            for step in self.schedule.mark_reached(mark, at, &self.plan) {
+                marked_nodes.insert(step.id.clone(), node);
+            }
+        }
         let kind = match event.level() {
             Level::Debug => None,
             Level::Info => Some(TimelineKind::Event),
@@ -805,7 +810,8 @@ impl<'w> Runner<'w> {
         self.deployment.notices.extend(step_effects::partial_effects(&self.log.steps));
         self.log.mark_idle_steps();
         for step in &self.plan.steps {
-            if !self.firings.contains_key(&step.id) && !has_ended_early {
+            let may_miss = step.is_best_effort && matches!(step.trigger, Trigger::OnMark { .. });
+            if !self.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
                 undecided.push(format!(
                     "step `{}` was never executed: its trigger did not fire",
                     step.id

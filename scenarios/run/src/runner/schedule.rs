@@ -3,7 +3,7 @@
 
 use machine::{Instant, SortedMap};
 use scenario::action::Action;
-use scenario::plan::{Plan, Trigger};
+use scenario::plan::{Plan, Step, Trigger};
 use sim::world::NodeId;
 
 use super::cluster_view::ClusterView;
@@ -32,6 +32,8 @@ pub(super) struct Schedule {
     next_id: u64,
     /// Steps that wait for a condition.
     triggers: SortedMap<usize, ConditionTrigger>,
+    /// Steps that wait for a coverage mark.
+    awaiting_mark: Vec<usize>,
 }
 
 #[derive(Default)]
@@ -49,7 +51,8 @@ impl Schedule {
                 Trigger::When { .. } => {
                     self.triggers.insert(index, ConditionTrigger::default());
                 }
-                Trigger::After { .. } => {}
+                Trigger::OnMark { .. } => self.awaiting_mark.push(index),
+Trigger::After { .. } => {}
             }
         }
     }
@@ -65,6 +68,22 @@ impl Schedule {
 
     pub(super) fn pop(&mut self) -> Option<ScheduledAction> {
         self.due.pop_first().map(|(_, action)| action)
+    }
+
+    /// Schedules the steps that have waited for this mark, and returns them.
+    pub(super) fn mark_reached<'p>(&mut self, mark: &str, now: Instant, plan: &'p Plan) -> Vec<&'p Step> {
+        let mut triggered = Vec::new();
+        for index in std::mem::take(&mut self.awaiting_mark) {
+            let step = &plan.steps[index];
+            match &step.trigger {
+                Trigger::OnMark { name, from, to, after } if name == mark && (*from..*to).contains(&now) => {
+                    self.add(now + *after, ScheduledAction::RunStep(index));
+                    triggered.push(step);
+                }
+                _ => self.awaiting_mark.push(index),
+            }
+        }
+        triggered
     }
 
     pub(super) fn has_triggers(&self) -> bool {

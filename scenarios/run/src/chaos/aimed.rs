@@ -1,0 +1,100 @@
+//! Faults that are aimed at moments that matter. A transition that takes milliseconds is hardly ever
+//! hit by a fault at a random time, so these wait for its coverage mark.
+
+use machine::{Duration, Rng};
+use scenario::ScenarioNames;
+use scenario::chaos::ChaosFault;
+
+use super::faults::DrawnFault;
+use super::{FIRST_FAULT_AT, Swarm};
+use crate::build::{Step, isolate, kill, pause, power_loss, stall_disk, stop};
+
+/// The marks that any Kafka cluster reaches while brokers fail and return.
+const REPLICATION: [&str; 13] = [
+    "isr-write-begun",
+    "isr-written",
+    "became-leader",
+    "became-follower",
+    "replica-truncated",
+    "leader-elected",
+    "controller-elected",
+    "logs-loaded",
+    "broker-registered",
+    "shutdown-begun",
+    "reassignment-begun",
+    "segment-rolled",
+    "log-compacted",
+];
+const ZOOKEEPER: [&str; 6] = [
+    "elected",
+    "leader-established",
+    "synchronised-by-diff",
+    "truncated",
+    "snapshot-installed",
+    "snapshot-taken",
+];
+const KRAFT: [&str; 4] =
+    ["vote-granted", "metadata-truncated", "metadata-snapshot-taken", "metadata-snapshot-fetched"];
+const GROUPS: [&str; 4] = ["groups-loaded", "rebalance-begun", "generation-begun", "commit-accepted"];
+const TRANSACTIONS: [&str; 3] = ["transaction-ending", "transaction-prepared", "transaction-loaded"];
+
+/// The faults that hit at once, each with the function that makes its step.
+const FAULTS: [(ChaosFault, fn(&str) -> Step); 6] = [
+    (ChaosFault::Kill, kill),
+    (ChaosFault::Stop, stop),
+    (ChaosFault::PowerLoss, power_loss),
+    (ChaosFault::Pause, pause),
+    (ChaosFault::Isolate, isolate),
+    (ChaosFault::StallDisk, stall_disk),
+];
+
+/// The marks at which faults can be aimed in this cluster, by topic.
+pub fn marks(swarm: &Swarm, names: &ScenarioNames, is_kraft: bool) -> Vec<&'static [&'static str]> {
+    let mut marks: Vec<&[&str]> = vec![if is_kraft { &KRAFT } else { &ZOOKEEPER }];
+    if !names.brokers.is_empty() {
+        marks.extend([&REPLICATION[..]; 2]);
+    }
+    if !swarm.groups.is_empty() {
+        marks.push(&GROUPS);
+    }
+    if swarm.has_transactions {
+        marks.extend([&TRANSACTIONS[..]; 2]);
+    }
+    marks
+}
+
+/// One fault of a kind that the seed uses. It hits the node that reaches one of `marks`, or another
+/// one at that moment, but none that is `lost`, and ends before `healed_at`.
+pub fn draw(
+    id: &str,
+    marks: &[&str],
+    swarm: &Swarm,
+    lost: &[String],
+    healed_at: Duration,
+    rng: &mut Rng,
+) -> Option<(Duration, DrawnFault)> {
+    let usable: Vec<_> = FAULTS.iter().filter(|(kind, _)| swarm.faults.contains(kind)).collect();
+    let (kind, make_step) = rng.choose(&usable)?;
+    let room = healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+    let (shortest, longest) = swarm.lasts;
+    let longest = longest.as_millis().min(room / 3).max(1);
+    let lasts = Duration::from_millis(rng.between(shortest.as_millis().min(longest), longest));
+    // At once, within the round trip that follows, or within a few of them.
+    let longest_delay = [0, 1_000, 10_000][rng.below(3) as usize];
+    let after = Duration::from_micros(rng.between(0, longest_delay));
+    let starting = FIRST_FAULT_AT + Duration::from_millis(rng.below((room / 2).max(1)));
+    let within = healed_at.saturating_sub(starting + after + lasts);
+    let others: Vec<_> = swarm.nodes.iter().filter(|node| !lost.contains(node)).collect();
+    let nodes = if rng.random_ratio(1, 3) {
+        (*rng.choose(&others)?).clone()
+    } else {
+        lost.iter().fold(format!("marked({id})"), |nodes, node| format!("{nodes} - {node}"))
+    };
+    let step = make_step(&nodes).id(id).on(*rng.choose(marks)?);
+    let mut step = step.starting(starting.to_string()).within(within.to_string());
+    if after > Duration::ZERO {
+        step = step.after(after.to_string());
+    }
+    let fault = DrawnFault { kind: kind.keyword(), step: step.lasting(lasts.to_string()) };
+    (within > Duration::ZERO).then_some((starting, fault))
+}
