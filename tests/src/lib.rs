@@ -10,8 +10,8 @@ use rehearsal::testing::parse_seeds;
 use reports::run::Run;
 use scenario::plan;
 use zookeeper::config::QuorumPeerConfig;
-use zookeeper::mechanism::Preset;
 use zookeeper::quorum_peer::QuorumPeer;
+use zookeeper::release::table;
 
 /// The root of the workspace.
 pub fn root() -> PathBuf {
@@ -126,9 +126,9 @@ pub fn start_ensemble(live: &mut LiveCluster, folder: &Path) -> String {
             ("server.2", "zk-2:2888:3888"),
             ("server.3", "zk-3:2888:3888"),
         ]);
-        let (id, preset) = (id.to_string(), Preset::Fixed);
+        let (id, release) = (id.to_string(), table::FIXED);
         let (config, _) =
-            QuorumPeerConfig::from_properties(&settings, Some(&id), preset, preset.mechanisms())
+            QuorumPeerConfig::from_properties(&settings, Some(&id), release, release.mechanisms())
                 .expect("a good configuration");
         let spec = NodeSpec { name: name.to_owned(), aliases: Vec::new(), root: folder.join(name) };
         live.start(spec, move |_| QuorumPeer::new(config.clone())).expect("a node starts");

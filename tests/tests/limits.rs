@@ -11,8 +11,9 @@ use machine::FrameDecoder;
 use machine::testing::MachineHarness;
 use proptest::prelude::*;
 use zookeeper::config::QuorumPeerConfig;
-use zookeeper::mechanism::{Mechanisms, Preset};
+use zookeeper::mechanism::Mechanisms;
 use zookeeper::quorum_peer::QuorumPeer;
+use zookeeper::release::table;
 use zookeeper::txn::TxnLogEntry;
 use zookeeper::wire::client::{ConnectRequest, ConnectResponse, Request, RequestHeader, Response};
 use zookeeper::wire::election_message::ElectionMessageStream;
@@ -110,8 +111,8 @@ fn standalone() -> QuorumPeerConfig {
     let settings = [("dataDir", "/data"), ("clientPort", "2181")];
     let settings: Vec<_> =
         settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let (preset, mechanisms) = (Preset::Fixed, Mechanisms::default());
-    QuorumPeerConfig::from_properties(&settings, None, preset, mechanisms)
+    let (release, mechanisms) = (table::FIXED, Mechanisms::default());
+    QuorumPeerConfig::from_properties(&settings, None, release, mechanisms)
         .expect("a good configuration")
         .0
 }

@@ -137,6 +137,35 @@ fn only_the_control_plane_knows_who_coordinates() {
     assert_none("code outside the control plane that depends on one of its sides", found);
 }
 
+/// Releases have no order, so the compiler rejects `<`. This rejects the other ways to ask which
+/// release it is. Only tests name a row of the tables.
+#[test]
+fn code_asks_releases_for_facts() {
+    let questions = [
+        "table::V",
+        "table::FIXED",
+        "Release::named(\"",
+        "release == ",
+        "release != ",
+        "== KafkaRelease::",
+        "!= KafkaRelease::",
+        "release.name() ==",
+        "release.name() !=",
+        "release.name() {",
+        "release.first_version()",
+    ];
+    let mut found = Vec::new();
+    for (_, folder, _) in CRATES.iter().filter(|(name, ..)| *name != "tests") {
+        for (module, text) in modules(&root().join(folder).join("src")) {
+            if module.first().is_none_or(|name| name != "release") {
+                let asked = questions.iter().filter(|question| text.contains(**question));
+                found.extend(asked.map(|it| format!("{folder}: {}: {it}", module.join("/"))));
+            }
+        }
+    }
+    assert_none("code that asks for a release instead of a fact in its row", found);
+}
+
 /// The source of every module of a crate, by module path: `["log", "log_segment"]`.
 type Modules = BTreeMap<Vec<String>, String>;
 

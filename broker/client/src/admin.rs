@@ -9,8 +9,8 @@ mod command;
 pub mod metadata_quorum_command;
 mod output;
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::{AdminTimeout, KafkaRelease};
 use kafka_wire::{Api, Response};
 use machine::{Duration, Input, Instant};
 
@@ -56,7 +56,7 @@ impl CallInProgress {
 #[derive(Debug)]
 pub struct AdminTool {
     config: AdminConfig,
-    preset: Preset,
+    release: &'static KafkaRelease,
     bootstrap: String,
     client: NetworkClient<()>,
     command: CommandExecution,
@@ -68,13 +68,15 @@ pub struct AdminTool {
 
 impl AdminTool {
     pub fn new(client: &ClientConfig, config: AdminConfig, cx: &mut Cx<'_>) -> Self {
-        let request_timeout = match client.preset {
-            Preset::V2_3 => config.timeout,
-            _ => config.timeout.min(REQUEST_TIMEOUT),
+        let request_timeout = match client.release.clients.admin_timeout {
+            AdminTimeout::OfRequest => config.timeout,
+            AdminTimeout::OfCall | AdminTimeout::OfCallWithName => {
+                config.timeout.min(REQUEST_TIMEOUT)
+            }
         };
         let network = NetworkClientConfig {
             client_id: client.id.clone(),
-            preset: client.preset,
+            release: client.release,
             request_timeout,
             in_flight_max: 1,
         };
@@ -85,10 +87,10 @@ impl AdminTool {
             command: config.command.clone().into(),
         });
         let mut admin = Self {
-            preset: client.preset,
+            release: client.release,
             bootstrap: client.bootstrap.join(","),
             client: NetworkClient::new(network, metadata),
-            command: CommandExecution::new(config.command.clone(), client.preset),
+            command: CommandExecution::new(config.command.clone(), client.release),
             call: None,
             output: output::initial_warning(&config.command),
             config,
@@ -179,19 +181,18 @@ impl AdminTool {
         call.has_node = false;
         call.attempts += 1;
         call.backoff_until =
-            Some(cx.now() + retry_backoff(RETRY_BACKOFF, call.attempts, self.preset));
-        if self.preset == Preset::V2_3 && call.attempts > 5 {
+            Some(cx.now() + retry_backoff(RETRY_BACKOFF, call.attempts, self.release));
+        if self.release.clients.admin_timeout == AdminTimeout::OfRequest && call.attempts > 5 {
             self.fail_call(error, cx);
         }
     }
 
-    /// No more attempts are allowed. 2.3 reports the last error; 2.5 reports a timeout with that
-    /// error as its cause (KIP-533).
+    /// No more attempts are allowed.
     fn fail_call(&mut self, last: CommandError, cx: &mut Cx<'_>) {
         let Some(call) = &self.call else { return };
-        let error = match self.preset {
-            Preset::V2_3 => last,
-            preset if preset >= Preset::V3_9 && call.in_flight.is_none() => {
+        let error = match self.release.clients.admin_timeout {
+            AdminTimeout::OfRequest => last,
+            AdminTimeout::OfCallWithName if call.in_flight.is_none() => {
                 last.in_call(self.command.call_name(call.call))
             }
             _ => {
@@ -218,7 +219,7 @@ impl AdminTool {
         let Some(call) = &mut self.call else { return };
         call.attempts += 1;
         let last = match (call.in_flight, call.has_node) {
-            (Some(_), _) if self.preset == Preset::V2_3 => {
+            (Some(_), _) if self.release.clients.admin_timeout == AdminTimeout::OfRequest => {
                 CommandError::timed_out("Aborted due to timeout.")
             }
             (Some((node, correlation_id)), _) => {
@@ -257,7 +258,7 @@ impl AdminTool {
 
     fn fail(&mut self, error: &CommandError, cx: &mut Cx<'_>) {
         let (command, wall) = (&self.config.command, cx.wall_time());
-        let output = output::failure_output(command, error, &self.bootstrap, self.preset, wall);
+        let output = output::failure_output(command, error, &self.bootstrap, self.release, wall);
         self.finish(1, &output, cx);
     }
 

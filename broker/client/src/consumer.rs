@@ -15,7 +15,7 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::Preset;
+use kafka_wire::Api;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::fetch::{FetchResponse, PartitionData};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
@@ -127,7 +127,7 @@ impl Consumer {
         );
         let network = NetworkClientConfig {
             client_id: client.id.clone(),
-            preset: client.preset,
+            release: client.release,
             request_timeout: config.request_timeout,
             in_flight_max: IN_FLIGHT_MAX,
         };
@@ -324,7 +324,8 @@ impl Consumer {
             let mut body = group.build(request, &positions.collect::<Vec<_>>(), cx.now());
             if let Request::OffsetFetch(fetch) = &mut body {
                 // The previous owner may still have offsets in a transaction (KIP-447).
-                fetch.require_stable = self.pipeline.is_some() && group.preset != Preset::V2_3;
+                fetch.require_stable =
+                    self.pipeline.is_some() && group.release.has_api(Api::OffsetFetch, 7);
             }
             if request == GroupRequest::JoinGroup {
                 cx.emit(KafkaClientEvent::JoinGroupSent { to: coordinator_connection(node) });

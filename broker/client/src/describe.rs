@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerId, Uuid};
+use kafka_wire::release::{KafkaRelease, ToolWording};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicDescription {
@@ -30,14 +30,14 @@ pub struct PartitionDescription {
 }
 
 /// 2.5 has a space after the colons in a topic's line, 2.3 has none.
-pub fn topics(preset: Preset, topics: &[TopicDescription]) -> String {
+pub fn topics(release: &'static KafkaRelease, topics: &[TopicDescription]) -> String {
     let mut text = String::new();
     for topic in topics {
         let configs: Vec<String> =
             topic.configs.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let blank = match preset {
-            Preset::V2_3 => "",
-            _ => " ",
+        let blank = match release.tools.wording {
+            ToolWording::Terse => "",
+            ToolWording::Full => " ",
         };
         let replication_factor = topic.partitions.first().map_or(0, |first| {
             let adding = first.reassignment.as_ref().map_or(&[][..], |(adding, _)| adding);
@@ -67,7 +67,7 @@ pub fn topics(preset: Preset, topics: &[TopicDescription]) -> String {
                 partition.partition,
                 ids(&partition.replicas),
                 ids(&partition.isr),
-                later_columns(partition, preset),
+                later_columns(partition, release),
             )
             .expect("writing to a string cannot fail");
         }
@@ -75,12 +75,12 @@ pub fn topics(preset: Preset, topics: &[TopicDescription]) -> String {
     text
 }
 
-fn later_columns(partition: &PartitionDescription, preset: Preset) -> String {
+fn later_columns(partition: &PartitionDescription, release: &'static KafkaRelease) -> String {
     let moving = partition.reassignment.as_ref().map(|(adding, removing)| {
         format!("\tAdding Replicas: {}\tRemoving Replicas: {}", ids(adding), ids(removing))
     });
     let elr = match &partition.elr {
-        _ if preset < Preset::V3_9 => String::new(),
+        _ if !release.tools.describes_elr => String::new(),
         Some((elr, last_known)) => {
             format!("\tElr: {}\tLastKnownElr: {}", ids(elr), ids(last_known))
         }

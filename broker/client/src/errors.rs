@@ -1,8 +1,8 @@
 //! How the Java client treats the error codes of the protocol: whether it retries, whether it
 //! updates its metadata, and which exception it throws.
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error::*;
+use kafka_wire::release::KafkaRelease;
 use machine::Duration;
 
 /// Whether the client needs newer metadata (`InvalidMetadataException`).
@@ -113,7 +113,11 @@ pub fn exception_class_and_message(code: i16) -> (&'static str, &'static str) {
 
 /// The pause after this many failures in a row. Since 3.7 (KIP-580) it doubles from
 /// `retry.backoff.ms` up to a second. Its random variation is not simulated.
-pub fn retry_backoff(first: Duration, failures: u32, preset: Preset) -> Duration {
-    let doublings = if preset >= Preset::V3_9 { failures.saturating_sub(1).min(10) } else { 0 };
+pub fn retry_backoff(first: Duration, failures: u32, release: &'static KafkaRelease) -> Duration {
+    let doublings = if release.clients.has_exponential_backoff {
+        failures.saturating_sub(1).min(10)
+    } else {
+        0
+    };
     first.saturating_mul(1 << doublings).min(Duration::from_secs(1)).max(first)
 }

@@ -1,6 +1,6 @@
 //! Kafka's clients as machines: a producer, a consumer, and admin tools.
 //!
-//! Behaviour and defaults are those of the Java clients of the preset's release.
+//! Behaviour and defaults are those of the Java clients of the configured release.
 
 mod admin;
 mod batch_generator;
@@ -19,8 +19,8 @@ mod transaction_manager;
 mod transactions;
 use std::sync::Arc;
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerId, Offset, TopicPartition, Uuid};
+use kafka_wire::release::KafkaRelease;
 use machine::{Context, Duration, Input, Instant, Machine, SortedMap};
 use serde::Serialize;
 
@@ -37,7 +37,7 @@ pub struct ClientConfig {
     /// `bootstrap.servers`
     pub bootstrap: Vec<String>,
     /// The release whose defaults and tools it uses.
-    pub preset: Preset,
+    pub release: &'static KafkaRelease,
     /// How long the client waits before it starts.
     pub start_delay: Duration,
     pub kind: ClientKind,

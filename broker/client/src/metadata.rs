@@ -6,9 +6,9 @@ use std::sync::Arc;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, LeaderEpoch, TopicPartition, Uuid};
+use kafka_wire::release::KafkaRelease;
 use machine::{Duration, Instant, SortedMap};
 
 use crate::{ClientConfig, errors};
@@ -27,7 +27,7 @@ pub struct Metadata {
     topic: Option<StrBytes>,
     /// `ZERO` before Kafka 2.8.
     topic_id: Uuid,
-    preset: Preset,
+    release: &'static KafkaRelease,
     bootstrap: SortedMap<BrokerId, Arc<str>>,
     brokers: SortedMap<BrokerId, Arc<str>>,
     controller: Option<BrokerId>,
@@ -55,7 +55,7 @@ impl Metadata {
         Self {
             topic: topic.map(|topic| StrBytes::from_string(topic.to_owned())),
             topic_id: Uuid::ZERO,
-            preset: client.preset,
+            release: client.release,
             bootstrap: brokers.clone().collect(),
             brokers: brokers.collect(),
             controller: None,
@@ -147,8 +147,8 @@ impl Metadata {
 
     pub fn refresh_failed(&mut self, now: Instant) {
         self.fruitless_requests += 1;
-        self.backoff_until =
-            now + errors::retry_backoff(self.refresh_backoff, self.fruitless_requests, self.preset);
+        self.backoff_until = now
+            + errors::retry_backoff(self.refresh_backoff, self.fruitless_requests, self.release);
     }
 
     /// Returns `false` for an empty response, which is ignored.

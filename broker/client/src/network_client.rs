@@ -12,8 +12,9 @@ use std::collections::VecDeque;
 
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::{ApiVersionRanges, Preset};
+use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Api, Request, Response, error};
 use machine::{CloseReason, Conn, Duration, FrameDecoder, Input, Instant, SortedMap};
 
@@ -60,7 +61,7 @@ pub type NetworkEvents<T> = kafka_wire::Partitions<NetworkEvent<T>>;
 pub struct NetworkClientConfig {
     /// `client.id`
     pub client_id: String,
-    pub preset: Preset,
+    pub release: &'static KafkaRelease,
     /// `request.timeout.ms`
     pub request_timeout: Duration,
     /// `max.in.flight.requests.per.connection`
@@ -142,7 +143,7 @@ pub struct NetworkClient<T> {
 impl<T> NetworkClient<T> {
     pub fn new(config: NetworkClientConfig, metadata: Metadata) -> Self {
         Self {
-            versions: ApiVersionRanges::for_preset(config.preset),
+            versions: ApiVersionRanges::for_release(config.release),
             config,
             metadata,
             connections: SortedMap::new(),
@@ -293,7 +294,7 @@ impl<T> NetworkClient<T> {
 
     #[inline(never)]
     fn request_metadata(&mut self, cx: &mut Cx<'_>) {
-        if self.config.preset >= Preset::V4_0 {
+        if self.config.release.clients.rebootstraps {
             self.maybe_rebootstrap(cx);
         }
         let node = self.least_loaded_node(cx);
@@ -372,7 +373,7 @@ impl<T> NetworkClient<T> {
                 ConnectionState::Connecting(_) => (1, 0),
                 ConnectionState::Disconnected if connection.reconnect_at <= cx.now() => {
                     // Since KIP-601, the one that was not tried for the longest time.
-                    let takes_turns = self.config.preset >= Preset::Fixed;
+                    let takes_turns = self.config.release.clients.has_connection_setup_timeout;
                     (2, if takes_turns { connection.reconnect_at.as_micros() } else { 0 })
                 }
                 ConnectionState::Ready(_) | ConnectionState::Disconnected => (3, 0),
@@ -404,7 +405,7 @@ impl<T> NetworkClient<T> {
         connection.is_awaited = false;
         connection.frames = FrameDecoder::new(FRAME_MAX);
         // Older clients leave it to the operating system, which gives up after 127 s.
-        let has_timeout = self.config.preset >= Preset::Fixed;
+        let has_timeout = self.config.release.clients.has_connection_setup_timeout;
         cx.emit(KafkaClientEvent::ConnectionAttemptBegan { to: node, has_timeout });
         if has_timeout {
             let jitter = cx.rng("connection set-up timeout").between(800, 1_200);

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kafka_protocol::messages::{InitProducerIdRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::set_checksum;
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Partitions, Request, Response, error};
 use machine::{Duration, Input, Instant};
 
@@ -31,7 +31,7 @@ const REQUEST_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
 pub struct Producer {
-    preset: Preset,
+    release: &'static KafkaRelease,
     config: ProducerConfig,
     topic: TopicName,
     /// The batches of each request; none for other requests than Produce.
@@ -64,7 +64,7 @@ impl Producer {
         );
         let network = NetworkClientConfig {
             client_id: client.id.clone(),
-            preset: client.preset,
+            release: client.release,
             request_timeout: config.request_timeout,
             in_flight_max: config.in_flight_max.max(1) as usize,
         };
@@ -76,7 +76,7 @@ impl Producer {
             &origin,
         );
         let accumulator = AccumulatorConfig {
-            preset: client.preset,
+            release: client.release,
             linger: config.linger,
             groups_max: batch_generator.groups_per_batch(u64::from(config.batch_bytes)),
             retry_backoff: config.retry_backoff,
@@ -86,7 +86,7 @@ impl Producer {
             idempotent: config.idempotent,
         };
         Self {
-            preset: client.preset,
+            release: client.release,
             topic: TopicName(StrBytes::from_string(config.topic.to_string())),
             client: NetworkClient::new(network, metadata),
             accumulator: RecordAccumulator::new(accumulator),
@@ -522,7 +522,8 @@ impl Producer {
                 if self.transactions.is_none()
                     && (code == error::UNKNOWN_PRODUCER_ID
                         || code == error::OUT_OF_ORDER_SEQUENCE_NUMBER
-                            && (self.preset >= Preset::V2_8 || has_gap)) =>
+                            && (self.release.clients.bumps_epoch_after_lost_batches
+                                || has_gap)) =>
             {
                 if let Some(manager) = &mut self.transaction_manager {
                     manager.request_epoch_bump(batch.partition);

@@ -10,8 +10,8 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use kafka_wire::Partitions;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::LeaderEpoch;
+use kafka_wire::release::KafkaRelease;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 
 use crate::errors::retry_backoff;
@@ -47,7 +47,7 @@ pub struct ProducerBatch {
 /// The configs that determine when a batch may be sent.
 #[derive(Clone, Copy, Debug)]
 pub struct AccumulatorConfig {
-    pub preset: Preset,
+    pub release: &'static KafkaRelease,
     /// `linger.ms`
     pub linger: Duration,
     /// How many groups fit into `batch.size`: a full batch does not linger.
@@ -168,12 +168,13 @@ impl RecordAccumulator {
             return None;
         }
         Some(if first.attempts > 0 {
-            let AccumulatorConfig { preset, retry_backoff: backoff, .. } = self.config;
-            // Since 3.7 (KAFKA-15415), a new leader is tried at once.
-            if preset >= Preset::V3_9 && metadata.leader_epoch(partition) > first.failed_epoch {
+            let AccumulatorConfig { release, retry_backoff: backoff, .. } = self.config;
+            if release.clients.retries_new_leader_at_once
+                && metadata.leader_epoch(partition) > first.failed_epoch
+            {
                 return Some(first.enqueued_at);
             }
-            first.enqueued_at + retry_backoff(backoff, first.attempts, preset)
+            first.enqueued_at + retry_backoff(backoff, first.attempts, release)
         } else if queue.len() > 1 || first.groups.len().max(1) >= self.config.groups_max {
             first.enqueued_at
         } else {

@@ -13,8 +13,9 @@ use std::sync::Arc;
 
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::Preset;
+use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, ProducerIdAndEpoch, TransactionResult};
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Request, Response, error};
 use machine::{Duration, Instant, SortedSet};
 
@@ -30,7 +31,7 @@ pub struct Transactions {
     config: TransactionConfig,
     id: Arc<str>,
     topic: m::TopicName,
-    preset: Preset,
+    release: &'static KafkaRelease,
     retry_backoff: Duration,
     state: State,
     producer: ProducerIdAndEpoch,
@@ -81,7 +82,7 @@ impl Transactions {
             id: config.id.as_deref().unwrap_or(&client.id).into(),
             config,
             topic: m::TopicName(producer.topic.to_string().into()),
-            preset: client.preset,
+            release: client.release,
             retry_backoff: producer.retry_backoff,
             state: State::Initializing,
             producer: ProducerIdAndEpoch::NONE,
@@ -216,10 +217,11 @@ impl Transactions {
                 let request = m::InitProducerIdRequest::default()
                     .with_transactional_id(Some(self.transactional_id()))
                     .with_transaction_timeout_ms(timeout_ms);
-                match self.preset {
+                if self.release.has_api(Api::InitProducerId, 3) {
+                    request.with_producer_id(id).with_producer_epoch(epoch).into()
+                } else {
                     // Before KIP-360, the application has to create a new producer.
-                    Preset::V2_3 => request.into(),
-                    _ => request.with_producer_id(id).with_producer_epoch(epoch).into(),
+                    request.into()
                 }
             }
             _ if !self.new_partitions.is_empty() => {

@@ -19,6 +19,7 @@ pub mod partition_map;
 pub mod produce;
 pub mod quorum;
 pub mod record_batch;
+pub mod release;
 pub mod topic_names;
 
 use std::borrow::Cow;

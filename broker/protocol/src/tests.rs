@@ -6,15 +6,15 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::api_versions::ApiVersionRanges;
 use super::{Api, Body, Message, Request, RequestError, Response};
-use crate::api_versions::Preset;
 use crate::fetch::{FetchPartition, FetchRequest, FetchResponse, PartitionData};
 use crate::id::{LeaderEpoch, Offset};
 use crate::produce::{
     PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
 };
+use crate::release::table;
 
 fn supported() -> ApiVersionRanges {
-    ApiVersionRanges::for_preset(Preset::V4_1)
+    ApiVersionRanges::for_release(table::V4_1)
 }
 
 /// Checks and removes the length prefix.
@@ -258,7 +258,7 @@ proptest::proptest! {
             1..6,
         ),
     ) {
-        let supported = ApiVersionRanges::for_preset(Preset::V3_9);
+        let supported = ApiVersionRanges::for_release(table::V3_9);
         let (mut request, mut response) = (FetchRequest::default().into(), Response::default());
         for (version, partitions) in messages {
             let (mut asked, mut answered) = (FetchRequest::default(), FetchResponse::default());

@@ -7,10 +7,11 @@ use bytes::{BufMut, Bytes, BytesMut};
 use cap::Cap;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::{ApiVersionRanges, Preset};
+use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
 use kafka_wire::id::{LeaderEpoch, Offset};
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
+use kafka_wire::release::table;
 use kafka_wire::{Api, Request, RequestError, decode_request, decode_response, encode_request};
 use proptest::prelude::*;
 
@@ -20,7 +21,7 @@ const LIMIT: usize = 128 * 1024 * 1024;
 static MEMORY: Cap<System> = Cap::new(System, LIMIT);
 
 fn supported() -> ApiVersionRanges {
-    ApiVersionRanges::for_preset(Preset::V4_1)
+    ApiVersionRanges::for_release(table::V4_1)
 }
 
 /// Random bytes, mixed with huge lengths and small numbers.

@@ -96,7 +96,7 @@ impl ChannelManager {
         Self {
             epoch: Some(epoch),
             client_id: config.id.to_string(),
-            versions: ApiVersionRanges::for_preset(config.preset),
+            versions: ApiVersionRanges::for_release(config.release),
             timeout: config.controller_socket_timeout,
             repeats_requests: !config.has_defect(InjectedDefect::DropsInterruptedControlRequests),
             channels: SortedMap::new(),
@@ -115,7 +115,7 @@ impl ChannelManager {
     }
 
     pub fn for_controller_registration(config: &KafkaConfig) -> Self {
-        let versions = ApiVersionRanges::for_controller(config.preset);
+        let versions = ApiVersionRanges::for_controller(config.release);
         Self { epoch: None, versions, ..Self::for_controller(config, ControllerEpoch::default()) }
     }
 
@@ -297,7 +297,7 @@ impl ChannelManager {
 #[cfg(test)]
 mod tests {
     use kafka_protocol::messages as m;
-    use kafka_wire::api_versions::Preset;
+    use kafka_wire::release::table;
     use machine::Machine;
     use machine::testing::MachineHarness;
 
@@ -338,7 +338,7 @@ mod tests {
         let properties = [("broker.id", "1"), ("zookeeper.connect", "zk:2181")];
         let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
         let (config, _) =
-            KafkaConfig::from_properties(&properties, Preset::V2_5, Mechanisms::default())
+            KafkaConfig::from_properties(&properties, table::V2_5, Mechanisms::default())
                 .expect("the settings are valid");
         let channels = ChannelManager::for_controller(&config, ControllerEpoch(1));
         let mut harness = MachineHarness::new(Probe { channels, responses: Vec::new() });
@@ -357,7 +357,7 @@ mod tests {
         harness.connected(conn);
         let response = m::UpdateMetadataResponse::default().into();
         let version =
-            ApiVersionRanges::for_preset(Preset::V2_5).latest(kafka_wire::Api::UpdateMetadata);
+            ApiVersionRanges::for_release(table::V2_5).latest(kafka_wire::Api::UpdateMetadata);
         harness.receive(conn, kafka_wire::encode_response(&response, version, 3));
         assert_eq!(harness.machine().responses.len(), 1);
         assert_eq!(harness.machine().wake_at(), None);

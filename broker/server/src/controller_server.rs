@@ -171,7 +171,7 @@ impl ControllerServer {
         let own = &self.config;
         cx.emit(BrokerEvent::Controller(ControllerEvent::Activated { epoch }));
         let config = QuorumControllerConfig {
-            preset: own.preset,
+            release: own.release,
             mechanisms: own.kraft_mechanisms.clone(),
             cluster_id: raft.cluster_id().to_owned(),
             session_timeout: own.broker_session_timeout,
@@ -274,7 +274,7 @@ impl ControllerServer {
             cx.with_component("raft", BrokerEvent::Raft, |cx| raft.handle_request(id.0, frame, cx));
             return;
         }
-        match decode_request(frame, &ApiVersionRanges::for_controller(self.config.preset)) {
+        match decode_request(frame, &ApiVersionRanges::for_controller(self.config.release)) {
             Ok(inner) if inner.body.api().is_forwarded() => {
                 let (body, forwarded) =
                     (inner.body.into(), Some((inner.version, inner.correlation_id)));

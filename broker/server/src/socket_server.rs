@@ -18,7 +18,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::{ApiVersionRanges, Preset};
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{
     Api, DecodedRequest, Request, RequestError, Response, decode_request, encode_response, error,
 };
@@ -113,7 +114,7 @@ struct ActiveRequest {
 pub struct SocketServer {
     listeners: Vec<(Endpoint, Arc<str>)>,
     max_request_bytes: usize,
-    preset: Preset,
+    release: &'static KafkaRelease,
     api_versions: ApiVersionRanges,
     /// False until the broker is registered.
     processing_requests: bool,
@@ -141,7 +142,7 @@ impl SocketServer {
         Self {
             listeners: config.listeners.iter().map(named).collect(),
             max_request_bytes: config.request_bytes_max,
-            preset: config.preset,
+            release: config.release,
             api_versions,
             processing_requests: false,
             connections: SortedMap::new(),
@@ -167,7 +168,7 @@ impl SocketServer {
             listener_names: &CONTROLLER_LISTENER_NAMES,
             raft_requests: Some(VecDeque::new()),
 
-            ..Self::new(&config, ApiVersionRanges::for_controller(config.preset))
+            ..Self::new(&config, ApiVersionRanges::for_controller(config.release))
         }
     }
 
@@ -298,11 +299,11 @@ impl SocketServer {
     #[cold]
     fn api_versions_response(&self, is_supported: bool) -> Response {
         let is_listed =
-            |api: Api| is_supported || (api == Api::ApiVersions && self.preset != Preset::V2_3);
+            |api: Api| is_supported || (api == Api::ApiVersions && self.release.has_api(api, 3));
         let ranges = self.api_versions.ranges.iter().filter(|(api, _)| is_listed(**api));
         let mut ranges: Vec<_> = ranges.map(|(api, (min, max))| (api.key(), *min, *max)).collect();
         if is_supported && self.raft_requests.is_some() {
-            ranges.extend(raft::api_versions(self.preset));
+            ranges.extend(raft::api_versions(self.release));
         }
         let keys = ranges.into_iter().map(|(key, min, max)| {
             ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max)

@@ -1,9 +1,8 @@
 //! Differences between versions of ZooKeeper: an enum for each one, with the versions of each
-//! variant. The default is the fixed behaviour. Presets set them together.
+//! variant. The default is the fixed behaviour. A release sets them together.
 //!
 //! Also injected defects: deliberate ones that no version had, used to test that every check can
 //! fail.
-use std::fmt;
 
 use machine::SortedSet;
 use serde::{Deserialize, Serialize};
@@ -403,98 +402,5 @@ impl Mechanisms {
     pub fn syncs_history(&self) -> bool {
         self.synchronisation == Synchronisation::DiffSync
             && self.database == DatabaseRetention::Reloaded
-    }
-}
-
-/// A version of ZooKeeper, as far as its mechanisms and defaults are modelled.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Preset {
-    /// 3.4.6 (2014): used by the wurstmeister image.
-    #[serde(rename = "3.4.6")]
-    V3_4_6,
-    /// 3.4.14 (2019): used by Confluent Platform 5.3.
-    #[serde(rename = "3.4.14")]
-    V3_4_14,
-    /// 3.6.3 (2021): used by Confluent Platform 7.0.
-    #[serde(rename = "3.6.3")]
-    V3_6_3,
-    /// All known defects are fixed, except that an empty log file keeps a server from starting.
-    #[default]
-    #[serde(rename = "fixed")]
-    Fixed,
-}
-
-impl Preset {
-    /// All presets, oldest first.
-    pub const ALL: [Self; 4] = [Self::V3_4_6, Self::V3_4_14, Self::V3_6_3, Self::Fixed];
-
-    /// Its name in scenario files.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::V3_4_6 => "3.4.6",
-            Self::V3_4_14 => "3.4.14",
-            Self::V3_6_3 => "3.6.3",
-            Self::Fixed => "fixed",
-        }
-    }
-
-    /// The preset with this name in scenario files.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|preset| preset.name() == name)
-    }
-
-    /// The mechanisms of this version.
-    pub fn mechanisms(self) -> Mechanisms {
-        let released = Mechanisms {
-            truncation: Truncation::KeepsNewerSnapshots,
-            epoch_file: EpochFile::Rename,
-            ..Mechanisms::default()
-        };
-        match self {
-            Self::V3_4_6 => Mechanisms {
-                synchronisation: Synchronisation::SnapAlways,
-                session_clock: SessionClock::Wall,
-                missing_snapshot: MissingSnapshot::StartsEmpty,
-                leader_connection: LeaderConnection::FiveAttempts,
-                ..released
-            },
-            Self::V3_4_14 => Mechanisms {
-                synchronisation: Synchronisation::DiffNolog,
-                missing_snapshot: MissingSnapshot::StartsEmpty,
-                leader_connection: LeaderConnection::FiveAttempts,
-                database: DatabaseRetention::RetainedAndFastForwarded,
-                disk_failure: DiskFailure::LeavesTheRole,
-                ..released
-            },
-            Self::V3_6_3 => Mechanisms {
-                synchronisation: Synchronisation::DiffAsync,
-                database: DatabaseRetention::RetainedAndFastForwarded,
-                disk_failure: DiskFailure::LeavesTheRole,
-                outdated_epoch: OutdatedEpoch::Refused,
-                ..released
-            },
-            Self::Fixed => Mechanisms::default(),
-        }
-    }
-
-    /// Features of this version that are not modelled. They are listed next to the verdict, because
-    /// it does not cover them.
-    pub const fn not_modelled(self) -> &'static [&'static str] {
-        match self {
-            Self::V3_4_6 | Self::V3_4_14 => &[
-                "one waiting write blocks all later requests of a server (CommitProcessor before 3.5)",
-                "NEWLEADER queued before the snapshot stream (ZOOKEEPER-3104)",
-            ],
-            Self::V3_6_3 => {
-                &["dynamic reconfiguration", "local sessions", "container and TTL znodes"]
-            }
-            Self::Fixed => &[],
-        }
-    }
-}
-
-impl fmt::Display for Preset {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }

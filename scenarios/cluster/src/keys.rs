@@ -4,6 +4,7 @@
 
 use std::sync::LazyLock;
 
+use kafka_wire::release::KafkaRelease;
 use reports::inspect::Modelled;
 
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +40,18 @@ pub(super) enum VersionGroup {
     Older,
     /// Kafka 2.5, ZooKeeper 3.6.
     Newer,
+}
+
+/// The releases of Kafka that have a column, by name.
+const KAFKA_COLUMNS: [(&str, VersionGroup); 2] =
+    [("2.3", VersionGroup::Older), ("2.5", VersionGroup::Newer)];
+
+impl VersionGroup {
+    /// `None` if the table has no column for it.
+    pub fn of_kafka(release: &KafkaRelease) -> Option<Self> {
+        let column = KAFKA_COLUMNS.iter().find(|(name, _)| *name == release.released().name());
+        column.map(|(_, group)| *group)
+    }
 }
 
 impl ConfigKey {
@@ -95,14 +108,14 @@ fn parse_default(word: &'static str) -> DefaultValue {
 mod tests {
     use broker::config::{self as kafka, ConfigWarning, KafkaConfig};
     use broker::mechanism::Mechanisms;
-    use kafka_wire::api_versions::Preset;
+    use kafka_wire::release::table;
     use machine::SortedSet;
     use zookeeper::config::{ConfigErrorKind, ConfigWarningKind, QuorumPeerConfig, ZooCfgSyntax};
 
     use super::*;
 
-    const VERSIONS: [(Preset, VersionGroup); 2] =
-        [(Preset::V2_3, VersionGroup::Older), (Preset::V2_5, VersionGroup::Newer)];
+    const VERSIONS: [(&'static KafkaRelease, VersionGroup); 2] =
+        [(table::V2_3, VersionGroup::Older), (table::V2_5, VersionGroup::Newer)];
 
     #[test]
     fn keys_are_unique_and_only_limited_ones_have_a_limitation() {
@@ -123,24 +136,28 @@ mod tests {
     }
 
     fn broker(
-        preset: Preset,
+        release: &'static KafkaRelease,
         key: &str,
         value: &str,
     ) -> Result<(KafkaConfig, Vec<ConfigWarning>), kafka::ConfigError> {
         let required =
             [("zookeeper.connect", "zk:2181"), ("broker.id", "7"), ("log.dirs", "/logs")];
-        KafkaConfig::from_properties(&with(&required, key, value), preset, Mechanisms::of(preset))
+        KafkaConfig::from_properties(&with(&required, key, value), release, Mechanisms::of(release))
     }
 
     /// Whether the broker uses the setting; `None` if it does not know it.
-    fn is_used(preset: Preset, version: VersionGroup, key: &ConfigKey) -> Option<bool> {
+    fn is_used(
+        release: &'static KafkaRelease,
+        version: VersionGroup,
+        key: &ConfigKey,
+    ) -> Option<bool> {
         // For almost every setting, one of these values is valid and not the default.
         let values = "17 true false 1 0.25 compact gzip LogAppendTime PLAINTEXT://:1 \
                       A:SSL,PLAINTEXT:SSL SSL words";
         let mut others =
             values.split(' ').filter(|value| !key.default_value(version).is_value(value));
         // If all values are rejected, the setting is used.
-        let Some((_, warnings)) = others.find_map(|value| broker(preset, key.name, value).ok())
+        let Some((_, warnings)) = others.find_map(|value| broker(release, key.name, value).ok())
         else {
             return Some(true);
         };
@@ -158,13 +175,13 @@ mod tests {
         for key in kafka::broker_keys() {
             assert!(names.contains(key), "{key} is read by brokers and not in the table");
         }
-        for (preset, version) in VERSIONS {
+        for (release, version) in VERSIONS {
             for key in KAFKA_KEYS.iter() {
                 let expected = match key.default_value(version) {
                     DefaultValue::NoSuchKey if key.modelled == Modelled::Fully => None,
                     _ => Some(key.modelled != Modelled::Not),
                 };
-                assert_eq!(is_used(preset, version, key), expected, "{} in {preset:?}", key.name);
+                assert_eq!(is_used(release, version, key), expected, "{} in {release:?}", key.name);
                 assert!(kafka::is_broker_key(key.name), "{}", key.name);
             }
         }
@@ -172,23 +189,23 @@ mod tests {
 
     #[test]
     fn the_table_has_the_defaults_of_brokers() {
-        for (preset, version) in VERSIONS {
+        for (release, version) in VERSIONS {
             // Start with a setting that has no effect, so that all others have their defaults.
-            let (mut plain, _) = broker(preset, "num.network.threads", "3").expect("it is valid");
+            let (mut plain, _) = broker(release, "num.network.threads", "3").expect("it is valid");
             for key in KAFKA_KEYS.iter().filter(|key| key.name != "broker.id") {
                 let DefaultValue::Value(value) = key.default_value(version) else { continue };
-                let (mut config, _) = broker(preset, key.name, value)
+                let (mut config, _) = broker(release, key.name, value)
                     .unwrap_or_else(|error| panic!("{}={value}: {error}", key.name));
                 (plain.originals, config.originals) = Default::default();
-                assert_eq!(plain, config, "{} is {value} in {preset:?}", key.name);
+                assert_eq!(plain, config, "{} is {value} in {release:?}", key.name);
             }
         }
     }
 
     #[test]
     fn the_table_says_what_zookeeper_uses() {
-        let preset = zookeeper::mechanism::Preset::Fixed;
-        let (syntax, mechanisms) = (ZooCfgSyntax::V3_5, preset.mechanisms());
+        let release = zookeeper::release::table::FIXED;
+        let (syntax, mechanisms) = (ZooCfgSyntax::V3_5, release.mechanisms());
         for key in ZOOKEEPER_KEYS.iter() {
             let value = match key.default_value(VersionGroup::Newer) {
                 DefaultValue::Value(value) if !value.contains('~') => value,
@@ -200,7 +217,7 @@ mod tests {
                 syntax,
                 &lines,
                 id,
-                preset,
+                release,
                 mechanisms.clone(),
             );
             let is_used = match &config {

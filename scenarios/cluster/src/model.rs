@@ -12,7 +12,8 @@ use reports::inspect::{Finding, IgnoredSetting, Severity};
 use reports::origin::Origin;
 use serde::{Deserialize, Serialize};
 use zookeeper::config::{ConfigError, ConfigWarning, QuorumPeerConfig, ZooCfgSyntax};
-use zookeeper::mechanism::{Mechanisms, Preset};
+use zookeeper::mechanism::Mechanisms;
+use zookeeper::release::ZooKeeperRelease;
 
 use crate::secrets::mask_value;
 
@@ -197,7 +198,7 @@ pub struct ZooKeeper {
     /// The lines of the `zoo.cfg` that the server reads.
     pub properties: Vec<Property>,
     /// The simulated version.
-    pub preset: Preset,
+    pub release: &'static ZooKeeperRelease,
     /// The version whose syntax the server uses to parse `zoo.cfg`. It may differ from the
     /// simulated one.
     pub syntax: ZooCfgSyntax,
@@ -221,13 +222,13 @@ impl ZooKeeper {
     /// startup.
     pub fn config(
         &self,
-        preset: Preset,
+        release: &'static ZooKeeperRelease,
         mechanisms: Mechanisms,
     ) -> Result<(QuorumPeerConfig, Vec<ConfigWarning>), ConfigError> {
         let properties: Vec<_> =
             self.properties.iter().map(|one| (one.key.clone(), one.value.clone())).collect();
         let myid = self.myid.as_ref().map(|myid| &*myid.value);
-        QuorumPeerConfig::from_properties_as(self.syntax, &properties, myid, preset, mechanisms)
+        QuorumPeerConfig::from_properties_as(self.syntax, &properties, myid, release, mechanisms)
     }
 }
 
@@ -261,9 +262,7 @@ pub struct Broker {
     /// The cluster id in the files, for reports.
     pub given_cluster_id: Option<Property>,
     /// The simulated version.
-    pub preset: kafka_wire::api_versions::Preset,
-    /// Whether it is an earlier release than 3.7, whatever version is simulated for it.
-    pub is_before_3_7: bool,
+    pub release: &'static kafka_wire::release::KafkaRelease,
     /// The reason why the container never starts the broker.
     pub startup_failure: Option<String>,
     /// `None` if the broker runs without Docker.
@@ -272,7 +271,7 @@ pub struct Broker {
 
 impl Broker {
     /// A broker without settings, on a host with the same name.
-    pub fn new(name: &str, preset: kafka_wire::api_versions::Preset) -> Self {
+    pub fn new(name: &str, release: &'static kafka_wire::release::KafkaRelease) -> Self {
         Self {
             name: name.to_owned(),
             host: name.to_owned(),
@@ -283,21 +282,16 @@ impl Broker {
             zookeeper_wait_ms: None,
             format: StorageFormat::default(),
             given_cluster_id: None,
-            preset,
-            is_before_3_7: false,
+            release,
+
             startup_failure: None,
             container: None,
         }
     }
 
-    /// The mechanisms of its version. Among the releases that run as 3.9, clients can tell those
-    /// before 3.7 from the others (KAFKA-15583).
+    /// The mechanisms of its release.
     pub fn mechanisms(&self) -> broker::mechanism::Mechanisms {
-        let mut mechanisms = broker::mechanism::Mechanisms::of(self.preset);
-        if self.is_before_3_7 {
-            mechanisms.high_watermark_under_min_isr = HighWatermarkUnderMinIsr::Advances;
-        }
-        mechanisms
+        broker::mechanism::Mechanisms::of(self.release)
     }
 
     /// Whether it needs at most as many in-sync replicas as a partition has replicas, whatever
@@ -328,7 +322,7 @@ impl Broker {
         };
         let properties: Vec<_> = self.properties.iter().map(pair).collect();
         let (mut config, mut warnings) =
-            KafkaConfig::from_properties(&properties, self.preset, mechanisms)?;
+            KafkaConfig::from_properties(&properties, self.release, mechanisms)?;
         if config.listeners.len() > LISTENERS_MAX {
             let message = format!("more than {LISTENERS_MAX} listeners cannot be simulated");
             return Err(kafka::ConfigError { key: "listeners".to_owned(), message });
@@ -354,7 +348,7 @@ impl Broker {
     /// `node.id` or its synonym `broker.id`, if it is a number.
     pub fn id(&self) -> Option<i32> {
         let node_id =
-            self.property("node.id").filter(|_| kafka::has_broker_key("node.id", self.preset));
+            self.property("node.id").filter(|_| kafka::has_broker_key("node.id", self.release));
         node_id.or(self.property("broker.id"))?.value.trim().parse().ok()
     }
 

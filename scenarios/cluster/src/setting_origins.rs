@@ -2,11 +2,11 @@
 //! supports it.
 
 use broker::config::{broker_key_default, broker_keys_of, has_broker_key};
-use kafka_wire::api_versions::Preset as KafkaPreset;
+use kafka_wire::release::KafkaRelease;
 use reports::inspect::{Modelled, Setting, SettingValue, SettingsGroup};
 use reports::origin::Origin;
 use zookeeper::config::{ConfigWarningKind, QuorumPeerConfig, ZooCfgSyntax};
-use zookeeper::mechanism::Preset;
+use zookeeper::release::ZooKeeperRelease;
 
 use crate::keys::{ConfigKey, DefaultValue, KAFKA_KEYS, VersionGroup, ZOOKEEPER_KEYS};
 use crate::model::{CLUSTER_ID, Cluster, MYID, Property};
@@ -15,15 +15,15 @@ use crate::model::{CLUSTER_ID, Cluster, MYID, Property};
 pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
     let servers = cluster.zookeepers.iter().map(|server| NodeSettings {
         name: &server.name,
-        software: Software::ZooKeeper(server.preset, server.syntax),
+        software: Software::ZooKeeper(server.release, server.syntax),
         properties: server.myid.iter().chain(&server.properties).collect(),
     });
     let brokers = cluster.kafka_nodes().map(|broker| NodeSettings {
         name: &broker.name,
         software: if broker.is_kraft() {
-            Software::KRaft(broker.preset)
+            Software::KRaft(broker.release)
         } else {
-            Software::Kafka(broker.preset)
+            Software::Kafka(broker.release)
         },
         properties: broker.given_cluster_id.iter().chain(&broker.properties).collect(),
     });
@@ -40,10 +40,10 @@ pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
 /// The software and version, which determine the known settings and their defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Software {
-    ZooKeeper(Preset, ZooCfgSyntax),
+    ZooKeeper(&'static ZooKeeperRelease, ZooCfgSyntax),
     /// A broker with ZooKeeper.
-    Kafka(KafkaPreset),
-    KRaft(KafkaPreset),
+    Kafka(&'static KafkaRelease),
+    KRaft(&'static KafkaRelease),
 }
 
 impl Software {
@@ -56,39 +56,40 @@ impl Software {
 
     fn version_group(self) -> VersionGroup {
         match self {
-            Self::ZooKeeper(_, ZooCfgSyntax::V3_4) | Self::Kafka(KafkaPreset::V2_3) => {
-                VersionGroup::Older
+            Self::ZooKeeper(_, ZooCfgSyntax::V3_4) => VersionGroup::Older,
+            Self::ZooKeeper(_, ZooCfgSyntax::V3_5) => VersionGroup::Newer,
+            Self::Kafka(release) | Self::KRaft(release) => {
+                VersionGroup::of_kafka(release).unwrap_or(VersionGroup::Newer)
             }
-            _ => VersionGroup::Newer,
         }
     }
 
     /// `Kafka 2.5`
     fn name(self) -> String {
         match self {
-            Self::ZooKeeper(preset, _) => format!("ZooKeeper {preset}"),
-            Self::Kafka(preset) | Self::KRaft(preset) => format!("Kafka {preset}"),
+            Self::ZooKeeper(release, _) => format!("ZooKeeper {release}"),
+            Self::Kafka(release) | Self::KRaft(release) => format!("Kafka {release}"),
         }
     }
 
     /// `fixed` has the defaults of the version on which it is based.
     fn default_origin(self) -> Origin {
-        Origin::Default(match (self, self.version_group()) {
-            (Self::ZooKeeper(Preset::Fixed, _), VersionGroup::Older) => "ZooKeeper 3.4".to_owned(),
-            (Self::ZooKeeper(Preset::Fixed, _), VersionGroup::Newer) => "ZooKeeper 3.6".to_owned(),
-            (Self::Kafka(KafkaPreset::Fixed), _) => "Kafka 2.5".to_owned(),
-            _ => self.name(),
+        Origin::Default(match self {
+            Self::ZooKeeper(release, _) if release.is_released() => self.name(),
+            Self::ZooKeeper(_, ZooCfgSyntax::V3_4) => "ZooKeeper 3.4".to_owned(),
+            Self::ZooKeeper(_, ZooCfgSyntax::V3_5) => "ZooKeeper 3.6".to_owned(),
+            Self::Kafka(release) | Self::KRaft(release) => format!("Kafka {}", release.released()),
         })
     }
 
     /// The version of Kafka, if the table has no column for it.
-    fn later_preset(self) -> Option<KafkaPreset> {
-        let (Self::Kafka(preset) | Self::KRaft(preset)) = self else { return None };
-        (preset >= KafkaPreset::V2_8).then_some(preset)
+    fn later_release(self) -> Option<&'static KafkaRelease> {
+        let (Self::Kafka(release) | Self::KRaft(release)) = self else { return None };
+        VersionGroup::of_kafka(release).is_none().then_some(release)
     }
 
     fn has_known_default(self, name: &str) -> bool {
-        self.later_preset().is_none_or(|preset| broker_keys_of(preset).any(|key| key == name))
+        self.later_release().is_none_or(|release| broker_keys_of(release).any(|key| key == name))
     }
 
     /// Whether the key is for ZooKeeper on a KRaft node, or the other way round.
@@ -110,12 +111,12 @@ impl Software {
     /// The documented key and its default; `None` if this version does not have it.
     fn key(self, name: &str) -> Option<(&'static ConfigKey, DefaultValue)> {
         let key = self.keys().iter().find(|key| key.name == name)?;
-        if let Some(preset) = self.later_preset() {
-            if !has_broker_key(name, preset) || self.is_of_other_mode(name) {
+        if let Some(release) = self.later_release() {
+            if !has_broker_key(name, release) || self.is_of_other_mode(name) {
                 return None;
             }
             if self.has_known_default(name) {
-                let default = broker_key_default(name, preset);
+                let default = broker_key_default(name, release);
                 return Some((key, default.map_or(DefaultValue::Null, DefaultValue::Value)));
             }
         }
@@ -133,11 +134,11 @@ impl Software {
         match self {
             Self::ZooKeeper(..) if key == MYID => fully,
             _ if key == CLUSTER_ID => fully,
-            Self::ZooKeeper(preset, syntax) => {
+            Self::ZooKeeper(release, syntax) => {
                 let lines = pairs([("dataDir", "/data"), ("clientPort", "2181")]);
-                let (id, mechanisms) = (Some("1"), preset.mechanisms());
+                let (id, mechanisms) = (Some("1"), release.mechanisms());
                 let config =
-                    QuorumPeerConfig::from_properties_as(syntax, &lines, id, preset, mechanisms);
+                    QuorumPeerConfig::from_properties_as(syntax, &lines, id, release, mechanisms);
                 let warnings = config.map(|(_, warnings)| warnings).unwrap_or_default();
                 let warning = warnings.into_iter().find(|warning| warning.key == key);
                 match warning.map(|warning| (warning.kind, warning.message)) {
@@ -146,10 +147,10 @@ impl Software {
                     _ => fully,
                 }
             }
-            Self::Kafka(preset) | Self::KRaft(preset) => {
-                let (modelled, limitation) = if !has_broker_key(key, preset) {
+            Self::Kafka(release) | Self::KRaft(release) => {
+                let (modelled, limitation) = if !has_broker_key(key, release) {
                     (Modelled::Ignored, "not a setting of Kafka; a plug-in may read it")
-                } else if broker_keys_of(preset).all(|known| known != key) {
+                } else if broker_keys_of(release).all(|known| known != key) {
                     (Modelled::Not, "known to Kafka, not modelled")
                 } else if self.is_of_other_mode(key) {
                     (Modelled::Not, "a setting of the other mode, ZooKeeper or KRaft")

@@ -4,7 +4,7 @@
 
 use broker::topic_names::TRANSACTION_STATE;
 use kafka_client::{ConsumerConfig, GroupMembershipConfig, ProducerConfig, TransactionConfig};
-use kafka_wire::api_versions::Preset;
+use kafka_wire::release::KafkaRelease;
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -177,10 +177,9 @@ pub(crate) const MEMBERS_MAX: u64 = 100;
 const METADATA_AGE_MAX: Duration = Duration::from_secs(300);
 
 impl ProducerWorkload {
-    /// The settings of a producer of this version. Since 3.0 (KIP-679) it is idempotent unless
-    /// another setting prevents that, and since 4.0 (KIP-1030) it lingers.
-    pub fn config(&self, preset: Preset) -> ProducerConfig {
-        let linger_ms = if preset >= Preset::V4_0 { 5 } else { 0 };
+    /// The settings of a producer of this release.
+    pub fn config(&self, release: &'static KafkaRelease) -> ProducerConfig {
+        let defaults = &release.client_defaults;
         ProducerConfig {
             topic: self.topic.as_str().into(),
             partition: self.partition,
@@ -196,11 +195,11 @@ impl ProducerWorkload {
             },
             idempotent: self
                 .idempotent
-                .unwrap_or(preset >= Preset::V3_9 && idempotence_obstacle(self).is_none()),
+                .unwrap_or(defaults.is_idempotent && idempotence_obstacle(self).is_none()),
             transactions: self.transactions.clone(),
             retries: self.retries.unwrap_or(2_147_483_647),
             retry_backoff: self.retry_backoff.unwrap_or(RETRY_BACKOFF),
-            linger: self.linger.unwrap_or(Duration::from_millis(linger_ms)),
+            linger: self.linger.unwrap_or(defaults.linger),
             batch_bytes: 16_384,
             in_flight_max: self.in_flight.unwrap_or(5),
             request_timeout: self.request_timeout.unwrap_or(REQUEST_TIMEOUT),
@@ -212,16 +211,16 @@ impl ProducerWorkload {
 }
 
 impl ConsumerWorkload {
-    /// The settings of a consumer of this version. Its session is longer since 3.0 (KIP-735).
-    pub fn config(&self, preset: Preset) -> ConsumerConfig {
+    /// The settings of a consumer of this release.
+    pub fn config(&self, release: &'static KafkaRelease) -> ConsumerConfig {
         let commits = self.output.as_ref().is_none_or(|output| output.transactions.is_none());
-        let session_timeout = Duration::from_secs(if preset >= Preset::V3_9 { 45 } else { 10 });
+        let session_timeout = release.client_defaults.session_timeout;
         ConsumerConfig {
             topic: self.topic.as_str().into(),
             partitions: self.partitions.clone(),
             from_beginning: self.from_beginning,
             read_committed: self.read_committed,
-            output: self.output.as_ref().map(|output| Box::new(output.config(preset))),
+            output: self.output.as_ref().map(|output| Box::new(output.config(release))),
             fetch_wait_max: Duration::from_millis(500),
             request_timeout: self.request_timeout.unwrap_or(REQUEST_TIMEOUT),
             retry_backoff: RETRY_BACKOFF,
@@ -513,7 +512,7 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
         delivery_timeout,
         request_timeout,
     };
-    check_delivery(&produce.config(Preset::default()), fields);
+    check_delivery(&produce.config(KafkaRelease::FIXED), fields);
     check_idempotence(&produce, fields);
     Some(produce)
 }

@@ -4,10 +4,10 @@
 //! The files themselves are read by [`cluster::import`].
 
 use cluster::{Cluster, StartTime, Topic};
-use kafka_wire::api_versions::Preset as KafkaPreset;
+use kafka_wire::release::KafkaRelease;
 use machine::SortedMap;
 use serde_json::json;
-use zookeeper::mechanism::Preset;
+use zookeeper::release::ZooKeeperRelease;
 
 pub use crate::generated_nodes::{ControllerLayout, ServerLists, client_address};
 pub use crate::mechanisms::MechanismOverrides;
@@ -34,14 +34,14 @@ pub struct ClusterSection {
     /// A node of the Kafka cluster to import, if the files describe several.
     pub only: Option<Located<String>>,
     /// `None` uses the version in the files, or `fixed`.
-    pub zookeeper_version: Option<Preset>,
+    pub zookeeper_version: Option<&'static ZooKeeperRelease>,
     /// Keys of `zoo.cfg` that override those of every server.
     pub zookeeper_config: SortedMap<String, Located<String>>,
     pub zookeeper_mechanisms: ZooKeeperOverrides,
     /// The number of brokers to add to the cluster.
     pub brokers: u64,
     /// `None` uses the version in the files, or `fixed`.
-    pub kafka_version: Option<KafkaPreset>,
+    pub kafka_version: Option<&'static KafkaRelease>,
     /// Keys of `server.properties` that override those of every broker and controller.
     pub kafka_config: SortedMap<String, Located<String>>,
     pub kafka_mechanisms: KafkaOverrides,
@@ -103,7 +103,7 @@ impl ClusterSection {
     }
 
     /// The version that the scenario asks for, unless the cluster cannot have it.
-    fn version_on(&self, cluster: &Cluster) -> Option<KafkaPreset> {
+    fn version_on(&self, cluster: &Cluster) -> Option<&'static KafkaRelease> {
         let version = self.platform.map(|platform| platform.version).or(self.kafka_version)?;
         Platform { version, is_kraft: cluster.is_kraft() }.is_simulated().then_some(version)
     }
@@ -119,7 +119,7 @@ impl ClusterSection {
         Some(if self.platform.map_or(layout.is_some(), |platform| platform.is_kraft) {
             generated_nodes::kraft_cluster(count, self.brokers, layout.unwrap_or_default())
         } else {
-            let version = self.zookeeper_version.unwrap_or_default();
+            let version = self.zookeeper_version.unwrap_or(ZooKeeperRelease::FIXED);
             generated_nodes::zookeeper_ensemble(count, lists, version)
         })
     }
@@ -130,8 +130,8 @@ impl ClusterSection {
         let brokers = cluster.brokers.len();
         for (index, node) in cluster.brokers.iter_mut().chain(&mut cluster.controllers).enumerate()
         {
-            node.preset = version.unwrap_or(node.preset);
-            node.is_before_3_7 &= version.is_none();
+            node.release = version.unwrap_or(node.release);
+
             for (key, value) in &self.kafka_config {
                 let key = if is_kraft && key == "broker.id" { "node.id" } else { key };
                 if (index < brokers || !is_key_of_one_node(key))
@@ -155,7 +155,7 @@ impl ClusterSection {
             generated_nodes::move_to(&mut cluster, platform);
         }
         for server in &mut cluster.zookeepers {
-            server.preset = self.zookeeper_version.unwrap_or(server.preset);
+            server.release = self.zookeeper_version.unwrap_or(server.release);
             let from = "zookeeper-config of the scenario";
             for (key, value) in &self.zookeeper_config {
                 set_property(&mut server.properties, key, value, from);
@@ -232,7 +232,8 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let about = "Of several Kafka clusters in the files, the one with this node";
     let only = fields.text("only", about);
     fields.not_both("zookeeper", "only");
-    let versions = Preset::ALL.map(|preset| (preset.name(), preset));
+    let versions: Vec<_> =
+        ZooKeeperRelease::all().map(|release| (release.name(), release)).collect();
     let about = "The version of ZooKeeper";
     let zookeeper_version = fields.one_of("zookeeper-version", about, "E0107", &versions);
     let schema = || {
@@ -257,7 +258,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let zookeeper_mechanisms = MechanismOverrides::read(fields, "zookeeper-mechanisms", about);
 
     let brokers = read_brokers(fields, source.as_ref());
-    let versions = KafkaPreset::ALL.map(|preset| (preset.name(), preset));
+    let versions: Vec<_> = KafkaRelease::all().map(|release| (release.name(), release)).collect();
     let kafka_version = fields.one_of("kafka-version", "The version of Kafka", "E0107", &versions);
     if let (Some(version), Some(source)) = (kafka_version, &source) {
         check_version(version, source, fields);
@@ -413,13 +414,13 @@ fn read_brokers(fields: &mut TableReader<'_>, source: Option<&ServerSource>) -> 
     brokers.max(combined)
 }
 
-fn check_version(version: KafkaPreset, source: &ServerSource, fields: &TableReader<'_>) {
+fn check_version(version: &'static KafkaRelease, source: &ServerSource, fields: &TableReader<'_>) {
     let (is_kraft, problem, help) = match source {
         ServerSource::Inline { .. } => {
-            (false, "cannot use ZooKeeper", "write `controllers` instead of `zookeeper`")
+            (false, "cannot use ZooKeeper", "write `controllers` instead of `zookeeper`".to_owned())
         }
         ServerSource::Controllers { .. } => {
-            (true, "is not simulated on KRaft", "choose 3.9, 4.0 or 4.1")
+            (true, "is not simulated on KRaft", format!("choose {}", KafkaRelease::kraft_choices()))
         }
         ServerSource::Files(_) => return,
     };

@@ -2,11 +2,11 @@
 //! the ZooKeeper servers or the controllers of an imported cluster on another platform.
 
 use cluster::{Broker, Cluster, Host, MYID, Network, Origin, Property, ZooKeeper};
-use kafka_wire::api_versions::Preset as KafkaPreset;
 use kafka_wire::id::{BrokerId, Uuid};
+use kafka_wire::release::KafkaRelease;
 use kraft::raft::InitialControllers;
-use zookeeper::config::ZooCfgSyntax;
-use zookeeper::mechanism::Preset;
+
+use zookeeper::release::ZooKeeperRelease;
 
 use crate::platform::Platform;
 
@@ -59,7 +59,7 @@ fn property(key: &str, value: &str, from: &str) -> Property {
 
 /// The client address of this server, from its settings.
 pub fn client_address(server: &ZooKeeper) -> String {
-    let settings = server.config(server.preset, server.preset.mechanisms());
+    let settings = server.config(server.release, server.release.mechanisms());
     let address = settings.ok().and_then(|(config, _)| config.client_port_address);
     let port = address.as_deref().and_then(|address| address.rsplit(':').next());
     format!("{}:{}", server.host, port.unwrap_or("2181"))
@@ -84,14 +84,22 @@ fn add_hosts(cluster: &mut Cluster, kind: &str, count: u64) -> Vec<Placement> {
     (1..=count).map(place).collect()
 }
 
-pub fn zookeeper_ensemble(servers: u64, lists: ServerLists, preset: Preset) -> Cluster {
+pub fn zookeeper_ensemble(
+    servers: u64,
+    lists: ServerLists,
+    release: &'static ZooKeeperRelease,
+) -> Cluster {
     let mut cluster = Cluster::default();
     let places = add_hosts(&mut cluster, "zk", servers);
-    cluster.zookeepers = zookeepers(&places, lists, preset);
+    cluster.zookeepers = zookeepers(&places, lists, release);
     cluster
 }
 
-fn zookeepers(places: &[Placement], lists: ServerLists, preset: Preset) -> Vec<ZooKeeper> {
+fn zookeepers(
+    places: &[Placement],
+    lists: ServerLists,
+    release: &'static ZooKeeperRelease,
+) -> Vec<ZooKeeper> {
     let from = "zookeeper = N of the scenario";
     let server = |(number, (name, host)): (usize, &Placement)| {
         let mut settings: Vec<_> =
@@ -112,8 +120,8 @@ fn zookeepers(places: &[Placement], lists: ServerLists, preset: Preset) -> Vec<Z
             host: host.clone(),
             myid: (lists != ServerLists::None).then(|| property(MYID, &number.to_string(), from)),
             properties: settings,
-            preset,
-            syntax: ZooCfgSyntax::of(preset),
+            release,
+            syntax: release.syntax,
             startup_failure: None,
             container: None,
         }
@@ -133,7 +141,7 @@ pub fn add_brokers(cluster: &mut Cluster, count: u64) {
         ];
         let from = "brokers = N of the scenario";
         let properties = settings.iter().map(|(key, value)| property(key, value, from)).collect();
-        cluster.brokers.push(Broker { properties, ..Broker::new(&name, KafkaPreset::default()) });
+        cluster.brokers.push(Broker { properties, ..Broker::new(&name, KafkaRelease::FIXED) });
     }
 }
 
@@ -162,7 +170,7 @@ fn add_controllers(
         let id = broker.id().unwrap_or(-1).to_string();
         broker.properties.retain(|line| !is_only_for_zookeeper(&line.key));
         (broker.has_generated_id, broker.zookeeper_wait_ms) = (false, None);
-        broker.preset = Platform::KRAFT.version;
+        broker.release = Platform::KRAFT.version;
         set(broker, "node.id", &id);
         set(broker, "process.roles", if index < combined { "broker,controller" } else { "broker" });
         if index < combined {
@@ -249,7 +257,7 @@ pub fn move_to(cluster: &mut Cluster, platform: Platform) {
     if platform.is_kraft {
         return add_controllers(cluster, &places, places.len(), ControllerLayout::default());
     }
-    cluster.zookeepers = zookeepers(&places, ServerLists::Correct, Preset::default());
+    cluster.zookeepers = zookeepers(&places, ServerLists::Correct, ZooKeeperRelease::FIXED);
     cluster.connect_string = connect_string(cluster);
     for broker in &mut cluster.brokers {
         let id = broker.id().unwrap_or(-1).to_string();

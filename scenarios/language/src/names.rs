@@ -3,7 +3,6 @@
 use broker::config;
 use broker::mechanism::Mechanisms;
 use cluster::{Broker, Cluster};
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::TopicPartition;
 use machine::{SortedMap, SortedSet};
 
@@ -640,7 +639,7 @@ impl NameChecker<'_> {
                     }
                 }
                 AdminToolCommand::ReassignPartitions { topic, replicas } => {
-                    if cluster.brokers.iter().any(|broker| broker.preset == Preset::V2_3) {
+                    if cluster.brokers.iter().any(|broker| !broker.release.has_reassignment_api()) {
                         let message = "reassignment is not simulated for Kafka 2.3";
                         let report = self.cx.error("E0109", &step.span, message);
                         report.help("2.3 reassigns through ZooKeeper; set `kafka-version` to 2.5");
@@ -668,7 +667,7 @@ impl NameChecker<'_> {
         let section = &self.script.cluster_section;
         let mut settings = None;
         for node in cluster.controllers.first().into_iter().chain(cluster.brokers.first()) {
-            match node.config(section.kafka_mechanisms.apply_to(Mechanisms::of(node.preset))) {
+            match node.config(section.kafka_mechanisms.apply_to(Mechanisms::of(node.release))) {
                 Ok((config, _)) => settings = Some(config),
                 Err(error) => {
                     let written = section.controller_config.get(&error.key);

@@ -83,15 +83,18 @@ pub struct Client {
 
 impl Client {
     /// The settings of a Kafka client of this version; `None` for a ZooKeeper client.
-    pub fn kafka_config(&self, preset: kafka_wire::api_versions::Preset) -> Option<ClientConfig> {
+    pub fn kafka_config(
+        &self,
+        release: &'static kafka_wire::release::KafkaRelease,
+    ) -> Option<ClientConfig> {
         let kind = match &self.work {
-            ClientWorkload::Produce(produce) => ClientKind::Producer(produce.config(preset)),
-            ClientWorkload::Consume(consume) => ClientKind::Consumer(consume.config(preset)),
+            ClientWorkload::Produce(produce) => ClientKind::Producer(produce.config(release)),
+            ClientWorkload::Consume(consume) => ClientKind::Consumer(consume.config(release)),
             _ => return None,
         };
         let (id, bootstrap) = (self.id.clone(), self.bootstrap.clone());
         let (start_delay, injected_defects) = (Duration::ZERO, Default::default());
-        Some(ClientConfig { id, bootstrap, preset, start_delay, kind, injected_defects })
+        Some(ClientConfig { id, bootstrap, release, start_delay, kind, injected_defects })
     }
 }
 

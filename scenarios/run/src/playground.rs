@@ -221,7 +221,8 @@ impl Playground {
             return Some(step.lasting((timeout + Duration::from_secs(6)).to_string()));
         }
         let timeout = broker.config(Mechanisms::default()).ok()?.0.zookeeper_session_timeout;
-        let configs = zookeepers.iter().flat_map(|it| it.config(it.preset, it.preset.mechanisms()));
+        let configs =
+            zookeepers.iter().flat_map(|it| it.config(it.release, it.release.mechanisms()));
         let two_ticks = configs.map(|(config, _)| config.tick_time).max()?.saturating_mul(2);
         let step = match zookeepers.iter().any(|server| server.host == broker.host) {
             true => build::pause(name),

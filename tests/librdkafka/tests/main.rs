@@ -11,7 +11,7 @@ use std::time::Duration;
 use broker::config::KafkaConfig as BrokerConfig;
 use broker::kafka_server::Broker;
 use broker::mechanism::Mechanisms;
-use kafka_wire::api_versions::Preset;
+use kafka_wire::release::table;
 use live::{LiveCluster, NodeSpec, Options};
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
@@ -49,8 +49,8 @@ impl Cluster {
                 ("log.dirs", "/kafka"),
                 ("offsets.topic.replication.factor", "3"),
             ]);
-            let (preset, mechanisms) = (Preset::Fixed, Mechanisms::of(Preset::Fixed));
-            let (config, _) = BrokerConfig::from_properties(&settings, preset, mechanisms)
+            let (release, mechanisms) = (table::FIXED, Mechanisms::of(table::FIXED));
+            let (config, _) = BrokerConfig::from_properties(&settings, release, mechanisms)
                 .expect("a good configuration");
             let root = folder.path().join(name);
             let spec = NodeSpec { name: name.to_owned(), aliases: Vec::new(), root };

@@ -181,8 +181,14 @@ impl Defect {
     /// The file that defines it.
     fn source(&self) -> &'static str {
         match self.table {
-            "kafka-mechanisms" => include_str!("../../../broker/server/src/mechanism.rs"),
-            "kraft-mechanisms" => include_str!("../../../coordinator/kraft/src/mechanism.rs"),
+            "kafka-mechanisms" => concat!(
+                include_str!("../../../broker/protocol/src/release/broker_mechanisms.rs"),
+                include_str!("../../../broker/server/src/mechanism.rs")
+            ),
+            "kraft-mechanisms" => concat!(
+                include_str!("../../../broker/protocol/src/release/kraft_mechanisms.rs"),
+                include_str!("../../../coordinator/kraft/src/mechanism.rs")
+            ),
             _ => include_str!("../../../coordinator/zookeeper/src/mechanism.rs"),
         }
     }

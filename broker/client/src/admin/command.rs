@@ -24,8 +24,9 @@ use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::incremental_alter_configs_request as incremental;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::Preset;
+use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, Uuid};
+use kafka_wire::release::{ElectionTool, KafkaRelease, ToolWording};
 use kafka_wire::{Request, Response, error};
 use machine::SortedMap;
 
@@ -64,7 +65,7 @@ pub enum NextAction {
 #[derive(Debug)]
 pub struct CommandExecution {
     command: Command,
-    preset: Preset,
+    release: &'static KafkaRelease,
     /// Topics to describe.
     topics: Vec<String>,
     /// The configs of these topics.
@@ -75,10 +76,10 @@ pub struct CommandExecution {
 }
 
 impl CommandExecution {
-    pub fn new(command: Command, preset: Preset) -> Self {
+    pub fn new(command: Command, release: &'static KafkaRelease) -> Self {
         Self {
             command,
-            preset,
+            release,
             topics: Vec::new(),
             configs: SortedMap::new(),
             described: SortedMap::new(),
@@ -96,12 +97,14 @@ impl CommandExecution {
             (_, Command::CreateTopic { .. }) => "createTopics",
             (_, Command::DeleteTopic { .. }) => "deleteTopics",
             (_, Command::AddPartitions { .. }) => "createPartitions",
-            (_, Command::AlterConfig { .. }) if self.preset >= Preset::V2_8 => {
+            (_, Command::AlterConfig { .. }) if self.release.tools.alters_configs_incrementally => {
                 "incrementalAlterConfigs"
             }
             (_, Command::AlterConfig { .. }) => "alterConfigs",
             (_, Command::ReassignPartitions { .. }) => "alterPartitionReassignments",
-            (_, Command::ElectLeaders { .. }) if self.preset == Preset::V2_3 => {
+            (_, Command::ElectLeaders { .. })
+                if self.release.tools.election_tool == ElectionTool::PreferredReplicaElection =>
+            {
                 "electPreferredLeaders"
             }
             (_, Command::ElectLeaders { .. }) => "electLeaders",
@@ -113,7 +116,7 @@ impl CommandExecution {
     pub fn needs_controller(&self, call: Call) -> bool {
         match call {
             Call::ListTopics | Call::DescribeConfigs => false,
-            Call::DescribeTopics => self.preset < Preset::V2_8,
+            Call::DescribeTopics => self.release.clients.describes_topics_at_controller,
             Call::ListReassignments => true,
             Call::Execute => !matches!(self.command, Command::AlterConfig { .. }),
         }
@@ -121,10 +124,12 @@ impl CommandExecution {
 
     /// Checks the arguments as the tool does, and returns the first action.
     pub fn first_action(&self) -> NextAction {
-        let create = if self.preset >= Preset::V2_8 { Call::Execute } else { Call::ListTopics };
+        let tools = &self.release.tools;
+        let create =
+            if tools.lists_topics_before_creating { Call::ListTopics } else { Call::Execute };
         NextAction::Call(match &self.command {
             Command::CreateTopic { partitions, replication_factor, assignment, .. }
-                if self.preset != Preset::V2_3 && assignment.is_empty() =>
+                if tools.checks_topic_arguments && assignment.is_empty() =>
             {
                 if *replication_factor < 1 {
                     let message = "The replication factor must be between 1 and 32767 inclusive";
@@ -229,7 +234,9 @@ impl CommandExecution {
                     .with_topics(vec![topic.with_partitions(partitions.collect())])
                     .into()
             }
-            Command::AlterConfig { topic, config } if self.preset >= Preset::V2_8 => {
+            Command::AlterConfig { topic, config }
+                if self.release.tools.alters_configs_incrementally =>
+            {
                 let configs = config.iter().map(|(key, value)| {
                     incremental::AlterableConfig::default()
                         .with_name(text(key))
@@ -273,8 +280,8 @@ impl CommandExecution {
                 let mut request = m::ElectLeadersRequest::default()
                     .with_topic_partitions(by_topic)
                     .with_timeout_ms(timeout_ms);
-                // Version 0, the latest of 2.3, supports only preferred elections.
-                if self.preset != Preset::V2_3 {
+                // Version 0 supports only preferred elections.
+                if self.release.has_api(Api::ElectLeaders, 1) {
                     request.election_type = i8::from(*unclean);
                 }
                 request.into()
@@ -327,7 +334,7 @@ impl CommandExecution {
         }
         .unwrap_or((error::UNKNOWN_SERVER_ERROR, None));
         match code {
-            error::NONE => NextAction::Done(output::success_output(&self.command, self.preset)),
+            error::NONE => NextAction::Done(output::success_output(&self.command, self.release)),
             code => error_action(code, message.as_ref()),
         }
     }
@@ -338,9 +345,9 @@ impl CommandExecution {
         let mut names: Vec<String> = names.collect();
         names.sort();
         let does_not_exist = |topic: &str| {
-            NextAction::Failed(match self.preset {
-                Preset::V2_3 => CommandError::illegal_argument("Topics in [] does not exist"),
-                _ => CommandError::illegal_argument(format!(
+            NextAction::Failed(match self.release.tools.wording {
+                ToolWording::Terse => CommandError::illegal_argument("Topics in [] does not exist"),
+                ToolWording::Full => CommandError::illegal_argument(format!(
                     "Topic '{topic}' does not exist as expected"
                 )),
             })
@@ -405,7 +412,7 @@ impl CommandExecution {
             });
             self.add_description(name, topic.topic_id.into(), partitions.collect());
         }
-        if self.preset >= Preset::V2_8 {
+        if self.release.tools.describes_reassignments {
             NextAction::Call(Call::ListReassignments)
         } else {
             self.print_descriptions()
@@ -472,7 +479,7 @@ impl CommandExecution {
 
     fn print_descriptions(&mut self) -> NextAction {
         let topics: Vec<_> = std::mem::take(&mut self.described).into_values().collect();
-        NextAction::Done(describe::topics(self.preset, &topics))
+        NextAction::Done(describe::topics(self.release, &topics))
     }
 
     fn leaders_elected(&self, response: &m::ElectLeadersResponse) -> NextAction {
@@ -489,10 +496,10 @@ impl CommandExecution {
         let mut results: Vec<_> = results.collect();
         results.sort();
         let is_unclean = matches!(self.command, Command::ElectLeaders { unclean: true, .. });
-        let (printed, failed) = output::elections_output(&results, is_unclean, self.preset);
+        let (printed, failed) = output::elections_output(&results, is_unclean, self.release);
         match failed.is_empty() {
             true => NextAction::Done(printed),
-            false => NextAction::Failed(CommandError::elections(printed, failed, self.preset)),
+            false => NextAction::Failed(CommandError::elections(printed, failed, self.release)),
         }
     }
 }

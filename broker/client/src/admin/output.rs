@@ -3,9 +3,9 @@
 //! Standard output and standard error are combined. Stack traces contain only the exception and its
 //! causes.
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::release::{ElectionTool, KafkaRelease, ToolWording};
 use machine::{SortedMap, WallTime};
 
 use crate::{Command, errors};
@@ -71,10 +71,10 @@ impl CommandError {
         Self::new(class, message, ThrownBy::Call)
     }
 
-    pub fn elections(printed: String, failed: Vec<String>, preset: Preset) -> Self {
-        let what = match preset {
-            Preset::V2_3 => "preferred replica(s)",
-            _ => "replica(s)",
+    pub fn elections(printed: String, failed: Vec<String>, release: &'static KafkaRelease) -> Self {
+        let what = match release.tools.election_tool {
+            ElectionTool::PreferredReplicaElection => "preferred replica(s)",
+            ElectionTool::LeaderElection => "replica(s)",
         };
         let message = format!("{} {what} could not be elected", failed.len());
         let error = Self::new(ELECTIONS_FAILED, message, ThrownBy::Tool);
@@ -111,9 +111,9 @@ pub fn initial_warning(command: &Command) -> String {
 
 /// What a command prints when it has succeeded. (The output of `describe` and of elections is
 /// produced elsewhere.)
-pub fn success_output(command: &Command, preset: Preset) -> String {
-    match (command, preset) {
-        (Command::CreateTopic { .. }, Preset::V2_3) => String::new(),
+pub fn success_output(command: &Command, release: &'static KafkaRelease) -> String {
+    match (command, release.tools.wording) {
+        (Command::CreateTopic { .. }, ToolWording::Terse) => String::new(),
         (Command::CreateTopic { topic, .. }, _) => format!("Created topic {topic}.\n"),
         (Command::ReassignPartitions { topic, replicas }, _) => {
             let names: Vec<_> = replicas.keys().map(|number| format!("{topic}-{number}")).collect();
@@ -127,7 +127,7 @@ pub fn success_output(command: &Command, preset: Preset) -> String {
                 }
             }
         }
-        (Command::AlterConfig { topic, .. }, Preset::V2_3) => {
+        (Command::AlterConfig { topic, .. }, ToolWording::Terse) => {
             format!("Completed Updating config for entity: topic '{topic}'.\n")
         }
         (Command::AlterConfig { topic, .. }, _) => {
@@ -141,17 +141,16 @@ pub fn success_output(command: &Command, preset: Preset) -> String {
 pub fn elections_output(
     results: &[(String, i16, Option<String>)],
     unclean: bool,
-    preset: Preset,
+    release: &'static KafkaRelease,
 ) -> (String, Vec<String>) {
     let kind = if unclean { "UNCLEAN" } else { "PREFERRED" };
-    let what = match preset {
-        Preset::V2_3 => "preferred replica election".to_owned(),
-        _ => format!("leader election ({kind})"),
+    let (what, tells_needless) = match release.tools.election_tool {
+        ElectionTool::PreferredReplicaElection => ("preferred replica election".to_owned(), false),
+        ElectionTool::LeaderElection => (format!("leader election ({kind})"), true),
     };
-    let is_needless = |code: i16| code == error::ELECTION_NOT_NEEDED && preset != Preset::V2_3;
-    let is_done = |code: i16| {
-        code == error::NONE || code == error::ELECTION_NOT_NEEDED && preset == Preset::V2_3
-    };
+    let is_needless = |code: i16| code == error::ELECTION_NOT_NEEDED && tells_needless;
+    let is_done =
+        |code: i16| code == error::NONE || code == error::ELECTION_NOT_NEEDED && !tells_needless;
     let names = |which: &dyn Fn(i16) -> bool| {
         let names = results.iter().filter(|(_, code, _)| which(*code));
         names.map(|(partition, ..)| partition.as_str()).collect::<Vec<_>>().join(", ")
@@ -171,14 +170,22 @@ pub fn elections_output(
             continue;
         }
         let exception = CommandError::from_broker(*code, message.as_deref()).exception();
-        text.push_str(&not_completed(&what, partition, &exception, preset));
+        text.push_str(&not_completed(&what, partition, &exception, release));
         failed.push(exception);
     }
     (text, failed)
 }
 
-fn not_completed(what: &str, partition: &str, exception: &str, preset: Preset) -> String {
-    let colon = if preset == Preset::V2_3 { "" } else { ":" };
+fn not_completed(
+    what: &str,
+    partition: &str,
+    exception: &str,
+    release: &'static KafkaRelease,
+) -> String {
+    let colon = match release.tools.election_tool {
+        ElectionTool::PreferredReplicaElection => "",
+        ElectionTool::LeaderElection => ":",
+    };
     format!("Error completing {what} for partition{colon} {partition}: {exception}\n")
 }
 
@@ -187,7 +194,7 @@ pub fn failure_output(
     command: &Command,
     error: &CommandError,
     bootstrap: &str,
-    preset: Preset,
+    release: &'static KafkaRelease,
     wall: WallTime,
 ) -> String {
     let exception = error.exception();
@@ -206,15 +213,12 @@ pub fn failure_output(
         | Command::ListTopics
         | Command::DescribeTopic { .. }
         | Command::AddPartitions { .. } => {
-            // Later tools print the cause itself.
-            let (thrown, message, cause) = match preset >= Preset::V2_8 {
-                true => (exception, error.message.clone(), error.causes()),
-                false => (thrown, message, cause),
+            let (thrown, message, cause) = if release.tools.unwraps_exceptions {
+                (exception, error.message.clone(), error.causes())
+            } else {
+                (thrown, message, cause)
             };
-            let logger = match preset >= Preset::V3_9 {
-                true => "org.apache.kafka.tools.TopicCommand",
-                false => "kafka.admin.TopicCommand$",
-            };
+            let logger = release.tools.topic_command_class;
             format!(
                 "Error while executing topic command : {message}\n\
                  [{}] ERROR {thrown}\n{cause} ({logger})\n",
@@ -232,7 +236,7 @@ pub fn failure_output(
         }
         Command::DescribeQuorum | Command::AddVoter { .. } | Command::RemoveVoter { .. } => thrown,
         Command::ElectLeaders { partitions, .. } => {
-            elections_failure_output(partitions.as_deref(), error, preset)
+            elections_failure_output(partitions.as_deref(), error, release)
         }
     };
     format!("{}{text}", error.printed)
@@ -246,24 +250,24 @@ pub fn failure_output(
 fn elections_failure_output(
     named: Option<&[TopicPartition]>,
     error: &CommandError,
-    preset: Preset,
+    release: &'static KafkaRelease,
 ) -> String {
     let exception = error.exception();
     let uncaught = "Exception in thread \"main\"";
     let timed_out = error.class.ends_with(".TimeoutException");
     let waited = if timed_out { "Timeout waiting for election results\n" } else { "" };
     let causes = format!("Caused by: {exception}\n{}", error.causes());
-    match (error.thrown_by, preset) {
+    match (error.thrown_by, release.tools.election_tool) {
         (ThrownBy::Tool, _) => format!("{uncaught} {exception}\n{}", error.causes()),
-        (ThrownBy::Call, Preset::V2_3) => match named {
+        (ThrownBy::Call, ElectionTool::PreferredReplicaElection) => match named {
             Some(named) => {
                 let what = "preferred replica election";
                 let line = |name: &TopicPartition| {
-                    not_completed(what, &name.to_string(), &exception, preset)
+                    not_completed(what, &name.to_string(), &exception, release)
                 };
                 let lines: String = named.iter().map(line).collect();
                 let all = named.iter().map(|_| exception.clone()).collect();
-                let thrown = CommandError::elections(String::new(), all, preset);
+                let thrown = CommandError::elections(String::new(), all, release);
                 format!("{lines}{uncaught} {}\n{}", thrown.exception(), thrown.causes())
             }
             None => format!("{waited}{uncaught} {ELECTIONS_FAILED}\n{causes}"),

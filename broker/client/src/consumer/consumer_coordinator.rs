@@ -14,8 +14,9 @@
 use bytes::{BufMut, Bytes};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::Preset;
+use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Request, Response, error};
 use m::join_group_request::JoinGroupRequestProtocol;
 use m::leave_group_request::MemberIdentity;
@@ -61,7 +62,7 @@ pub type CommittedOffset = (Offset, LeaderEpoch);
 pub struct ConsumerCoordinator {
     config: GroupMembershipConfig,
     topic: StrBytes,
-    pub preset: Preset,
+    pub release: &'static KafkaRelease,
     retry_backoff: Duration,
     /// `None` if unknown.
     coordinator: Option<BrokerId>,
@@ -99,7 +100,7 @@ impl ConsumerCoordinator {
             committed_in: Phase::Stable,
             config,
             topic,
-            preset: client.preset,
+            release: client.release,
             retry_backoff,
             coordinator: None,
             phase: Phase::Join,
@@ -132,13 +133,13 @@ impl ConsumerCoordinator {
     pub fn membership(&self) -> m::TxnOffsetCommitRequest {
         let commit = m::TxnOffsetCommitRequest::default()
             .with_group_id(m::GroupId(self.config.id.to_string().into()));
-        match self.preset {
-            Preset::V2_3 => commit,
-            _ => commit
-                .with_generation_id(self.generation)
-                .with_member_id(self.member_id.clone())
-                .with_group_instance_id(self.instance_id.clone()),
+        if !self.release.has_api(Api::TxnOffsetCommit, 3) {
+            return commit;
         }
+        commit
+            .with_generation_id(self.generation)
+            .with_member_id(self.member_id.clone())
+            .with_group_instance_id(self.instance_id.clone())
     }
 
     pub fn has_left(&self) -> bool {
@@ -293,14 +294,12 @@ impl ConsumerCoordinator {
             }
             GroupRequest::LeaveGroup => {
                 let request = m::LeaveGroupRequest::default().with_group_id(group());
-                match self.preset {
-                    Preset::V2_3 => request.with_member_id(member_id),
-                    _ => {
-                        let member = MemberIdentity::default().with_member_id(member_id);
-                        request.with_members(vec![member])
-                    }
+                if self.release.has_api(Api::LeaveGroup, 3) {
+                    let member = MemberIdentity::default().with_member_id(member_id);
+                    request.with_members(vec![member]).into()
+                } else {
+                    request.with_member_id(member_id).into()
                 }
-                .into()
             }
         }
     }

@@ -8,8 +8,8 @@ use kafka_protocol::messages::describe_configs_response::{
 };
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::release::{KafkaRelease, table};
 use kafka_wire::{Api, Response, error};
 use machine::{Duration, SortedMap};
 
@@ -29,8 +29,12 @@ fn create(topic: &str, partitions: i32, replication_factor: i16) -> Command {
 
 /// Runs a command. After the metadata, each of these responses answers the oldest open request.
 /// Returns the output and the exit code.
-fn run(preset: Preset, command: Command, responses: Vec<Response>) -> (String, i32) {
-    let mut test = KafkaClientHarness::new(preset, tool(command));
+fn run(
+    release: &'static KafkaRelease,
+    command: Command,
+    responses: Vec<Response>,
+) -> (String, i32) {
+    let mut test = KafkaClientHarness::new(release, tool(command));
     if !responses.is_empty() {
         let mut conns = vec![test.introduce(metadata(&[]))];
         for response in responses {
@@ -58,7 +62,7 @@ fn created(code: i16, message: Option<&str>) -> Response {
     m::CreateTopicsResponse::default().with_topics(vec![result]).into()
 }
 
-fn described(preset: Preset) -> String {
+fn described(release: &'static KafkaRelease) -> String {
     let partition = |partition: i32, replicas: [i32; 3]| PartitionDescription {
         partition,
         leader: Some(BrokerId(replicas[0])),
@@ -69,7 +73,7 @@ fn described(preset: Preset) -> String {
     let partitions =
         vec![partition(0, [2, 3, 1]), partition(1, [3, 1, 2]), partition(2, [1, 2, 3])];
     let topic = TopicDescription { topic: "first-test".into(), partitions, ..Default::default() };
-    describe::topics(preset, &[topic])
+    describe::topics(release, &[topic])
 }
 
 #[test]
@@ -78,9 +82,9 @@ fn describe_prints_what_2_3_and_2_5_print() {
                 \tTopic: first-test\tPartition: 1\tLeader: 3\tReplicas: 3,1,2\tIsr: 3,1,2\n\
                 \tTopic: first-test\tPartition: 2\tLeader: 1\tReplicas: 1,2,3\tIsr: 1,2,3\n";
     let header = "Topic:first-test\tPartitionCount:3\tReplicationFactor:3\tConfigs:\n";
-    assert_eq!(described(Preset::V2_3), format!("{header}{rows}"));
+    assert_eq!(described(table::V2_3), format!("{header}{rows}"));
     let header = "Topic: first-test\tPartitionCount: 3\tReplicationFactor: 3\tConfigs: \n";
-    assert_eq!(described(Preset::V2_5), format!("{header}{rows}"));
+    assert_eq!(described(table::V2_5), format!("{header}{rows}"));
 }
 
 #[test]
@@ -103,7 +107,7 @@ fn describe_prints_settings_of_the_topic_and_missing_leaders() {
         metadata(&[(-1, 0)]).into(),
     ];
     let command = Command::DescribeTopic { topic: Some("orders".into()) };
-    let (output, exit) = run(Preset::V2_3, command, answers);
+    let (output, exit) = run(table::V2_3, command, answers);
     let expected = "Topic:orders\tPartitionCount:1\tReplicationFactor:2\t\
                     Configs:min.insync.replicas=2,unclean.leader.election.enable=true\n\
                     \tTopic: orders\tPartition: 0\tLeader: none\tReplicas: 1,2\tIsr: 1,2\n";
@@ -117,14 +121,14 @@ fn creating_a_topic_prints_what_the_tools_print() {
                    not both.\nCreated topic my_topic.x.\n";
     let timeout = "Error while executing topic command : \
                    org.apache.kafka.common.errors.TimeoutException: The request timed out.\n";
-    for (preset, topic, code, expected) in [
-        (Preset::V2_3, "first-test", error::NONE, ""),
-        (Preset::V2_5, "first-test", error::NONE, "Created topic first-test.\n"),
-        (Preset::V2_5, "my_topic.x", error::NONE, warning),
-        (Preset::V2_5, "first-test", error::REQUEST_TIMED_OUT, timeout),
+    for (release, topic, code, expected) in [
+        (table::V2_3, "first-test", error::NONE, ""),
+        (table::V2_5, "first-test", error::NONE, "Created topic first-test.\n"),
+        (table::V2_5, "my_topic.x", error::NONE, warning),
+        (table::V2_5, "first-test", error::REQUEST_TIMED_OUT, timeout),
     ] {
         let responses = vec![metadata(&[(1, 0)]).into(), created(code, None)];
-        let (output, exit) = run(preset, create(topic, 3, 3), responses);
+        let (output, exit) = run(release, create(topic, 3, 3), responses);
         assert!(output.starts_with(expected) && output.is_empty() == expected.is_empty());
         assert_eq!(exit, i32::from(code != error::NONE));
     }
@@ -133,7 +137,7 @@ fn creating_a_topic_prints_what_the_tools_print() {
 #[test]
 fn a_topic_that_exists_is_an_illegal_argument() {
     let answers = vec![metadata(&[(1, 0)]).into()];
-    let (output, exit) = run(Preset::V2_3, create("orders", 3, 3), answers);
+    let (output, exit) = run(table::V2_3, create("orders", 3, 3), answers);
     let expected = "Error while executing topic command : Topic orders already exists\n\
                     [2020-09-13 12:26:40,000] ERROR \
                     java.lang.IllegalArgumentException: Topic orders already exists\n \
@@ -146,7 +150,7 @@ fn an_error_of_the_controller_is_the_cause_of_an_execution_exception() {
     let message = "Replication factor: 4 larger than available brokers: 3.";
     let refusal = created(error::INVALID_REPLICATION_FACTOR, Some(message));
     let answers = vec![metadata(&[(1, 0)]).into(), refusal];
-    let (output, exit) = run(Preset::V2_3, create("first-test", 3, 4), answers);
+    let (output, exit) = run(table::V2_3, create("first-test", 3, 4), answers);
     let class = "org.apache.kafka.common.errors.InvalidReplicationFactorException";
     let expected = format!(
         "Error while executing topic command : {class}: {message}\n\
@@ -167,7 +171,7 @@ fn the_message_of_the_broker_is_printed() {
     let refusal = m::CreatePartitionsResponse::default().with_results(vec![result]);
     let command = Command::AddPartitions { topic: "orders".into(), partitions: 2 };
     let answers = vec![metadata(&[(1, 0)]).into(), refusal.into()];
-    let (output, exit) = run(Preset::V2_3, command, answers);
+    let (output, exit) = run(table::V2_3, command, answers);
     let first = format!(
         "Error while executing topic command : org.apache.kafka.common.errors.InvalidPartitionsException: {message}"
     );
@@ -177,10 +181,10 @@ fn the_message_of_the_broker_is_printed() {
 #[test]
 fn a_topic_that_does_not_exist_cannot_be_described_or_deleted() {
     let command = || Command::DeleteTopic { topic: "gone".into() };
-    let (output, exit) = run(Preset::V2_3, command(), vec![metadata(&[(1, 0)]).into()]);
+    let (output, exit) = run(table::V2_3, command(), vec![metadata(&[(1, 0)]).into()]);
     let first = "Error while executing topic command : Topics in [] does not exist";
     assert_eq!((output.lines().next(), exit), (Some(first), 1));
-    let (output, _) = run(Preset::V2_5, command(), vec![metadata(&[(1, 0)]).into()]);
+    let (output, _) = run(table::V2_5, command(), vec![metadata(&[(1, 0)]).into()]);
     let first = "Error while executing topic command : Topic 'gone' does not exist as expected";
     assert_eq!(output.lines().next(), Some(first));
 }
@@ -203,7 +207,7 @@ fn changed_settings_are_added_to_the_present_ones() {
         topic: "first-test".into(),
         config: [("min.insync.replicas".to_owned(), "2".to_owned())].into(),
     };
-    let (output, exit) = run(Preset::V2_3, command, answers);
+    let (output, exit) = run(table::V2_3, command, answers);
     let expected = "Completed Updating config for entity: topic 'first-test'.\n";
     assert_eq!((output.as_str(), exit), (expected, 0));
 }
@@ -222,14 +226,14 @@ fn elections_report_each_result() {
     let answer = m::ElectLeadersResponse::default()
         .with_replica_election_results(vec![topic.with_partition_result(results)]);
     let command = Command::ElectLeaders { partitions: None, unclean: false };
-    let (output, exit) = run(Preset::V2_5, command, vec![answer.into()]);
+    let (output, exit) = run(table::V2_5, command, vec![answer.into()]);
     assert_eq!(exit, 1);
     insta::assert_snapshot!(output);
 }
 
 #[test]
 fn the_tool_retries_with_the_new_controller() {
-    let mut test = KafkaClientHarness::new(Preset::V2_5, tool(create("first-test", 1, 1)));
+    let mut test = KafkaClientHarness::new(table::V2_5, tool(create("first-test", 1, 1)));
     test.introduce(metadata(&[]));
     test.answer_metadata(metadata(&[(1, 0)]));
     let controller = test.asked(Api::CreateTopics);
@@ -244,8 +248,8 @@ fn the_tool_retries_with_the_new_controller() {
 }
 
 /// The output of a tool when there are no brokers, or when the brokers never respond.
-fn output_after_timeout(preset: Preset, command: Command, brokers: bool) -> String {
-    let mut test = KafkaClientHarness::new(preset, tool(command));
+fn output_after_timeout(release: &'static KafkaRelease, command: Command, brokers: bool) -> String {
+    let mut test = KafkaClientHarness::new(release, tool(command));
     if brokers {
         test.introduce(metadata(&[]));
         test.welcome();
@@ -261,22 +265,22 @@ fn timeouts_are_reported_as_by_each_release() {
     let elect = |partitions| Command::ElectLeaders { partitions, unclean: false };
     let named = Some(vec![TopicPartition::new("orders", 0), TopicPartition::new("orders", 1)]);
     let mut output = String::new();
-    for preset in [Preset::V2_3, Preset::V2_5] {
+    for release in [table::V2_3, table::V2_5] {
         let list = || Command::DescribeTopic { topic: None };
         output.push_str(&format!(
-            "## {preset:?}: nobody\n{}",
-            output_after_timeout(preset, list(), false)
+            "## {release:?}: nobody\n{}",
+            output_after_timeout(release, list(), false)
         ));
         output.push_str(&format!(
-            "## {preset:?}: no answer\n{}",
-            output_after_timeout(preset, list(), true)
+            "## {release:?}: no answer\n{}",
+            output_after_timeout(release, list(), true)
         ));
         output.push_str(&format!(
-            "## {preset:?}: all\n{}",
-            output_after_timeout(preset, elect(None), false)
+            "## {release:?}: all\n{}",
+            output_after_timeout(release, elect(None), false)
         ));
-        let some = output_after_timeout(preset, elect(named.clone()), false);
-        output.push_str(&format!("## {preset:?}: named\n{some}"));
+        let some = output_after_timeout(release, elect(named.clone()), false);
+        output.push_str(&format!("## {release:?}: named\n{some}"));
     }
     insta::assert_snapshot!(output);
 }

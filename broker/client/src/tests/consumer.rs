@@ -8,10 +8,10 @@ use kafka_protocol::messages::list_offsets_response::{
 use kafka_protocol::messages::offset_for_leader_epoch_response::{
     EpochEndOffset, OffsetForLeaderTopicResult,
 };
-use kafka_wire::api_versions::Preset;
 use kafka_wire::fetch::{FetchResponse, PartitionData};
 use kafka_wire::id::{LeaderEpoch, Offset};
 use kafka_wire::record_batch::{self, Record};
+use kafka_wire::release::table;
 use kafka_wire::{Api, error};
 use machine::{Conn, Duration};
 
@@ -19,7 +19,7 @@ use super::scripted::{KafkaClientHarness, consumer, metadata, name};
 use crate::ClientKind;
 
 fn client() -> KafkaClientHarness {
-    KafkaClientHarness::new(Preset::V2_5, ClientKind::Consumer(consumer()))
+    KafkaClientHarness::new(table::V2_5, ClientKind::Consumer(consumer()))
 }
 
 /// A batch of two records at this offset in this epoch.

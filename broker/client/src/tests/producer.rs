@@ -1,8 +1,8 @@
 //! A producer whose brokers respond, fail and time out.
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::Offset;
 use kafka_wire::produce::{PartitionProduceResponse, ProduceResponse};
+use kafka_wire::release::table;
 use kafka_wire::{Api, error};
 use machine::{CloseReason, Duration};
 
@@ -10,7 +10,7 @@ use super::scripted::{KafkaClientHarness, metadata, name, producer};
 use crate::{ClientKind, ProducerConfig};
 
 fn client(config: ProducerConfig) -> KafkaClientHarness {
-    KafkaClientHarness::new(Preset::V2_5, ClientKind::Producer(config))
+    KafkaClientHarness::new(table::V2_5, ClientKind::Producer(config))
 }
 
 /// The response for one partition of `orders`.

@@ -7,7 +7,8 @@ use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::{ApiVersionRanges, Preset};
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Api, DecodedRequest, Request, Response};
 use machine::testing::MachineHarness;
 use machine::{Conn, Duration};
@@ -27,17 +28,17 @@ pub struct KafkaClientHarness {
 
 impl KafkaClientHarness {
     /// Boots a client that knows `kafka-1:9092`.
-    pub fn new(preset: Preset, kind: ClientKind) -> Self {
+    pub fn new(release: &'static KafkaRelease, kind: ClientKind) -> Self {
         let config = ClientConfig {
             id: "p1".into(),
             bootstrap: vec!["kafka-1:9092".into()],
-            preset,
+            release,
             start_delay: Duration::ZERO,
             kind,
             injected_defects: Default::default(),
         };
         let harness = MachineHarness::new(Client::new(config));
-        let versions = ApiVersionRanges::for_preset(preset);
+        let versions = ApiVersionRanges::for_release(release);
         let mut test =
             Self { harness, versions, answered: SortedMap::new(), opened: SortedSet::new() };
         test.harness.boot();

@@ -183,7 +183,7 @@ pub fn topic_config_entries(own: &TopicConfigOverrides, config: &KafkaConfig) ->
             Some((*broker, config.originals.get(*broker)?.clone(), STATIC_BROKER_CONFIG))
         }));
         synonyms.extend(brokers.iter().filter_map(|broker| {
-            let default = broker_key(broker)?.default(config.preset)?;
+            let default = broker_key(broker)?.default(config.release)?;
             Some((*broker, default.to_owned(), DEFAULT_CONFIG))
         }));
         let value = own.or_else(|| config.topic_defaults.get(key.name)).unwrap_or_default();
@@ -206,9 +206,9 @@ fn broker_synonyms(broker_key: &'static str) -> Vec<&'static str> {
 }
 
 fn broker_config_entries(config: &KafkaConfig) -> Vec<ConfigEntry> {
-    let entries = BROKER_KEYS.iter().filter(|key| key.exists_in(config.preset)).map(|key| {
+    let entries = BROKER_KEYS.iter().filter(|key| key.exists_in(config.release)).map(|key| {
         let given = config.originals.get(key.name).cloned();
-        let default = key.default(config.preset).map(str::to_owned);
+        let default = key.default(config.release).map(str::to_owned);
         let source = if given.is_some() { STATIC_BROKER_CONFIG } else { DEFAULT_CONFIG };
         let synonyms = [(&given, STATIC_BROKER_CONFIG), (&default, DEFAULT_CONFIG)];
         let synonyms = synonyms

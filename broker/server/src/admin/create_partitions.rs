@@ -1,8 +1,8 @@
 //! CreatePartitions (`AdminManager.createPartitions`).
 
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{ApiError, error};
 use m::create_partitions_response::CreatePartitionsTopicResult;
 use machine::SortedMap;
@@ -44,7 +44,7 @@ pub fn create_partitions(
                 assignments: assignments
                     .map(|all| all.iter().map(|one| ids(&one.broker_ids)).collect()),
                 validate_only,
-                preset: context.config.preset,
+                release: context.config.release,
                 is_conditional: mechanisms.partition_increase == PartitionIncrease::Conditional,
                 reassigns: mechanisms.has_defect(InjectedDefect::ReassignsExistingPartitions),
             };
@@ -72,7 +72,7 @@ struct NewPartitions {
     total_count: i32,
     assignments: Option<Vec<Vec<BrokerId>>>,
     validate_only: bool,
-    preset: Preset,
+    release: &'static KafkaRelease,
     /// [`PartitionIncrease::Conditional`]
     is_conditional: bool,
     /// [`InjectedDefect::ReassignsExistingPartitions`]
@@ -236,7 +236,7 @@ impl NewPartitions {
         }
         let (id, ongoing) =
             (znode::topic_id_from_json(old_json), znode::reassignments_from_json(old_json));
-        let json = znode::reassigning_topic_json(id, &all, &ongoing, self.preset);
+        let json = znode::reassigning_topic_json(id, &all, &ongoing, self.release);
         if self.validate_only {
             return done(OperationResult::Partitions(all, SortedMap::new()));
         }

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::Preset;
+use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, Uuid};
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{ApiError, error};
 use m::create_topics_request::CreatableTopic;
 use m::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
@@ -44,9 +45,9 @@ pub fn create_topics(
             let config = requested_config(topic, context.config)?;
             let assignment = requested_assignment(topic, context)?;
             let name = topic.name.to_string();
-            let preset = context.config.preset;
-            let id = new_topic_id(preset, context.cx);
-            Ok(NewTopic { name, id, config, assignment, validate_only, preset }.create())
+            let release = context.config.release;
+            let id = new_topic_id(release, context.cx);
+            Ok(NewTopic { name, id, config, assignment, validate_only, release }.create())
         },
     );
     AdminRequest {
@@ -86,7 +87,7 @@ fn requested_assignment(
     if topic.assignments.is_empty() {
         let config = context.config;
         // Since 2.4 (KIP-464), -1 means the broker's default.
-        let has_defaults = config.preset != Preset::V2_3;
+        let has_defaults = config.release.has_api(Api::CreateTopics, 4);
         let or_default = |value, default| if value == -1 && has_defaults { default } else { value };
         let live = context.metadata_cache.brokers.iter();
         let brokers = live.map(|(id, (_, rack))| BrokerMetadata { id: *id, rack: rack.clone() });
@@ -142,8 +143,8 @@ pub fn auto_create_topic(name: String, context: &mut RequestContext<'_, '_>) -> 
 }
 
 /// Topics have ids since 2.8 (KIP-516).
-fn new_topic_id(preset: Preset, cx: &mut BrokerContext<'_>) -> Uuid {
-    if preset >= Preset::V2_8 { Uuid::random(cx.rng("topic id")) } else { Uuid::ZERO }
+fn new_topic_id(release: &'static KafkaRelease, cx: &mut BrokerContext<'_>) -> Uuid {
+    if release.broker.has_topic_ids { Uuid::random(cx.rng("topic id")) } else { Uuid::ZERO }
 }
 
 /// Creates the topic in which groups or transactions are stored, if there are enough brokers
@@ -196,9 +197,9 @@ pub fn create_topic(topic: AutoCreatedTopic, config: Arc<KafkaConfig>) -> Operat
         let racks = RackAwareMode::Safe;
         match assign_new_topic(&brokers, partitions, factor, racks, &config, context.cx) {
             Ok(assignment) => {
-                let (config, preset) = (overrides, config.preset);
-                let id = new_topic_id(preset, context.cx);
-                NewTopic { name, id, config, assignment, validate_only: false, preset }.create()
+                let (config, release) = (overrides, config.release);
+                let id = new_topic_id(release, context.cx);
+                NewTopic { name, id, config, assignment, validate_only: false, release }.create()
             }
             Err(error) => ZkCall::Done(Err(error)),
         }
@@ -211,7 +212,7 @@ struct NewTopic {
     config: TopicConfigOverrides,
     assignment: ReplicaAssignment,
     validate_only: bool,
-    preset: Preset,
+    release: &'static KafkaRelease,
 }
 
 impl NewTopic {
@@ -255,11 +256,11 @@ impl NewTopic {
     }
 
     fn write(self) -> Operation {
-        let Self { name, id, config, assignment, validate_only, preset } = self;
+        let Self { name, id, config, assignment, validate_only, release } = self;
         if let Some(error) = validate_replica_assignment(&assignment) {
             return ZkCall::Done(Err(error));
         }
-        let json = znode::reassigning_topic_json(id, &assignment, &SortedMap::new(), preset);
+        let json = znode::reassigning_topic_json(id, &assignment, &SortedMap::new(), release);
         let created = OperationResult::Partitions(assignment, config.clone());
         if validate_only {
             return done(created);

@@ -3,9 +3,9 @@
 //! allowed.
 
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::KafkaRelease;
 use m::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -57,7 +57,7 @@ pub fn metadata(
         operations,
         timeout_ms: None,
         respond: Box::new(move |results, config, cache| {
-            let view = ListenerMetadata { cache, listener, version, preset: config.preset };
+            let view = ListenerMetadata { cache, listener, version, release: config.release };
             let mut topics: Vec<_> = match &existing {
                 None => cache.topics.keys().map(|name| view.topic(name)).collect(),
                 Some(existing) => existing.iter().map(|name| view.topic(name)).collect(),
@@ -80,7 +80,7 @@ pub fn describe_cluster(
     context: &RequestContext<'_, '_>,
 ) -> AdminRequest {
     let (cache, listener) = (context.metadata_cache, listener.to_owned());
-    let view = ListenerMetadata { cache, listener, version: 0, preset: context.config.preset };
+    let view = ListenerMetadata { cache, listener, version: 0, release: context.config.release };
     let brokers = view.brokers().into_iter().map(|broker| {
         m::describe_cluster_response::DescribeClusterBroker::default()
             .with_broker_id(broker.node_id)
@@ -137,7 +137,7 @@ struct ListenerMetadata<'a> {
     cache: &'a MetadataCache,
     listener: String,
     version: i16,
-    preset: Preset,
+    release: &'static KafkaRelease,
 }
 
 impl ListenerMetadata<'_> {
@@ -178,7 +178,8 @@ impl ListenerMetadata<'_> {
                 true => error::LISTENER_NOT_FOUND,
                 false => error::LEADER_NOT_AVAILABLE,
             };
-            let epoch = if self.preset == Preset::V2_3 { -1 } else { state.epoch.0 };
+            let epoch =
+                if self.release.broker.reports_epoch_without_leader { state.epoch.0 } else { -1 };
             (BrokerId::NONE, epoch, code)
         };
         MetadataResponsePartition::default()

@@ -1,7 +1,8 @@
 //! The keys of `server.properties` (`kafka.server.KafkaConfig`): those that are modelled, with
 //! their defaults, those that are only defaults of topic configs, and the names of all others.
+//! The table of releases says which keys were added and removed later, and which got new defaults.
 
-use kafka_wire::api_versions::Preset::{self, V2_3, V2_5, V2_8, V3_9, V4_1};
+use kafka_wire::release::{ConfigChange, KafkaRelease};
 
 use super::config_type::{ANY_INT, ANY_LONG, ConfigType};
 use super::topic::{CLEANUP_POLICIES, COMPRESSION_TYPES, TIMESTAMP_TYPES};
@@ -11,34 +12,27 @@ pub(crate) struct BrokerConfigKey {
     pub config_type: ConfigType,
     /// The first default; `None` for null.
     default: Option<&'static str>,
-    /// Later defaults, each with its first version.
-    later_defaults: &'static [(Preset, &'static str)],
-    /// The first and the last version that have this key.
-    versions: (Preset, Preset),
     /// Whether it has an effect.
     pub is_modelled: bool,
 }
 
 impl BrokerConfigKey {
-    pub(crate) fn default(&self, preset: Preset) -> Option<&'static str> {
-        let later = self.later_defaults.iter().rfind(|(since, _)| *since <= preset);
-        later.map(|(_, default)| *default).or(self.default)
+    pub(crate) fn default(&self, release: &KafkaRelease) -> Option<&'static str> {
+        let changed = release.config_changes.newest_first().find_map(|change| match *change {
+            ConfigChange::NewDefault(name, default) if name == self.name => Some(default),
+            _ => None,
+        });
+        changed.or(self.default)
     }
 
-    pub(crate) fn exists_in(&self, preset: Preset) -> bool {
-        (self.versions.0..=self.versions.1).contains(&preset)
-    }
-
-    const fn later(self, later_defaults: &'static [(Preset, &'static str)]) -> Self {
-        Self { later_defaults, ..self }
-    }
-
-    const fn since(self, first: Preset) -> Self {
-        Self { versions: (first, self.versions.1), ..self }
-    }
-
-    const fn until(self, last: Preset) -> Self {
-        Self { versions: (self.versions.0, last), ..self }
+    /// A key that no release has added has been there from the first one on.
+    pub(crate) fn exists_in(&self, release: &KafkaRelease) -> bool {
+        let is_added = |change: &ConfigChange| matches!(change, ConfigChange::Added(names) if names.contains(&self.name));
+        let is_removed = |change: &ConfigChange| matches!(change, ConfigChange::Removed(names) if names.contains(&self.name));
+        match release.config_changes.newest_first().find(|it| is_added(it) || is_removed(it)) {
+            Some(change) => is_added(change),
+            None => !KafkaRelease::LATEST.config_changes.newest_first().any(is_added),
+        }
     }
 
     const fn not_modelled(self) -> Self {
@@ -47,14 +41,7 @@ impl BrokerConfigKey {
 }
 
 const fn without_default(name: &'static str, config_type: ConfigType) -> BrokerConfigKey {
-    BrokerConfigKey {
-        name,
-        config_type,
-        default: None,
-        later_defaults: &[],
-        versions: (V2_3, V4_1),
-        is_modelled: true,
-    }
+    BrokerConfigKey { name, config_type, default: None, is_modelled: true }
 }
 
 const fn with_default(
@@ -73,21 +60,19 @@ const LONG_MAX: &str = "9223372036854775807";
 
 /// The keys that are modelled or are defaults of topic configs.
 pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
-    without_default("zookeeper.connect", ConfigType::Text).until(V3_9),
-    with_default("zookeeper.session.timeout.ms", ANY_INT, "6000")
-        .until(V3_9)
-        .later(&[(V2_5, "18000")]),
-    without_default("zookeeper.connection.timeout.ms", ANY_INT).until(V3_9),
-    with_default("zookeeper.max.in.flight.requests", ConfigType::Int(1), "10").until(V3_9),
+    without_default("zookeeper.connect", ConfigType::Text),
+    with_default("zookeeper.session.timeout.ms", ANY_INT, "6000"),
+    without_default("zookeeper.connection.timeout.ms", ANY_INT),
+    with_default("zookeeper.max.in.flight.requests", ConfigType::Int(1), "10"),
     with_default("broker.id", ANY_INT, "-1"),
-    with_default("broker.id.generation.enable", ConfigType::Boolean, "true").until(V3_9),
-    with_default("reserved.broker.max.id", ConfigType::Int(0), "1000").until(V3_9),
+    with_default("broker.id.generation.enable", ConfigType::Boolean, "true"),
+    with_default("reserved.broker.max.id", ConfigType::Int(0), "1000"),
     without_default("broker.rack", ConfigType::Text),
-    with_default("port", ANY_INT, "9092").until(V2_8),
-    with_default("host.name", ConfigType::Text, "").until(V2_8),
-    without_default("listeners", ConfigType::Text).later(&[(V3_9, "PLAINTEXT://:9092")]),
-    without_default("advertised.host.name", ConfigType::Text).until(V2_8),
-    without_default("advertised.port", ANY_INT).until(V2_8),
+    with_default("port", ANY_INT, "9092"),
+    with_default("host.name", ConfigType::Text, ""),
+    without_default("listeners", ConfigType::Text),
+    without_default("advertised.host.name", ConfigType::Text),
+    without_default("advertised.port", ANY_INT),
     without_default("advertised.listeners", ConfigType::Text),
     with_default("listener.security.protocol.map", ConfigType::Text, DEFAULT_PROTOCOL_MAP),
     with_default("security.inter.broker.protocol", ConfigType::Text, "PLAINTEXT"),
@@ -96,7 +81,7 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     with_default("queued.max.requests", ConfigType::Int(1), "500"),
     with_default("request.timeout.ms", ANY_INT, "30000"),
     with_default("socket.request.max.bytes", ConfigType::Int(1), "104857600"),
-    with_default("message.max.bytes", ConfigType::Int(0), "1000012").later(&[(V2_5, "1048588")]),
+    with_default("message.max.bytes", ConfigType::Int(0), "1000012"),
     with_default("num.partitions", ConfigType::Int(1), "1"),
     with_default("default.replication.factor", ANY_INT, "1"),
     with_default("min.insync.replicas", ConfigType::Int(1), "1"),
@@ -104,13 +89,13 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     with_default("delete.topic.enable", ConfigType::Boolean, "true"),
     with_default("unclean.leader.election.enable", ConfigType::Boolean, "false"),
     with_default("auto.leader.rebalance.enable", ConfigType::Boolean, "true"),
-    with_default("leader.imbalance.per.broker.percentage", ANY_INT, "10").until(V3_9),
+    with_default("leader.imbalance.per.broker.percentage", ANY_INT, "10"),
     with_default("leader.imbalance.check.interval.seconds", ANY_LONG, "300"),
     with_default("controlled.shutdown.enable", ConfigType::Boolean, "true"),
-    with_default("controlled.shutdown.max.retries", ANY_INT, "3").until(V3_9),
-    with_default("controlled.shutdown.retry.backoff.ms", ANY_LONG, "5000").until(V3_9),
+    with_default("controlled.shutdown.max.retries", ANY_INT, "3"),
+    with_default("controlled.shutdown.retry.backoff.ms", ANY_LONG, "5000"),
     with_default("controller.socket.timeout.ms", ANY_INT, "30000"),
-    with_default("replica.lag.time.max.ms", ANY_LONG, "10000").later(&[(V2_5, "30000")]),
+    with_default("replica.lag.time.max.ms", ANY_LONG, "10000"),
     with_default("replica.socket.timeout.ms", ANY_INT, "30000"),
     with_default("replica.fetch.wait.max.ms", ANY_INT, "500"),
     with_default("replica.fetch.min.bytes", ANY_INT, "1"),
@@ -118,7 +103,7 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     with_default("replica.fetch.response.max.bytes", ConfigType::Int(0), "10485760"),
     with_default("replica.fetch.backoff.ms", ConfigType::Int(0), "1000"),
     with_default("replica.high.watermark.checkpoint.interval.ms", ANY_LONG, "5000"),
-    with_default("fetch.max.bytes", ConfigType::Int(1024), "57671680").since(V2_5),
+    with_default("fetch.max.bytes", ConfigType::Int(1024), "57671680"),
     with_default("log.dir", ConfigType::Text, "/tmp/kafka-logs"),
     without_default("log.dirs", ConfigType::Text),
     with_default("log.segment.bytes", ConfigType::Int(14), "1073741824"),
@@ -150,7 +135,7 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     with_default("offsets.topic.segment.bytes", ConfigType::Int(1), "104857600"),
     with_default("offsets.retention.minutes", ConfigType::Int(1), "10080"),
     with_default("offsets.retention.check.interval.ms", ConfigType::Long(1), "600000"),
-    with_default("offsets.commit.required.acks", ConfigType::Int(-1), "-1").until(V3_9),
+    with_default("offsets.commit.required.acks", ConfigType::Int(-1), "-1"),
     with_default("offsets.commit.timeout.ms", ConfigType::Int(1), "5000"),
     with_default("transactional.id.expiration.ms", ConfigType::Int(1), "604800000"),
     with_default("transaction.max.timeout.ms", ConfigType::Int(1), "900000"),
@@ -163,8 +148,7 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
         "transaction.abort.timed.out.transaction.cleanup.interval.ms",
         ConfigType::Int(1),
         "60000",
-    )
-    .later(&[(V2_5, "10000")]),
+    ),
     with_default(
         "transaction.remove.expired.transaction.cleanup.interval.ms",
         ConfigType::Int(1),
@@ -179,15 +163,9 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     with_default("log.cleaner.max.compaction.lag.ms", ANY_LONG, LONG_MAX),
     with_default("log.cleaner.min.compaction.lag.ms", ANY_LONG, "0"),
     with_default("log.cleaner.min.cleanable.ratio", ConfigType::Double, "0.5"),
-    with_default("log.message.downconversion.enable", ConfigType::Boolean, "true")
-        .until(V3_9)
-        .not_modelled(),
-    with_default("log.message.format.version", ConfigType::Text, "2.3-IV1")
-        .until(V3_9)
-        .later(&[(V2_5, "2.5-IV0"), (V2_8, "2.8-IV1"), (V3_9, "3.0-IV1")])
-        .not_modelled(),
+    with_default("log.message.downconversion.enable", ConfigType::Boolean, "true").not_modelled(),
+    with_default("log.message.format.version", ConfigType::Text, "2.3-IV1").not_modelled(),
     with_default("log.message.timestamp.difference.max.ms", ConfigType::Long(0), LONG_MAX)
-        .until(V3_9)
         .not_modelled(),
     with_default(
         "log.message.timestamp.type",
@@ -196,59 +174,46 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     )
     .not_modelled(),
     with_default("log.preallocate", ConfigType::Boolean, "false").not_modelled(),
-    with_default("producer.id.expiration.ms", ConfigType::Int(1), "86400000").since(V3_9),
-    with_default("process.roles", ConfigType::ValidList(&["broker", "controller"]), "").since(V2_8),
-    with_default("node.id", ANY_INT, "-1").since(V3_9),
-    without_default("controller.listener.names", ConfigType::Text).since(V3_9),
-    with_default("controller.quorum.voters", ConfigType::Text, "").since(V3_9),
-    with_default("controller.quorum.bootstrap.servers", ConfigType::Text, "").since(V3_9),
-    with_default("controller.quorum.election.timeout.ms", ANY_INT, "1000").since(V3_9),
-    with_default("controller.quorum.election.backoff.max.ms", ANY_INT, "1000").since(V3_9),
-    with_default("controller.quorum.fetch.timeout.ms", ANY_INT, "2000").since(V3_9),
-    with_default("controller.quorum.append.linger.ms", ANY_INT, "25").since(V3_9),
-    with_default("controller.quorum.request.timeout.ms", ANY_INT, "2000").since(V3_9),
-    with_default("controller.quorum.retry.backoff.ms", ANY_INT, "20").since(V3_9),
-    with_default("broker.heartbeat.interval.ms", ANY_INT, "2000").since(V3_9),
-    with_default("broker.session.timeout.ms", ANY_INT, "9000").since(V3_9),
-    with_default("initial.broker.registration.timeout.ms", ANY_INT, "60000").since(V3_9),
-    with_default("unclean.leader.election.interval.ms", ANY_LONG, "300000").since(V3_9),
-    without_default("metadata.log.dir", ConfigType::Text).since(V3_9),
-    with_default("metadata.log.segment.bytes", ConfigType::Int(12), "1073741824").since(V3_9),
-    with_default("metadata.log.segment.ms", ANY_LONG, "604800000").since(V3_9),
+    with_default("producer.id.expiration.ms", ConfigType::Int(1), "86400000"),
+    with_default("process.roles", ConfigType::ValidList(&["broker", "controller"]), ""),
+    with_default("node.id", ANY_INT, "-1"),
+    without_default("controller.listener.names", ConfigType::Text),
+    with_default("controller.quorum.voters", ConfigType::Text, ""),
+    with_default("controller.quorum.bootstrap.servers", ConfigType::Text, ""),
+    with_default("controller.quorum.election.timeout.ms", ANY_INT, "1000"),
+    with_default("controller.quorum.election.backoff.max.ms", ANY_INT, "1000"),
+    with_default("controller.quorum.fetch.timeout.ms", ANY_INT, "2000"),
+    with_default("controller.quorum.append.linger.ms", ANY_INT, "25"),
+    with_default("controller.quorum.request.timeout.ms", ANY_INT, "2000"),
+    with_default("controller.quorum.retry.backoff.ms", ANY_INT, "20"),
+    with_default("broker.heartbeat.interval.ms", ANY_INT, "2000"),
+    with_default("broker.session.timeout.ms", ANY_INT, "9000"),
+    with_default("initial.broker.registration.timeout.ms", ANY_INT, "60000"),
+    with_default("unclean.leader.election.interval.ms", ANY_LONG, "300000"),
+    without_default("metadata.log.dir", ConfigType::Text),
+    with_default("metadata.log.segment.bytes", ConfigType::Int(12), "1073741824"),
+    with_default("metadata.log.segment.ms", ANY_LONG, "604800000"),
     with_default(
         "metadata.log.max.record.bytes.between.snapshots",
         ConfigType::Long(1),
         "20971520",
-    )
-    .since(V3_9),
-    with_default("metadata.log.max.snapshot.interval.ms", ConfigType::Long(0), "3600000")
-        .since(V3_9),
-    with_default("metadata.max.retention.bytes", ANY_LONG, "104857600").since(V3_9),
-    with_default("metadata.max.retention.ms", ANY_LONG, "604800000").since(V3_9),
-    with_default("metadata.max.idle.interval.ms", ConfigType::Int(0), "500").since(V3_9),
+    ),
+    with_default("metadata.log.max.snapshot.interval.ms", ConfigType::Long(0), "3600000"),
+    with_default("metadata.max.retention.bytes", ANY_LONG, "104857600"),
+    with_default("metadata.max.retention.ms", ANY_LONG, "604800000"),
+    with_default("metadata.max.idle.interval.ms", ConfigType::Int(0), "500"),
 ];
 
 const DEFAULT_PROTOCOL_MAP: &str =
     "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL";
 
-/// Whether this is a key of Kafka that has no effect here.
-pub(crate) fn is_unmodelled_key(name: &str) -> bool {
+/// Whether this is a key of the release that has no effect here.
+pub(crate) fn is_unmodelled_key(name: &str, release: &KafkaRelease) -> bool {
+    let has_prefix = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
+    let is_added = |change: &ConfigChange| matches!(change, ConfigChange::AddedUnmodelled(prefixes) if has_prefix(prefixes));
     UNMODELLED_KEYS.contains(&name)
-        || UNMODELLED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
-}
-
-/// Whether this is a key without effect that Kafka has got after 2.5.
-pub(crate) fn is_later_unmodelled_key(name: &str) -> bool {
-    const PREFIXES: &str = "add.partitions.to.txn. compression.gzip. compression.lz4. \
-        compression.zstd. controller.quota. delegation.token.secret.key early.start.listeners \
-        group.consumer. group.coordinator. group.share. group.streams. log.dir.failure. \
-        log.initial.task. log.local.retention. log.message.timestamp.after. \
-        log.message.timestamp.before. max.connection.creation.rate max.request.partition. \
-        metadata.log.segment.min. producer.id.expiration.check. remote. rlmm. rsm. \
-        server.max.startup. share. socket.connection.setup. socket.listen.backlog. telemetry. \
-        transaction.partition.verification. transaction.two.phase. unstable. \
-        zookeeper.metadata.migration.";
-    PREFIXES.split(' ').any(|prefix| name.starts_with(prefix))
+        || has_prefix(UNMODELLED_PREFIXES)
+        || release.config_changes.newest_first().any(is_added)
 }
 
 const UNMODELLED_PREFIXES: &[&str] =

@@ -8,8 +8,8 @@ mod parse;
 mod topic;
 use std::fmt;
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::KafkaRelease;
 use kraft::raft::{QuorumConfig, RaftConfig, StorageFormat};
 use machine::{Duration, SortedMap};
 
@@ -21,33 +21,30 @@ pub(crate) use topic::{TOPIC_KEYS, topic_key};
 
 /// The broker keys of 2.5 that are modelled or are defaults of topic configs.
 pub fn broker_keys() -> impl Iterator<Item = &'static str> {
-    broker_keys_of(Preset::V2_5)
+    broker_keys_of(KafkaRelease::FIXED)
 }
 
 /// The same for any version.
-pub fn broker_keys_of(preset: Preset) -> impl Iterator<Item = &'static str> {
-    keys::BROKER_KEYS.iter().filter(move |key| key.exists_in(preset)).map(|key| key.name)
+pub fn broker_keys_of(release: &'static KafkaRelease) -> impl Iterator<Item = &'static str> {
+    keys::BROKER_KEYS.iter().filter(move |key| key.exists_in(release)).map(|key| key.name)
 }
 
 /// Whether this version of Kafka has the key, modelled or not.
-pub fn has_broker_key(name: &str, preset: Preset) -> bool {
+pub fn has_broker_key(name: &str, release: &'static KafkaRelease) -> bool {
     match keys::broker_key(name) {
-        Some(key) => key.exists_in(preset),
-        None => {
-            keys::is_unmodelled_key(name)
-                || preset >= Preset::V2_8 && keys::is_later_unmodelled_key(name)
-        }
+        Some(key) => key.exists_in(release),
+        None => keys::is_unmodelled_key(name, release),
     }
 }
 
 /// The default of a modelled key; `None` for null.
-pub fn broker_key_default(name: &str, preset: Preset) -> Option<&'static str> {
-    keys::broker_key(name)?.default(preset)
+pub fn broker_key_default(name: &str, release: &'static KafkaRelease) -> Option<&'static str> {
+    keys::broker_key(name)?.default(release)
 }
 
 /// Whether this is a key of Kafka, modelled or not.
 pub fn is_broker_key(name: &str) -> bool {
-    Preset::ALL.into_iter().any(|preset| has_broker_key(name, preset))
+    KafkaRelease::all().any(|release| has_broker_key(name, release))
 }
 
 pub fn topic_keys() -> impl Iterator<Item = &'static str> {
@@ -59,7 +56,7 @@ pub fn topic_keys() -> impl Iterator<Item = &'static str> {
 pub struct KafkaConfig {
     /// `broker.id` or `node.id`
     pub id: BrokerId,
-    pub preset: Preset,
+    pub release: &'static KafkaRelease,
     pub mechanisms: Mechanisms,
     pub kraft_mechanisms: kraft::mechanism::Mechanisms,
     /// `process.roles`; `None` with ZooKeeper
@@ -288,7 +285,7 @@ impl KafkaConfig {
         RaftConfig {
             node_id: self.id,
             is_controller: self.roles.is_some_and(|roles| roles.controller),
-            preset: self.preset,
+            release: self.release,
             mechanisms: self.kraft_mechanisms.clone(),
             metadata_log_dir: self.metadata_log_dir.clone(),
             listener_name: self.controller_listener_names.first().cloned().unwrap_or_default(),

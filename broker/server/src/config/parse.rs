@@ -1,14 +1,15 @@
 //! Parses and validates `server.properties`, as `KafkaConfig` does.
 
-use kafka_wire::api_versions::Preset;
+use kafka_wire::Api;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::{ConfigChange, KafkaRelease};
 use kraft::raft::{QuorumConfig, StorageFormat};
 use machine::{Duration, SortedMap, SortedSet};
 
 use super::config_type::parse_boolean;
 use super::endpoint::{Endpoint, parse_endpoints, split_list};
 use super::keys;
-use super::topic::{LATER_TOPIC_KEYS, TOPIC_KEYS, TopicConfig, duration_from_millis};
+use super::topic::{TOPIC_KEYS, TopicConfig, duration_from_millis};
 use super::{
     ConfigError, ConfigWarning, GroupConfig, KafkaConfig, ProcessRoles, TransactionConfig,
     has_broker_key,
@@ -25,7 +26,7 @@ impl KafkaConfig {
     /// The error with which a real broker would not start.
     pub fn from_properties(
         properties: &[(String, String)],
-        preset: Preset,
+        release: &'static KafkaRelease,
         mechanisms: Mechanisms,
     ) -> Result<(Self, Vec<ConfigWarning>), ConfigError> {
         let mut warnings = Vec::new();
@@ -39,7 +40,7 @@ impl KafkaConfig {
                 warnings.push(ConfigWarning::Other(message));
             }
         }
-        let given = BrokerProperties { originals: given, preset };
+        let given = BrokerProperties { originals: given, release };
         given.check_values(&mut warnings)?;
         let listeners = Listeners::from_properties(&given)?;
         given.check_rules(&listeners)?;
@@ -55,21 +56,21 @@ impl KafkaConfig {
 /// The values in the file, and the version whose defaults are used for the other keys.
 struct BrokerProperties {
     originals: SortedMap<String, String>,
-    preset: Preset,
+    release: &'static KafkaRelease,
 }
 
 impl BrokerProperties {
     fn check_values(&self, warnings: &mut Vec<ConfigWarning>) -> Result<(), ConfigError> {
         for (name, value) in &self.originals {
             match keys::broker_key(name) {
-                Some(key) if key.exists_in(self.preset) => {
+                Some(key) if key.exists_in(self.release) => {
                     key.config_type.check(name, value).map_err(|what| config_error(name, what))?;
-                    let differs = key.default(self.preset) != Some(value);
+                    let differs = key.default(self.release) != Some(value);
                     if !key.is_modelled && differs {
                         warnings.push(ConfigWarning::NotModelled(name.clone()));
                     }
                 }
-                None if has_broker_key(name, self.preset) => {
+                None if self.has_key(name) => {
                     warnings.push(ConfigWarning::NotModelled(name.clone()));
                 }
                 _ => warnings.push(ConfigWarning::UnknownKey(name.clone())),
@@ -78,10 +79,14 @@ impl BrokerProperties {
         Ok(())
     }
 
+    fn has_key(&self, name: &str) -> bool {
+        has_broker_key(name, self.release)
+    }
+
     fn value(&self, name: &str) -> Option<&str> {
         let key = keys::broker_key(name)?;
-        let given = self.originals.get(name).filter(|_| key.exists_in(self.preset));
-        given.map(String::as_str).or(key.default(self.preset))
+        let given = self.originals.get(name).filter(|_| key.exists_in(self.release));
+        given.map(String::as_str).or(key.default(self.release))
     }
 
     fn list(&self, name: &str) -> impl Iterator<Item = &str> {
@@ -143,7 +148,7 @@ impl BrokerProperties {
 
     fn check_zookeeper_rules(&self, listeners: &Listeners) -> Result<(), ConfigError> {
         require(
-            self.preset.supports_zookeeper(),
+            self.release.has_zookeeper,
             "process.roles",
             "Missing required configuration \"process.roles\" which has no default value.",
         )?;
@@ -180,7 +185,7 @@ impl BrokerProperties {
         listeners: &Listeners,
     ) -> Result<(), ConfigError> {
         require(
-            self.preset.supports_kraft(),
+            self.release.has_kraft(),
             "process.roles",
             "the early access of KRaft in 2.8 is not simulated: use 3.9 or later",
         )?;
@@ -343,8 +348,10 @@ impl BrokerProperties {
             let value = key.broker_key.map(|broker| self.topic_default(broker)).unwrap_or_default();
             config.set(key.name, &value);
         }
-        if self.preset >= Preset::V3_9 {
-            LATER_TOPIC_KEYS.iter().for_each(|name| config.set(name, ""));
+        for change in self.release.config_changes.newest_first() {
+            if let ConfigChange::AddedUnmodelledForTopics(names) = change {
+                names.iter().for_each(|name| config.set(name, ""));
+            }
         }
         config
     }
@@ -388,7 +395,7 @@ impl BrokerProperties {
     fn into_config(
         self,
         listeners: Listeners,
-        mechanisms: Mechanisms,
+        mut mechanisms: Mechanisms,
     ) -> Result<KafkaConfig, ConfigError> {
         let id = self.node_id();
         if !id.is_some() {
@@ -396,28 +403,29 @@ impl BrokerProperties {
         }
         let asks_for_ids =
             mechanisms.producer_id_allocation == ProducerIdAllocation::FromController;
-        for (name, is_used, since) in [
-            ("truncation", mechanisms.truncation == Truncation::OnFetch, Preset::V2_8),
-            ("isr-write", mechanisms.isr_write == IsrWrite::AlterPartition, Preset::V2_8),
-            ("producer-id-allocation", asks_for_ids, Preset::V3_9),
+        for (name, is_used, api, version) in [
+            ("truncation", mechanisms.truncation == Truncation::OnFetch, Api::Fetch, 12),
+            ("isr-write", mechanisms.isr_write == IsrWrite::AlterPartition, Api::AlterPartition, 0),
+            ("producer-id-allocation", asks_for_ids, Api::AllocateProducerIds, 0),
         ] {
-            let what = format!("this mechanism needs the requests of Kafka {since} or later");
-            require(!is_used || self.preset >= since, name, &what)?;
+            if is_used && !self.release.has_api(api, version) {
+                let since = KafkaRelease::all().find(|release| release.has_api(api, version));
+                let since = since.expect("every mechanism is that of a release");
+                let what = format!("this mechanism needs the requests of Kafka {since} or later");
+                return Err(config_error(name, what));
+            }
+        }
+        if self.roles().is_some() {
+            mechanisms.isr_write = IsrWrite::AlterPartition;
+            mechanisms.producer_id_allocation = ProducerIdAllocation::FromController;
         }
         let session = self.duration("zookeeper.session.timeout.ms");
         let seconds = self.number("leader.imbalance.check.interval.seconds");
         Ok(KafkaConfig {
             id,
-            preset: self.preset,
-            mechanisms: match self.roles() {
-                Some(_) => Mechanisms {
-                    isr_write: IsrWrite::AlterPartition,
-                    producer_id_allocation: ProducerIdAllocation::FromController,
-                    ..mechanisms
-                },
-                None => mechanisms,
-            },
-            kraft_mechanisms: kraft::mechanism::Mechanisms::of(self.preset),
+            release: self.release,
+            mechanisms,
+            kraft_mechanisms: kraft::mechanism::Mechanisms::of(self.release),
             roles: self.roles(),
             quorum: self.quorum_config()?,
             format: StorageFormat::default(),
@@ -471,9 +479,10 @@ impl BrokerProperties {
             replica_socket_timeout: self.duration("replica.socket.timeout.ms"),
             high_watermark_checkpoint_interval: self
                 .duration("replica.high.watermark.checkpoint.interval.ms"),
-            fetch_bytes_max: match self.preset {
-                Preset::V2_3 => i32::MAX,
-                _ => self.int("fetch.max.bytes"),
+            fetch_bytes_max: if self.has_key("fetch.max.bytes") {
+                self.int("fetch.max.bytes")
+            } else {
+                i32::MAX
             },
             recovery_point_checkpoint_interval: self
                 .duration("log.flush.offset.checkpoint.interval.ms"),
@@ -484,9 +493,10 @@ impl BrokerProperties {
             cleaner_backoff: self
                 .boolean("log.cleaner.enable")
                 .then(|| self.duration("log.cleaner.backoff.ms")),
-            producer_expiration: self.duration(match self.preset >= Preset::V3_9 {
-                true => "producer.id.expiration.ms",
-                false => "transactional.id.expiration.ms",
+            producer_expiration: self.duration(if self.has_key("producer.id.expiration.ms") {
+                "producer.id.expiration.ms"
+            } else {
+                "transactional.id.expiration.ms"
             }),
             index_bytes_max: self.non_negative("log.index.size.max.bytes"),
             group: self.group_config(),
@@ -536,8 +546,8 @@ impl Listeners {
             }
         }
         let read = |key: &str, text: &str| {
-            // Advertised listeners may share a port since 2.7 (KAFKA-10478).
-            let needs_distinct_ports = key == "listeners" || given.preset < Preset::V2_8;
+            let needs_distinct_ports =
+                key == "listeners" || !given.release.broker.allows_shared_advertised_port;
             parse_endpoints(text, &protocols, needs_distinct_ports)
                 .map_err(|what| config_error(key, what))
         };

@@ -1,7 +1,7 @@
 //! Defaults, overrides and errors of `server.properties`.
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::{ConfigChange, KafkaRelease, table};
 use machine::{Duration, SortedMap};
 use proptest::prelude::*;
 
@@ -18,31 +18,47 @@ fn lines(text: &str) -> Vec<(String, String)> {
 
 /// The config and the warnings, or the error. Adds `broker.id` and `zookeeper.connect` if they are
 /// missing.
-fn read(preset: Preset, text: &str) -> Result<(KafkaConfig, Vec<String>), String> {
+fn read(release: &'static KafkaRelease, text: &str) -> Result<(KafkaConfig, Vec<String>), String> {
     let mut lines = lines(text);
     for (key, value) in [("broker.id", "1"), ("zookeeper.connect", "zk:2181")] {
         if !lines.iter().any(|(given, _)| given == key) {
             lines.push((key.to_owned(), value.to_owned()));
         }
     }
-    KafkaConfig::from_properties(&lines, preset, Mechanisms::of(preset))
+    KafkaConfig::from_properties(&lines, release, Mechanisms::of(release))
         .map(|(config, warnings)| (config, warnings.iter().map(ToString::to_string).collect()))
         .map_err(|why| why.to_string())
 }
 
 fn config(text: &str) -> KafkaConfig {
-    read(Preset::V2_5, text).expect("the config is valid").0
+    read(table::V2_5, text).expect("the config is valid").0
 }
 
 fn error(text: &str) -> String {
-    read(Preset::V2_5, text).expect_err("the config is invalid")
+    read(table::V2_5, text).expect_err("the config is invalid")
+}
+
+#[test]
+fn releases_change_only_keys_that_exist() {
+    for change in KafkaRelease::LATEST.config_changes.newest_first() {
+        let names = match change {
+            ConfigChange::Added(names) | ConfigChange::Removed(names) => *names,
+            ConfigChange::NewDefault(name, _) => std::slice::from_ref(name),
+            ConfigChange::AddedUnmodelled(_) | ConfigChange::AddedUnmodelledForTopics(_) => {
+                continue;
+            }
+        };
+        for name in names {
+            assert!(super::keys::broker_key(name).is_some(), "{name} is not in `BROKER_KEYS`");
+        }
+    }
 }
 
 #[test]
 fn kraft_nodes_refuse_what_kafka_refuses() {
     let combined = "process.roles=broker,controller\nlisteners=PLAINTEXT://a:1,CONTROLLER://a:2\n\
                     controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@a:2";
-    let (config, _) = read(Preset::V4_1, combined).expect("the config is valid");
+    let (config, _) = read(table::V4_1, combined).expect("the config is valid");
     assert_eq!(config.advertised_listeners, [endpoint("PLAINTEXT", "a", 1)]);
     assert_eq!(config.raft_config().advertised_address.as_deref(), Some("a:2"));
     let voters = vec![(BrokerId(1), "a:2".to_owned())];
@@ -59,15 +75,15 @@ fn kraft_nodes_refuse_what_kafka_refuses() {
         ("listeners=CONTROLLER://a:2", "at least one broker advertised listener"),
         ("listener.security.protocol.map=PLAINTEXT:PLAINTEXT", "No security protocol defined"),
     ] {
-        let error = read(Preset::V4_1, &format!("{combined}\n{line}")).expect_err(line);
+        let error = read(table::V4_1, &format!("{combined}\n{line}")).expect_err(line);
         assert!(error.contains(message), "{line}: {error}");
     }
 }
 
 #[test]
 fn a_key_that_a_version_has_removed_has_no_effect() {
-    let port = |preset| read(preset, "port=9").expect("it is valid").0.listeners[0].port;
-    assert_eq!([Preset::V2_8, Preset::V3_9].map(port), [9, 9092]);
+    let port = |release| read(release, "port=9").expect("it is valid").0.listeners[0].port;
+    assert_eq!([table::V2_8, table::V3_9].map(port), [9, 9092]);
 }
 
 fn endpoint(name: &str, host: &str, port: u16) -> Endpoint {
@@ -76,8 +92,8 @@ fn endpoint(name: &str, host: &str, port: u16) -> Endpoint {
 
 #[test]
 fn defaults_depend_on_the_version() {
-    let [old, new] = [Preset::V2_3, Preset::V2_5]
-        .map(|preset| read(preset, "").expect("the defaults are valid"));
+    let [old, new] = [table::V2_3, table::V2_5]
+        .map(|release| read(release, "").expect("the defaults are valid"));
     let of = |(config, warnings): (KafkaConfig, Vec<String>)| {
         assert!(warnings.is_empty(), "{warnings:?}");
         (
@@ -176,7 +192,7 @@ fn errors_have_the_messages_of_kafka() {
             error("replica.lag.time.max.ms=100"),
             error("log.retention.ms=0"),
             error("log.dirs=,"),
-            KafkaConfig::from_properties(&[], Preset::V2_3, Mechanisms::of(Preset::V2_3))
+            KafkaConfig::from_properties(&[], table::V2_3, Mechanisms::of(table::V2_3))
                 .expect_err("no ZooKeeper")
                 .to_string(),
         ]
@@ -187,7 +203,7 @@ fn errors_have_the_messages_of_kafka() {
 #[test]
 fn keys_without_effect_cause_warnings() {
     let (_, warnings) = read(
-        Preset::V2_3,
+        table::V2_3,
         "socket.send.buffer.bytes=1
         log.cleaner.threads=2
         compression.type=producer
@@ -243,7 +259,7 @@ proptest! {
             ".{0,6}",
         ],
     ) {
-        drop(read(Preset::V2_5, &format!("{key}={}", value.replace(['\n', '\r'], ""))));
+        drop(read(table::V2_5, &format!("{key}={}", value.replace(['\n', '\r'], ""))));
         drop(with(&[(key, &value)]));
         for topic in TOPIC_KEYS {
             if let Ok(config) = with(&[(topic.name, &value)]) {

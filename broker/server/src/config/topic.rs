@@ -107,20 +107,6 @@ pub(crate) const TOPIC_KEYS: &[TopicKey] = &[
     key("unclean.leader.election.enable", ConfigType::Boolean, "unclean.leader.election.enable"),
 ];
 
-/// Configs of 3.9 and later that are accepted, but neither have an effect nor are described.
-pub(super) const LATER_TOPIC_KEYS: [&str; 10] = [
-    "compression.gzip.level",
-    "compression.lz4.level",
-    "compression.zstd.level",
-    "local.retention.bytes",
-    "local.retention.ms",
-    "message.timestamp.after.max.ms",
-    "message.timestamp.before.max.ms",
-    "remote.log.copy.disable",
-    "remote.log.delete.on.disable",
-    "remote.storage.enable",
-];
-
 pub(crate) fn topic_key(name: &str) -> Option<&'static TopicKey> {
     TOPIC_KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|index| &TOPIC_KEYS[index])
 }

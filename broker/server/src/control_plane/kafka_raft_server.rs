@@ -182,7 +182,7 @@ impl KafkaRaftServer {
             image: MetadataImage::default(),
             next_offset: Offset::ZERO,
             controller: roles.controller.then(|| ControllerServer::new(config)),
-            broker: KafkaBroker::new(config, ApiVersionRanges::for_kraft_broker(config.preset)),
+            broker: KafkaBroker::new(config, ApiVersionRanges::for_kraft_broker(config.release)),
             lifecycle_manager: None,
             publisher: BrokerMetadataPublisher::default(),
             alter_partition_manager: AlterPartitionManager::new(config),

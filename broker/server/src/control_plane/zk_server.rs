@@ -178,7 +178,7 @@ impl ControlPlane for ZkServer {
 impl ZkServer {
     pub fn new(config: &KafkaConfig, zk_connect: ConnectString) -> Self {
         let broker =
-            KafkaBroker::new(config, ApiVersionRanges::for_zookeeper_broker(config.preset));
+            KafkaBroker::new(config, ApiVersionRanges::for_zookeeper_broker(config.release));
         Self {
             state: BrokerState::NotRunning,
             zk_client: new_zk_client(config, zk_connect.clone()),

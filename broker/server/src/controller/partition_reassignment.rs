@@ -318,7 +318,7 @@ fn store_assignment(
         ongoing.insert(name.partition, change.clone());
         let id = znode::topic_id_from_json(json);
         let json =
-            znode::reassigning_topic_json(id, &partitions, &ongoing, controller.config.preset);
+            znode::reassigning_topic_json(id, &partitions, &ongoing, controller.config.release);
         // ZooKeeper would close the connection at every attempt.
         if json.len() + 1024 >= MAX_REQUEST_FRAME {
             return;

@@ -34,7 +34,7 @@ impl ControllerRegistrationManager {
                 .with_host(endpoint.host.clone().into())
                 .with_port(endpoint.port)
         });
-        let features = supported_features(config.preset).into_iter().map(|feature| {
+        let features = supported_features(config.release).into_iter().map(|feature| {
             Feature::default()
                 .with_name(feature.name.into())
                 .with_min_supported_version(feature.min_supported_version)

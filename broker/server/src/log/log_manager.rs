@@ -18,7 +18,6 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerEpoch, Offset, TopicPartition};
 use kafka_wire::partition_map::PartitionMap;
 use machine::{DiskError, Duration, Input, Instant, SortedMap, Ticket, Timers};
@@ -969,7 +968,7 @@ impl LogManager {
             ShutdownStep::WriteCleanShutdownFile | ShutdownStep::Complete => {
                 let marker = format!("{}/{}", self.log_dir, files::CLEAN_SHUTDOWN_FILE);
                 create_empty_file(&marker, cx)?;
-                if self.config.preset >= Preset::V3_9 {
+                if self.config.release.broker.stores_epoch_at_shutdown {
                     let json = format!(r#"{{"version":0,"brokerEpoch":{}}}"#, self.broker_epoch);
                     cx.disk().append(&marker, json.as_bytes())?;
                     cx.disk().sync(&marker);

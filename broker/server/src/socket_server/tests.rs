@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use kafka_wire::Api;
+use kafka_wire::release::table;
 use kafka_wire::{correlation_id, decode_response, encode_request};
 use machine::testing::MachineHarness;
 use machine::{CloseReason, Instant, Machine, Ticket};
@@ -73,11 +75,12 @@ impl Harness {
             ("socket.request.max.bytes", "1000"),
         ];
         let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let preset = Preset::V2_5;
-        let (config, _) = KafkaConfig::from_properties(&properties, preset, Mechanisms::of(preset))
-            .expect("the settings are valid");
+        let release = table::V2_5;
+        let (config, _) =
+            KafkaConfig::from_properties(&properties, release, Mechanisms::of(release))
+                .expect("the settings are valid");
         let (server, active) =
-            (SocketServer::new(&config, ApiVersionRanges::for_preset(preset)), VecDeque::new());
+            (SocketServer::new(&config, ApiVersionRanges::for_release(release)), VecDeque::new());
         let mut harness = MachineHarness::new(Probe { server, active });
         harness.boot();
         Self(harness)
@@ -200,7 +203,7 @@ fn a_client_that_is_too_new_is_told_which_versions_there_are() {
     assert_eq!(keys, [(18, 3)]);
     assert_eq!(
         (second.error_code, second.api_keys.len()),
-        (error::NONE, ApiVersionRanges::for_preset(Preset::V2_5).ranges.len())
+        (error::NONE, ApiVersionRanges::for_release(table::V2_5).ranges.len())
     );
 }
 

@@ -4,8 +4,8 @@ use std::fmt::Write;
 use std::ops::Range;
 use std::sync::Arc;
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition, Uuid};
+use kafka_wire::release::KafkaRelease;
 use machine::SortedMap;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -212,8 +212,11 @@ pub fn partition_iteration_order(
 pub type Reassignments = SortedMap<i32, Reassignment>;
 
 /// The data of `/brokers/topics/T`.
-pub fn topic_json(partitions: &SortedMap<i32, Vec<BrokerId>>, preset: Preset) -> Vec<u8> {
-    reassigning_topic_json(Uuid::ZERO, partitions, &Reassignments::new(), preset)
+pub fn topic_json(
+    partitions: &SortedMap<i32, Vec<BrokerId>>,
+    release: &'static KafkaRelease,
+) -> Vec<u8> {
+    reassigning_topic_json(Uuid::ZERO, partitions, &Reassignments::new(), release)
 }
 
 /// The same with reassignments in progress, and an id unless it is `ZERO`.
@@ -221,7 +224,7 @@ pub fn reassigning_topic_json(
     topic_id: Uuid,
     partitions: &SortedMap<i32, Vec<BrokerId>>,
     ongoing: &Reassignments,
-    preset: Preset,
+    release: &'static KafkaRelease,
 ) -> Vec<u8> {
     let entry = |id: i32, replicas: &[BrokerId]| format!(r#""{id}":{}"#, json_ids(replicas));
     let partitions = join(json_order(partitions).into_iter().map(|id| entry(id, &partitions[&id])));
@@ -230,9 +233,10 @@ pub fn reassigning_topic_json(
         join(listed.map(|(id, one)| entry(*id, part(one))))
     };
     let (adding, removing) = (entries(|one| &one.adding), entries(|one| &one.removing));
-    let (version, reassignment) = match preset {
-        Preset::V2_3 => (1, String::new()),
-        _ => (2, format!(r#","adding_replicas":{{{adding}}},"removing_replicas":{{{removing}}}"#)),
+    let (version, reassignment) = if release.has_reassignment_api() {
+        (2, format!(r#","adding_replicas":{{{adding}}},"removing_replicas":{{{removing}}}"#))
+    } else {
+        (1, String::new())
     };
     if topic_id != Uuid::ZERO {
         let id = format!(r#""topic_id":"{topic_id}""#);

@@ -1,8 +1,8 @@
 //! The responses of the admin APIs, and the znodes that they write.
 
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::{KafkaRelease, table};
 use kafka_wire::{Response, error};
 use m::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
 use sim::world::Fault;
@@ -26,9 +26,9 @@ fn ids(ids: &[i32]) -> Vec<m::BrokerId> {
 
 /// Three brokers of 2.3 with a topic `first-test`, and another one whose name collides with
 /// `my.topic`.
-fn cluster(preset: Preset) -> Cluster {
+fn cluster(release: &'static KafkaRelease) -> Cluster {
     let settings = [("log.retention.hours", "1"), ("num.partitions", "2")];
-    let mut cluster = Cluster::start(preset, 3, &settings);
+    let mut cluster = Cluster::start(release, 3, &settings);
     cluster.create_topic("first-test", &[&[2, 3, 1], &[3, 1, 2], &[1, 2, 3]]);
     cluster.create_topic("my_topic", &[&[1]]);
     cluster.run(1);
@@ -79,7 +79,7 @@ fn create_invalid_topics(cluster: &mut Cluster) -> String {
 
 #[test]
 fn invalid_topics_are_rejected_in_the_words_of_kafka() {
-    let mut cluster = cluster(Preset::V2_3);
+    let mut cluster = cluster(table::V2_3);
     insta::assert_snapshot!(create_invalid_topics(&mut cluster), @r#"
     first-test TOPIC_ALREADY_EXISTS: Topic 'first-test' already exists.
     new INVALID_REPLICATION_FACTOR: Replication factor: 4 larger than available brokers: 3.
@@ -110,7 +110,7 @@ fn invalid_topics_are_rejected_in_the_words_of_kafka() {
 
 #[test]
 fn a_new_topic_is_reported_when_it_has_leaders() {
-    let mut cluster = cluster(Preset::V2_5);
+    let mut cluster = cluster(table::V2_5);
     let Some(Response::CreateTopics(body)) =
         cluster.request(1, create(vec![new_topic("orders", -1, 2)]), 5)
     else {
@@ -167,7 +167,7 @@ fn create_invalid_partitions(cluster: &mut Cluster) -> String {
 
 #[test]
 fn partitions_are_added_where_partition_0_starts() {
-    let mut cluster = cluster(Preset::V2_3);
+    let mut cluster = cluster(table::V2_3);
     insta::assert_snapshot!(create_invalid_partitions(&mut cluster), @r#"
     first-test INVALID_PARTITIONS: Topic currently has 3 partitions, which is higher than the requested 2.
     first-test INVALID_PARTITIONS: Topic already has 3 partitions.
@@ -192,13 +192,13 @@ fn topics_are_deleted_by_the_controller_if_that_is_enabled() {
         let names = vec![topic_name(topic)];
         m::DeleteTopicsRequest::default().with_topic_names(names).with_timeout_ms(5_000)
     };
-    let mut cluster = cluster(Preset::V2_5);
+    let mut cluster = cluster(table::V2_5);
     assert_eq!(cluster.outcome(1, delete("unknown"), 3), "unknown UNKNOWN_TOPIC_OR_PARTITION");
     assert_eq!(cluster.outcome(2, delete("my_topic"), 3), "my_topic NOT_CONTROLLER");
     assert_eq!(cluster.outcome(1, delete("my_topic"), 3), "my_topic NONE");
     cluster.run(5);
     assert_eq!(cluster.znode("/brokers/topics/my_topic"), None);
-    let mut cluster = Cluster::start(Preset::V2_3, 1, &[("delete.topic.enable", "false")]);
+    let mut cluster = Cluster::start(table::V2_3, 1, &[("delete.topic.enable", "false")]);
     cluster.create_topic("t", &[&[1]]);
     assert_eq!(cluster.outcome(1, delete("t"), 3), "t TOPIC_DELETION_DISABLED");
     assert_eq!(cluster.outcome(1, delete("t"), 2), "t INVALID_REQUEST");
@@ -228,7 +228,7 @@ fn describe(kind: i8, name: &str, keys: Option<&[&str]>) -> m::DescribeConfigsRe
 
 #[test]
 fn topic_configs_can_be_changed_and_described() {
-    let mut cluster = cluster(Preset::V2_3);
+    let mut cluster = cluster(table::V2_3);
     let own = [("min.insync.replicas", "2"), ("unclean.leader.election.enable", "true")];
     assert_eq!(cluster.outcome(1, alter(2, "first-test", &own), 1), "first-test NONE");
     insta::assert_snapshot!(cluster.take_writes(), @r#"
@@ -273,7 +273,7 @@ fn topic_configs_can_be_changed_and_described() {
 
 #[test]
 fn invalid_configs_are_rejected_in_the_words_of_kafka() {
-    let mut cluster = cluster(Preset::V2_5);
+    let mut cluster = cluster(table::V2_5);
     let outcomes = [
         cluster.outcome(1, alter(2, "other", &[]), 1),
         cluster.outcome(1, alter(2, "bad/name", &[]), 1),
@@ -303,8 +303,8 @@ fn invalid_configs_are_rejected_in_the_words_of_kafka() {
 
 #[test]
 fn a_kraft_controller_rejects_the_same_requests() {
-    let [on_zookeeper, on_kraft] = [Preset::V2_5, Preset::V4_1].map(|preset| {
-        let cluster = &mut cluster(preset);
+    let [on_zookeeper, on_kraft] = [table::V2_5, table::V4_1].map(|release| {
+        let cluster = &mut cluster(release);
         let outcomes = [
             create_invalid_topics(cluster),
             create_invalid_partitions(cluster),
@@ -329,7 +329,7 @@ fn a_kraft_controller_rejects_the_same_requests() {
 /// With ZooKeeper, this topic would have more replicas than there are brokers.
 #[test]
 fn a_kraft_controller_gives_replicas_to_fenced_brokers() {
-    let mut cluster = Cluster::start(Preset::V4_1, 3, &[]);
+    let mut cluster = Cluster::start(table::V4_1, 3, &[]);
     cluster.apply(&Fault::Kill { node: cluster.node(3) });
     assert_eq!(cluster.run(12).outcome(2, create(vec![new_topic("t", 4, 3)]), 7), "t NONE");
     let all = m::MetadataRequest::default().with_topics(None);
@@ -340,7 +340,7 @@ fn a_kraft_controller_gives_replicas_to_fenced_brokers() {
 
 #[test]
 fn metadata_requests_create_missing_topics() {
-    let mut cluster = cluster(Preset::V2_5);
+    let mut cluster = cluster(table::V2_5);
     let metadata = |names: &[&str]| {
         let topic = |name: &&str| {
             m::metadata_request::MetadataRequestTopic::default().with_name(Some(topic_name(name)))
@@ -368,7 +368,7 @@ fn metadata_requests_create_missing_topics() {
 #[test]
 fn incremental_changes_keep_the_other_configs() {
     use m::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-    let mut cluster = cluster(Preset::V2_5);
+    let mut cluster = cluster(table::V2_5);
     let (set, delete, append, subtract, long) = (0, 1, 2, 3, "x".repeat(40_000));
     let requests: [&[(i8, &str, &str)]; 9] = [
         &[(set, "retention.ms", "5")],
@@ -422,7 +422,7 @@ fn logs_are_described_by_size_and_searched_by_time() {
         RECORD_BATCH_OVERHEAD, Record, RecordBatchHeader, build_batch, with_records,
     };
     use m::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-    let (mut cluster, topic) = (cluster(Preset::V2_5), topic_name("my_topic"));
+    let (mut cluster, topic) = (cluster(table::V2_5), topic_name("my_topic"));
     let records =
         build_batch(&[10, 30, 20].map(|timestamp| Record { timestamp, key: None, value: None }));
     // Compressed with gzip, whose code is 1 in the attributes.
@@ -459,7 +459,7 @@ fn logs_are_described_by_size_and_searched_by_time() {
 
 #[test]
 fn there_is_no_authorizer() {
-    let mut cluster = Cluster::start(Preset::V2_5, 1, &[]);
+    let mut cluster = Cluster::start(table::V2_5, 1, &[]);
     let create = m::CreateAclsRequest::default().with_creations(vec![Default::default()]);
     let delete = m::DeleteAclsRequest::default().with_filters(vec![Default::default()]);
     let codes = [
@@ -473,8 +473,8 @@ fn there_is_no_authorizer() {
 /// Sends each request with all its bytes 0, and with all its bytes 1, as far as that is valid.
 #[test]
 fn every_advertised_version_is_served() {
-    let mut cluster = Cluster::start(Preset::V2_5, 1, &[]);
-    let versions = kafka_wire::api_versions::ApiVersionRanges::for_preset(Preset::V2_5);
+    let mut cluster = Cluster::start(table::V2_5, 1, &[]);
+    let versions = kafka_wire::api_versions::ApiVersionRanges::for_release(table::V2_5);
     for range in call!(cluster, 1, ApiVersions 0, m::ApiVersionsRequest::default()).api_keys {
         // Produce has acks=0 here, and no response.
         for version in (range.min_version..=range.max_version).filter(|_| range.api_key > 0) {

@@ -2,9 +2,9 @@
 
 use broker::mechanism::Mechanisms;
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
 use kafka_wire::id::Uuid;
+use kafka_wire::release::table;
 use m::metadata_request::MetadataRequestTopic;
 use sim::world::Fault;
 
@@ -21,7 +21,7 @@ fn kraft() -> Cluster {
             ("controller.listener.names", "CONTROLLER"),
             ("controller.quorum.voters", "1@kafka-1:9093"),
         ];
-        cluster.add_broker(Preset::V3_9, Mechanisms::of(Preset::V3_9), &properties(id, &settings));
+        cluster.add_broker(table::V3_9, Mechanisms::of(table::V3_9), &properties(id, &settings));
     }
     cluster.run(5);
     cluster
@@ -37,7 +37,7 @@ fn topics_are_created_on_use_and_found_by_their_ids() {
     let by_name = || ask(MetadataRequestTopic::default().with_name(Some(topic_name("t"))));
     let by_id = |id| ask(MetadataRequestTopic::default().with_name(None).with_topic_id(id));
     for (mut cluster, at_first) in [
-        (Cluster::start(Preset::V3_9, 2, &[]), "t LEADER_NOT_AVAILABLE"),
+        (Cluster::start(table::V3_9, 2, &[]), "t LEADER_NOT_AVAILABLE"),
         (kraft(), "t UNKNOWN_TOPIC_OR_PARTITION"),
     ] {
         assert_eq!(cluster.outcome(2, by_name(), 12), at_first);
@@ -52,7 +52,7 @@ fn topics_are_created_on_use_and_found_by_their_ids() {
 #[test]
 fn the_first_producer_of_a_broker_waits_for_the_controller() {
     let init = || m::InitProducerIdRequest::default().with_transactional_id(None);
-    for mut cluster in [Cluster::start(Preset::V3_9, 2, &[]), kraft()] {
+    for mut cluster in [Cluster::start(table::V3_9, 2, &[]), kraft()] {
         for (broker, first_id) in [(2, 0), (1, 1000)] {
             let refused = call!(cluster, broker, InitProducerId 3, init());
             assert_eq!(refused.error_code, error::COORDINATOR_LOAD_IN_PROGRESS);

@@ -3,7 +3,7 @@
 
 use broker::mechanism::{BrokerEpochCheck, Mechanisms};
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
+use kafka_wire::release::table;
 use kafka_wire::{Response, error};
 use sim::world::Fault;
 use zookeeper::wire::client::Request as ZkRequest;
@@ -12,7 +12,7 @@ use super::harness::{Cluster, topic_name};
 
 /// Three brokers. Broker 1 is the controller, broker 3 leads `t-0`.
 fn cluster(settings: &[(&str, &str)]) -> Cluster {
-    let mut cluster = Cluster::start(Preset::Fixed, 3, settings);
+    let mut cluster = Cluster::start(table::FIXED, 3, settings);
     assert!(cluster.view(1).is_controller);
     cluster.create_topic("t", &[&[3, 1, 2]]);
     cluster.run(10);
@@ -88,9 +88,10 @@ fn the_last_in_sync_replica_stays_in_the_isr_unless_the_topic_allows_unclean_ele
 #[test]
 fn a_restart_is_noticed_although_the_controller_was_not_looking() {
     for (check, is_noticed) in [(BrokerEpochCheck::On, true), (BrokerEpochCheck::Off, false)] {
-        let mechanisms = Mechanisms { broker_epoch: check, ..Mechanisms::default() };
+        let mut mechanisms = Mechanisms::default();
+        mechanisms.broker_epoch = check;
         let settings = [("controlled.shutdown.enable", "false")];
-        let mut cluster = Cluster::start_with(Preset::Fixed, mechanisms, 2, &settings);
+        let mut cluster = Cluster::start_with(table::FIXED, mechanisms, 2, &settings);
         cluster.apply(&Fault::Pause { node: cluster.node(1) });
         cluster.apply(&Fault::Stop { node: cluster.node(2) });
         cluster.run(4);

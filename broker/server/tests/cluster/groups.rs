@@ -1,8 +1,8 @@
 //! What only other clients than the simulated consumer ask of a group coordinator.
 
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
+use kafka_wire::release::{KafkaRelease, table};
 use sim::world::Fault;
 
 use super::harness::{Cluster, call, topic_name};
@@ -15,7 +15,7 @@ fn group() -> m::GroupId {
 }
 
 /// A group with the offset 7 for the topics `a` and `b`, and a static member that reads only `a`.
-fn cluster(preset: Preset) -> (Cluster, m::JoinGroupResponse) {
+fn cluster(release: &'static KafkaRelease) -> (Cluster, m::JoinGroupResponse) {
     use m::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     let settings = [
         ("offsets.topic.num.partitions", "1"),
@@ -23,7 +23,7 @@ fn cluster(preset: Preset) -> (Cluster, m::JoinGroupResponse) {
         ("offsets.retention.minutes", "1"),
         ("offsets.retention.check.interval.ms", "1000"),
     ];
-    let mut cluster = Cluster::start(preset, 1, &settings);
+    let mut cluster = Cluster::start(release, 1, &settings);
     cluster.request(1, m::FindCoordinatorRequest::default(), 0);
     let topics = ["a", "b"].map(|name| {
         cluster.create_topic(name, &[&[1]]);
@@ -80,8 +80,8 @@ fn offsets(cluster: &mut Cluster) -> Vec<i64> {
 
 #[test]
 fn offsets_expire_when_nobody_reads_their_topic() {
-    for (preset, unsubscribed) in [(Preset::V2_3, 7), (Preset::V2_5, -1)] {
-        let (mut cluster, member) = cluster(preset);
+    for (release, unsubscribed) in [(table::V2_3, 7), (table::V2_5, -1)] {
+        let (mut cluster, member) = cluster(release);
         assert_eq!(offsets(cluster.run(70)), [7, unsubscribed]);
         leave(&mut cluster, member);
         assert_eq!(offsets(cluster.run(59)), [7, unsubscribed]);
@@ -91,7 +91,7 @@ fn offsets_expire_when_nobody_reads_their_topic() {
 
 #[test]
 fn offsets_are_deleted_by_request_and_with_their_topic() {
-    let (mut cluster, _) = cluster(Preset::V2_5);
+    let (mut cluster, _) = cluster(table::V2_5);
     let topics = ["a", "b", "c"].map(|name| {
         m::offset_delete_request::OffsetDeleteRequestTopic::default()
             .with_name(topic_name(name))
@@ -116,7 +116,7 @@ fn offsets_are_deleted_by_request_and_with_their_topic() {
 
 #[test]
 fn a_group_can_be_deleted_when_it_is_empty() {
-    let (mut cluster, member) = cluster(Preset::V2_5);
+    let (mut cluster, member) = cluster(table::V2_5);
     let inspect_and_delete = |cluster: &mut Cluster| {
         let listed = call!(cluster, 1, ListGroups 3, m::ListGroupsRequest::default()).groups.len();
         let describe = m::DescribeGroupsRequest::default().with_groups(vec![group(); 100]);
@@ -135,7 +135,7 @@ fn a_group_can_be_deleted_when_it_is_empty() {
 
 #[test]
 fn a_second_process_of_a_static_member_fences_the_first() {
-    let (mut cluster, first) = cluster(Preset::V2_5);
+    let (mut cluster, first) = cluster(table::V2_5);
     assert_eq!(join(&mut cluster, "", SUBSCRIPTION).generation_id, first.generation_id);
     let again = join_request("one", SUBSCRIPTION).with_member_id(first.member_id);
     assert_eq!(call!(cluster, 1, JoinGroup 5, again).error_code, error::FENCED_INSTANCE_ID);
@@ -144,7 +144,7 @@ fn a_second_process_of_a_static_member_fences_the_first() {
 /// A cooperative member asks for the second rebalance in this way (KIP-429).
 #[test]
 fn a_changed_subscription_reaches_the_leader_in_a_new_generation() {
-    let (mut cluster, first) = cluster(Preset::V2_5);
+    let (mut cluster, first) = cluster(table::V2_5);
     let changed = [SUBSCRIPTION, b"owned partitions"].concat();
     let second = join(&mut cluster, &first.member_id, &changed);
     assert_eq!((second.generation_id, &second.members[0].metadata[..]), (2, &changed[..]));
@@ -154,7 +154,7 @@ fn a_changed_subscription_reaches_the_leader_in_a_new_generation() {
 /// joins, and the rebalance timeout is 0.
 #[test]
 fn a_silent_static_member_beside_an_old_client_does_not_stop_the_broker() {
-    let (mut cluster, _) = cluster(Preset::V2_5);
+    let (mut cluster, _) = cluster(table::V2_5);
     let request = join_request("", SUBSCRIPTION).with_group_instance_id(None);
     let old = call!(cluster, 1, JoinGroup 2, request);
     assert_eq!(old.members.len(), 2);

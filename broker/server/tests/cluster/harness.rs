@@ -11,7 +11,7 @@ use broker::mechanism::Mechanisms;
 use broker::zk::{KafkaZkClient, RequestOwner, ZkClientEvent, ZkError};
 use bytes::Bytes;
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Request, Response, decode_response, encode_request, error};
 use machine::{Conn, Context, Duration, FrameDecoder, Input, Instant, Level, Machine, SortedMap};
 use sim::world::{Fault, HostId, HostSpec, NodeId, World};
@@ -179,12 +179,16 @@ fn kraft_properties(id: usize) -> Vec<(String, String)> {
 impl Cluster {
     /// A cluster of `brokers` brokers of this version, with these additional settings, that has
     /// been running for ten seconds.
-    pub fn start(preset: Preset, brokers: usize, settings: &[(&str, &str)]) -> Self {
-        Self::start_with(preset, Mechanisms::of(preset), brokers, settings)
+    pub fn start(
+        release: &'static KafkaRelease,
+        brokers: usize,
+        settings: &[(&str, &str)],
+    ) -> Self {
+        Self::start_with(release, Mechanisms::of(release), brokers, settings)
     }
 
     pub fn start_with(
-        preset: Preset,
+        release: &'static KafkaRelease,
         mechanisms: Mechanisms,
         brokers: usize,
         settings: &[(&str, &str)],
@@ -192,10 +196,10 @@ impl Cluster {
         let mut cluster = Self::new();
         for id in 1..=brokers {
             let mut properties = properties(id, settings);
-            if !preset.supports_zookeeper() {
+            if !release.has_zookeeper {
                 properties.extend(kraft_properties(id));
             }
-            cluster.add_broker(preset, mechanisms.clone(), &properties);
+            cluster.add_broker(release, mechanisms.clone(), &properties);
             cluster.run(2);
         }
         cluster.run(8);
@@ -207,9 +211,9 @@ impl Cluster {
         let mut world = World::new(1);
         let config = [("dataDir", "/zk"), ("clientPort", "2181"), ("tickTime", "2000")];
         let config = config.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let preset = zookeeper::mechanism::Preset::Fixed;
+        let release = zookeeper::release::ZooKeeperRelease::FIXED;
         let (config, _) =
-            QuorumPeerConfig::from_properties(&config, None, preset, preset.mechanisms())
+            QuorumPeerConfig::from_properties(&config, None, release, release.mechanisms())
                 .expect("the configuration is valid");
         let host = world.add_host(HostSpec::simple("zk"));
         let zookeeper = world.add_node("zk", host, move |_| {
@@ -244,11 +248,11 @@ impl Cluster {
     /// Adds a broker and starts it.
     pub fn add_broker(
         &mut self,
-        preset: Preset,
+        release: &'static KafkaRelease,
         mechanisms: Mechanisms,
         properties: &[(String, String)],
     ) {
-        let (config, _) = KafkaConfig::from_properties(properties, preset, mechanisms)
+        let (config, _) = KafkaConfig::from_properties(properties, release, mechanisms)
             .expect("the settings are valid");
         let config = Rc::new(RefCell::new(config));
         self.configs.push(config.clone());

@@ -1,16 +1,16 @@
 //! Reassignments: their errors, their cancellation, and other changes while they are in progress.
 
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
+use kafka_wire::release::{KafkaRelease, table};
 use m::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use sim::world::Fault;
 
 use super::harness::{Cluster, call, topic_name};
 
 /// Broker 1 is the controller. `t-0` is moving from broker 2 to 3 and 4, and 4 is paused.
-fn moving(preset: Preset) -> Cluster {
-    let mut cluster = Cluster::start(preset, 4, &[]);
+fn moving(release: &'static KafkaRelease) -> Cluster {
+    let mut cluster = Cluster::start(release, 4, &[]);
     cluster.create_topic("t", &[&[2]]);
     cluster.apply(&Fault::Pause { node: cluster.node(4) });
     assert_eq!(reassign(&mut cluster, 1, 0, Some(&[3, 4])), error::NONE);
@@ -44,7 +44,7 @@ fn replica_counts(cluster: &Cluster) -> [usize; 3] {
 
 #[test]
 fn the_old_replica_is_deleted_when_all_new_ones_are_in_sync() {
-    let mut cluster = moving(Preset::V2_5);
+    let mut cluster = moving(table::V2_5);
     assert_eq!(ongoing(&mut cluster), Some([vec![3, 4, 2], vec![3, 4], vec![2]]));
     cluster.apply(&Fault::Resume { node: cluster.node(4) });
     insta::assert_snapshot!(cluster.run(2).take_writes(), @r#"
@@ -59,10 +59,10 @@ fn the_old_replica_is_deleted_when_all_new_ones_are_in_sync() {
 #[test]
 fn a_reassignment_can_be_replaced_or_cancelled() {
     let cases = [(None, [1, 0, 0]), (Some(&[3][..]), [0, 1, 0])];
-    for (preset, (target, counts)) in
-        [Preset::V2_5, Preset::V4_1].into_iter().flat_map(|preset| cases.map(|case| (preset, case)))
+    for (release, (target, counts)) in
+        [table::V2_5, table::V4_1].into_iter().flat_map(|release| cases.map(|case| (release, case)))
     {
-        let mut cluster = moving(preset);
+        let mut cluster = moving(release);
         assert_eq!(ongoing(&mut cluster), Some([vec![3, 4, 2], vec![3, 4], vec![2]]));
         assert_eq!(reassign(&mut cluster, 1, 0, target), error::NONE);
         cluster.apply(&Fault::Resume { node: cluster.node(4) });
@@ -73,7 +73,7 @@ fn a_reassignment_can_be_replaced_or_cancelled() {
 
 #[test]
 fn invalid_reassignments_change_nothing() {
-    let mut cluster = moving(Preset::V2_5);
+    let mut cluster = moving(table::V2_5);
     for target in [&[][..], &[1, 1], &[-1], &[9]] {
         assert_eq!(reassign(&mut cluster, 1, 0, Some(target)), error::INVALID_REPLICA_ASSIGNMENT);
     }
@@ -84,7 +84,7 @@ fn invalid_reassignments_change_nothing() {
 
 #[test]
 fn new_partitions_keep_a_reassignment_and_a_deletion_waits_for_it() {
-    let mut cluster = moving(Preset::V2_5);
+    let mut cluster = moving(table::V2_5);
     let more = m::create_partitions_request::CreatePartitionsTopic::default()
         .with_name(topic_name("t"))
         .with_count(2)

@@ -2,8 +2,8 @@
 
 use broker::mechanism::Mechanisms;
 use broker::zk::ZkError;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::table;
 use sim::world::Fault;
 use zookeeper::txn::Acl;
 use zookeeper::wire::client::{Request as ZkRequest, Response as ZkResponse};
@@ -13,8 +13,8 @@ use super::harness::{Cluster, properties};
 fn start_alone(settings: &[(&str, &str)]) -> Cluster {
     let mut cluster = Cluster::new();
     cluster.take_writes();
-    let preset = Preset::V2_3;
-    cluster.add_broker(preset, Mechanisms::of(preset), &properties(1, settings));
+    let release = table::V2_3;
+    cluster.add_broker(release, Mechanisms::of(release), &properties(1, settings));
     cluster.run(10);
     cluster
 }
@@ -69,8 +69,8 @@ fn the_first_broker_creates_the_znodes_in_the_order_of_kafka() {
 fn a_broker_does_not_start_with_what_belongs_to_another() {
     let mut cluster = start_alone(&[]);
     let registration = cluster.znode("/brokers/ids/1");
-    let (preset, endpoint) = (Preset::V2_5, ("advertised.listeners", "PLAINTEXT://kafka-1:9092"));
-    cluster.add_broker(preset, Mechanisms::of(preset), &properties(2, &[endpoint]));
+    let (release, endpoint) = (table::V2_5, ("advertised.listeners", "PLAINTEXT://kafka-1:9092"));
+    cluster.add_broker(release, Mechanisms::of(release), &properties(2, &[endpoint]));
     cluster.run(10);
     let reason = "Configured end points kafka-1:9092 in advertised listeners are already \
                   registered by broker 1";
@@ -105,8 +105,8 @@ fn a_log_directory_belongs_to_one_broker() {
 fn a_broker_gives_up_without_zookeeper() {
     let mut cluster = Cluster::new();
     cluster.apply(&Fault::PowerLoss { host: cluster.zk_host() });
-    let preset = Preset::V2_3;
-    cluster.add_broker(preset, Mechanisms::of(preset), &properties(1, &[]));
+    let release = table::V2_3;
+    cluster.add_broker(release, Mechanisms::of(release), &properties(1, &[]));
     cluster.run(60);
     let reason = "Timed out waiting for connection while in state: CONNECTING";
     assert_eq!(cluster.exit_reason(1), Some(reason));

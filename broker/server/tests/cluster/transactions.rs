@@ -4,12 +4,12 @@
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::Response;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error::*;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
 use kafka_wire::id::{LeaderEpoch, Offset, ProducerIdAndEpoch as Producer};
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{Record, build_batch, in_transaction};
+use kafka_wire::release::table;
 use sim::world::Fault;
 
 use super::harness::{Cluster, topic_name};
@@ -35,7 +35,7 @@ struct Session {
 
 impl Session {
     fn start(settings: &[(&str, &str)]) -> (Self, Producer) {
-        let mut cluster = Cluster::start(Preset::V2_5, 3, settings);
+        let mut cluster = Cluster::start(table::V2_5, 3, settings);
         cluster.create_topic("t", &[&[1, 3]]);
         cluster.create_topic("__transaction_state", &[&[2, 3]]);
         cluster.create_topic("__consumer_offsets", &[&[2, 3]]);

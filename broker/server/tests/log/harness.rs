@@ -7,9 +7,9 @@ use broker::event::{BrokerContext, BrokerEvent};
 use broker::log::{AppendOrigin, Log, LogAppendInfo, LogError, LogEvent, LogManager};
 use broker::mechanism::{InjectedDefect, Mechanisms};
 use bytes::Bytes;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch, split_batches};
+use kafka_wire::release::table;
 use machine::{DiskError, Duration, Input, SortedMap};
 
 use crate::environment::{FaultyDisk, TestEnvironment};
@@ -29,7 +29,7 @@ pub fn config(properties: &[(&str, &str)], injected_defects: &[InjectedDefect]) 
         properties.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
     let injected_defects = injected_defects.iter().copied().collect();
     let mechanisms = Mechanisms { injected_defects, ..Mechanisms::default() };
-    let config = KafkaConfig::from_properties(&properties, Preset::V2_5, mechanisms);
+    let config = KafkaConfig::from_properties(&properties, table::V2_5, mechanisms);
     config.expect("the properties are valid").0
 }
 

@@ -3,8 +3,8 @@
 use broker::mechanism::{FetchFencing, InjectedDefect};
 use kafka_protocol::messages as m;
 use kafka_wire::Request;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::table;
 
 use super::harness::BrokerHarness;
 use super::requests::{epoch_end, fetch_from, leader_and_isr, list_latest, produce, stop_replica};
@@ -12,15 +12,15 @@ use super::requests::{epoch_end, fetch_from, leader_and_isr, list_latest, produc
 #[test]
 fn only_the_newest_controller_is_obeyed_and_only_for_the_current_registration() {
     let newer_is_error =
-        |preset| if preset == Preset::V2_5 { "UNKNOWN_SERVER_ERROR" } else { "NONE | 0 NONE" };
-    for preset in [Preset::Fixed, Preset::V2_5] {
-        let mut harness = BrokerHarness::new(preset, |_| {});
+        |release| if release == table::V2_5 { "UNKNOWN_SERVER_ERROR" } else { "NONE | 0 NONE" };
+    for release in [table::FIXED, table::V2_5] {
+        let mut harness = BrokerHarness::new(release, |_| {});
         let cases = [
             (5, 100, 0, "NONE | 0 NONE"),
             // An older controller epoch; then an older, a newer and an unknown broker epoch.
             (4, 100, 1, "STALE_CONTROLLER_EPOCH"),
             (5, 99, 2, "STALE_BROKER_EPOCH"),
-            (5, 101, 3, newer_is_error(preset)),
+            (5, 101, 3, newer_is_error(release)),
             (6, -1, 4, "NONE | 0 NONE"),
             // A leader epoch that was already applied.
             (6, 100, 4, "NONE | 0 STALE_CONTROLLER_EPOCH"),
@@ -31,13 +31,13 @@ fn only_the_newest_controller_is_obeyed_and_only_for_the_current_registration() 
                 .with_broker_epoch(broker_epoch);
             let transcript = harness.send(request);
             let response = transcript.lines().last().and_then(|line| line.split_once("← "));
-            assert_eq!(response.expect("a response").1, expected, "{preset} {transcript}");
+            assert_eq!(response.expect("a response").1, expected, "{release} {transcript}");
         }
         let mut for_others = leader_and_isr(1, 2, 0, &[2]).with_controller_epoch(6);
         for_others.topic_states[0].partition_states[0].replicas = vec![m::BrokerId(2)];
         assert!(harness.send(for_others).contains("| 1 UNKNOWN_TOPIC_OR_PARTITION"));
     }
-    let mut harness = BrokerHarness::new(Preset::Fixed, |mechanisms| {
+    let mut harness = BrokerHarness::new(table::FIXED, |mechanisms| {
         mechanisms.injected_defects.insert(InjectedDefect::AcceptsStaleControllerEpoch);
     });
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]).with_controller_epoch(5));
@@ -47,7 +47,7 @@ fn only_the_newest_controller_is_obeyed_and_only_for_the_current_registration() 
 #[test]
 fn requests_with_another_leader_epoch_are_fenced() {
     for fencing in [FetchFencing::On, FetchFencing::Off] {
-        let mut harness = BrokerHarness::new(Preset::Fixed, |it| it.fetch_fencing = fencing);
+        let mut harness = BrokerHarness::new(table::FIXED, |it| it.fetch_fencing = fencing);
         harness.send(leader_and_isr(0, 1, 3, &[1, 2, 3]));
         harness.send(produce(0, 1, 1));
         let errors = [(2, "FENCED_LEADER_EPOCH"), (3, "NONE"), (4, "UNKNOWN_LEADER_EPOCH")];
@@ -68,7 +68,7 @@ fn requests_with_another_leader_epoch_are_fenced() {
 
 #[test]
 fn a_new_leader_hides_its_last_offset_from_clients_until_the_followers_have_caught_up() {
-    let mut harness = BrokerHarness::new(Preset::Fixed, |_| {});
+    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
     harness.send(produce(0, 1, 5));
     harness.send(leader_and_isr(0, 1, 1, &[1, 2]));
@@ -82,7 +82,7 @@ fn a_new_leader_hides_its_last_offset_from_clients_until_the_followers_have_caug
 
 #[test]
 fn a_stopped_replica_continues_to_lead_unless_it_is_deleted() {
-    let mut harness = BrokerHarness::new(Preset::Fixed, |_| {});
+    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
     harness.send(produce(0, -1, 1));
     harness.send(fetch_from(-1, 0, -1));
@@ -97,7 +97,7 @@ fn a_stopped_replica_continues_to_lead_unless_it_is_deleted() {
 
 #[test]
 fn a_dead_leader_is_not_followed() {
-    let mut harness = BrokerHarness::new(Preset::Fixed, |_| {});
+    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
     harness.send(leader_and_isr(0, 9, 0, &[9]));
     let [view] = &harness.manager.view()[..] else { panic!("one partition") };
     assert_eq!((view.leader_epoch.0, view.leader), (-1, BrokerId::NONE));

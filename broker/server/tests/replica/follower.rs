@@ -3,9 +3,10 @@
 use broker::mechanism::{InjectedDefect, Truncation};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::{ApiVersionRanges, Preset};
+use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::fetch::{FetchResponse, PartitionData};
 use kafka_wire::id::{LeaderEpoch, Offset};
+use kafka_wire::release::table;
 use kafka_wire::{Request, Response};
 use machine::{CloseReason, Conn, Duration, Input, Peer};
 
@@ -29,7 +30,7 @@ impl Leader {
     /// Broker 1 has appended this many records as the leader of epoch 0. Now broker 2 leads in
     /// epoch 1.
     fn new(truncation: Truncation, count: usize) -> Self {
-        let mut harness = BrokerHarness::new(Preset::Fixed, |it| it.truncation = truncation);
+        let mut harness = BrokerHarness::new(table::FIXED, |it| it.truncation = truncation);
         harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
         (0..count).for_each(|_| drop(harness.send(produce(0, 1, 1))));
         Self::of(harness, 1)
@@ -61,7 +62,7 @@ impl Leader {
     fn next_request(&mut self) -> (Request, i16, i32) {
         let (conn, frame) = self.harness.sent();
         assert_eq!(conn, self.conn);
-        let versions = ApiVersionRanges::for_preset(Preset::Fixed);
+        let versions = ApiVersionRanges::for_release(table::FIXED);
         let request = kafka_wire::decode_request(frame.slice(4..), &versions);
         let request = request.expect("a valid request");
         (request.body, request.version, request.correlation_id)
@@ -156,7 +157,7 @@ fn each_truncation_mechanism_asks_as_often_as_in_its_versions() {
     assert_eq!((leader.serve(0, 0, Bytes::new()).2, leader.log_end()), (Some(2), 2));
     // KIP-279: the leader does not know epoch 2, and the follower's log does not contain the
     // leader's epoch 1.
-    let mut harness = BrokerHarness::new(Preset::Fixed, |_| {});
+    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
     harness.send(produce(0, 1, 1));
     harness.send(leader_and_isr(0, 1, 2, &[1, 2]));
@@ -169,7 +170,7 @@ fn each_truncation_mechanism_asks_as_often_as_in_its_versions() {
 
 #[test]
 fn a_follower_with_the_defect_never_truncates() {
-    let mut harness = BrokerHarness::new(Preset::Fixed, |mechanisms| {
+    let mut harness = BrokerHarness::new(table::FIXED, |mechanisms| {
         mechanisms.injected_defects.insert(InjectedDefect::NeverTruncates);
     });
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]));

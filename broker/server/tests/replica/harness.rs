@@ -8,8 +8,8 @@ use broker::metadata_cache::{MetadataCache, PartitionMetadata};
 use broker::replica::{IsrUpdateResult, ReplicaEvent, ReplicaManager, RequestId};
 use broker::zk::{KafkaZkClient, ZkError, ZkIsrManager};
 use bytes::Bytes;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition};
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Request, Response};
 use machine::{Conn, Duration, Input, SortedMap};
 use zookeeper::wire::client::Response as ZkResponse;
@@ -37,16 +37,16 @@ pub struct BrokerHarness {
 }
 
 impl BrokerHarness {
-    pub fn new(preset: Preset, change: impl FnOnce(&mut Mechanisms)) -> Self {
-        Self::with_properties(preset, &[], change)
+    pub fn new(release: &'static KafkaRelease, change: impl FnOnce(&mut Mechanisms)) -> Self {
+        Self::with_properties(release, &[], change)
     }
 
     pub fn with_properties(
-        preset: Preset,
+        release: &'static KafkaRelease,
         properties: &[(&str, &str)],
         change: impl FnOnce(&mut Mechanisms),
     ) -> Self {
-        let mut mechanisms = Mechanisms::of(preset);
+        let mut mechanisms = Mechanisms::of(release);
         change(&mut mechanisms);
         let fixed = [
             ("broker.id", "1"),
@@ -60,7 +60,7 @@ impl BrokerHarness {
             .chain(properties)
             .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
             .collect();
-        let config = KafkaConfig::from_properties(&properties, preset, mechanisms);
+        let config = KafkaConfig::from_properties(&properties, release, mechanisms);
         let (config, _) = config.expect("the properties are valid");
         let mut metadata = MetadataCache::default();
         for id in 1..=3 {

@@ -4,8 +4,8 @@ use broker::mechanism::IsrExpand;
 use broker::zk::ZkError;
 use broker::zk::znode::TopicPartitionState;
 use bytes::Bytes;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch};
+use kafka_wire::release::{KafkaRelease, table};
 use machine::Duration;
 use zookeeper::error_code;
 use zookeeper::wire::client::{Response as ZkResponse, Stat};
@@ -36,8 +36,8 @@ fn bad_version() -> Result<ZkResponse, ZkError> {
 
 /// Broker 1 leads `orders-0`. Follower 3 is missing a record, and its removal from the ISR was
 /// requested after 45 seconds.
-fn lagging_follower(preset: Preset) -> BrokerHarness {
-    let mut harness = BrokerHarness::new(preset, |_| {});
+fn lagging_follower(release: &'static KafkaRelease) -> BrokerHarness {
+    let mut harness = BrokerHarness::new(release, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1, 2, 3]));
     harness.send(produce(0, -1, 1));
     harness.send(fetch_from(2, 1, 0));
@@ -49,7 +49,7 @@ fn lagging_follower(preset: Preset) -> BrokerHarness {
 
 #[test]
 fn a_lagging_follower_leaves_the_isr_and_joins_it_again() {
-    let mut harness = lagging_follower(Preset::Fixed);
+    let mut harness = lagging_follower(table::FIXED);
     harness.comment("until ZooKeeper replies, the old ISR is valid");
     harness.zk_reply(written(1));
     harness.comment("a fetch from behind, then one from the end");
@@ -61,7 +61,7 @@ fn a_lagging_follower_leaves_the_isr_and_joins_it_again() {
 
 #[test]
 fn before_2_7_a_partition_is_blocked_until_zookeeper_has_the_new_isr() {
-    let mut harness = lagging_follower(Preset::V2_5);
+    let mut harness = lagging_follower(table::V2_5);
     harness.comment("requests for the partition keep their request handlers");
     harness.send(produce(0, 1, 1));
     harness.send(fetch_from(2, 1, 0));
@@ -73,7 +73,7 @@ fn before_2_7_a_partition_is_blocked_until_zookeeper_has_the_new_isr() {
 
 #[test]
 fn before_2_7_the_fetch_of_a_joining_follower_is_blocked() {
-    let mut harness = lagging_follower(Preset::V2_5);
+    let mut harness = lagging_follower(table::V2_5);
     harness.zk_reply(written(1));
     harness.send(fetch_from(3, 1, 0));
     harness.send(fetch_from(2, 1, 0));
@@ -86,7 +86,7 @@ fn before_2_7_the_fetch_of_a_joining_follower_is_blocked() {
 
 #[test]
 fn an_unclear_update_is_read_back() {
-    let mut harness = lagging_follower(Preset::Fixed);
+    let mut harness = lagging_follower(table::FIXED);
     harness.comment("the reply to the update was lost: ZooKeeper has the requested state");
     harness.zk_reply(bad_version());
     harness.zk_reply(stored(0, &[1, 2], 1));
@@ -105,7 +105,7 @@ fn an_unclear_update_is_read_back() {
 
 #[test]
 fn a_follower_that_has_all_records_does_not_lag() {
-    let mut harness = BrokerHarness::new(Preset::Fixed, |_| {});
+    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1, 2, 3]));
     harness.send(fetch_from(2, 0, 0));
     harness.send(fetch_from(3, 0, 0));
@@ -126,7 +126,7 @@ fn a_follower_that_has_all_records_does_not_lag() {
 #[test]
 fn a_follower_joins_the_isr_at_the_epoch_start_not_at_a_lagging_high_watermark() {
     for (rule, joins) in [(IsrExpand::AtHighWatermark, true), (IsrExpand::AtEpochStart, false)] {
-        let mut harness = BrokerHarness::new(Preset::Fixed, |it| it.isr_expand = rule);
+        let mut harness = BrokerHarness::new(table::FIXED, |it| it.isr_expand = rule);
         harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
         harness.send(produce(0, 1, 10));
         harness.send(fetch_from(2, 4, 0));
@@ -140,7 +140,7 @@ fn a_follower_joins_the_isr_at_the_epoch_start_not_at_a_lagging_high_watermark()
 
 #[test]
 fn an_idle_follower_with_a_session_is_caught_up_when_records_arrive() {
-    let mut harness = BrokerHarness::new(Preset::Fixed, |_| {});
+    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
     harness.send(fetch(2, (0, 0), &[(0, 0, 0)]));
     harness.advance(Duration::from_millis(500));

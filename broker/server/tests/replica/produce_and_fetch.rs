@@ -1,15 +1,15 @@
 //! Produce and fetch requests of clients and followers: what is appended, committed, acknowledged
 //! and returned.
 
-use kafka_wire::api_versions::Preset;
+use kafka_wire::release::{KafkaRelease, table};
 use machine::Duration;
 
 use super::harness::BrokerHarness;
 use super::requests::{fetch, fetch_from, leader_and_isr, produce};
 
 /// Broker 1 leads `orders-0` with all replicas in sync.
-fn leader(preset: Preset) -> BrokerHarness {
-    let mut harness = BrokerHarness::new(preset, |_| {});
+fn leader(release: &'static KafkaRelease) -> BrokerHarness {
+    let mut harness = BrokerHarness::new(release, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1, 2, 3]));
     harness.take_transcript();
     harness
@@ -17,7 +17,7 @@ fn leader(preset: Preset) -> BrokerHarness {
 
 #[test]
 fn a_record_is_acknowledged_when_all_in_sync_replicas_have_it() {
-    let mut harness = leader(Preset::Fixed);
+    let mut harness = leader(table::FIXED);
     for replica in [2, 3, -1] {
         harness.send(fetch_from(replica, 0, 0));
     }
@@ -31,12 +31,16 @@ fn a_record_is_acknowledged_when_all_in_sync_replicas_have_it() {
 
 #[test]
 fn only_kafka_2_4_and_2_5_send_a_new_high_watermark_to_followers_at_once() {
-    for (preset, is_sent) in [(Preset::V2_3, false), (Preset::V2_5, true), (Preset::Fixed, false)] {
-        let mut harness = leader(preset);
+    for (release, is_sent) in [(table::V2_3, false), (table::V2_5, true), (table::FIXED, false)] {
+        let mut harness = leader(release);
         harness.send(produce(0, -1, 1));
         harness.send(fetch_from(2, 1, 0));
         let transcript = harness.send(fetch_from(3, 1, 0));
-        assert_eq!(transcript.contains("#3 ← NONE | 0 NONE high watermark 1"), is_sent, "{preset}");
+        assert_eq!(
+            transcript.contains("#3 ← NONE | 0 NONE high watermark 1"),
+            is_sent,
+            "{release}"
+        );
         harness.advance(Duration::from_millis(500));
         assert!(harness.pending.is_empty());
     }
@@ -44,7 +48,7 @@ fn only_kafka_2_4_and_2_5_send_a_new_high_watermark_to_followers_at_once() {
 
 #[test]
 fn with_too_few_in_sync_replicas_records_are_rejected_or_committed_with_an_error() {
-    let mut harness = leader(Preset::Fixed);
+    let mut harness = leader(table::FIXED);
     harness.send(leader_and_isr(0, 1, 1, &[1]));
     assert!(harness.send(produce(0, -1, 1)).contains("← NONE | 0 NOT_ENOUGH_REPLICAS"));
     assert_eq!(harness.log().log_end_offset().0, 0);
@@ -58,7 +62,7 @@ fn with_too_few_in_sync_replicas_records_are_rejected_or_committed_with_an_error
 
 #[test]
 fn delayed_requests_time_out() {
-    let mut harness = leader(Preset::Fixed);
+    let mut harness = leader(table::FIXED);
     harness.send(produce(0, -1, 1));
     harness.send(fetch_from(-1, 0, -1));
     harness.take_transcript();
@@ -70,7 +74,7 @@ fn delayed_requests_time_out() {
 
 #[test]
 fn delayed_requests_fail_when_the_leader_steps_down() {
-    let mut harness = leader(Preset::Fixed);
+    let mut harness = leader(table::FIXED);
     harness.send(produce(0, -1, 1));
     harness.send(fetch_from(-1, 0, 0));
     harness.take_transcript();
@@ -82,7 +86,7 @@ fn delayed_requests_fail_when_the_leader_steps_down() {
 
 #[test]
 fn a_blocked_disk_delays_a_request_without_appending_twice() {
-    let mut harness = leader(Preset::Fixed);
+    let mut harness = leader(table::FIXED);
     harness.pause_disk(100);
     harness.send(produce(0, 1, 3));
     harness.advance(Duration::from_secs(3));
@@ -95,7 +99,7 @@ fn a_blocked_disk_delays_a_request_without_appending_twice() {
 #[test]
 fn with_flush_messages_an_acknowledgement_waits_for_the_disk() {
     let properties = [("log.flush.interval.messages", "1")];
-    let mut harness = BrokerHarness::with_properties(Preset::Fixed, &properties, |_| {});
+    let mut harness = BrokerHarness::with_properties(table::FIXED, &properties, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1]));
     harness.pause_disk(0);
     harness.send(produce(0, 1, 3));
@@ -106,7 +110,7 @@ fn with_flush_messages_an_acknowledgement_waits_for_the_disk() {
 
 #[test]
 fn an_incremental_session_returns_only_changes() {
-    let mut harness = BrokerHarness::new(Preset::Fixed, |_| {});
+    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
     for partition in 0..3 {
         harness.send(leader_and_isr(partition, 1, 0, &[1]));
     }

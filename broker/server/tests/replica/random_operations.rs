@@ -2,8 +2,8 @@
 //! watermark of a leader never decreases.
 
 use broker::zk::ZkError;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::table;
 use machine::Duration;
 use proptest::prelude::*;
 use zookeeper::error_code;
@@ -101,10 +101,10 @@ impl Test {
 proptest! {
     #[test]
     fn every_request_is_completed_once(
-        preset in prop_oneof![Just(Preset::Fixed), Just(Preset::V2_5), Just(Preset::V2_3)],
+        release in prop_oneof![Just(table::FIXED), Just(table::V2_5), Just(table::V2_3)],
         operations in prop::collection::vec(operation(), 1..80),
     ) {
-        let harness = BrokerHarness::new(preset, |_| {});
+        let harness = BrokerHarness::new(release, |_| {});
         let mut test = Test { harness, epochs: [-1, -1], session_epoch: 1 };
         for partition in 0..2 {
             test.run(&Operation::LeaderAndIsr { partition, leader: 1, isr: 2 });

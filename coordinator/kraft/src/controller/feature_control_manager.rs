@@ -1,7 +1,7 @@
 //! Feature levels (KIP-584, KIP-778): those that a version supports, and those with which it begins
 //! a new log (`ActivationRecordsGenerator`). Changing them later is not simulated.
 
-use kafka_wire::api_versions::Preset;
+use kafka_wire::release::KafkaRelease;
 
 use super::metadata_writer::{MIN_INSYNC_REPLICAS, MetadataWriter};
 use crate::mechanism::EligibleLeaderReplicas;
@@ -12,32 +12,21 @@ use crate::metadata::{
 
 pub(super) const METADATA_VERSION: &str = "metadata.version";
 
-/// Written as Kafka 4 writes them, but the protocols of KIP-848 and KIP-890 are not simulated.
-const COORDINATOR_FEATURES: [(&str, i16); 2] = [("group.version", 1), ("transaction.version", 2)];
-
-/// The oldest and the latest level.
-fn metadata_versions(preset: Preset) -> (i16, i16) {
-    match preset {
-        Preset::V4_1 => (7, 27),
-        Preset::V4_0 => (7, 25),
-        _ => (1, 21),
-    }
-}
-
 /// What brokers and controllers of a version state in their registrations.
-pub fn supported_features(preset: Preset) -> Vec<SupportedFeature> {
+pub fn supported_features(release: &'static KafkaRelease) -> Vec<SupportedFeature> {
     let feature = |name: &str, (min_supported_version, max_supported_version)| SupportedFeature {
         name: name.to_owned(),
         min_supported_version,
         max_supported_version,
     };
-    let mut features = vec![
-        feature("kraft.version", (0, 1)),
-        feature(METADATA_VERSION, metadata_versions(preset)),
-    ];
-    if preset >= Preset::V4_0 {
+    let kraft = release.kraft();
+    let mut features =
+        vec![feature("kraft.version", (0, 1)), feature(METADATA_VERSION, kraft.metadata_versions)];
+    if kraft.has_elr_feature {
         features.push(feature(ELR_FEATURE, (0, 1)));
-        features.extend(COORDINATOR_FEATURES.map(|(name, level)| feature(name, (0, level))));
+    }
+    for (name, level) in kraft.coordinator_features {
+        features.push(feature(name, (0, *level)));
     }
     features
 }
@@ -47,16 +36,16 @@ pub(super) fn write_bootstrap_records(metadata: &mut MetadataWriter) {
     let has_elr = config.mechanisms.eligible_leader_replicas == EligibleLeaderReplicas::On;
     let name = Some("Bootstrap records".to_owned());
     metadata.write(MetadataRecord::BeginTransaction(BeginTransactionRecord { name }));
-    let (_, latest) = metadata_versions(config.preset);
+    let kraft = config.release.kraft();
+    let (_, latest) = kraft.metadata_versions;
     metadata.write(MetadataRecord::feature_level(METADATA_VERSION, latest));
     if has_elr {
         metadata.write(MetadataRecord::feature_level(ELR_FEATURE, 1));
     }
-    if config.preset >= Preset::V4_0 {
-        for (name, level) in COORDINATOR_FEATURES {
-            metadata.write(MetadataRecord::feature_level(name, level));
-        }
-    } else {
+    for (name, level) in kraft.coordinator_features {
+        metadata.write(MetadataRecord::feature_level(name, *level));
+    }
+    if config.release.has_zookeeper {
         metadata.write(MetadataRecord::ZkMigrationState(ZkMigrationStateRecord::default()));
     }
     // The ELR is only safe if the controller and all leaders use the same value.

@@ -4,8 +4,8 @@
 use std::mem::take;
 
 use bytes::Bytes;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition, Uuid};
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{ApiError, error};
 use machine::Duration;
 
@@ -18,7 +18,7 @@ pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 /// The values in the controller's own `server.properties`. Those of brokers do not count.
 #[derive(Clone, Debug)]
 pub struct QuorumControllerConfig {
-    pub preset: Preset,
+    pub release: &'static KafkaRelease,
     pub mechanisms: Mechanisms,
     pub cluster_id: String,
     /// `broker.session.timeout.ms`

@@ -1,7 +1,7 @@
 //! The settings of a replica of the metadata log.
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerId, Uuid};
+use kafka_wire::release::KafkaRelease;
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ pub struct RaftConfig {
     pub node_id: BrokerId,
     /// Whether it is a voter or can become one.
     pub is_controller: bool,
-    pub preset: Preset,
+    pub release: &'static KafkaRelease,
     pub mechanisms: Mechanisms,
     /// `metadata.log.dir`, or the first of `log.dirs`
     pub metadata_log_dir: String,

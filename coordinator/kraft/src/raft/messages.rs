@@ -1,11 +1,11 @@
 //! The messages between replicas of the metadata log, in the versions of Kafka 3.9 to 4.1.
 
 use bytes::Bytes;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::flexible::FlexibleReader;
 use kafka_wire::flexible_structs;
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
 use kafka_wire::quorum::{MetadataPartition, QuorumApi, QuorumListener, QuorumRequestHeader};
+use kafka_wire::release::KafkaRelease;
 
 use super::batch::OffsetAndEpoch;
 use crate::mechanism::{CommitPropagation, Mechanisms, PreVote};
@@ -36,8 +36,8 @@ pub fn latest_version(api: QuorumApi, mechanisms: &Mechanisms) -> i16 {
 }
 
 /// Keys with their lowest and highest versions, for ApiVersions.
-pub fn api_versions(preset: Preset) -> [(i16, i16, i16); 8] {
-    let mechanisms = Mechanisms::of(preset);
+pub fn api_versions(release: &'static KafkaRelease) -> [(i16, i16, i16); 8] {
+    let mechanisms = Mechanisms::of(release);
     SERVED_APIS.map(|(api, lowest, _)| (api as i16, lowest, latest_version(api, &mechanisms)))
 }
 

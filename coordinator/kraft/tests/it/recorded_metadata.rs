@@ -3,18 +3,18 @@
 
 use bytes::Bytes;
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use kafka_wire::record_batch::{read_records, split_batches};
+use kafka_wire::release::{KafkaRelease, table};
 use kraft::controller::replication_control_manager::alter_partition;
 use kraft::controller::{QuorumController, QuorumControllerConfig, topic_control};
 use kraft::mechanism::Mechanisms;
 use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
 use machine::{Duration, Instant, SortedMap};
 
-const LOGS: [(Preset, &[u8]); 2] = [
-    (Preset::V3_9, include_bytes!("../recorded/metadata-3.9.0.log")),
-    (Preset::V4_1, include_bytes!("../recorded/metadata-4.1.0.log")),
+const LOGS: [(&'static KafkaRelease, &[u8]); 2] = [
+    (table::V3_9, include_bytes!("../recorded/metadata-3.9.0.log")),
+    (table::V4_1, include_bytes!("../recorded/metadata-4.1.0.log")),
 ];
 
 fn record_values(log: &'static [u8]) -> Vec<Bytes> {
@@ -34,10 +34,10 @@ fn image_of(values: &[Bytes]) -> MetadataImage {
     image
 }
 
-fn default_config(preset: Preset) -> QuorumControllerConfig {
+fn default_config(release: &'static KafkaRelease) -> QuorumControllerConfig {
     QuorumControllerConfig {
-        preset,
-        mechanisms: Mechanisms::of(preset),
+        release,
+        mechanisms: Mechanisms::of(release),
         cluster_id: String::new(),
         session_timeout: Duration::from_secs(9),
         idle_interval_max: Duration::from_millis(500),
@@ -53,10 +53,10 @@ fn default_config(preset: Preset) -> QuorumControllerConfig {
 
 #[test]
 fn records_are_written_as_they_were_read_and_no_part_of_one_is_valid() {
-    for (preset, log) in LOGS {
+    for (release, log) in LOGS {
         let values = record_values(log);
         for (value, record) in values.iter().zip(decode_all(&values)) {
-            assert_eq!(record.encode(preset == Preset::V4_1), value, "{record:?}");
+            assert_eq!(record.encode(release == table::V4_1), value, "{record:?}");
             assert!(
                 (0..value.len()).all(|end| MetadataRecord::decode(&value.slice(..end)).is_err())
             );
@@ -79,12 +79,12 @@ fn the_log_and_its_snapshot_give_the_state_at_the_end_of_the_recording() {
 
 #[test]
 fn the_controller_decides_as_the_real_one_did() {
-    for (preset, log) in LOGS {
+    for (release, log) in LOGS {
         let values = record_values(log);
         let records = decode_all(&values);
         let mut done = 0;
         while done < values.len() {
-            let (config, image) = (default_config(preset), image_of(&values[..done]));
+            let (config, image) = (default_config(release), image_of(&values[..done]));
             let mut controller = QuorumController::activate(config, image, Instant::ZERO);
             send_cause_of(&records[done..], &mut controller);
             let (written, _) = controller.take_batch(Instant::ZERO);

@@ -12,8 +12,10 @@ use machine::{Duration, SortedMap};
 
 use crate::event::Cx;
 use crate::id::ServerId;
-use crate::mechanism::{InjectedDefect, Mechanisms, Preset};
+use crate::mechanism::{InjectedDefect, Mechanisms};
 use crate::quorum::{ServerGroups, Voters};
+pub use crate::release::ZooCfgSyntax;
+use crate::release::ZooKeeperRelease;
 
 /// Everything that a server needs to know before it starts. The defaults are those of `zoo.cfg`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +65,7 @@ pub struct QuorumPeerConfig {
     pub container_check_interval: Duration,
     pub role_change_times: RoleChangeTimes,
     pub mechanisms: Mechanisms,
-    pub preset: Preset,
+    pub release: &'static ZooKeeperRelease,
 }
 
 /// How long a server needs to change its role, besides waiting for its disk and for other servers:
@@ -154,25 +156,6 @@ impl QuorumPeerConfig {
     /// How long leader and follower wait for each other afterwards.
     pub fn sync_timeout(&self) -> Duration {
         self.tick_time.saturating_mul(self.sync_limit)
-    }
-}
-
-/// The syntax of `zoo.cfg`. It changed in 3.5. A file of either syntax may be used with the
-/// mechanisms of any version.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ZooCfgSyntax {
-    /// Up to 3.4: `clientPort` is required, `server.N` ends with the election port.
-    #[default]
-    V3_4,
-    /// 3.5 and later: the client port may follow a semicolon in `server.N`. Without a client port
-    /// the server starts and serves no clients.
-    V3_5,
-}
-
-impl ZooCfgSyntax {
-    /// The syntax of this version's own files.
-    pub fn of(preset: Preset) -> Self {
-        if preset >= Preset::V3_6_3 { Self::V3_5 } else { Self::V3_4 }
     }
 }
 

@@ -13,8 +13,9 @@ use super::{
     RoleChangeTimes, ZooCfgSyntax, keys,
 };
 use crate::id::ServerId;
-use crate::mechanism::{Mechanisms, Preset};
+use crate::mechanism::Mechanisms;
 use crate::quorum::ServerGroups;
+use crate::release::ZooKeeperRelease;
 
 impl QuorumPeerConfig {
     /// The configuration that a server of this version reads from these settings and its `myid`
@@ -30,10 +31,10 @@ impl QuorumPeerConfig {
     pub fn from_properties(
         properties: &[(String, String)],
         myid: Option<&str>,
-        preset: Preset,
+        release: &'static ZooKeeperRelease,
         mechanisms: Mechanisms,
     ) -> Result<(Self, Vec<ConfigWarning>), ConfigError> {
-        Self::from_properties_as(ZooCfgSyntax::of(preset), properties, myid, preset, mechanisms)
+        Self::from_properties_as(release.syntax, properties, myid, release, mechanisms)
     }
 
     /// The same for a file written for another version than the one whose mechanisms are used.
@@ -44,10 +45,10 @@ impl QuorumPeerConfig {
         syntax: ZooCfgSyntax,
         properties: &[(String, String)],
         myid: Option<&str>,
-        preset: Preset,
+        release: &'static ZooKeeperRelease,
         mechanisms: Mechanisms,
     ) -> Result<(Self, Vec<ConfigWarning>), ConfigError> {
-        let mut draft = ConfigDraft::new(syntax, preset, mechanisms);
+        let mut draft = ConfigDraft::new(syntax, release, mechanisms);
         for (key, value) in properties {
             let (key, value) = (key.trim(), value.trim());
             if !draft.keys_seen.insert(key) {
@@ -88,7 +89,11 @@ struct ConfigDraft<'a> {
 }
 
 impl ConfigDraft<'_> {
-    fn new(syntax: ZooCfgSyntax, preset: Preset, mechanisms: Mechanisms) -> Self {
+    fn new(
+        syntax: ZooCfgSyntax,
+        release: &'static ZooKeeperRelease,
+        mechanisms: Mechanisms,
+    ) -> Self {
         let config = QuorumPeerConfig {
             id: ServerId(1),
             tick_time: Duration::from_millis(3_000),
@@ -113,7 +118,7 @@ impl ConfigDraft<'_> {
             container_check_interval: Duration::from_secs(60),
             role_change_times: RoleChangeTimes::default(),
             mechanisms,
-            preset,
+            release,
         };
         Self {
             syntax,

@@ -25,7 +25,6 @@ use machine::{Conn, Duration, Instant, SortedMap, Timers};
 use crate::config::{QuorumPeerConfig, QuorumServer};
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::ServerId;
-use crate::mechanism::Preset;
 use crate::wire::election_message::{ElectionMessageStream, InitialMessage, Notification};
 
 /// A server id is one byte: no more servers than that are remembered.
@@ -75,7 +74,11 @@ impl QuorumCnxManager {
         let address_of =
             |server: &QuorumServer| format!("{}:{}", server.host, server.election_port).into();
         let peers = others.map(|(id, server)| (*id, PeerConnection::new(Some(address_of(server)))));
-        let own = config.servers.get(&config.id).filter(|_| config.preset >= Preset::V3_6_3);
+        let own = if config.release.sends_election_address {
+            config.servers.get(&config.id)
+        } else {
+            None
+        };
         Self {
             me: config.id,
             own_address: own.map(address_of),

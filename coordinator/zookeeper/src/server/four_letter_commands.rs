@@ -11,8 +11,8 @@ use super::zookeeper_server::ZooKeeperServer;
 use crate::config::QuorumPeerConfig;
 use crate::data_tree::WatchKind;
 use crate::event::Cx;
-use crate::mechanism::Preset;
 use crate::opcode;
+use crate::release::FourLetterWords;
 
 /// The role of a server that serves clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,20 +78,19 @@ pub fn execute(
     server.cnxn_factory.answer_command(conn, text, &mut server.db, cx);
 }
 
-/// `4lw.commands.whitelist` exists since 3.4.10 and 3.5.3 (ZOOKEEPER-2693).
 fn is_enabled(word: &str, config: &QuorumPeerConfig) -> bool {
-    let is_listed = match (&config.commands_whitelist, config.preset) {
-        (_, Preset::V3_4_6) => true,
+    let is_listed = match (&config.commands_whitelist, config.release.four_letter_words) {
+        (_, FourLetterWords::All) => true,
         (Some(list), _) => list.split(',').any(|listed| ["*", word].contains(&listed.trim())),
-        (None, Preset::V3_4_14) => !matches!(word, "wchc" | "wchp"),
-        (None, _) => false,
+        (None, FourLetterWords::ListedOrMost) => !matches!(word, "wchc" | "wchp"),
+        (None, FourLetterWords::Listed) => false,
     };
     is_listed || word == "srvr" || (word == "isro" && config.read_only_mode_enabled)
 }
 
-/// Clients choose their requests by the number. The commit and the date are not a release's.
+/// The commit and the date are not a release's.
 fn version(config: &QuorumPeerConfig) -> String {
-    let number = if config.preset == Preset::Fixed { "3.8.0" } else { config.preset.name() };
+    let number = config.release.reported_version;
     format!("{number}-rehearsal, built on 1970-01-01 00:00 UTC")
 }
 

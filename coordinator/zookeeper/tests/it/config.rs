@@ -4,7 +4,8 @@ use insta::assert_snapshot;
 use proptest::prelude::*;
 use zookeeper::config::{ConfigError, ConfigWarning, QuorumPeerConfig};
 use zookeeper::id::ServerId;
-use zookeeper::mechanism::{Mechanisms, Preset};
+use zookeeper::mechanism::Mechanisms;
+use zookeeper::release::{ZooKeeperRelease, table};
 
 /// Server `me` of an ensemble of this size, also used by other tests; standalone if there is only
 /// one.
@@ -17,7 +18,7 @@ pub fn server(me: u64, servers: u64, mechanisms: Mechanisms) -> QuorumPeerConfig
     }
     let properties = properties(&zoo_cfg);
     let myid = me.to_string();
-    QuorumPeerConfig::from_properties(&properties, Some(&myid), Preset::Fixed, mechanisms)
+    QuorumPeerConfig::from_properties(&properties, Some(&myid), table::FIXED, mechanisms)
         .expect("a valid configuration")
         .0
 }
@@ -30,14 +31,14 @@ fn properties(zoo_cfg: &str) -> Vec<(String, String)> {
 fn read(
     zoo_cfg: &str,
     myid: Option<&str>,
-    preset: Preset,
+    release: &'static ZooKeeperRelease,
 ) -> Result<(QuorumPeerConfig, Vec<ConfigWarning>), ConfigError> {
-    QuorumPeerConfig::from_properties(&properties(zoo_cfg), myid, preset, preset.mechanisms())
+    QuorumPeerConfig::from_properties(&properties(zoo_cfg), myid, release, release.mechanisms())
 }
 
 /// The error or the warnings.
-fn messages(zoo_cfg: &str, myid: Option<&str>, preset: Preset) -> String {
-    match read(zoo_cfg, myid, preset) {
+fn messages(zoo_cfg: &str, myid: Option<&str>, release: &'static ZooKeeperRelease) -> String {
+    match read(zoo_cfg, myid, release) {
         Err(error) => format!("{:?}: {error}", error.kind),
         Ok((_, warnings)) => {
             let lines = warnings.iter().map(|w| format!("{} [{:?}] {w}", w.key, w.kind));
@@ -54,8 +55,8 @@ fn every_modelled_key_is_read_and_has_a_default() {
         snapCount=1000\nautopurge.snapRetainCount=5\nautopurge.purgeInterval=24\nforceSync=no
         cnxTimeout=2000\nserver.1=zk-1:2888:3888\nserver.2=zk-2:2888:3888:participant
         server.3=zk-3:2888:3888\n4lw.commands.whitelist=ruok\nextendedTypesEnabled=true";
-    let defaults = read("dataDir=/data\nclientPort=2181", None, Preset::V3_4_6);
-    assert_snapshot!(format!("{defaults:#?}\n{:#?}", read(all, Some("2\n"), Preset::V3_4_14)));
+    let defaults = read("dataDir=/data\nclientPort=2181", None, table::V3_4_6);
+    assert_snapshot!(format!("{defaults:#?}\n{:#?}", read(all, Some("2\n"), table::V3_4_14)));
 }
 
 #[test]
@@ -64,13 +65,13 @@ fn since_3_5_the_client_port_may_follow_a_semicolon() {
         server.1=a:2888:3888;2181\nserver.2=b:2888:3888:participant;10.0.0.2:2182
         server.3=c:2888:3888";
     for (id, address) in [("1", Some("0.0.0.0:2181")), ("2", Some("10.0.0.2:2182")), ("3", None)] {
-        let (config, warnings) = read(lines, Some(id), Preset::V3_6_3).expect("valid since 3.5");
+        let (config, warnings) = read(lines, Some(id), table::V3_6_3).expect("valid since 3.5");
         assert_eq!(config.client_port_address.as_deref(), address);
         assert_eq!(warnings.is_empty(), address.is_some(), "{warnings:?}");
     }
-    assert_snapshot!(messages(lines, Some("1"), Preset::V3_4_14), @r#"Refused: For input string: "3888;2181""#);
+    assert_snapshot!(messages(lines, Some("1"), table::V3_4_14), @r#"Refused: For input string: "3888;2181""#);
     let both = format!("{lines}\nclientPort=2999");
-    assert_snapshot!(messages(&both, Some("1"), Preset::V3_6_3), @r#"Refused: client address for this server (id = 1) in static config file is 0.0.0.0:2999 is different from client address found in dynamic file: 0.0.0.0:2181"#);
+    assert_snapshot!(messages(&both, Some("1"), table::V3_6_3), @r#"Refused: client address for this server (id = 1) in static config file is 0.0.0.0:2999 is different from client address found in dynamic file: 0.0.0.0:2181"#);
 }
 
 #[test]
@@ -80,9 +81,9 @@ fn one_two_or_four_servers_are_warned_about() {
         for id in 1..=count {
             text += &format!("\nserver.{id}=zk-{id}:2888:3888");
         }
-        let (config, _) = read(&text, Some("1"), Preset::V3_4_14).expect("valid");
+        let (config, _) = read(&text, Some("1"), table::V3_4_14).expect("valid");
         assert_eq!(config.is_standalone(), count == 1);
-        messages(&text, Some("1"), Preset::V3_4_14)
+        messages(&text, Some("1"), table::V3_4_14)
     });
     assert_snapshot!(texts.join("\n"), @r#"
     server.1 [Logged] Invalid configuration, only one server specified (ignoring)
@@ -123,7 +124,7 @@ fn refusals_have_zookeepers_words() {
         (three.replace("b:2888:3888", "b:2888:3888:observer").replace("server.3", "#"), Some("1")),
     ];
     let shown: Vec<String> =
-        cases.iter().map(|(text, myid)| messages(text, *myid, Preset::V3_4_14)).collect();
+        cases.iter().map(|(text, myid)| messages(text, *myid, table::V3_4_14)).collect();
     assert_snapshot!(shown.join("\n"), @r#"
     Refused: dataDir is not set
     Refused: clientPort is not set
@@ -146,7 +147,7 @@ fn refusals_have_zookeepers_words() {
     Refused: Server 3is in multiple groups
     Refused: Observers w/o quorum is an invalid configuration
     "#);
-    assert_snapshot!(messages(three, None, Preset::V3_6_3), @"Refused: myid file is missing");
+    assert_snapshot!(messages(three, None, table::V3_6_3), @"Refused: myid file is missing");
 }
 
 #[test]
@@ -154,17 +155,17 @@ fn observers_and_groups_are_valid() {
     let servers = "dataDir=/d\nclientPort=2181\ninitLimit=5\nsyncLimit=2
         server.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888
         server.4=d:2888:3888:observer";
-    for preset in [Preset::V3_4_14, Preset::V3_6_3] {
-        let (config, warnings) = read(servers, Some("4"), preset).expect("an observer");
-        assert_eq!((config.is_observer(), warnings), (true, Vec::new()), "{preset}");
+    for release in [table::V3_4_14, table::V3_6_3] {
+        let (config, warnings) = read(servers, Some("4"), release).expect("an observer");
+        assert_eq!((config.is_observer(), warnings), (true, Vec::new()), "{release}");
         let voters = config.voters();
         assert_eq!(voters.len(), 3);
         assert!(!voters.is_quorum([1, 4].map(ServerId)), "an observer does not count");
         let groups = format!("{servers}\ngroup.1=1:2\ngroup.2=3\nweight.3=0\npeerType=observer");
-        let (config, _) = read(&groups, Some("1"), preset).expect("groups");
+        let (config, _) = read(&groups, Some("1"), release).expect("groups");
         assert!(config.voters().is_quorum([1, 2].map(ServerId)), "the only group with a weight");
         assert!(!config.voters().is_quorum([1, 3].map(ServerId)));
-        let text = messages(&groups, Some("1"), preset);
+        let text = messages(&groups, Some("1"), release);
         assert!(text.starts_with("peerType [Logged] Peer type from servers list (PART"), "{text}");
     }
 }
@@ -172,7 +173,7 @@ fn observers_and_groups_are_valid() {
 #[test]
 fn a_dynamic_configuration_file_is_not_called_invalid() {
     let zoo_cfg = "dataDir=/data\ndynamicConfigFile=/conf/zoo.cfg.dynamic";
-    let text = messages(zoo_cfg, Some("1"), Preset::V3_6_3);
+    let text = messages(zoo_cfg, Some("1"), table::V3_6_3);
     assert!(text.starts_with("NotModelled: "), "{text}");
 }
 
@@ -181,7 +182,7 @@ fn settings_without_effect_are_warned_about() {
     let text = "dataDir=/d\nclientPort=2181\nticktime=2000\npreAllocSize=65536\nsnapCount=1
         admin.enableServer=no\nquorumListenOnAllIPs=true\nautopurge.snapRetainCount=1
         dataDir=/e\nmaxClientCnxn=5\nzookeeper.purple=1";
-    assert_snapshot!(messages(text, None, Preset::V3_4_14), @r#"
+    assert_snapshot!(messages(text, None, table::V3_4_14), @r#"
     ticktime [Unknown] ZooKeeper does not know `ticktime`: it has no effect; did you mean `tickTime`?
     preAllocSize [NotModelled] `preAllocSize` is known to ZooKeeper and not modelled: no effect here
     snapCount [Logged] SnapCount should be 2 or more. Now, snapCount is reset to 2
@@ -199,10 +200,10 @@ proptest! {
         pairs in proptest::collection::vec(
             ("(tickTime|clientPort|dataDir|server\\.[0-9]{1,3}|server\\..{0,4}|.{0,8})", ".{0,24}"), 0..8),
         myid in proptest::option::of(".{0,6}"),
-        preset in 0usize..4,
+        release in proptest::sample::select(ZooKeeperRelease::all().collect::<Vec<_>>()),
     ) {
-        let preset = Preset::ALL[preset];
-        let mechanisms = preset.mechanisms();
-        let _ = QuorumPeerConfig::from_properties(&pairs, myid.as_deref(), preset, mechanisms);
+
+        let mechanisms = release.mechanisms();
+        let _ = QuorumPeerConfig::from_properties(&pairs, myid.as_deref(), release, mechanisms);
     }
 }

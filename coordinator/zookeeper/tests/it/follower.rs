@@ -4,7 +4,8 @@ use insta::assert_snapshot;
 use machine::{CloseReason, Conn};
 use zookeeper::data_tree::DataTree;
 use zookeeper::id::{Epoch, ServerId, SessionId, Zxid};
-use zookeeper::mechanism::{DatabaseRetention, Mechanisms, Preset, Synchronisation};
+use zookeeper::mechanism::{DatabaseRetention, Mechanisms, Synchronisation};
+use zookeeper::release::table;
 use zookeeper::server::session_tracker::first_session_id;
 use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 use zookeeper::wire::quorum_packet::{PROTOCOL_VERSION, QuorumPacket};
@@ -185,36 +186,36 @@ fn pings_name_active_sessions_and_a_silent_leader_is_given_up() {
 /// Five attempts of 10 s with pauses of a second in 3.4, and 20 s altogether since 3.6.
 #[test]
 fn a_leader_that_has_vanished_is_given_up_after_the_time_of_each_version() {
-    for (preset, attempts, ms) in [(Preset::V3_4_14, 5, 54_000), (Preset::V3_6_3, 1, 20_000)] {
-        let mut server = ServerHarness::new(1, 3, preset.mechanisms());
+    for (release, attempts, ms) in [(table::V3_4_14, 5, 54_000), (table::V3_6_3, 1, 20_000)] {
+        let mut server = ServerHarness::new(1, 3, release.mechanisms());
         server.elect(3, Zxid::ZERO);
         server.wait(ms - 1);
         let text = server.text();
-        assert_eq!(text.matches("zk3:2888").count(), attempts, "{preset}: {text}");
-        assert!(!text.contains("gives up its role"), "{preset}: {text}");
+        assert_eq!(text.matches("zk3:2888").count(), attempts, "{release}: {text}");
+        assert!(!text.contains("gives up its role"), "{release}: {text}");
         server.wait(1);
-        assert!(server.text().contains("gives up its role"), "{preset}");
+        assert!(server.text().contains("gives up its role"), "{release}");
     }
 }
 
 /// The leader does not listen yet when its follower connects.
 #[test]
 fn a_refused_connection_is_tried_again_after_the_pause_of_each_version() {
-    for (preset, ms) in [(Preset::V3_4_14, 1_000), (Preset::V3_6_3, 100)] {
-        let mut server = ServerHarness::new(1, 3, preset.mechanisms());
+    for (release, ms) in [(table::V3_4_14, 1_000), (table::V3_6_3, 100)] {
+        let mut server = ServerHarness::new(1, 3, release.mechanisms());
         server.elect(3, Zxid::ZERO);
         for _ in 1..5 {
             let (conn, _) = server.harness.connects().last().expect("it connects").clone();
             server.text();
             server.harness.closed(conn, CloseReason::Refused);
             server.wait(ms - 1);
-            assert!(!server.text().contains("zk3:2888"), "{preset}");
+            assert!(!server.text().contains("zk3:2888"), "{release}");
             server.wait(1);
-            assert!(server.text().contains("zk3:2888"), "{preset}");
+            assert!(server.text().contains("zk3:2888"), "{release}");
         }
         let (conn, _) = server.harness.connects().last().expect("it connects").clone();
         server.harness.closed(conn, CloseReason::Refused);
-        assert!(server.text().contains("gives up its role"), "{preset}");
+        assert!(server.text().contains("gives up its role"), "{release}");
     }
 }
 

@@ -11,8 +11,9 @@ use machine::{Context, Duration, Input, Instant, Machine};
 use zookeeper::data_tree::DataTree;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, SessionId, Zxid};
-use zookeeper::mechanism::{InjectedDefect, Mechanisms, Preset};
+use zookeeper::mechanism::{InjectedDefect, Mechanisms};
 use zookeeper::persistence::{Recovered, Storage, StorageConfig, StorageEvent};
+use zookeeper::release::{ZooKeeperRelease, table};
 use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 
 use crate::server_harness::zxid;
@@ -219,20 +220,20 @@ fn transactions_can_be_acknowledged_before_they_are_on_disk() {
 
 #[test]
 fn released_versions_do_not_sync_the_directory_of_an_epoch() {
-    let texts = [Preset::Fixed, Preset::V3_6_3].map(|preset| {
+    let texts = [table::FIXED, table::V3_6_3].map(|release| {
         let commands = [AcceptEpoch(3), EnterEpoch(3)];
-        format!("== {preset}\n{}", transcript(config(preset.mechanisms()), [], commands))
+        format!("== {release}\n{}", transcript(config(release.mechanisms()), [], commands))
     });
     assert_snapshot!(texts.concat());
 }
 
 #[test]
 fn old_versions_keep_the_snapshots_of_truncated_transactions() {
-    let texts = [Preset::Fixed, Preset::V3_4_6].map(|preset| {
+    let texts = [table::FIXED, table::V3_4_6].map(|release| {
         let before =
             [append(1, 1), append(1, 2), Commit(2), Snapshot { synced: true }, append(1, 3)];
         let commands = [Truncate(zxid(1, 1)), append(2, 1)];
-        format!("== {preset}\n{}", transcript(config(preset.mechanisms()), before, commands))
+        format!("== {release}\n{}", transcript(config(release.mechanisms()), before, commands))
     });
     assert_snapshot!(texts.concat());
 }
@@ -261,37 +262,37 @@ fn an_installed_tree_begins_a_new_log_and_truncates_the_old_one() {
 }
 
 /// The last events of a server that has logged `first` and restarts on these files.
-fn restart(preset: Preset, first: Command, files: &[(&str, &str)]) -> String {
-    let mut storage = started(config(preset.mechanisms()));
+fn restart(release: &'static ZooKeeperRelease, first: Command, files: &[(&str, &str)]) -> String {
+    let mut storage = started(config(release.mechanisms()));
     send(&mut storage, [first]);
     for (name, text) in files {
         storage.disk().write_file(&format!("/d/version-2/{name}"), *text);
     }
     storage.take_transcript();
-    let machine = StorageMachine::new(config(preset.mechanisms()), Commands::default());
+    let machine = StorageMachine::new(config(release.mechanisms()), Commands::default());
     storage.restart(machine).advance(Duration::ZERO);
     let text = storage.take_transcript();
     let events: Vec<_> = text.lines().filter_map(|line| line.strip_prefix("  * ")).collect();
-    format!("{preset}, {files:?}: {}\n", events.join(", "))
+    format!("{release}, {files:?}: {}\n", events.join(", "))
 }
 
 #[test]
 fn some_versions_refuse_to_start_on_some_files() {
     let mut text = String::new();
-    for preset in [Preset::Fixed, Preset::V3_4_14] {
-        text += &restart(preset, append(1, 1), &[("log.100000002", "")]);
+    for release in [table::FIXED, table::V3_4_14] {
+        text += &restart(release, append(1, 1), &[("log.100000002", "")]);
     }
-    for preset in [Preset::Fixed, Preset::V3_4_6] {
-        text += &restart(preset, append(1, 8), &[]);
+    for release in [table::FIXED, table::V3_4_6] {
+        text += &restart(release, append(1, 8), &[]);
     }
     for (accepted, current) in [("2", "3"), ("x", "1"), ("4", "1"), ("1", "1")] {
         let files = [("acceptedEpoch", accepted), ("currentEpoch", current)];
-        text += &restart(Preset::Fixed, append(2, 1), &files);
+        text += &restart(table::FIXED, append(2, 1), &files);
     }
     for unfinished in
         [&[("currentEpoch", "1")][..], &[("currentEpoch", "1"), ("currentEpoch.tmp", "2")]]
     {
-        text += &restart(Preset::V3_6_3, append(2, 1), unfinished);
+        text += &restart(table::V3_6_3, append(2, 1), unfinished);
     }
     assert_snapshot!(text);
 }

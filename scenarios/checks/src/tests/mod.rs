@@ -13,8 +13,8 @@ use broker::zk::znode::{self, TopicPartitionState};
 use bytes::Bytes;
 use kafka_client::event::KafkaClientEvent;
 use kafka_client::{ClientConfig, ClientKind, ProducerConfig};
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::release::table;
 use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 use sim::world::NodeId;
@@ -214,7 +214,7 @@ impl CheckHarness {
         let config = ClientConfig {
             id: "p1".to_owned(),
             bootstrap: Vec::new(),
-            preset: Preset::default(),
+            release: table::FIXED,
             start_delay: Duration::ZERO,
             kind: ClientKind::Producer(producer),
             injected_defects: Default::default(),
@@ -250,7 +250,7 @@ impl CheckHarness {
 
     fn create_topic(&mut self, name: &str, assignment: &[&[i32]]) {
         let partitions = (0..).zip(assignment).map(|(number, one)| (number, ids(one).to_vec()));
-        let json = znode::topic_json(&partitions.collect(), Preset::V2_5);
+        let json = znode::topic_json(&partitions.collect(), table::V2_5);
         self.set_znode(&format!("/brokers/topics/{name}"), &json);
     }
 

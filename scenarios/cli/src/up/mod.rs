@@ -20,7 +20,7 @@ use std::time::Duration;
 use broker::config::KafkaConfig;
 use broker::kafka_server::Broker;
 use clap::{Args, ValueHint};
-use kafka_wire::api_versions::Preset;
+use kafka_wire::release::KafkaRelease;
 use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
 use machine::Machine;
 use zookeeper::config::QuorumPeerConfig;
@@ -130,7 +130,7 @@ pub fn up(args: &UpArgs) -> Exit {
 fn serve(args: &UpArgs) -> Result<Exit, String> {
     let controllers = args.controllers.or(args.kraft.then_some(3));
     let is_kraft = controllers.is_some();
-    let preset = preset(args.kafka.as_deref(), is_kraft)?;
+    let release = release(args.kafka.as_deref(), is_kraft)?;
     let topics = topics(args)?;
     let folder = data_folder(args.data.as_deref())?;
     let _lock = lock_folder(&folder)?;
@@ -155,7 +155,7 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
     let replicas = args.brokers.clamp(1, 3);
     let mut shared = shared_settings(replicas);
     let server_addresses = match is_kraft {
-        true => start_controllers(&mut live, &mut ports, &folder, &servers, &mut shared, preset)?,
+        true => start_controllers(&mut live, &mut ports, &folder, &servers, &mut shared, release)?,
         false => start_zookeepers(&mut live, &mut ports, &folder, &servers, &mut shared)?,
     };
     for (name, address) in servers.iter().zip(&server_addresses) {
@@ -185,7 +185,7 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
             ("listeners", &format!("PLAINTEXT://{}", broker_addresses[index])),
             ("advertised.listeners", &format!("PLAINTEXT://{}", bootstrap[index])),
         ]);
-        let config = broker_config(&[&shared[..], &settings].concat(), preset)?;
+        let config = broker_config(&[&shared[..], &settings].concat(), release)?;
         start(&mut live, &folder, name, move || Broker::new(config.clone()))?;
     }
     terminal::print(&text);
@@ -283,7 +283,7 @@ fn start_controllers(
     folder: &Path,
     names: &[String],
     settings: &mut Vec<(String, String)>,
-    preset: Preset,
+    release: &'static KafkaRelease,
 ) -> Result<Vec<SocketAddr>, String> {
     let addresses = names.iter().map(|name| ports.map(live, name, CONTROLLER_PORT));
     let addresses = addresses.collect::<Result<Vec<_>, _>>()?;
@@ -300,7 +300,7 @@ fn start_controllers(
             ("listeners", &format!("CONTROLLER://{address}")),
             ("advertised.listeners", &format!("CONTROLLER://{}", local(*address))),
         ]);
-        let config = broker_config(&[&settings[..], &own].concat(), preset)?;
+        let config = broker_config(&[&settings[..], &own].concat(), release)?;
         start(live, folder, name, move || Broker::new(config.clone()))?;
     }
     settings.extend(properties(&[("process.roles", "broker")]));
@@ -308,18 +308,19 @@ fn start_controllers(
 }
 
 /// The version of `--kafka`, if it has this mode.
-fn preset(name: Option<&str>, is_kraft: bool) -> Result<Preset, String> {
-    let name = name.unwrap_or(if is_kraft { "4.1" } else { "fixed" });
-    match Preset::from_name(name) {
-        Some(preset) if is_kraft && !preset.supports_kraft() => {
-            Err("KRaft needs --kafka 3.9, 4.0 or 4.1".to_owned())
+fn release(name: Option<&str>, is_kraft: bool) -> Result<&'static KafkaRelease, String> {
+    let default = if is_kraft { KafkaRelease::LATEST } else { KafkaRelease::FIXED };
+    let name = name.unwrap_or(default.name());
+    match KafkaRelease::named(name) {
+        Some(release) if is_kraft && !release.has_kraft() => {
+            Err(format!("KRaft needs --kafka {}", KafkaRelease::kraft_choices()))
         }
-        Some(preset) if !is_kraft && !preset.supports_zookeeper() => {
+        Some(release) if !is_kraft && !release.has_zookeeper => {
             Err(format!("Kafka {name} has no ZooKeeper: add --kraft"))
         }
-        Some(preset) => Ok(preset),
+        Some(release) => Ok(release),
         None => {
-            let known = Preset::ALL.map(Preset::name).join(", ");
+            let known = KafkaRelease::all().map(KafkaRelease::name).collect::<Vec<_>>().join(", ");
             Err(format!("version {name} of Kafka is not simulated; choose one of {known}"))
         }
     }
@@ -504,8 +505,8 @@ fn server_config(
         (format!("server.{number}"), format!("{name}:{quorum}:{election}"))
     }));
     let myid = is_ensemble.then(|| (index + 1).to_string());
-    let (preset, mechanisms) = (zookeeper::mechanism::Preset::Fixed, Default::default());
-    QuorumPeerConfig::from_properties(&settings, myid.as_deref(), preset, mechanisms)
+    let (release, mechanisms) = (zookeeper::release::ZooKeeperRelease::FIXED, Default::default());
+    QuorumPeerConfig::from_properties(&settings, myid.as_deref(), release, mechanisms)
         .map(|(config, _)| QuorumPeerConfig {
             read_only_mode_enabled: true,
             // Tests should not wait for a minute.
@@ -515,9 +516,12 @@ fn server_config(
         .map_err(|error| format!("{}: {error}", names[index]))
 }
 
-fn broker_config(settings: &[(String, String)], preset: Preset) -> Result<KafkaConfig, String> {
-    let mechanisms = broker::mechanism::Mechanisms::of(preset);
-    let (mut config, _) = KafkaConfig::from_properties(settings, preset, mechanisms)
+fn broker_config(
+    settings: &[(String, String)],
+    release: &'static KafkaRelease,
+) -> Result<KafkaConfig, String> {
+    let mechanisms = broker::mechanism::Mechanisms::of(release);
+    let (mut config, _) = KafkaConfig::from_properties(settings, release, mechanisms)
         .map_err(|error| error.to_string())?;
     // All brokers of an earlier process ended with it.
     config.replaces_registration = true;

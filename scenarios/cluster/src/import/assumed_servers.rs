@@ -4,7 +4,7 @@
 use reports::inspect::Severity::{Information, Warning};
 use reports::origin::Origin;
 use zookeeper::config::ZooCfgSyntax;
-use zookeeper::mechanism::Preset;
+use zookeeper::release::ZooKeeperRelease;
 
 use super::connect_string::{server_addresses, split_chroot};
 use super::imported::{
@@ -82,7 +82,7 @@ pub(super) fn assume_ensemble(
             host: place,
             myid: Some(Property::new(MYID, &id, assumed())),
             properties: lines.map(|(key, value)| Property::new(key, value, assumed())).collect(),
-            preset: Preset::V3_4_14,
+            release: ZooKeeperRelease::for_syntax(ZooCfgSyntax::V3_4),
             syntax: ZooCfgSyntax::V3_4,
             startup_failure: None,
             container: None,
@@ -177,7 +177,7 @@ pub(super) fn assume_controllers(
             name = format!("{name}-controller-{id}");
         }
         let properties = controller_properties(&given.broker, id, controller);
-        let broker = Broker { host, properties, ..Broker::new(&name, given.broker.preset) };
+        let broker = Broker { host, properties, ..Broker::new(&name, given.broker.release) };
         added.push(ImportedBroker::on_machine(broker, location.clone(), given.version));
     }
     if !added.is_empty() {

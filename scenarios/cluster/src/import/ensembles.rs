@@ -80,8 +80,8 @@ fn read_config(
         return None;
     }
     add_port_without_tls(&mut server.zookeeper);
-    let preset = server.zookeeper.preset;
-    match server.zookeeper.config(preset, preset.mechanisms()) {
+    let release = server.zookeeper.release;
+    match server.zookeeper.config(release, release.mechanisms()) {
         Ok((config, warnings)) => {
             for warning in &warnings {
                 report_config_warning(reading, server, warning, is_only);

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use kafka_wire::api_versions::Preset as KafkaPreset;
+use kafka_wire::release::KafkaRelease;
 use zookeeper::config::ZooCfgSyntax;
-use zookeeper::mechanism::Preset as ZooKeeperPreset;
+use zookeeper::release::ZooKeeperRelease;
 
 /// A parsed image reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -287,7 +287,10 @@ enum Precision {
 }
 
 impl Version {
-    pub const LATEST_KAFKA: Self = Self { numbers: [4, 1, 0], precision: Precision::AtLeast };
+    pub const LATEST_KAFKA: Self = Self {
+        numbers: KafkaRelease::LATEST.first_version().expect("it is released"),
+        precision: Precision::AtLeast,
+    };
 
     pub const fn assumed(major: u32, minor: u32, patch: u32) -> Self {
         Self { numbers: [major, minor, patch], precision: Precision::Assumed }
@@ -301,7 +304,7 @@ impl Version {
         Self { numbers: [major, minor, patch], precision: Precision::Release }
     }
 
-    /// What the files tell about the version of `software`, and which preset is simulated.
+    /// What the files tell about the version of `software`, and which release is simulated.
     /// `None` if both are the same.
     pub fn difference(&self, software: &str, simulated: &str) -> Option<String> {
         let is_same = match self.precision {
@@ -351,31 +354,20 @@ impl Version {
         Self { numbers, precision: self.precision }
     }
 
-    /// The simulated ZooKeeper version with the same synchronisation protocol, or else the closest
-    /// older one.
-    pub fn zookeeper_preset(&self) -> ZooKeeperPreset {
-        match self.numbers {
-            [..3, ..] | [3, ..4, _] | [3, 4, ..10] | [3, 5, ..3] => ZooKeeperPreset::V3_4_6,
-            [3, 4, _] | [3, 5, ..10] | [3, 6, ..3] => ZooKeeperPreset::V3_4_14,
-            _ => ZooKeeperPreset::V3_6_3,
-        }
+    pub fn zookeeper_release(&self) -> &'static ZooKeeperRelease {
+        ZooKeeperRelease::for_version(self.numbers)
     }
 
     pub fn zoo_cfg_syntax(&self) -> ZooCfgSyntax {
         if self.is_at_least(3, 5) { ZooCfgSyntax::V3_5 } else { ZooCfgSyntax::V3_4 }
     }
 
-    /// The simulated Kafka version that behaves most like it. Timeouts changed in 2.5, ISR changes
-    /// in 2.7 (KIP-497), producers in 3.0 (KIP-679), and elections in 4.0 and 4.1.
-    pub fn kafka_preset(&self) -> KafkaPreset {
-        match self.numbers {
-            [2, 5 | 6, _] => KafkaPreset::V2_5,
-            [..2, ..] | [2, ..5, _] => KafkaPreset::V2_3,
-            [2, ..] => KafkaPreset::V2_8,
-            [3, ..] => KafkaPreset::V3_9,
-            [4, 0, _] => KafkaPreset::V4_0,
-            _ => KafkaPreset::V4_1,
-        }
+    pub fn kafka_release(&self) -> &'static KafkaRelease {
+        KafkaRelease::for_version(self.numbers)
+    }
+
+    pub fn kraft_release(&self) -> &'static KafkaRelease {
+        KafkaRelease::for_kraft_version(self.numbers)
     }
 }
 

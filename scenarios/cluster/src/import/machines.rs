@@ -219,8 +219,8 @@ fn add_listed_addresses(nodes: &mut ImportedNodes) {
 
 /// The ports that a member of an ensemble opens for the others.
 fn ports_for_peers(server: &ImportedZooKeeper) -> Vec<u16> {
-    let preset = server.zookeeper.preset;
-    let Ok((config, _)) = server.zookeeper.config(preset, preset.mechanisms()) else {
+    let release = server.zookeeper.release;
+    let Ok((config, _)) = server.zookeeper.config(release, release.mechanisms()) else {
         return Vec::new();
     };
     let own = config.servers.get(&config.id);

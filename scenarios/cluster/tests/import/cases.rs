@@ -45,16 +45,16 @@ fn describe(text: &mut String, cluster: &Cluster) -> std::fmt::Result {
     }
     for node in &cluster.zookeepers {
         let myid = node.myid.as_ref().map_or("-", |myid| &myid.value);
-        write!(text, "{} on {}: ZooKeeper {}, myid {myid}", node.name, node.host, node.preset)?;
+        write!(text, "{} on {}: ZooKeeper {}, myid {myid}", node.name, node.host, node.release)?;
         describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
     }
     for node in &cluster.controllers {
-        write!(text, "{} on {}: a controller of Kafka {}", node.name, node.host, node.preset)?;
+        write!(text, "{} on {}: a controller of Kafka {}", node.name, node.host, node.release)?;
         describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
     }
     for node in &cluster.brokers {
         let (name, host, address) = (&node.name, &node.host, node.client_address());
-        write!(text, "{name} on {host}: Kafka {}, clients use {address}", node.preset)?;
+        write!(text, "{name} on {host}: Kafka {}, clients use {address}", node.release)?;
         describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
     }
     if !cluster.is_kraft() {
@@ -131,7 +131,7 @@ fn kraft() {
 
 #[test]
 fn the_simulated_kafka_behind_a_tag() {
-    for (image, preset) in [
+    for (image, release) in [
         ("confluentinc/cp-enterprise-kafka:5.3.1", "2.3"),
         ("confluentinc/cp-kafka:6.0.1", "2.5"),
         ("confluentinc/cp-kafka:6.1.0", "2.8"),
@@ -147,8 +147,8 @@ fn the_simulated_kafka_behind_a_tag() {
         let text = format!("services:\n  a: {{ image: zookeeper }}\n  b: {{ image: '{image}' }}\n");
         let cluster = import_sources(&[Source { name: "compose.yml".to_owned(), text }]);
         assert_eq!(
-            cluster.expect("it can be imported").brokers[0].preset.name(),
-            preset,
+            cluster.expect("it can be imported").brokers[0].release.name(),
+            release,
             "{image}"
         );
     }
@@ -165,7 +165,7 @@ fn variables_of_the_shell_precede_the_env_file() {
     let options = ImportOptions { variables: variables.into(), only: None };
     let cluster = import_sources_with(&sources, &options).expect("it can be imported");
     let server = &cluster.zookeepers[0];
-    assert_eq!(server.preset.name(), "3.6.3");
+    assert_eq!(server.release.name(), "3.6.3");
     assert_eq!(server.myid.as_ref().map(|id| &*id.value), Some("1"));
     let tick_time = server.properties.iter().find(|line| line.key == "tickTime");
     assert_eq!(tick_time.map(|line| &*line.value), Some("500"));
@@ -200,7 +200,7 @@ fn one_of_two_clusters_is_imported_alone() {
 
 #[test]
 fn the_version_behind_a_tag() {
-    let preset = |image: &str| {
+    let release = |image: &str| {
         let text = format!("services:\n  a:\n    image: {image}\n");
         let cluster = import_sources(&[Source { name: "compose.yml".to_owned(), text }]);
         let cluster = cluster.expect("it can be imported");
@@ -222,7 +222,7 @@ fn the_version_behind_a_tag() {
     ];
     for expected in versions {
         let (image, _) = expected.split_once(' ').expect("an image and a version");
-        assert_eq!(preset(image), expected);
+        assert_eq!(release(image), expected);
     }
 }
 

@@ -1,7 +1,6 @@
 //! Finds what matters for a scenario and is not simulated. The many settings that change nothing
 //! about failures, such as those of TLS, are only remarks in the complete report.
 
-use kafka_wire::api_versions::Preset;
 use machine::SortedMap;
 use reports::not_simulated::NotSimulated;
 
@@ -84,7 +83,8 @@ fn throttles(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
 fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let is_set = |key: &&str| {
         let mut brokers = lint.cluster.brokers.iter();
-        brokers.any(|broker| broker.preset < Preset::V3_9 && broker.property(key).is_some())
+        brokers
+            .any(|broker| broker.release.broker.has_static_quotas && broker.property(key).is_some())
     };
     let settings: Vec<_> = DEFAULT_QUOTAS.into_iter().filter(is_set).map(str::to_owned).collect();
     let span = span_of(settings.first()?, lint);
@@ -93,7 +93,7 @@ fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
 
 /// Clients are those of the first broker's version.
 fn adaptive_partitioning(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    if lint.cluster.brokers.first()?.preset < Preset::V3_9 {
+    if !lint.cluster.brokers.first()?.release.clients.has_adaptive_partitioning {
         return None;
     }
     let chooses_partitions = |client: &&ClientEntry| {

@@ -63,7 +63,7 @@ fn shipped_scenarios_have_no_mistakes_and_plans_can_be_saved() {
         let doubts = [script.lint(&cluster), script.renamed_words()].concat();
         assert!(doubts.is_empty(), "{}", render(&doubts, false));
         for server in &cluster.zookeepers {
-            let config = server.config(server.preset, server.preset.mechanisms());
+            let config = server.config(server.release, server.release.mechanisms());
             assert!(config.is_ok(), "{name}: {config:?}");
         }
         let plan = plan(&script, 7);

@@ -1,8 +1,8 @@
 //! Tests of plans: names for patterns, times for windows, rankings for choices. Also tests how
 //! selectors and conditions are evaluated.
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::TopicPartition;
+use kafka_wire::release::table;
 use machine::{Duration, Instant};
 use scenario::action::ActionKind;
 use scenario::admin::AdminToolCommand;
@@ -415,6 +415,6 @@ fn settings_reach_brokers_and_clients() {
     let mechanisms = serde_json::to_value(mechanisms).expect("mechanisms are words");
     assert_eq!(mechanisms["truncation"], "by-high-watermark");
     assert_eq!(mechanisms["injected-defects"][0], "never-truncates");
-    let clients = plan.clients.iter().map(|client| client.kafka_config(Preset::V2_3));
+    let clients = plan.clients.iter().map(|client| client.kafka_config(table::V2_3));
     insta::assert_debug_snapshot!(clients.flatten().map(|client| client.kind).collect::<Vec<_>>());
 }

@@ -1,7 +1,6 @@
 //! Draws the single faults. Each has random streams of its own: taking one away changes no other.
 
 use cluster::Cluster;
-use kafka_wire::api_versions::Preset;
 use machine::{Duration, Rng, RngKey, SortedSet};
 use scenario::ScenarioNames;
 use scenario::chaos::ChaosFault;
@@ -161,7 +160,7 @@ impl<'a> FaultGenerator<'a> {
         const TOPIC: &str = "maintained";
         let mut rng = self.rng(0, "maintenance");
         let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
-        let brokers = brokers.filter(|broker| broker.preset != Preset::V2_3);
+        let brokers = brokers.filter(|broker| broker.release.has_reassignment_api());
         let mut brokers: Vec<_> =
             brokers.filter_map(|it| Some((it.name.as_str(), it.id()?))).collect();
         rng.shuffle(&mut brokers);
@@ -438,7 +437,7 @@ impl<'a> FaultGenerator<'a> {
     ) -> Vec<Step> {
         let Some(topic) = rng.choose(&self.cluster.topics) else { return Vec::new() };
         let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
-        let brokers = brokers.filter(|broker| broker.preset != Preset::V2_3);
+        let brokers = brokers.filter(|broker| broker.release.has_reassignment_api());
         let mut ids: Vec<i32> = brokers.filter_map(cluster::Broker::id).collect();
         let fewest = self.replication_factor(&topic.name) as usize;
         if ids.len() < fewest {

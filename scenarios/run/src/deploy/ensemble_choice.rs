@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use broker::config::KafkaConfig;
 use checks::history::ObservedZkServer;
-use kafka_wire::api_versions::Preset;
 use machine::{Duration, Rng, RngKey, SortedMap};
 use sim::world::NodeId;
 use zookeeper::client::ConnectString;
@@ -63,7 +62,7 @@ impl EnsembleChoice {
     /// another cluster refuses to start. Older brokers would join the other cluster with their old
     /// logs; this is not simulated, so they keep their first choice.
     pub(super) fn config(&self, config: &KafkaConfig, name: &str, incarnation: u64) -> KafkaConfig {
-        let incarnation = if config.preset == Preset::V2_3 { 1 } else { incarnation };
+        let incarnation = if config.release.broker.checks_cluster_id { incarnation } else { 1 };
         let mut config = config.clone();
         if self.candidates.len() > 1
             && let Some((_, connect)) = self.draw(name, incarnation)

@@ -16,8 +16,8 @@ use checks::history::{CommittedState, History, MetadataOwner, ObservedZkClient, 
 use checks::obstacles::ObstacleLog;
 use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command};
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
+use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, SortedSet};
 use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
@@ -65,7 +65,7 @@ pub struct Deployment {
     /// Nodes in containers that start their server.
     pub containers: SortedMap<NodeId, Container>,
     /// The version of the first broker. It determines the defaults and messages of clients.
-    pub preset: Preset,
+    pub release: &'static KafkaRelease,
     /// Remarks for the report, such as assumptions and unsupported settings.
     pub notices: Vec<String>,
     /// All networks of the cluster. Nodes outside of the cluster are connected to all of them.
@@ -115,11 +115,11 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
         topic_creators: Vec::new(),
         step_admins: Vec::new(),
         containers: SortedMap::new(),
-        preset: cluster
+        release: cluster
             .brokers
             .first()
             .or(cluster.controllers.first())
-            .map_or_else(Default::default, |one| one.preset),
+            .map_or(KafkaRelease::FIXED, |one| one.release),
         notices: Vec::new(),
         networks: all_networks,
         client_ports: Vec::new(),
@@ -161,7 +161,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
         }
     }
     for client in &plan.clients {
-        let node = match client.kafka_config(deployment.preset) {
+        let node = match client.kafka_config(deployment.release) {
             Some(config) => deployment.add_kafka_client(config),
             None => deployment.add_zk_client(client),
         };
@@ -204,11 +204,11 @@ impl Deployment {
         host: HostId,
         ensembles: &mut EnsembleIndex,
     ) {
-        let ZooKeeper { name, preset, startup_failure, .. } = zookeeper;
-        let mechanisms = plan.mechanisms(preset.mechanisms());
+        let ZooKeeper { name, release, startup_failure, .. } = zookeeper;
+        let mechanisms = plan.mechanisms(release.mechanisms());
         let config = match startup_failure {
             Some(why) => Err(why.clone()),
-            None => zookeeper.config(*preset, mechanisms).map_err(|error| error.to_string()),
+            None => zookeeper.config(*release, mechanisms).map_err(|error| error.to_string()),
         };
         let mut config = self.note_warnings(name, config);
         if let Ok(config) = &mut config {
@@ -228,9 +228,9 @@ impl Deployment {
         let resolve = |address: &str| self.world.resolve(host, address);
         ensembles.add(ListedServer::new(node, config.ok(), resolve));
         self.servers.push(node);
-        let missing = preset.not_modelled();
+        let missing = release.not_modelled;
         let notices =
-            missing.iter().map(|what| format!("ZooKeeper {preset}, not modelled: {what}"));
+            missing.iter().map(|what| format!("ZooKeeper {release}, not modelled: {what}"));
         self.notices.extend(notices);
     }
 
@@ -284,7 +284,7 @@ impl Deployment {
     /// Leads the port for clients with TLS to the client port: TLS is not simulated.
     fn open_secure_ports(&mut self, cluster: &Cluster, hosts: &SortedMap<&str, HostId>) {
         for server in &cluster.zookeepers {
-            let config = server.config(server.preset, server.preset.mechanisms()).ok();
+            let config = server.config(server.release, server.release.mechanisms()).ok();
             let address = config.and_then(|(config, _)| config.client_port_address);
             let port = address.and_then(|address| address.rsplit_once(':')?.1.parse().ok());
             if let (Some(secure), Some(port)) = (server.secure_client_port(), port)
@@ -331,7 +331,7 @@ impl Deployment {
 
     /// Adds a broker, a dedicated controller, or a node that is both.
     fn add_kafka_node(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) {
-        let (name, preset) = (&broker.name, broker.preset);
+        let (name, release) = (&broker.name, broker.release);
         let mechanisms = plan.kafka_mechanisms(broker.mechanisms());
         let config = match &broker.startup_failure {
             Some(why) => Err(why.clone()),
@@ -339,7 +339,7 @@ impl Deployment {
         };
         let config = self.note_warnings(name, config).map(|mut config| {
             config.kraft_mechanisms =
-                plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(preset));
+                plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));
             let found = self.servers_at(host, &config.zookeeper_connect);
             let servers = &self.history.servers;
             let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
@@ -429,9 +429,9 @@ impl Deployment {
         }
         self.containers.extend(broker.container.filter(|_| is_startable).map(|it| (node, it)));
         self.brokers.extend(broker.is_broker().then_some(node));
-        let missing = preset.not_modelled();
+        let missing = release.not_modelled();
         self.notices
-            .extend(missing.iter().map(|what| format!("Kafka {preset}, not modelled: {what}")));
+            .extend(missing.iter().map(|what| format!("Kafka {release}, not modelled: {what}")));
     }
 
     /// Called when the disk of a node was emptied.
@@ -552,20 +552,15 @@ impl Deployment {
     }
 
     fn add_admin(&mut self, name: String, admin: &AdminAction) -> NodeId {
-        // `request.timeout.ms` of 2.3, and `default.api.timeout.ms` of 2.5 (KIP-533).
-        let default = match self.preset {
-            Preset::V2_3 => Duration::from_secs(120),
-            _ => Duration::from_secs(60),
-        };
         let kind = AdminConfig {
             step_id: Arc::from(&*name),
             command: (&admin.command).into(),
-            timeout: admin.timeout.unwrap_or(default),
+            timeout: admin.timeout.unwrap_or(self.release.client_defaults.admin_timeout),
         };
         self.add_kafka_client(ClientConfig {
             id: name,
             bootstrap: admin.bootstrap.clone(),
-            preset: self.preset,
+            release: self.release,
             start_delay: Duration::ZERO,
             kind: ClientKind::Admin(kind),
             injected_defects: self.client_defects,

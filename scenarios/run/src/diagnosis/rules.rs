@@ -5,7 +5,6 @@ use checks::history::MetadataOwner;
 use checks::history::waits::INTERRUPTION_MIN;
 use checks::obstacles::Obstacle;
 use cluster::{Broker, Cluster, Origin, Property, ZooKeeper};
-use kafka_wire::api_versions::Preset;
 use machine::{Duration, Instant};
 use reports::diagnosis::DecidingSetting;
 use sim::world::NodeId;
@@ -377,7 +376,8 @@ pub fn topic_setting(
 /// settings, and since 4.1 its `min.insync.replicas` holds for the cluster (KIP-966).
 pub fn deciding_node<'c>(key: &str, cluster: &'c Cluster) -> Option<&'c Broker> {
     let mut controllers = cluster.all_controllers();
-    let controller = controllers.find(|one| key != MIN_IN_SYNC || one.preset >= Preset::V4_1);
+    let controller =
+        controllers.find(|one| key != MIN_IN_SYNC || one.release.has_cluster_wide_min_isr());
     controller.or(cluster.brokers.first())
 }
 
@@ -387,10 +387,11 @@ pub fn broker_setting(key: &'static str, broker: &Broker) -> Setting {
         return Setting { key, value: line.value.clone(), origin: line.origin.clone() };
     }
     let value =
-        broker_key_default(key, broker.preset).expect("the settings of rules have defaults");
-    let software = match broker.preset.name() {
-        "fixed" => "Kafka".to_owned(),
-        version => format!("Kafka {version}"),
+        broker_key_default(key, broker.release).expect("the settings of rules have defaults");
+    let software = if broker.release.is_released() {
+        format!("Kafka {}", broker.release)
+    } else {
+        "Kafka".to_owned()
     };
     Setting { key, value: value.to_string(), origin: Origin::Default(software) }
 }

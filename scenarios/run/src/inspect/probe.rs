@@ -136,7 +136,7 @@ impl<'c> ClusterProbe<'c> {
     pub fn controllers(&self) -> Vec<KRaftController> {
         let describe = |one: &cluster::Broker| KRaftController {
             name: one.name.clone(),
-            version: one.preset.to_string(),
+            version: one.release.to_string(),
             id: one.id(),
             is_broker: one.is_broker(),
             state: self.election_of(one).map_or(ControllerState::Exited, |(state, _)| *state),
@@ -186,7 +186,7 @@ impl<'c> ClusterProbe<'c> {
         };
         ZooKeeperServer {
             name: server.name.clone(),
-            version: server.preset.to_string(),
+            version: server.release.to_string(),
             myid: server.myid.as_ref().map(|myid| myid.value.trim().to_owned()),
             state,
             client_address: client_address(server),
@@ -249,7 +249,7 @@ impl<'c> ClusterProbe<'c> {
         };
         let session = self.session_of(&broker.name);
         let leader = self.leader_of(broker).filter(|_| matches!(state, "serving" | "controller"));
-        let config = broker.config(Mechanisms::of(broker.preset)).ok().map(|(config, _)| config);
+        let config = broker.config(Mechanisms::of(broker.release)).ok().map(|(config, _)| config);
         let config = config.filter(|_| broker.startup_failure.is_none());
         let (id, [listeners, advertised_listeners]) = match config {
             Some(config) => {
@@ -262,7 +262,7 @@ impl<'c> ClusterProbe<'c> {
         let alive = view.map(|view| view.live_brokers.iter().map(|id| id.0).collect());
         inspect::Broker {
             name: broker.name.clone(),
-            version: broker.preset.to_string(),
+            version: broker.release.to_string(),
             id,
             state: state.to_owned(),
             ensemble: session.map(|server| self.ensemble_of(server)),
@@ -302,7 +302,7 @@ impl<'c> ClusterProbe<'c> {
 
 /// The address on which a server listens for clients.
 fn client_address(server: &ZooKeeper) -> Option<String> {
-    let (config, _) = server.config(server.preset, server.preset.mechanisms()).ok()?;
+    let (config, _) = server.config(server.release, server.release.mechanisms()).ok()?;
     config.client_port_address
 }
 

@@ -41,7 +41,7 @@ fn running_brokers<'c>(probe: &ClusterProbe<'c>) -> Vec<RunningBroker<'c>> {
     let running =
         probe.cluster.brokers.iter().filter(|broker| probe.broker_view(&broker.name).is_some());
     let read = running.filter_map(|broker| {
-        let (config, _) = broker.config(Mechanisms::of(broker.preset)).ok()?;
+        let (config, _) = broker.config(Mechanisms::of(broker.release)).ok()?;
         Some(RunningBroker { broker, host: probe.host_of(&broker.name), config })
     });
     read.collect()

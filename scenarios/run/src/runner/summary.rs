@@ -238,7 +238,7 @@ pub fn describe_topics(deployment: &Deployment) -> String {
                 .collect(),
         })
         .collect();
-    describe::topics(deployment.preset, &described)
+    describe::topics(deployment.release, &described)
 }
 
 /// Statistics about the simulation. The caller adds the CPU time and memory.

@@ -314,7 +314,7 @@ pub(super) fn migration_warning(cluster: &Cluster) -> Option<String> {
 /// A warning if consumer groups may stop while only `brokers_up` brokers are up. A coordinator
 /// appends commits and assignments with acks=all (`GroupMetadataManager.appendForGroup`).
 pub(super) fn group_warning(cluster: &Cluster, brokers_up: usize) -> Option<String> {
-    let mut configs = cluster.brokers.iter().map(|one| one.config(Mechanisms::of(one.preset)));
+    let mut configs = cluster.brokers.iter().map(|one| one.config(Mechanisms::of(one.release)));
     let (config, _) = configs.find_map(Result::ok)?;
     let factor = config.group.offsets_topic_replication_factor as usize;
     let deciding = rules::deciding_node(MIN_IN_SYNC, cluster)?;
@@ -421,9 +421,10 @@ fn describe_cluster(cluster: &Cluster) -> String {
         combined => format!("{controllers} ({combined} in combined mode)"),
     };
     let Some(broker) = cluster.brokers.first() else { return servers };
-    let version = match broker.preset.name() {
-        "fixed" => String::new(),
-        version => format!(" of Kafka {version}"),
+    let version = if broker.release.is_released() {
+        format!(" of Kafka {}", broker.release)
+    } else {
+        String::new()
     };
     format!("{servers}, {}{version}", count(cluster.brokers.len(), "broker"))
 }

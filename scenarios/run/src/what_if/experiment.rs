@@ -239,7 +239,7 @@ fn free_name(name: &str, cluster: &Cluster) -> String {
 /// start.
 fn observation_times(cluster: &Cluster) -> (Duration, Duration) {
     let brokers = cluster.kafka_nodes().filter(|broker| broker.startup_failure.is_none());
-    let config = |broker: &Broker| broker.config(Mechanisms::of(broker.preset)).ok();
+    let config = |broker: &Broker| broker.config(Mechanisms::of(broker.release)).ok();
     let configs: Vec<_> = brokers.filter_map(config).collect();
     let seconds = |of: fn(&KafkaConfig) -> Duration| {
         configs.iter().map(|(config, _)| of(config).as_micros() / 1_000_000).max().unwrap_or(0)
@@ -286,7 +286,7 @@ fn choose_topics(
         None => {}
     }
     // What the cluster itself would create: `default.replication.factor`, `num.partitions`.
-    let mut configs = cluster.brokers.iter().map(|one| one.config(Mechanisms::of(one.preset)));
+    let mut configs = cluster.brokers.iter().map(|one| one.config(Mechanisms::of(one.release)));
     let config = configs.find_map(Result::ok).map(|(config, _)| config);
     let default =
         config.map_or((1, 1), |config| (config.num_partitions, config.replication_factor));

@@ -64,12 +64,13 @@ impl BrokerLifecycleManager {
                 .with_host(at.host.clone().into())
                 .with_port(at.port)
         });
-        let features = kraft::controller::supported_features(config.preset).into_iter().map(|it| {
-            Feature::default()
-                .with_name(it.name.into())
-                .with_min_supported_version(it.min_supported_version)
-                .with_max_supported_version(it.max_supported_version)
-        });
+        let features =
+            kraft::controller::supported_features(config.release).into_iter().map(|it| {
+                Feature::default()
+                    .with_name(it.name.into())
+                    .with_min_supported_version(it.min_supported_version)
+                    .with_max_supported_version(it.max_supported_version)
+            });
         let registration = m::BrokerRegistrationRequest::default()
             .with_broker_id(config.id.0.into())
             .with_cluster_id(broker.metadata_cache.cluster_id.clone().into())

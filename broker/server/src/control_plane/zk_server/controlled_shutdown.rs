@@ -158,7 +158,7 @@ impl ControlledShutdown {
     }
 
     fn version(&self) -> i16 {
-        ApiVersionRanges::for_preset(self.config.preset).latest(Api::ControlledShutdown)
+        ApiVersionRanges::for_release(self.config.release).latest(Api::ControlledShutdown)
     }
 
     fn deadline(&self, cx: &BrokerContext<'_>) -> Instant {

@@ -10,7 +10,6 @@
 //! As in Kafka, any failure during startup ends the process with exit code 1. The session may
 //! expire at any time: this is a failure only if a startup request is in progress.
 
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerEpoch;
 use machine::{Duration, Input, Instant, SortedMap};
 use zookeeper::id::SessionId;
@@ -257,9 +256,9 @@ impl ZkServer {
     /// another cluster.
     fn meta_properties_mismatch(&self) -> Option<String> {
         let meta = self.broker.replica_manager.log_manager.meta_properties();
-        let cluster = meta.get("cluster.id").filter(|_| self.broker.config.preset != Preset::V2_3);
-        if let Some(stored) =
-            cluster.filter(|stored| **stored != self.broker.metadata_cache.cluster_id)
+        if self.broker.config.release.broker.checks_cluster_id
+            && let Some(stored) = meta.get("cluster.id")
+            && *stored != self.broker.metadata_cache.cluster_id
         {
             return Some(format!(
                 "The Cluster ID {} doesn't match stored clusterId Some({stored}) in \
@@ -278,7 +277,7 @@ impl ZkServer {
     fn write_meta_properties(&mut self, cx: &mut BrokerContext<'_>) {
         let id = self.broker.config.id.to_string();
         let mut meta = SortedMap::from([("version".into(), "0".into()), ("broker.id".into(), id)]);
-        if self.broker.config.preset != Preset::V2_3 {
+        if self.broker.config.release.broker.checks_cluster_id {
             meta.insert("cluster.id".into(), self.broker.metadata_cache.cluster_id.clone());
         }
         let known = self.broker.replica_manager.log_manager.meta_properties();

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_protocol::messages as m;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::error;
 use kafka_wire::id::{LeaderEpoch, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use kafka_wire::produce::ProduceRequest;
 use kafka_wire::record_batch::{
     EndTransactionMarker, RecordBatchHeader, build_batch, in_transaction, read_records,
 };
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Request, Response};
 use m::delete_groups_response::DeletableGroupResult;
 use m::describe_groups_response::{DescribedGroup, DescribedGroupMember};
@@ -61,7 +61,7 @@ pub enum GroupOutput {
 
 pub struct GroupCoordinator {
     config: GroupConfig,
-    preset: Preset,
+    release: &'static KafkaRelease,
     mechanisms: Mechanisms,
     /// The partitions of the offsets topic that this broker leads; `None` if they are loaded.
     partitions: SortedMap<i32, Option<(PartitionReader, PartitionLoad)>>,
@@ -125,7 +125,7 @@ impl GroupCoordinator {
     pub fn new(config: &KafkaConfig) -> Self {
         Self {
             config: config.group.clone(),
-            preset: config.preset,
+            release: config.release,
             mechanisms: config.mechanisms.clone(),
             partitions: SortedMap::new(),
             pending_offsets: SortedMap::new(),
@@ -396,7 +396,7 @@ impl GroupCoordinator {
 
     /// Removes expired offsets, and groups that have neither members nor offsets.
     fn remove_expired_groups(&mut self, cx: &mut BrokerContext<'_>) {
-        let by_subscription = self.preset != Preset::V2_3;
+        let by_subscription = self.release.broker.expires_unsubscribed_offsets;
         // A deletion would follow the pending commit in the log, and undo it.
         let committing = self.groups.keys().filter(|id| !self.unstable_partitions(id).is_empty());
         let committing: Vec<_> = committing.cloned().collect();

@@ -1,5 +1,6 @@
 //! The znodes are the same, byte for byte, as in a real cluster of 2.3.0.
 
+use kafka_wire::release::table;
 use machine::SortedMap;
 use proptest::prelude::*;
 
@@ -89,7 +90,7 @@ fn partitions_have_the_order_of_scala_maps() {
         r#"{"version":1,"partitions":{"4":[3,1,2],"5":[1,2,3],"1":[3,1,2],"#,
         r#""0":[2,3,1],"2":[1,2,3],"3":[2,3,1]}}"#
     );
-    assert_eq!(text(topic_json(&six, Preset::V2_3)), json);
+    assert_eq!(text(topic_json(&six, table::V2_3)), json);
     assert_eq!(topic_from_json(json.as_bytes()), Some(six.clone()));
     // The znodes of the last three partitions were created in the order 4, 3, 5, those of the first
     // three in the order 2, 1, 0.
@@ -102,10 +103,10 @@ fn partitions_have_the_order_of_scala_maps() {
 #[test]
 fn the_topic_znode_of_2_5_also_lists_reassignments() {
     let one = assignment(&[(0, &[1])]);
-    assert_eq!(text(topic_json(&one, Preset::V2_3)), r#"{"version":1,"partitions":{"0":[1]}}"#);
+    assert_eq!(text(topic_json(&one, table::V2_3)), r#"{"version":1,"partitions":{"0":[1]}}"#);
     let json =
         r#"{"version":2,"partitions":{"0":[1]},"adding_replicas":{},"removing_replicas":{}}"#;
-    assert_eq!(text(topic_json(&one, Preset::V2_5)), json);
+    assert_eq!(text(topic_json(&one, table::V2_5)), json);
     assert_eq!(topic_from_json(json.as_bytes()), Some(one));
     assert_eq!(topic_from_json(br#"{"partitions":{"x":[1]}}"#), None);
 }
@@ -163,8 +164,8 @@ proptest! {
         let texts = SortedMap::from_iter(texts);
         let partitions = SortedMap::from_iter(partitions);
         prop_assert_eq!(config_from_json(&config_json(&texts)), Some(texts));
-        for preset in Preset::ALL {
-            let read = topic_from_json(&topic_json(&partitions, preset));
+        for release in KafkaRelease::all() {
+            let read = topic_from_json(&topic_json(&partitions, release));
             prop_assert_eq!(read.as_ref(), Some(&partitions));
         }
         prop_assert_eq!(partition_iteration_order("t", &partitions).len(), partitions.len());

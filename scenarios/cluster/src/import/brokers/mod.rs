@@ -173,7 +173,7 @@ fn read_config(reading: &mut Importer<'_>, broker: &mut ImportedBroker) -> Optio
     if broker.broker.startup_failure.is_some() {
         return None;
     }
-    match broker.broker.config(Mechanisms::of(broker.broker.preset)) {
+    match broker.broker.config(Mechanisms::of(broker.broker.release)) {
         Ok((config, _)) if config.roles.is_some() => {
             broker.broker.startup_failure = formatting::check_formatting(reading, broker, &config);
             broker.broker.startup_failure.is_none().then_some(config)

@@ -2,7 +2,6 @@
 //! voters, whether they reach them, and how many of them may fail.
 
 use broker::config::broker_key_default;
-use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerId, Uuid};
 use kraft::raft::{InitialControllers, StorageFormat};
 use reports::inspect::Severity::{Error, Information, Warning};
@@ -314,10 +313,11 @@ impl<'s> KRaftCluster<'s> {
             for one in self.nodes.iter().filter(|one| !one.broker.broker.is_controller()) {
                 let Some(own) = one.broker.setting(key) else { continue };
                 let other = self.controllers().find_map(|controller| {
-                    let preset = controller.config.preset;
+                    let release = controller.config.release;
                     let value =
-                        controller.broker.setting(key).or(broker_key_default(key, preset))?;
-                    let is_read = key != "min.insync.replicas" || preset >= Preset::V4_1;
+                        controller.broker.setting(key).or(broker_key_default(key, release))?;
+                    let is_read =
+                        key != "min.insync.replicas" || release.has_cluster_wide_min_isr();
                     (is_read && !value.eq_ignore_ascii_case(own))
                         .then(|| (controller.name(), value))
                 });

@@ -35,8 +35,8 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
         true => Version::assumed(3, 6, 3),
         false => Version::assumed(3, 5, 8),
     };
-    let preset = version.zookeeper_preset();
-    if let Some(message) = version.difference("ZooKeeper", preset.name()) {
+    let release = version.zookeeper_release();
+    if let Some(message) = version.difference("ZooKeeper", release.name()) {
         script.reading.remark(Information, "V01", &service.image_span, &service.name, message);
     }
     script.check_storage(&["/data/zookeeper"], &["/data"]);
@@ -46,7 +46,7 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
             host: service.name.clone(),
             myid: None,
             properties: std::mem::take(&mut script.properties),
-            preset,
+            release,
             syntax: version.zoo_cfg_syntax(),
             startup_failure: service.startup_failure.clone(),
             container: None,

@@ -3,7 +3,6 @@
 use std::ops::Range;
 
 use broker::config::is_broker_key;
-use kafka_wire::api_versions::Preset;
 use machine::{SortedMap, SortedSet};
 use reports::inspect::Severity::{Error, Information, Warning};
 use reports::origin::{Location, Origin};
@@ -408,13 +407,13 @@ impl<'r, 'a> StartScript<'r, 'a> {
     }
 
     pub fn into_zookeeper(mut self) -> ImportedZooKeeper {
-        self.report_version("ZooKeeper", self.version.zookeeper_preset().name());
+        self.report_version("ZooKeeper", self.version.zookeeper_release().name());
         let zookeeper = ZooKeeper {
             name: self.service.name.clone(),
             host: self.service.name.clone(),
             myid: self.myid,
             properties: self.properties,
-            preset: self.version.zookeeper_preset(),
+            release: self.version.zookeeper_release(),
             syntax: self.version.zoo_cfg_syntax(),
             startup_failure: self.service.startup_failure.clone().or(self.exit),
             container: None,
@@ -425,21 +424,21 @@ impl<'r, 'a> StartScript<'r, 'a> {
 
     pub fn into_broker(mut self, image_volumes: &'static [&'static str]) -> ImportedBroker {
         self.remove_outdated_keys();
-        let mut preset = self.version.kafka_preset();
+        let mut release = self.version.kafka_release();
         if !self.version.is_at_least(2, 8) {
             self.remove_keys(&["process.roles"]);
         } else if self.has("process.roles") {
-            preset = preset.max(Preset::V3_9);
+            release = self.version.kraft_release();
         }
-        self.report_version("Kafka", preset.name());
+        self.report_version("Kafka", release.name());
         let service = self.service;
         let broker = Broker {
             properties: self.properties,
-            is_before_3_7: !self.version.is_at_least(3, 7),
+
             zookeeper_wait_ms: self.zookeeper_wait_ms,
             advertises_container_address: self.advertises_container_address,
             startup_failure: service.startup_failure.clone().or(self.exit),
-            ..Broker::new(&service.name, preset)
+            ..Broker::new(&service.name, release)
         };
         ImportedBroker {
             broker,

@@ -115,7 +115,7 @@ impl ServerProperties<'_> {
         let broker = Broker {
             host: host.to_owned(),
             properties: self.file.properties(reading),
-            ..Broker::new(name, version.kafka_preset())
+            ..Broker::new(name, version.kafka_release())
         };
         let format = self.read_meta_properties(reading).unwrap_or_default();
         let location = reading.location(&self.file.start);
@@ -151,12 +151,12 @@ impl ServerProperties<'_> {
             [3, ..] => Version::assumed(3, 9, 1),
             _ => Version::assumed(2, 5, 0),
         };
-        let preset = version.kafka_preset();
+        let release = version.kafka_release();
         let (span, protocol) = match protocol {
             Some(entry) => (&entry.span, format!(", only that of the protocol, {}", entry.value)),
             None => (&self.file.start, String::new()),
         };
-        let message = format!("the file has no version{protocol}: simulated as Kafka {preset}");
+        let message = format!("the file has no version{protocol}: simulated as Kafka {release}");
         reading.remark(Information, "V01", span, name, message);
         version
     }

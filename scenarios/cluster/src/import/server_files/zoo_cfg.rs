@@ -7,7 +7,7 @@
 use reports::inspect::Severity::{Information, Warning};
 use reports::origin::{Location, Origin};
 use zookeeper::config::ZooCfgSyntax;
-use zookeeper::mechanism::Preset;
+use zookeeper::release::ZooKeeperRelease;
 
 use super::properties_file::PropertiesFile;
 use crate::import::Source;
@@ -121,12 +121,11 @@ impl<'s> ZooCfg<'s> {
         let is_dynamic = file.get("standaloneEnabled").is_some()
             || file.get("reconfigEnabled").is_some()
             || server_lines(file).any(|line| line.entry.value.contains(';'));
-        let (version, syntax, preset) = match is_dynamic {
-            true => ("3.5", ZooCfgSyntax::V3_5, Preset::V3_6_3),
-            false => ("3.4", ZooCfgSyntax::V3_4, Preset::V3_4_14),
-        };
+        let (version, syntax) =
+            if is_dynamic { ("3.5", ZooCfgSyntax::V3_5) } else { ("3.4", ZooCfgSyntax::V3_4) };
+        let release = ZooKeeperRelease::for_syntax(syntax);
         let message = format!(
-            "the file has no version, and the syntax of ZooKeeper {version}: simulated as {preset}"
+            "the file has no version, and the syntax of ZooKeeper {version}: simulated as {release}"
         );
         reading.remark(Information, "V01", &file.start, name, message);
         if file.get("tickTime").is_none() {
@@ -142,7 +141,7 @@ impl<'s> ZooCfg<'s> {
             host: host.to_owned(),
             myid: self.myid.clone(),
             properties: file.properties(reading),
-            preset,
+            release,
             syntax,
             startup_failure: None,
             container: None,

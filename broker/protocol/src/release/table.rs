@@ -1,0 +1,493 @@
+//! The table of releases. Each row is the one before it, with what has changed since.
+//!
+//! To add a release, write its row, list it in [`ROWS`], and base the next row on it. A change is
+//! noted with the version that brought it, so that it can move to a row that is added in between.
+
+use machine::Duration;
+
+use super::broker_mechanisms::*;
+use super::facts::ConfigChange::{
+    Added, AddedUnmodelled, AddedUnmodelledForTopics, NewDefault, Removed,
+};
+use super::facts::*;
+use super::kraft_mechanisms::*;
+use super::{KafkaRelease, StandsFor};
+use crate::Api;
+
+/// The releases, oldest first, and `fixed` beside the one that it repairs.
+pub(super) const ROWS: &[&KafkaRelease] = &[V2_3, V2_5, FIXED, V2_8, V3_0, V3_9, V4_0, V4_1];
+
+/// 2.3.0.
+pub const V2_3: &KafkaRelease = &KafkaRelease {
+    name: "2.3",
+    stands_for: StandsFor::VersionsFrom([0, 0, 0]),
+    has_zookeeper: true,
+    kraft: None,
+    // `clients/src/main/resources/common/message`, here and for 2.5.
+    api_versions: HighestVersions::NONE.with(&[
+        (Api::Produce, 7),
+        (Api::Fetch, 11),
+        (Api::ListOffsets, 5),
+        (Api::Metadata, 8),
+        (Api::LeaderAndIsr, 2),
+        (Api::StopReplica, 1),
+        (Api::UpdateMetadata, 5),
+        (Api::ControlledShutdown, 2),
+        (Api::OffsetCommit, 7),
+        (Api::OffsetFetch, 5),
+        (Api::FindCoordinator, 2),
+        (Api::JoinGroup, 5),
+        (Api::Heartbeat, 3),
+        (Api::LeaveGroup, 2),
+        (Api::SyncGroup, 3),
+        (Api::DescribeGroups, 3),
+        (Api::ListGroups, 2),
+        (Api::ApiVersions, 2),
+        (Api::CreateTopics, 3),
+        (Api::DeleteTopics, 3),
+        (Api::DeleteRecords, 1),
+        (Api::InitProducerId, 1),
+        (Api::OffsetForLeaderEpoch, 3),
+        (Api::AddPartitionsToTxn, 1),
+        (Api::AddOffsetsToTxn, 1),
+        (Api::EndTxn, 1),
+        (Api::WriteTxnMarkers, 0),
+        (Api::TxnOffsetCommit, 2),
+        (Api::DescribeAcls, 1),
+        (Api::CreateAcls, 1),
+        (Api::DeleteAcls, 1),
+        (Api::DescribeConfigs, 2),
+        (Api::AlterConfigs, 1),
+        (Api::DescribeLogDirs, 1),
+        (Api::CreatePartitions, 1),
+        (Api::DeleteGroups, 1),
+        (Api::ElectLeaders, 0),
+        (Api::IncrementalAlterConfigs, 0),
+    ]),
+    config_changes: Cumulative::new(&[]),
+    broker: BrokerBehaviour {
+        mechanisms: BrokerMechanisms {
+            truncation: Truncation::ByLeaderEpochRepeated,
+            fetch_fencing: FetchFencing::FirstFetch,
+            isr_expand: IsrExpand::AtEpochStart,
+            isr_write: IsrWrite::Blocking,
+            broker_epoch: BrokerEpochCheck::RejectsNewer,
+            controller_fencing: ControllerFencing::On,
+            high_watermark_propagation: HighWatermarkPropagation::WithNextData,
+            high_watermark_under_min_isr: HighWatermarkUnderMinIsr::Advances,
+            partition_increase: PartitionIncrease::Unconditional,
+            empty_epoch: EmptyEpoch::Kept,
+            producer_retention: ProducerRetention::UntilDeletion,
+            producer_id_allocation: ProducerIdAllocation::FromZookeeper,
+            // Without effect before KRaft.
+            heartbeat_retry: HeartbeatRetry::AtInterval,
+        },
+        checks_cluster_id: false,
+        expires_unsubscribed_offsets: false,
+        reports_epoch_without_leader: false,
+        has_topic_ids: false,
+        allows_shared_advertised_port: false,
+        has_static_quotas: true,
+        stores_epoch_at_shutdown: false,
+    },
+    client_defaults: ClientDefaults {
+        linger: Duration::ZERO,
+        is_idempotent: false,
+        session_timeout: Duration::from_secs(10),
+        admin_timeout: Duration::from_secs(120),
+    },
+    clients: ClientBehaviour {
+        has_connection_setup_timeout: false,
+        has_exponential_backoff: false,
+        rebootstraps: false,
+        bumps_epoch_after_lost_batches: false,
+        retries_new_leader_at_once: false,
+        has_adaptive_partitioning: false,
+        admin_timeout: AdminTimeout::OfRequest,
+        describes_topics_at_controller: true,
+    },
+    tools: ToolBehaviour {
+        wording: ToolWording::Terse,
+        election_tool: ElectionTool::PreferredReplicaElection,
+        checks_topic_arguments: false,
+        lists_topics_before_creating: true,
+        unwraps_exceptions: false,
+        topic_command_class: "kafka.admin.TopicCommand$",
+        describes_reassignments: false,
+        describes_elr: false,
+        alters_configs_incrementally: false,
+    },
+    not_modelled: Cumulative::new(&["quotas, ACLs, TLS and SASL"]),
+};
+
+/// 2.5.0.
+pub const V2_5: &KafkaRelease = &KafkaRelease {
+    name: "2.5",
+    stands_for: StandsFor::VersionsFrom([2, 5, 0]),
+    api_versions: V2_3.api_versions.with(&[
+        (Api::Produce, 8),
+        (Api::Metadata, 9),
+        (Api::LeaderAndIsr, 4),
+        (Api::StopReplica, 2),
+        (Api::UpdateMetadata, 6),
+        (Api::ControlledShutdown, 3),
+        (Api::OffsetCommit, 8),
+        (Api::OffsetFetch, 7),
+        (Api::FindCoordinator, 3),
+        (Api::JoinGroup, 7),
+        (Api::Heartbeat, 4),
+        (Api::LeaveGroup, 4),
+        (Api::SyncGroup, 5),
+        (Api::DescribeGroups, 5),
+        (Api::ListGroups, 3),
+        (Api::ApiVersions, 3),
+        (Api::CreateTopics, 5),
+        (Api::DeleteTopics, 4),
+        (Api::InitProducerId, 3),
+        (Api::TxnOffsetCommit, 3),
+        (Api::DescribeAcls, 2),
+        (Api::CreateAcls, 2),
+        (Api::DeleteAcls, 2),
+        (Api::CreatePartitions, 2),
+        (Api::DeleteGroups, 2),
+        (Api::ElectLeaders, 2),
+        (Api::IncrementalAlterConfigs, 1),
+        (Api::AlterPartitionReassignments, 0),
+        (Api::ListPartitionReassignments, 0),
+        (Api::OffsetDelete, 0),
+    ]),
+    config_changes: V2_3.config_changes.with(&[
+        Added(&["fetch.max.bytes"]),
+        NewDefault("zookeeper.session.timeout.ms", "18000"), // 2.5, KIP-537
+        NewDefault("replica.lag.time.max.ms", "30000"),      // 2.5, KIP-537
+        NewDefault("message.max.bytes", "1048588"),
+        NewDefault("transaction.abort.timed.out.transaction.cleanup.interval.ms", "10000"),
+        NewDefault("log.message.format.version", "2.5-IV0"),
+    ]),
+    broker: BrokerBehaviour {
+        mechanisms: BrokerMechanisms {
+            fetch_fencing: FetchFencing::On, // 2.5, KAFKA-9338
+            high_watermark_propagation: HighWatermarkPropagation::Immediate, // 2.4, KIP-392
+            producer_retention: ProducerRetention::UntilExpiration, // 2.4, KAFKA-7190
+            ..V2_3.broker.mechanisms
+        },
+        checks_cluster_id: true,            // 2.4, KAFKA-7335
+        expires_unsubscribed_offsets: true, // 2.4, KIP-496
+        reports_epoch_without_leader: true,
+        ..V2_3.broker
+    },
+    client_defaults: ClientDefaults {
+        admin_timeout: Duration::from_secs(60), // 2.5, KIP-533
+        ..V2_3.client_defaults
+    },
+    clients: ClientBehaviour {
+        admin_timeout: AdminTimeout::OfCall, // 2.5, KIP-533
+        ..V2_3.clients
+    },
+    tools: ToolBehaviour {
+        wording: ToolWording::Full,
+        election_tool: ElectionTool::LeaderElection, // 2.4, KIP-460
+        checks_topic_arguments: true,
+        ..V2_3.tools
+    },
+    ..*V2_3
+};
+
+/// No release: the protocol of 2.5 with its known bugs mended. No row is based on it.
+pub const FIXED: &KafkaRelease = &KafkaRelease {
+    name: "fixed",
+    stands_for: StandsFor::Repaired(V2_5),
+    broker: BrokerBehaviour {
+        mechanisms: BrokerMechanisms {
+            isr_write: IsrWrite::NonBlocking,   // as with KIP-497
+            broker_epoch: BrokerEpochCheck::On, // KAFKA-9839
+            high_watermark_propagation: HighWatermarkPropagation::WithNextData, // KAFKA-9731
+            partition_increase: PartitionIncrease::Conditional, // in no release
+            empty_epoch: EmptyEpoch::Removed,   // KAFKA-10706
+            ..V2_5.broker.mechanisms
+        },
+        ..V2_5.broker
+    },
+    clients: ClientBehaviour {
+        has_connection_setup_timeout: true, // KIP-601
+        ..V2_5.clients
+    },
+    ..*V2_5
+};
+
+/// 2.8.2. Its early access to KRaft is not simulated.
+pub const V2_8: &KafkaRelease = &KafkaRelease {
+    name: "2.8",
+    stands_for: StandsFor::VersionsFrom([2, 7, 0]),
+    // From here on, only the versions that change behaviour are simulated. For the other APIs,
+    // clients negotiate those of 2.5.
+    api_versions: V2_5.api_versions.with(&[
+        (Api::Fetch, 12),
+        (Api::Metadata, 11),
+        (Api::LeaderAndIsr, 5),
+        (Api::UpdateMetadata, 7),
+        (Api::CreateTopics, 7),
+        (Api::DeleteTopics, 5),
+        (Api::AlterConfigs, 2),
+        (Api::CreatePartitions, 3),
+        (Api::AlterPartition, 0),
+        (Api::DescribeCluster, 0),
+    ]),
+    config_changes: V2_5.config_changes.with(&[
+        Added(&["process.roles"]),
+        NewDefault("log.message.format.version", "2.8-IV1"),
+        // Those of all releases from here to 4.1.
+        AddedUnmodelled(&[
+            "add.partitions.to.txn.",
+            "compression.gzip.",
+            "compression.lz4.",
+            "compression.zstd.",
+            "controller.quota.",
+            "delegation.token.secret.key",
+            "early.start.listeners",
+            "group.consumer.",
+            "group.coordinator.",
+            "group.share.",
+            "group.streams.",
+            "log.dir.failure.",
+            "log.initial.task.",
+            "log.local.retention.",
+            "log.message.timestamp.after.",
+            "log.message.timestamp.before.",
+            "max.connection.creation.rate",
+            "max.request.partition.",
+            "metadata.log.segment.min.",
+            "producer.id.expiration.check.",
+            "remote.",
+            "rlmm.",
+            "rsm.",
+            "server.max.startup.",
+            "share.",
+            "socket.connection.setup.",
+            "socket.listen.backlog.",
+            "telemetry.",
+            "transaction.partition.verification.",
+            "transaction.two.phase.",
+            "unstable.",
+            "zookeeper.metadata.migration.",
+        ]),
+    ]),
+    broker: BrokerBehaviour {
+        mechanisms: BrokerMechanisms {
+            truncation: Truncation::OnFetch,     // 2.8, KIP-595
+            isr_write: IsrWrite::AlterPartition, // 2.7, KIP-497
+            broker_epoch: BrokerEpochCheck::On,  // 2.5.1, KAFKA-9839
+            // 2.5.1, KAFKA-9731
+            high_watermark_propagation: HighWatermarkPropagation::WithNextData,
+            empty_epoch: EmptyEpoch::Removed, // 2.6.1, KAFKA-10706
+            ..V2_5.broker.mechanisms
+        },
+        has_topic_ids: true,                 // 2.8, KIP-516
+        allows_shared_advertised_port: true, // 2.7, KAFKA-10478
+        ..V2_5.broker
+    },
+    clients: ClientBehaviour {
+        has_connection_setup_timeout: true,   // 2.7, KIP-601
+        bumps_epoch_after_lost_batches: true, // KIP-360
+        describes_topics_at_controller: false,
+        ..V2_5.clients
+    },
+    tools: ToolBehaviour {
+        lists_topics_before_creating: false,
+        unwraps_exceptions: true,
+        describes_reassignments: true,
+        alters_configs_incrementally: true,
+        ..V2_5.tools
+    },
+    ..*V2_5
+};
+
+/// The images of 3.0 to 3.6. They are simulated as 3.9.0 and have its name, but lack the one change
+/// in the next row, which clients can tell.
+const V3_0: &KafkaRelease = &KafkaRelease {
+    name: "3.9",
+    stands_for: StandsFor::VersionsFrom([3, 0, 0]),
+    kraft: Some(KRaftBehaviour {
+        mechanisms: KRaftMechanisms {
+            pre_vote: PreVote::Off,
+            commit_propagation: CommitPropagation::WithNextData,
+            eligible_leader_replicas: EligibleLeaderReplicas::Off,
+            controller_tasks: ControllerTasks::OnDemand,
+            broker_session_end: BrokerSessionEnd::Fencing,
+        },
+        metadata_versions: (1, 21),
+        has_elr_feature: false,
+        coordinator_features: &[],
+    }),
+    api_versions: V2_8.api_versions.with(&[
+        (Api::Metadata, 12),
+        (Api::ApiVersions, 4),
+        (Api::DescribeQuorum, 2),
+        (Api::AlterPartition, 3),
+        (Api::Envelope, 0),
+        (Api::DescribeCluster, 1),
+        (Api::BrokerRegistration, 4),
+        (Api::BrokerHeartbeat, 1),
+        (Api::AllocateProducerIds, 0),
+        (Api::ControllerRegistration, 0),
+        (Api::DescribeTopicPartitions, 0),
+        (Api::AddRaftVoter, 0),
+        (Api::RemoveRaftVoter, 0),
+    ]),
+    config_changes: V2_8.config_changes.with(&[
+        Added(&[
+            "producer.id.expiration.ms",
+            "node.id",
+            "controller.listener.names",
+            "controller.quorum.voters",
+            "controller.quorum.bootstrap.servers",
+            "controller.quorum.election.timeout.ms",
+            "controller.quorum.election.backoff.max.ms",
+            "controller.quorum.fetch.timeout.ms",
+            "controller.quorum.append.linger.ms",
+            "controller.quorum.request.timeout.ms",
+            "controller.quorum.retry.backoff.ms",
+            "broker.heartbeat.interval.ms",
+            "broker.session.timeout.ms",
+            "initial.broker.registration.timeout.ms",
+            "unclean.leader.election.interval.ms",
+            "metadata.log.dir",
+            "metadata.log.segment.bytes",
+            "metadata.log.segment.ms",
+            "metadata.log.max.record.bytes.between.snapshots",
+            "metadata.log.max.snapshot.interval.ms",
+            "metadata.max.retention.bytes",
+            "metadata.max.retention.ms",
+            "metadata.max.idle.interval.ms",
+        ]),
+        Removed(&["port", "host.name", "advertised.host.name", "advertised.port"]),
+        NewDefault("listeners", "PLAINTEXT://:9092"),
+        NewDefault("log.message.format.version", "3.0-IV1"),
+        AddedUnmodelledForTopics(&[
+            "compression.gzip.level",
+            "compression.lz4.level",
+            "compression.zstd.level",
+            "local.retention.bytes",
+            "local.retention.ms",
+            "message.timestamp.after.max.ms",
+            "message.timestamp.before.max.ms",
+            "remote.log.copy.disable",
+            "remote.log.delete.on.disable",
+            "remote.storage.enable",
+        ]),
+    ]),
+    broker: BrokerBehaviour {
+        mechanisms: BrokerMechanisms {
+            isr_expand: IsrExpand::IfEligible, // 3.3, KIP-841
+            producer_id_allocation: ProducerIdAllocation::FromController, // 3.0, KIP-730
+            heartbeat_retry: HeartbeatRetry::ExponentialBackoff,
+            ..V2_8.broker.mechanisms
+        },
+        has_static_quotas: false,
+        stores_epoch_at_shutdown: true, // KIP-966
+        ..V2_8.broker
+    },
+    client_defaults: ClientDefaults {
+        is_idempotent: true,                      // 3.0, KIP-679
+        session_timeout: Duration::from_secs(45), // 3.0, KIP-735
+        ..V2_8.client_defaults
+    },
+    clients: ClientBehaviour {
+        has_exponential_backoff: true,    // 3.7, KIP-580
+        retries_new_leader_at_once: true, // 3.7, KAFKA-15415
+        has_adaptive_partitioning: true,  // 3.3, KIP-794
+        admin_timeout: AdminTimeout::OfCallWithName,
+        ..V2_8.clients
+    },
+    tools: ToolBehaviour {
+        topic_command_class: "org.apache.kafka.tools.TopicCommand",
+        describes_elr: true, // KIP-966
+        ..V2_8.tools
+    },
+    not_modelled: V2_8.not_modelled.with(&[
+        "tiered storage",
+        "leader hints for clients (KIP-951)",
+        "verified transactions (KIP-890)",
+    ]),
+    ..*V2_8
+};
+
+/// 3.9.0, the last release with ZooKeeper.
+pub const V3_9: &KafkaRelease = &KafkaRelease {
+    stands_for: StandsFor::VersionsFrom([3, 7, 0]),
+    broker: BrokerBehaviour {
+        mechanisms: BrokerMechanisms {
+            high_watermark_under_min_isr: HighWatermarkUnderMinIsr::Stays, // 3.7, KAFKA-15583
+            ..V3_0.broker.mechanisms
+        },
+        ..V3_0.broker
+    },
+    ..*V3_0
+};
+
+/// 4.0.0.
+pub const V4_0: &KafkaRelease = &KafkaRelease {
+    name: "4.0",
+    stands_for: StandsFor::VersionsFrom([4, 0, 0]),
+    has_zookeeper: false,
+    kraft: Some(KRaftBehaviour {
+        mechanisms: KRaftMechanisms {
+            pre_vote: PreVote::On, // KIP-996
+            controller_tasks: ControllerTasks::Periodic,
+            broker_session_end: BrokerSessionEnd::Timeout, // KAFKA-19047, KAFKA-19130
+            ..V3_9.kraft().mechanisms
+        },
+        metadata_versions: (7, 25),
+        has_elr_feature: true, // KIP-966
+        // Written as Kafka writes them, but the protocols of KIP-848 and KIP-890 are not simulated.
+        coordinator_features: &[("group.version", 1), ("transaction.version", 2)],
+    }),
+    config_changes: V3_9.config_changes.with(&[Removed(&[
+        "zookeeper.connect",
+        "zookeeper.session.timeout.ms",
+        "zookeeper.connection.timeout.ms",
+        "zookeeper.max.in.flight.requests",
+        "broker.id.generation.enable",
+        "reserved.broker.max.id",
+        "leader.imbalance.per.broker.percentage",
+        "controlled.shutdown.max.retries",
+        "controlled.shutdown.retry.backoff.ms",
+        "offsets.commit.required.acks",
+        "log.message.downconversion.enable",
+        "log.message.format.version",
+        "log.message.timestamp.difference.max.ms",
+    ])]),
+    client_defaults: ClientDefaults {
+        linger: Duration::from_millis(5), // KIP-1030
+        ..V3_9.client_defaults
+    },
+    clients: ClientBehaviour { rebootstraps: true, ..V3_9.clients },
+    not_modelled: V3_9.not_modelled.with(&[
+        "the new group coordinator (KIP-848)",
+        "the removal of old API versions (KIP-896)",
+    ]),
+    ..*V3_9
+};
+
+/// 4.1.0.
+pub const V4_1: &KafkaRelease = &KafkaRelease {
+    name: "4.1",
+    stands_for: StandsFor::VersionsFrom([4, 1, 0]),
+    kraft: Some(KRaftBehaviour {
+        mechanisms: KRaftMechanisms {
+            commit_propagation: CommitPropagation::Immediate, // KIP-1166
+            eligible_leader_replicas: EligibleLeaderReplicas::On, // KIP-966
+            ..V4_0.kraft().mechanisms
+        },
+        metadata_versions: (7, 27),
+        ..V4_0.kraft()
+    }),
+    broker: BrokerBehaviour {
+        mechanisms: BrokerMechanisms {
+            heartbeat_retry: HeartbeatRetry::AtInterval, // KAFKA-19294
+            ..V4_0.broker.mechanisms
+        },
+        ..V4_0.broker
+    },
+    ..*V4_0
+};
