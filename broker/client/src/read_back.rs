@@ -86,7 +86,7 @@ impl ReadBack {
         });
         let network = NetworkClientConfig {
             client_id: client.id.clone(),
-            preset: client.preset,
+            release: client.release,
             request_timeout: REQUEST_TIMEOUT,
             in_flight_max: 1,
         };
