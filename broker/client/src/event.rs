@@ -253,7 +253,7 @@ impl Event for KafkaClientEvent {
     fn coverage_mark(&self) -> Option<&'static str> {
         Some(match self {
             Self::TransactionEnding { .. } => "transaction-ending",
-Self::Retrying { .. } => "produce-retried",
+            Self::Retrying { .. } => "produce-retried",
             Self::DeliveryFailed { .. } => "produce-given-up",
             Self::PositionSet { reset: true, .. } => "position-reset",
             Self::CorruptBatch { .. } => "corrupt-batch-seen",

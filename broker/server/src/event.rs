@@ -613,7 +613,9 @@ impl machine::Event for BrokerEvent {
             Self::Group(_, GroupEvent::GenerationStarted { .. }) => "generation-begun",
             Self::Group(_, GroupEvent::CommitAccepted { .. }) => "commit-accepted",
             Self::TransactionStateChanged { is_loaded: true, .. } => "transaction-loaded",
-            Self::TransactionStateChanged { state: TransactionState::Prepare(_), .. } => "transaction-prepared",
+            Self::TransactionStateChanged { state: TransactionState::Prepare(_), .. } => {
+                "transaction-prepared"
+            }
             Self::SegmentRolled { .. } => "segment-rolled",
             Self::LogCleaned { .. } => "log-compacted",
             Self::Truncated { .. } => "replica-truncated",

@@ -116,16 +116,16 @@ impl ChaosFault {
         ("bit-rot", Self::BitRot),
         ("corrupt-packet", Self::CorruptPacket),
         ("change-voters", Self::ChangeVoters),
-("service-time", Self::ServiceTime),
-("change-members", Self::ChangeMembers),
-("describe", Self::Describe),
-("delay-requests", Self::DelayRequests),
-("replace-disk", Self::ReplaceDisk),
-("delete-group", Self::DeleteGroup),
-("delete-topic", Self::DeleteTopic),
-("unclean-election", Self::UncleanElection),
-("lose-renames", Self::LoseRenames),
-("force-standalone", Self::ForceStandalone),
+        ("service-time", Self::ServiceTime),
+        ("change-members", Self::ChangeMembers),
+        ("describe", Self::Describe),
+        ("delay-requests", Self::DelayRequests),
+        ("replace-disk", Self::ReplaceDisk),
+        ("delete-group", Self::DeleteGroup),
+        ("delete-topic", Self::DeleteTopic),
+        ("unclean-election", Self::UncleanElection),
+        ("lose-renames", Self::LoseRenames),
+        ("force-standalone", Self::ForceStandalone),
     ];
 
     pub fn keyword(self) -> &'static str {
@@ -135,12 +135,22 @@ impl ChaosFault {
     /// Whether acknowledged data may be lost by it. Such faults are only injected into a scenario
     /// that names them.
     pub fn destroys_data(self) -> bool {
-        self.damages_disks() || matches!(self, Self::DeleteGroup | Self::DeleteTopic | Self::UncleanElection | Self::ForceStandalone)
+        self.damages_disks()
+            || matches!(
+                self,
+                Self::DeleteGroup
+                    | Self::DeleteTopic
+                    | Self::UncleanElection
+                    | Self::ForceStandalone
+            )
     }
 
     /// Whether any number of nodes may lose or corrupt what they have synced.
     pub fn damages_disks(self) -> bool {
-        matches!(self, Self::Wipe | Self::LyingFsync | Self::BitRot | Self::CorruptPacket | Self::LoseRenames)
+        matches!(
+            self,
+            Self::Wipe | Self::LyingFsync | Self::BitRot | Self::CorruptPacket | Self::LoseRenames
+        )
     }
 }
 

@@ -142,7 +142,9 @@ impl ClusterSection {
                     set_property(&mut node.properties, key, value, "kafka-config of the scenario");
                 }
             }
-            if let Some(racks) = self.racks && index < brokers {
+            if let Some(racks) = self.racks
+                && index < brokers
+            {
                 let rack = char::from(b'a' + (index % usize::from(racks)) as u8).to_string();
                 set_property(&mut node.properties, "broker.rack", &rack, "racks of the scenario");
             }
@@ -264,7 +266,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let zookeeper_mechanisms = MechanismOverrides::read(fields, "zookeeper-mechanisms", about);
 
     let brokers = read_brokers(fields, source.as_ref());
-let racks = fields.number("racks", "Spreads the brokers over the racks a, b, …", 1..=26);
+    let racks = fields.number("racks", "Spreads the brokers over the racks a, b, …", 1..=26);
     let versions: Vec<_> = KafkaRelease::all().map(|release| (release.name(), release)).collect();
     let kafka_version = fields.one_of("kafka-version", "The version of Kafka", "E0107", &versions);
     if let (Some(version), Some(source)) = (kafka_version, &source) {
@@ -326,7 +328,7 @@ let racks = fields.number("racks", "Spreads the brokers over the racks a, b, …
     Some(ClusterSection {
         source: source?,
         platform,
-racks,
+        racks,
         platform_keys: keys.map(|value| Located { value, span: fields.key_span(value) }).collect(),
         controller_config: controller_config.unwrap_or_default(),
         kraft_mechanisms,

@@ -28,7 +28,10 @@ pub fn expand(clients: &mut Vec<ClientEntry>, steps: &mut [StepEntry], cx: &File
     }
     for step in steps {
         let ActionKind::AddMembers { group, count } = &step.action.kind else { continue };
-        if !matches!(step.when, StepTime::At(_) | StepTime::Mark { .. } | StepTime::Condition { times: 1, .. }) {
+        if !matches!(
+            step.when,
+            StepTime::At(_) | StepTime::Mark { .. } | StepTime::Condition { times: 1, .. }
+        ) {
             let report = cx.error("E0408", step.when.span(), "`add-members` cannot be repeated");
             report.help("write one step for each time");
         }

@@ -6,7 +6,6 @@ use cluster::{Broker, Cluster};
 use kafka_wire::id::TopicPartition;
 use machine::{SortedMap, SortedSet};
 
-use crate::step::StepTime;
 use crate::ScenarioFile;
 use crate::action::ActionKind;
 use crate::admin::{AdminAction, AdminToolCommand};
@@ -15,6 +14,7 @@ use crate::cluster_section::ServerSource;
 use crate::file_context::{FileContext, Located, NameReference, ReferenceKind, Span, is_within};
 use crate::generated_nodes::ServerLists;
 use crate::selector::{NameKind, NodeState, Selector, is_pattern, matches_pattern};
+use crate::step::StepTime;
 
 /// All names that a scenario can use on a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -380,7 +380,10 @@ impl NameChecker<'_> {
     /// `false` for other kinds of references.
     fn check_in_script(&self, reference: &NameReference) -> bool {
         match reference.kind {
-            ReferenceKind::Step | ReferenceKind::StepWithVictims | ReferenceKind::StepWithPeers | ReferenceKind::StepWithMark => {
+            ReferenceKind::Step
+            | ReferenceKind::StepWithVictims
+            | ReferenceKind::StepWithPeers
+            | ReferenceKind::StepWithMark => {
                 self.check_step(reference);
             }
             ReferenceKind::Client
@@ -400,7 +403,9 @@ impl NameChecker<'_> {
             report.label("unknown step").suggest(name, steps.iter().map(|step| step.id.as_str()));
             return;
         };
-        if reference.kind == ReferenceKind::StepWithMark && !matches!(step.when, StepTime::Mark { .. }) {
+        if reference.kind == ReferenceKind::StepWithMark
+            && !matches!(step.when, StepTime::Mark { .. })
+        {
             let report = self.cx.error("E0313", span, format!("step `{name}` waits for no mark"));
             report.also(&step.span, "it has no `on`");
             return;

@@ -132,7 +132,12 @@ pub enum Trigger {
         times: u64,
     },
     /// `after` the first time from `from` to `to` at which a node reaches this coverage mark.
-    OnMark { name: String, from: Instant, to: Instant, after: Duration },
+    OnMark {
+        name: String,
+        from: Instant,
+        to: Instant,
+        after: Duration,
+    },
 }
 
 impl Plan {
@@ -359,7 +364,10 @@ impl<'n> Planner<'n> {
             }
             StepTime::Mark { name, window, after } => {
                 let name = name.value.clone();
-                vec![planned(1, Trigger::OnMark { name, from: window.start, to: window.end, after: *after })]
+                vec![planned(
+                    1,
+                    Trigger::OnMark { name, from: window.start, to: window.end, after: *after },
+                )]
             }
             StepTime::Condition { condition, after, times } => {
                 let condition = Box::new(self.condition(condition, id));

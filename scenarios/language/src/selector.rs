@@ -66,7 +66,9 @@ pub enum Selector {
         step: String,
     },
     /// The node whose coverage mark has triggered a step.
-    Marked { step: String },
+    Marked {
+        step: String,
+    },
     /// The assigned replicas of this partition.
     Replicas {
         partition: TopicPartition,
@@ -189,7 +191,7 @@ impl Selector {
             }
             (Self::Victims { step }, Some(cluster)) => cluster.victims(step),
             (Self::Peers { step }, Some(cluster)) => cluster.peers(step),
-(Self::Marked { step }, Some(cluster)) => Vec::from_iter(cluster.marked(step)),
+            (Self::Marked { step }, Some(cluster)) => Vec::from_iter(cluster.marked(step)),
             (Self::ServerOf(clients), Some(cluster)) => {
                 let clients = clients.resolve(cluster).into_iter();
                 clients.filter_map(|client| cluster.server_of(&client)).collect()
@@ -343,7 +345,7 @@ const SELECTOR_FUNCTIONS: [&str; 13] = [
     "followers",
     "victims",
     "peers",
-"marked",
+    "marked",
     "host",
     "zone",
     "server-of",
@@ -415,7 +417,7 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
             let (kind, selector) = match name.value {
                 "victims" => (ReferenceKind::StepWithVictims, Selector::Victims { step }),
                 "marked" => (ReferenceKind::StepWithMark, Selector::Marked { step }),
-_ => (ReferenceKind::StepWithPeers, Selector::Peers { step }),
+                _ => (ReferenceKind::StepWithPeers, Selector::Peers { step }),
             };
             lexer.cx.mention(kind, &of, &of.span);
             selector

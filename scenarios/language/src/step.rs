@@ -60,7 +60,7 @@ impl StepTime {
             Self::At(window) => &window.span,
             Self::Every { period, .. } => &period.span,
             Self::Condition { condition, .. } => &condition.text.span,
-Self::Mark { name, .. } => &name.span,
+            Self::Mark { name, .. } => &name.span,
         }
     }
 
@@ -160,7 +160,7 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
         "at" => &[],
         "every" => &["starting", "times"],
         "on" => &["starting", "within", "after"],
-_ => &["after", "times"],
+        _ => &["after", "times"],
     };
     for key in ["starting", "times", "after", "within"] {
         if fields.has(key) && !allowed.contains(&key) {
@@ -187,7 +187,10 @@ _ => &["after", "times"],
                 Some(point) if point.anchor == Anchor::Start => Instant::from_micros(point.at(0)),
                 Some(point) => {
                     let message = "a step with `on` begins to wait at a fixed time";
-                    fields.cx.error("E0405", &point.span, message).help("as in `starting = \"10s\"`");
+                    fields
+                        .cx
+                        .error("E0405", &point.span, message)
+                        .help("as in `starting = \"10s\"`");
                     return None;
                 }
             };

@@ -148,8 +148,8 @@ impl Event for RaftEvent {
     fn coverage_mark(&self) -> Option<&'static str> {
         Some(match self {
             Self::VoteGranted { .. } => "vote-granted",
-Self::SnapshotCreated(_) => "metadata-snapshot-taken",
-Self::CheckQuorumFailed => "check-quorum-failed",
+            Self::SnapshotCreated(_) => "metadata-snapshot-taken",
+            Self::CheckQuorumFailed => "check-quorum-failed",
             Self::Truncated { .. } => "metadata-truncated",
             Self::SnapshotFetched(_) => "metadata-snapshot-fetched",
             _ => return None,

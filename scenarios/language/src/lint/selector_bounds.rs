@@ -49,7 +49,7 @@ impl LintContext<'_> {
                 None => SortedSet::new(),
             },
             Selector::Marked { .. } => all(&self.names.all()),
-Selector::Peers { step } => {
+            Selector::Peers { step } => {
                 let to = self.script.step(step).and_then(|step| step.action.peers.as_ref());
                 to.map_or_else(SortedSet::new, |to| self.candidates_within(to, depth))
             }

@@ -87,8 +87,10 @@ impl ClusterQuery for Moment {
     fn victims(&self, _: &str) -> Vec<String> {
         names(["zk-2"])
     }
-    fn marked(&self, _: &str) -> Option<String> { None }
-fn peers(&self, _: &str) -> Vec<String> {
+    fn marked(&self, _: &str) -> Option<String> {
+        None
+    }
+    fn peers(&self, _: &str) -> Vec<String> {
         Vec::new()
     }
     fn session_state(&self, client: &str) -> SessionState {

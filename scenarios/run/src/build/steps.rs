@@ -114,8 +114,12 @@ impl Step {
     /// The same step, due immediately. It gets this name unless it already has one.
     pub(crate) fn immediately(mut self, name: &str) -> Self {
         let Table(entries) = &mut self.table;
-        let is_time =
-            |key: &str| matches!(key, "at" | "every" | "when" | "on" | "within" | "after" | "starting" | "times");
+        let is_time = |key: &str| {
+            matches!(
+                key,
+                "at" | "every" | "when" | "on" | "within" | "after" | "starting" | "times"
+            )
+        };
         entries.retain(|(key, _)| !is_time(key));
         let is_named = entries.iter().any(|(key, _)| key == "id");
         let this = if is_named { self } else { self.id(name) };

@@ -35,8 +35,10 @@ const ZOOKEEPER: [&str; 6] = [
 ];
 const KRAFT: [&str; 4] =
     ["vote-granted", "metadata-truncated", "metadata-snapshot-taken", "metadata-snapshot-fetched"];
-const GROUPS: [&str; 4] = ["groups-loaded", "rebalance-begun", "generation-begun", "commit-accepted"];
-const TRANSACTIONS: [&str; 3] = ["transaction-ending", "transaction-prepared", "transaction-loaded"];
+const GROUPS: [&str; 4] =
+    ["groups-loaded", "rebalance-begun", "generation-begun", "commit-accepted"];
+const TRANSACTIONS: [&str; 3] =
+    ["transaction-ending", "transaction-prepared", "transaction-loaded"];
 
 /// The faults that hit at once, each with the function that makes its step.
 const FAULTS: [(ChaosFault, fn(&str) -> Step); 6] = [

@@ -7,10 +7,11 @@ use scenario::chaos::ChaosFault;
 
 use super::{FIRST_FAULT_AT, LOST, Swarm, aimed};
 use crate::build::{
-    Step, add_members, delete_group, describe_quorum, describe_topic, force_standalone, list_topics, lose_renames, read_back, restart, service_time, add_partitions, add_voter, alter_config, bit_rot, clock_drift, clock_jump,
-    corrupt_packet, create_topic, cut, delete_topic, elect_leaders, fail_disk, full_disk, isolate,
-    kill, latency, loss, lying_fsync, pause, power_loss, reassign_partitions, remove_voter,
-    slow_fsync, stall_disk, stop, torn_tail, wipe,
+    Step, add_members, add_partitions, add_voter, alter_config, bit_rot, clock_drift, clock_jump,
+    corrupt_packet, create_topic, cut, delete_group, delete_topic, describe_quorum, describe_topic,
+    elect_leaders, fail_disk, force_standalone, full_disk, isolate, kill, latency, list_topics,
+    lose_renames, loss, lying_fsync, pause, power_loss, read_back, reassign_partitions,
+    remove_voter, restart, service_time, slow_fsync, stall_disk, stop, torn_tail, wipe,
 };
 
 /// The kinds of faults in [`FaultGenerator::maintenance_steps`].
@@ -80,7 +81,7 @@ impl<'a> FaultGenerator<'a> {
             drawn.push((at, DrawnFault { kind, step }));
         }
         let mut has_replaced_disk = false;
-for (number, at) in times.into_iter().enumerate() {
+        for (number, at) in times.into_iter().enumerate() {
             let kind = *self.rng(number, "kind").choose(&self.swarm.faults).expect("not empty");
             let lasts = self.draw_length(number, at);
             let busy = |one: &BrokenNode| one.from < at + lasts && at < one.to;
@@ -102,7 +103,7 @@ for (number, at) in times.into_iter().enumerate() {
             }
             broken.push(BrokenNode { node, from: at, to: at + lasts });
             let keyword = kind.keyword();
-drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step })));
+            drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step })));
         }
         if self.swarm.splits_successors && lost.is_empty() {
             drawn.extend(self.successor_faults().into_iter().map(|fault| (FIRST_FAULT_AT, fault)));
@@ -157,7 +158,11 @@ drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step 
     /// Deletes a topic under its clients and creates it again, in half of the seeds while a broker
     /// is away. In the end its clients are restarted: they would go on with the epochs, sequence
     /// numbers and positions of the old topic (KAFKA-12257).
-    fn topic_deletion(&self, topic: &cluster::Topic, clients: &[String]) -> Vec<(Duration, DrawnFault)> {
+    fn topic_deletion(
+        &self,
+        topic: &cluster::Topic,
+        clients: &[String],
+    ) -> Vec<(Duration, DrawnFault)> {
         let mut rng = self.rng(0, "topic-deletion");
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
         let is_missed = rng.random_ratio(1, 2);
@@ -168,7 +173,8 @@ drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step 
         let create = create_topic(&topic.name)
             .partitions(topic.partitions)
             .replication_factor(i32::from(topic.replication_factor));
-        let mut steps = vec![(deleted_at, delete_topic(&topic.name)), (deleted_at + percent(0, 40), create)];
+        let mut steps =
+            vec![(deleted_at, delete_topic(&topic.name)), (deleted_at + percent(0, 40), create)];
         if is_missed && self.names.brokers.len() > 1 {
             let away = kill("any 1 of brokers").lasting(percent(40, 90).to_string());
             steps.push((FIRST_FAULT_AT, away));
@@ -184,7 +190,13 @@ drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step 
     }
 
     /// A member leaves its group and returns, another one joins, or the group is deleted.
-    fn group_steps(&self, kind: ChaosFault, rng: &mut Rng, at: Duration, lasts: Duration) -> Vec<Step> {
+    fn group_steps(
+        &self,
+        kind: ChaosFault,
+        rng: &mut Rng,
+        at: Duration,
+        lasts: Duration,
+    ) -> Vec<Step> {
         let groups: Vec<_> = self.swarm.groups.iter().collect();
         let Some((group, members)) = rng.choose(&groups) else { return Vec::new() };
         let away = |members: &str| stop(members).at(at.to_string()).lasting(lasts.to_string());
@@ -207,7 +219,8 @@ drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step 
             Some(client) if rng.random_ratio(1, 2) => (client.as_str(), node),
             _ => (node, other),
         };
-        let held_up = cut(sender, receiver).one_way(true).at(at.to_string()).lasting(lasts.to_string());
+        let held_up =
+            cut(sender, receiver).one_way(true).at(at.to_string()).lasting(lasts.to_string());
         let third = lasts.divided_by(3);
         if rng.random_ratio(1, 2) || third < Duration::from_millis(1) {
             return vec![held_up];
@@ -521,7 +534,9 @@ drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step 
                 }))
             }
             ChaosFault::CorruptPacket => timed(corrupt_packet(node, other)),
-            ChaosFault::LoseRenames => return vec![timed(lose_renames(node)), lasting(power_loss(node))],
+            ChaosFault::LoseRenames => {
+                return vec![timed(lose_renames(node)), lasting(power_loss(node))];
+            }
             ChaosFault::ServiceTime => {
                 lasting(service_time(node).per_input(millis(rng.between(1, 30))))
             }
@@ -529,20 +544,28 @@ drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step 
                 return self.group_steps(kind, &mut rng, at, lasts);
             }
             ChaosFault::DelayRequests => return self.delay_steps(&mut rng, node, other, at),
-            ChaosFault::Describe | ChaosFault::UncleanElection if brokers.is_empty() => return Vec::new(),
+            ChaosFault::Describe | ChaosFault::UncleanElection if brokers.is_empty() => {
+                return Vec::new();
+            }
             ChaosFault::Describe => timed(match rng.below(3) {
                 0 => list_topics(),
                 1 if self.cluster.is_kraft() => describe_quorum(),
                 _ => describe_topic(),
             }),
             ChaosFault::UncleanElection => match topic {
-                Some(topic) if rng.random_ratio(1, 2) => timed(alter_config(topic).config("unclean.leader.election.enable", true)),
+                Some(topic) if rng.random_ratio(1, 2) => {
+                    timed(alter_config(topic).config("unclean.leader.election.enable", true))
+                }
                 _ => timed(elect_leaders().unclean(true)),
             },
-            ChaosFault::ReplaceDisk if is_broker && !servers.iter().any(|server| server == node) => {
+            ChaosFault::ReplaceDisk
+                if is_broker && !servers.iter().any(|server| server == node) =>
+            {
                 return vec![timed(wipe(node)), restart(node).at((at + lasts).to_string())];
             }
-            ChaosFault::ForceStandalone if self.cluster.is_kraft() && !is_broker => timed(force_standalone(node)),
+            ChaosFault::ForceStandalone if self.cluster.is_kraft() && !is_broker => {
+                timed(force_standalone(node))
+            }
             ChaosFault::ReplaceDisk | ChaosFault::ForceStandalone => return Vec::new(),
             ChaosFault::DeleteTopic => unreachable!("it is drawn once for a run"),
         }]
@@ -566,7 +589,10 @@ drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step 
         rng.shuffle(&mut ids);
         ids.truncate(fewest + usize::from(rng.random_ratio(1, 4)));
         let partition = rng.below(topic.partitions.unsigned_abs().into()) as u32;
-        let start = reassign_partitions(&topic.name).partition(partition).replicas([ids]).at(at.to_string());
+        let start = reassign_partitions(&topic.name)
+            .partition(partition)
+            .replicas([ids])
+            .at(at.to_string());
         let cancel = reassign_partitions(&topic.name).cancel(true).at((at + lasts).to_string());
         if rng.random_ratio(1, 4) { vec![start, cancel] } else { vec![start] }
     }

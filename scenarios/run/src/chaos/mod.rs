@@ -88,7 +88,12 @@ impl ChaosSource {
     }
 }
 
-fn draw_text(base: &ScenarioFile, mut section: ChaosSection, cluster: &Cluster, seed: u64) -> String {
+fn draw_text(
+    base: &ScenarioFile,
+    mut section: ChaosSection,
+    cluster: &Cluster,
+    seed: u64,
+) -> String {
     let is_static =
         cluster.all_controllers().all(|it| it.list("controller.quorum.voters").next().is_some());
     if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
@@ -269,11 +274,13 @@ impl Swarm {
             coordinated_clients: coordinated.iter().map(|client| client.id.value.clone()).collect(),
             hits_controller: may_hit_controller && rng("controller").random_ratio(1, 3),
             goes_on,
-groups,
-has_transactions: coordinated.iter().any(is_transactional),
-deleted_topic,
-is_aimed: section.nodes.is_none() && section.at_once.is_none() && rng("aimed").random_ratio(1, 2),
-has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
+            groups,
+            has_transactions: coordinated.iter().any(is_transactional),
+            deleted_topic,
+            is_aimed: section.nodes.is_none()
+                && section.at_once.is_none()
+                && rng("aimed").random_ratio(1, 2),
+            has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
                 && goes_on
                 && rng("maintenance").random_ratio(3, 4),
             seed,
@@ -315,7 +322,8 @@ has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
     /// The rules by which Kafka may lose records of acks=all after these faults.
     fn allowed_losses(&self) -> Vec<&'static str> {
         let has = |fault| self.faults.contains(&fault);
-        let is_damaged = has(ChaosFault::ReplaceDisk) || self.faults.iter().any(|it| it.damages_disks());
+        let is_damaged =
+            has(ChaosFault::ReplaceDisk) || self.faults.iter().any(|it| it.damages_disks());
         let mut rules = Vec::new();
         if has(ChaosFault::UncleanElection) {
             rules.push("E1");
@@ -331,7 +339,10 @@ has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
     }
 }
 
-fn deleted_topic(base: &ScenarioFile, faults: &[ChaosFault]) -> Option<(cluster::Topic, Vec<String>)> {
+fn deleted_topic(
+    base: &ScenarioFile,
+    faults: &[ChaosFault],
+) -> Option<(cluster::Topic, Vec<String>)> {
     if !faults.contains(&ChaosFault::DeleteTopic) {
         return None;
     }

@@ -1,14 +1,14 @@
 //! The clusters and clients of random runs that have no scenario of their own.
 
-use scenario::chaos::ChaosFault;
 use cluster::Cluster;
 use machine::Rng;
+use scenario::chaos::ChaosFault;
 
 use super::stream;
 use crate::Platform;
 use crate::build::{
-    self, Builder, Client, WorkloadEntry, client, cluster, consume, lock, multi, produce, read, sequence, topic,
-    watch, write,
+    self, Builder, Client, WorkloadEntry, client, cluster, consume, lock, multi, produce, read,
+    sequence, topic, watch, write,
 };
 
 /// Adds the settings and topics of some clients to a cluster, and returns these clients. They may
@@ -51,7 +51,7 @@ pub fn default_scenario(
     let mut topics: Vec<String> = Vec::new();
     let mut rng = stream(seed, "cluster");
     let mut section = cluster();
-let mut broker_count = 3;
+    let mut broker_count = 3;
     if let Some(imported) = imported {
         section = section.from(files.to_vec());
         topics.extend(imported.topics.iter().map(|topic| topic.name.clone()));
@@ -304,13 +304,21 @@ fn replicated_topic(name: &str, rng: &mut Rng) -> build::Topic {
         .min_insync_replicas(rng.between(1, 2) as u32)
 }
 
-fn consumer_group(section: build::Cluster, topic: &str, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+fn consumer_group(
+    section: build::Cluster,
+    topic: &str,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
     let members = members("workers", topic, rng).commit_interval(format!("{}s", rng.between(1, 5)));
     (with_offsets_topic(section, rng), vec![client("worker").does(members)])
 }
 
 /// A transactional producer, and consumers of what it commits: at once, and after the faults.
-fn transactional_clients(section: build::Cluster, topic: &str, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+fn transactional_clients(
+    section: build::Cluster,
+    topic: &str,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
     let producer = in_transactions(produce(topic).rate("3/s"), rng);
     let consumer = consume(topic).isolation_level("read_committed");
     let clients = vec![
@@ -322,7 +330,11 @@ fn transactional_clients(section: build::Cluster, topic: &str, rng: &mut Rng) ->
 }
 
 /// A group that writes a record for each one that it reads, mostly in transactions.
-fn pipeline(mut section: build::Cluster, topic: &str, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+fn pipeline(
+    mut section: build::Cluster,
+    topic: &str,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
     const OUTPUT: &str = "invoices";
     section = with_offsets_topic(section, rng).topic(replicated_topic(OUTPUT, rng));
     let mut output = produce(OUTPUT).acks("all");
@@ -335,7 +347,11 @@ fn pipeline(mut section: build::Cluster, topic: &str, rng: &mut Rng) -> (build::
 }
 
 /// A few keys that are written all the time, and more that are written and deleted for a while.
-fn compacted_topic(section: build::Cluster, _: &str, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+fn compacted_topic(
+    section: build::Cluster,
+    _: &str,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
     const NAME: &str = "accounts";
     let mut topic = replicated_topic(NAME, rng)
         .config("cleanup.policy", "compact")

@@ -126,7 +126,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
             .map_or(KafkaRelease::FIXED, |one| one.release),
         notices: Vec::new(),
         networks: all_networks,
-marked_nodes: SortedMap::new(),
+        marked_nodes: SortedMap::new(),
         broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
         client_ports: Vec::new(),
         generated_ids: GeneratedIds::default(),

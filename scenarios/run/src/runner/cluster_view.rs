@@ -301,7 +301,10 @@ impl ClusterQuery for ClusterView<'_> {
     }
 
     fn marked(&self, step: &str) -> Option<String> {
-        self.deployment.marked_nodes.get(step).map(|node| self.deployment.world.name_of(*node).to_owned())
+        self.deployment
+            .marked_nodes
+            .get(step)
+            .map(|node| self.deployment.world.name_of(*node).to_owned())
     }
 
     fn session_state(&self, client: &str) -> SessionState {

@@ -44,7 +44,8 @@ impl MetadataLoss {
 
     /// Returns the loss if it is allowed, and otherwise a failure for each time that it happened.
     pub fn finish(
-        &mut self, deployment: &Deployment,
+        &mut self,
+        deployment: &Deployment,
     ) -> (Option<AllowedMetadataLoss>, Vec<(CheckFailure, Instant)>) {
         let Deployment { history, world, .. } = deployment;
         let mut failures = Vec::new();

@@ -319,7 +319,7 @@ impl<'w> Runner<'w> {
 
     fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
         let Deployment { history, world, marked_nodes, .. } = &mut self.deployment;
-if let Some(listener) = &mut self.observer.on_event {
+        if let Some(listener) = &mut self.observer.on_event {
             listener(at, world.name_of(node), event);
         }
         history.apply_event(at, node, event);

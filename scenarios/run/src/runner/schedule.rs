@@ -52,7 +52,7 @@ impl Schedule {
                     self.triggers.insert(index, ConditionTrigger::default());
                 }
                 Trigger::OnMark { .. } => self.awaiting_mark.push(index),
-Trigger::After { .. } => {}
+                Trigger::After { .. } => {}
             }
         }
     }
@@ -71,12 +71,19 @@ Trigger::After { .. } => {}
     }
 
     /// Schedules the steps that have waited for this mark, and returns them.
-    pub(super) fn mark_reached<'p>(&mut self, mark: &str, now: Instant, plan: &'p Plan) -> Vec<&'p Step> {
+    pub(super) fn mark_reached<'p>(
+        &mut self,
+        mark: &str,
+        now: Instant,
+        plan: &'p Plan,
+    ) -> Vec<&'p Step> {
         let mut triggered = Vec::new();
         for index in std::mem::take(&mut self.awaiting_mark) {
             let step = &plan.steps[index];
             match &step.trigger {
-                Trigger::OnMark { name, from, to, after } if name == mark && (*from..*to).contains(&now) => {
+                Trigger::OnMark { name, from, to, after }
+                    if name == mark && (*from..*to).contains(&now) =>
+                {
                     self.add(now + *after, ScheduledAction::RunStep(index));
                     triggered.push(step);
                 }
