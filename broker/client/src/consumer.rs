@@ -20,13 +20,13 @@ use kafka_wire::error::ErrorCode;
 use kafka_wire::fetch::{FetchResponse, PartitionData};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::{Request, Response, error, record_batch};
-use machine::{Duration, Input, Instant, SortedMap, SortedSet};
+use machine::{Duration, Input, Instant, SortedMap, SortedSet, defect};
 
 use crate::event::{KafkaClientEvent, RequestFailure};
 use crate::metadata::Metadata;
 use crate::network_client::{NetworkClient, NetworkClientConfig, NetworkEvent};
 use crate::pipeline::Pipeline;
-use crate::{ClientConfig, ConsumerConfig, Cx, InjectedDefects, KafkaClientView, errors};
+use crate::{ClientConfig, ConsumerConfig, Cx, KafkaClientView, errors};
 use aborted_transactions::AbortedTransactions;
 use consumer_coordinator::{
     CommittedOffset, ConsumerCoordinator, GroupRequest, coordinator_connection,
@@ -112,7 +112,7 @@ pub struct Consumer {
     awaiting_validation: SortedSet<i32>,
     /// Partitions that are backing off after an error, by the end of their back-off.
     backing_off: SortedSet<(Instant, i32)>,
-    injected_defects: InjectedDefects,
+
     group: Option<ConsumerCoordinator>,
     pipeline: Option<Box<Pipeline>>,
 }
@@ -145,7 +145,7 @@ impl Consumer {
             awaiting_reset: SortedSet::new(),
             awaiting_validation: SortedSet::new(),
             backing_off: SortedSet::new(),
-            injected_defects: client.injected_defects,
+
             config,
         }
     }
@@ -633,8 +633,6 @@ impl Consumer {
             return;
         }
         let before = position.offset;
-        let mut drops_batch = self.injected_defects.drops_batch_after_error
-            && self.assigned.get(&partition).is_some_and(|assigned| assigned.has_failed);
         let (mut rest, mut corrupt) = (&data.records[..], None);
         let mut aborted = AbortedTransactions::of(data);
         while rest.len() >= record_batch::RECORD_BATCH_OVERHEAD {
@@ -653,17 +651,21 @@ impl Consumer {
                 break;
             }
             let is_hidden = aborted.hides(&header, bytes);
-            if !std::mem::take(&mut drops_batch) {
-                let (partition, crc) = (self.partition(partition), header.crc);
-                if !is_hidden && let Some(pipeline) = &mut self.pipeline {
-                    let records = record_batch::read_records(&data.records.slice_ref(bytes))
-                        .unwrap_or_default();
-                    let offsets = records.iter().map(|(offset, _)| *offset);
-                    pipeline.consumed(&partition, offsets.filter(|offset| *offset >= before));
+            defect!(cx, ConsumerDropsBatchAfterError if position.offset == before => {
+                if self.assigned[&partition].has_failed {
+                    position.offset = header.next_offset();
+                    continue;
                 }
-                let records = if is_hidden { 0 } else { header.record_count.unsigned_abs() };
-                cx.emit(KafkaClientEvent::Consumed { partition, base, last, crc, records });
+            });
+            let (partition, crc) = (self.partition(partition), header.crc);
+            if !is_hidden && let Some(pipeline) = &mut self.pipeline {
+                let records =
+                    record_batch::read_records(&data.records.slice_ref(bytes)).unwrap_or_default();
+                let offsets = records.iter().map(|(offset, _)| *offset);
+                pipeline.consumed(&partition, offsets.filter(|offset| *offset >= before));
             }
+            let records = if is_hidden { 0 } else { header.record_count.unsigned_abs() };
+            cx.emit(KafkaClientEvent::Consumed { partition, base, last, crc, records });
             position.offset = position.offset.max(header.next_offset());
             position.offset_epoch = header.partition_leader_epoch;
         }

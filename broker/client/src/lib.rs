@@ -20,8 +20,9 @@ mod transactions;
 use std::sync::Arc;
 
 use kafka_wire::api_versions::Preset;
+use kafka_wire::defect;
 use kafka_wire::id::{BrokerId, Offset, TopicPartition, Uuid};
-use machine::{Context, Duration, Input, Instant, Machine, SortedMap};
+use machine::{Context, Duration, Input, Instant, Machine, SortedMap, SortedSet};
 use serde::Serialize;
 
 use crate::admin::metadata_quorum_command::MetadataQuorumCommand;
@@ -41,20 +42,7 @@ pub struct ClientConfig {
     /// How long the client waits before it starts.
     pub start_delay: Duration,
     pub kind: ClientKind,
-    pub injected_defects: InjectedDefects,
-}
-
-/// Deliberate defects that no version had, used to test that checks can fail.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct InjectedDefects {
-    /// A producer repeats a failed batch after those that wait behind it.
-    pub retries_last: bool,
-    /// A producer takes a lost connection for an acknowledgement.
-    pub trusts_lost_connections: bool,
-    /// A consumer drops the first batch after an error.
-    pub drops_batch_after_error: bool,
-    /// The leader of a group begins every range at the first partition.
-    pub assigns_overlapping_ranges: bool,
+    pub injected_defects: SortedSet<defect::InjectedDefect>,
 }
 
 #[derive(Clone, Debug)]
@@ -284,6 +272,7 @@ impl Machine for Client {
     type View = KafkaClientView;
 
     fn handle(&mut self, input: Input, cx: &mut Cx<'_>) {
+        cx.inject_defects(&self.config.injected_defects);
         match input {
             Input::Booted => self.role = ClientRole::Waiting(cx.now() + self.config.start_delay),
             Input::Stop => {

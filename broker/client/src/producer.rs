@@ -24,7 +24,7 @@ use crate::network_client::{NetworkClient, NetworkClientConfig, NetworkEvent};
 use crate::record_accumulator::{AccumulatorConfig, ProducerBatch, RecordAccumulator, RecordGroup};
 use crate::transaction_manager::TransactionManager;
 use crate::transactions::{Progress, Transactions};
-use crate::{ClientConfig, Cx, InjectedDefects, KafkaClientView, ProducerConfig, errors};
+use crate::{ClientConfig, Cx, KafkaClientView, ProducerConfig, errors};
 
 /// `max.request.size`
 const REQUEST_BYTES_MAX: usize = 1 << 20;
@@ -51,7 +51,6 @@ pub struct Producer {
     /// The end of the back-off after a broker had no producer id.
     next_init_at: Instant,
     acked: u64,
-    injected_defects: InjectedDefects,
 }
 
 impl Producer {
@@ -82,7 +81,7 @@ impl Producer {
             retry_backoff: config.retry_backoff,
             delivery_timeout: config.delivery_timeout,
             guarantee_order: config.in_flight_max <= 1,
-            retries_last: client.injected_defects.retries_last,
+
             idempotent: config.idempotent,
         };
         Self {
@@ -100,7 +99,7 @@ impl Producer {
             next_drain_at: Instant::NEVER,
             next_init_at: Instant::NEVER,
             acked: 0,
-            injected_defects: client.injected_defects,
+
             config,
         }
     }
@@ -504,9 +503,6 @@ impl Producer {
 
     /// Retries the batch if the error is retriable and the batch has attempts and time left.
     fn fail_batch(&mut self, batch: ProducerBatch, reason: RequestFailure, cx: &mut Cx<'_>) {
-        if reason == RequestFailure::Disconnected && self.injected_defects.trusts_lost_connections {
-            return self.complete_batch(&batch, Offset::UNKNOWN, cx);
-        }
         let manager = self.transaction_manager.as_ref();
         let has_gap = manager.is_some_and(|it| it.has_gap(batch.partition));
         let is_overtaken = !has_gap && manager.is_some_and(|it| it.is_overtaken(&batch));
@@ -546,7 +542,7 @@ impl Producer {
         if is_retriable && is_in_time && batch.attempts < self.config.retries {
             cx.emit(KafkaClientEvent::Retrying { partition, batch: number, reason });
             let failed_epoch = self.client.metadata.leader_epoch(batch.partition);
-            self.accumulator.reenqueue(ProducerBatch { failed_epoch, ..batch }, cx.now());
+            self.accumulator.reenqueue(ProducerBatch { failed_epoch, ..batch }, cx);
         } else {
             self.accumulator.complete(&batch);
             self.give_up(partition, number, reason, cx);

@@ -12,8 +12,9 @@ use bytes::Bytes;
 use kafka_wire::Partitions;
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::LeaderEpoch;
-use machine::{Duration, Instant, SortedMap, SortedSet};
+use machine::{Duration, Instant, SortedMap, SortedSet, defect};
 
+use crate::Cx;
 use crate::errors::retry_backoff;
 use crate::metadata::Metadata;
 
@@ -59,8 +60,7 @@ pub struct AccumulatorConfig {
     /// Whether a partition has at most one batch in flight
     /// (`max.in.flight.requests.per.connection=1`).
     pub guarantee_order: bool,
-    /// [`crate::InjectedDefects::retries_last`]
-    pub retries_last: bool,
+
     /// `enable.idempotence`: failed batches return to their place, and are sent again one after the
     /// other.
     pub idempotent: bool,
@@ -144,17 +144,18 @@ impl RecordAccumulator {
     /// Puts a failed batch back into its queue; does nothing if it has expired. Without idempotence
     /// the Java client puts it at the front, although earlier ones may have failed before it, and
     /// later ones may already have been written.
-    pub fn reenqueue(&mut self, mut batch: ProducerBatch, now: Instant) {
+    pub fn reenqueue(&mut self, mut batch: ProducerBatch, cx: &Cx<'_>) {
         self.muted.remove(&batch.partition);
         if self.incomplete.contains_key(&batch.number) {
             batch.attempts += 1;
-            batch.enqueued_at = now;
+            batch.enqueued_at = cx.now();
             let queue = self.queues.entry(batch.partition).or_default();
-            let place = match self.config.idempotent {
-                true => queue.partition_point(|queued| queued.number < batch.number),
-                false if self.config.retries_last => queue.len(),
-                false => 0,
+            let mut place = if self.config.idempotent {
+                queue.partition_point(|queued| queued.number < batch.number)
+            } else {
+                0
             };
+            defect!(cx, ProducerRetriesLast if !self.config.idempotent => place = queue.len());
             queue.insert(place, batch);
         }
     }

@@ -8,6 +8,7 @@ mod api_error;
 pub mod api_versions;
 mod by_topic;
 mod compression;
+pub mod defect;
 mod downgrade;
 pub mod error;
 pub mod fetch;

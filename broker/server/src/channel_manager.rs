@@ -16,7 +16,6 @@ use machine::{Conn, Duration, FrameDecoder, Input, Instant, SortedMap};
 
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::mechanism::InjectedDefect;
 
 /// The pause before reconnecting after a failure.
 const BACKOFF: Duration = Duration::from_millis(100);
@@ -35,8 +34,7 @@ pub struct ChannelManager {
     versions: ApiVersionRanges,
     /// `controller.socket.timeout.ms` or `request.timeout.ms`
     timeout: Duration,
-    /// Whether a request is repeated after its connection was lost: by a controller, except with
-    /// [`InjectedDefect::DropsInterruptedControlRequests`].
+    /// Whether a request is repeated after its connection was lost: by a controller.
     repeats_requests: bool,
     channels: SortedMap<BrokerId, BrokerChannel>,
     conns: SortedMap<Conn, BrokerId>,
@@ -98,7 +96,7 @@ impl ChannelManager {
             client_id: config.id.to_string(),
             versions: ApiVersionRanges::for_preset(config.preset),
             timeout: config.controller_socket_timeout,
-            repeats_requests: !config.has_defect(InjectedDefect::DropsInterruptedControlRequests),
+            repeats_requests: true,
             channels: SortedMap::new(),
             conns: SortedMap::new(),
         }

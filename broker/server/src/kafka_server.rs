@@ -72,6 +72,7 @@ impl Machine for Broker {
     type View = BrokerView;
 
     fn handle(&mut self, input: Input, cx: &mut BrokerContext<'_>) {
+        cx.inject_defects(&self.config.mechanisms.injected_defects);
         if matches!(input, Input::Booted) {
             self.boot(cx);
         }

@@ -23,4 +23,4 @@ pub mod replica;
 mod socket_server;
 pub mod zk;
 
-pub use kafka_wire::topic_names;
+pub use kafka_wire::{defect, topic_names};

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use crate::defect::{Defect, DefectSet};
 use crate::rng::name_hash;
 use crate::{Conn, Disk, Instant, ListenError, Rng, RngKey, WallTime};
 
@@ -37,6 +38,7 @@ pub struct Context<'a, E> {
     event_sink: &'a mut dyn FnMut(E),
     component: u64,
     now: Instant,
+    defects: DefectSet,
 }
 
 impl<'a, E> Context<'a, E> {
@@ -47,7 +49,7 @@ impl<'a, E> Context<'a, E> {
     /// The context for one input. `event_sink` receives the events.
     pub fn new(environment: &'a mut dyn Environment, event_sink: &'a mut dyn FnMut(E)) -> Self {
         let now = environment.now();
-        Self { environment, event_sink, component: 0, now }
+        Self { environment, event_sink, component: 0, now, defects: DefectSet::default() }
     }
 
     /// The time of the input on the node's monotonic clock, which may drift.
@@ -141,6 +143,20 @@ impl<'a, E> Context<'a, E> {
         self.environment.exit(code, reason);
     }
 
+    /// Switches on the defects of this machine, for [`crate::defect!`] during this input.
+    #[inline]
+    pub fn inject_defects(&mut self, defects: &[impl Defect]) {
+        for defect in defects {
+            self.defects.insert(*defect);
+        }
+    }
+
+    #[doc(hidden)]
+    #[inline]
+    pub fn has_defect(&self, defect: impl Defect) -> bool {
+        self.defects.contains(defect)
+    }
+
     /// Calls `run` with a context for a component: its events become this machine's through `wrap`,
     /// and its random streams are its own, keyed by `name`.
     #[inline]
@@ -152,7 +168,7 @@ impl<'a, E> Context<'a, E> {
     ) -> R {
         let component = name_hash(self.component, name);
         let event_sink = &mut |event| (self.event_sink)(wrap(event));
-        let (environment, now) = (&mut *self.environment, self.now);
-        run(&mut Context { environment, event_sink, component, now })
+        let (environment, now, defects) = (&mut *self.environment, self.now, self.defects);
+        run(&mut Context { environment, event_sink, component, now, defects })
     }
 }

@@ -10,6 +10,7 @@
 
 pub mod address;
 mod context;
+mod defect;
 mod disk;
 mod event;
 mod frame_decoder;
@@ -21,6 +22,7 @@ mod time;
 mod timers;
 
 pub use context::{Context, Environment};
+pub use defect::Defect;
 pub use disk::{AtomicFileWrite, AtomicWriteState, Disk, DiskError, parent_dir};
 pub use event::{Event, Level};
 pub use frame_decoder::{FrameDecoder, FrameTooLong};

@@ -22,7 +22,7 @@ use m::leave_group_request::MemberIdentity;
 use m::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use m::offset_fetch_request::OffsetFetchRequestTopic;
 use m::sync_group_request::SyncGroupRequestAssignment;
-use machine::{Duration, Instant};
+use machine::{Duration, Instant, defect};
 
 use crate::event::KafkaClientEvent;
 use crate::{ClientConfig, Cx, GroupMembershipConfig};
@@ -69,7 +69,7 @@ pub struct ConsumerCoordinator {
     member_id: StrBytes,
     /// `group.instance.id`
     instance_id: Option<StrBytes>,
-    assigns_overlapping_ranges: bool,
+
     /// The phase in which the last commit was sent.
     committed_in: Phase,
     pub generation: i32,
@@ -95,7 +95,7 @@ impl ConsumerCoordinator {
     ) -> Self {
         Self {
             instance_id: config.is_static.then(|| client.id.clone().into()),
-            assigns_overlapping_ranges: client.injected_defects.assigns_overlapping_ranges,
+
             committed_in: Phase::Stable,
             config,
             topic,
@@ -358,7 +358,13 @@ impl ConsumerCoordinator {
             Response::FindCoordinator(body) => {
                 self.coordinator = Some(coordinator_connection(BrokerId(body.node_id.0)));
             }
-            Response::JoinGroup(body) => self.joined(&body, partitions),
+            Response::JoinGroup(body) => {
+                self.joined(&body, partitions);
+                defect!(cx, AssignsOverlappingRanges => {
+                    let all = self.encode_assignment(0..partitions);
+                    self.computed.iter_mut().for_each(|member| member.assignment = all.clone());
+                });
+            }
             Response::SyncGroup(body) if self.phase == Phase::Sync => {
                 self.assignment = self.decode_assignment(&body.assignment);
                 self.phase = Phase::FetchOffsets;
@@ -446,7 +452,7 @@ impl ConsumerCoordinator {
         let mut next = 0;
         let assignments = members.into_iter().enumerate().map(|(index, member)| {
             let count = each + usize::from(index < rest);
-            let first = if self.assigns_overlapping_ranges { 0 } else { next };
+            let first = next;
             next += count;
             SyncGroupRequestAssignment::default()
                 .with_member_id(member)

@@ -5,7 +5,7 @@ use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerId;
 use kafka_wire::{ApiError, error};
 use m::create_partitions_response::CreatePartitionsTopicResult;
-use machine::SortedMap;
+use machine::{SortedMap, defect};
 use zookeeper::error_code::{BAD_VERSION, NO_NODE};
 
 use super::admin_request::{
@@ -17,7 +17,7 @@ use super::replica_assignment::{
     format_broker_ids, has_duplicates,
 };
 use crate::event::BrokerEvent;
-use crate::mechanism::{InjectedDefect, PartitionIncrease};
+use crate::mechanism::PartitionIncrease;
 use crate::topic_names;
 use crate::zk::ZkError::ErrorCode;
 use crate::zk::requests::{data_and_stat, exists, get_children, get_data, set_data};
@@ -37,17 +37,18 @@ pub fn create_partitions(
             let ids = |ids: &[m::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
             let assignments = topic.assignments.as_ref();
             let mechanisms = &context.config.mechanisms;
-            let extra = mechanisms.has_defect(InjectedDefect::AddsOnePartitionTooMany);
-            let new = NewPartitions {
+            let mut new = NewPartitions {
                 topic: topic.name.to_string(),
-                total_count: topic.count.saturating_add(extra.into()),
+                total_count: topic.count,
                 assignments: assignments
                     .map(|all| all.iter().map(|one| ids(&one.broker_ids)).collect()),
                 validate_only,
                 preset: context.config.preset,
                 is_conditional: mechanisms.partition_increase == PartitionIncrease::Conditional,
-                reassigns: mechanisms.has_defect(InjectedDefect::ReassignsExistingPartitions),
             };
+            defect!(context.cx, AddsOnePartitionTooMany => {
+                new.total_count = topic.count.saturating_add(1);
+            });
             Ok(new.create())
         },
     );
@@ -75,8 +76,6 @@ struct NewPartitions {
     preset: Preset,
     /// [`PartitionIncrease::Conditional`]
     is_conditional: bool,
-    /// [`InjectedDefect::ReassignsExistingPartitions`]
-    reassigns: bool,
 }
 
 impl NewPartitions {
@@ -110,7 +109,7 @@ impl NewPartitions {
                 let version =
                     found.filter(|_| self.is_conditional).map_or(-1, |(_, it)| it.version);
                 let existing = found.and_then(|(json, _)| znode::topic_from_json(json));
-                let existing = existing.unwrap_or_default();
+                let mut existing = existing.unwrap_or_default();
                 if let Some(written) = written.filter(|written| *written == existing) {
                     // It was written, and only the reply was lost.
                     return done(OperationResult::Partitions(written, SortedMap::new()));
@@ -128,6 +127,9 @@ impl NewPartitions {
                                 total: self.total_count.unsigned_abs(),
                             });
                         }
+                        defect!(context.cx, ReassignsExistingPartitions => {
+                            existing.values_mut().for_each(|replicas| replicas.rotate_left(1));
+                        });
                         self.write(existing, new, found.map_or(&[], |(json, _)| json), version)
                     }
                     Err(error) => ZkCall::Done(Err(error)),
@@ -231,9 +233,6 @@ impl NewPartitions {
     ) -> Operation {
         let mut all = existing;
         all.extend(new);
-        if self.reassigns {
-            all.values_mut().for_each(|replicas| replicas.rotate_left(1));
-        }
         let (id, ongoing) =
             (znode::topic_id_from_json(old_json), znode::reassignments_from_json(old_json));
         let json = znode::reassigning_topic_json(id, &all, &ongoing, self.preset);

@@ -9,7 +9,7 @@ use kafka_wire::id::{BrokerId, Uuid};
 use kafka_wire::{ApiError, error};
 use m::create_topics_request::CreatableTopic;
 use m::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
-use machine::SortedMap;
+use machine::{SortedMap, defect};
 use zookeeper::error_code::{NO_NODE, NODE_EXISTS};
 
 use super::admin_request::{
@@ -24,7 +24,6 @@ use super::replica_assignment::{
 };
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::mechanism::InjectedDefect;
 use crate::topic_names::{self, CONSUMER_OFFSETS};
 use crate::zk::ZkError::ErrorCode;
 use crate::zk::requests::{children, create, exists, get_children};
@@ -95,7 +94,6 @@ fn requested_assignment(
             or_default(partitions, config.num_partitions),
             or_default(factor, config.replication_factor.into()),
             RackAwareMode::Enforced,
-            config,
             context.cx,
         )
     } else if factor != -1 || partitions != -1 {
@@ -114,7 +112,6 @@ fn assign_new_topic(
     partitions: i32,
     replication_factor: i32,
     racks: RackAwareMode,
-    config: &KafkaConfig,
     cx: &mut BrokerContext<'_>,
 ) -> Result<ReplicaAssignment, ApiError> {
     let mut random_index = || cx.rng("assignment").below(brokers.len().max(1) as u64) as u32;
@@ -125,11 +122,10 @@ fn assign_new_topic(
     };
     let mut assigned =
         assign_replicas_to_brokers(brokers, partitions, replication_factor, start, racks)?;
-    if config.has_defect(InjectedDefect::AssignsUnevenly)
-        && let Some(first) = assigned.get(&0).cloned()
-    {
+    defect!(cx, AssignsUnevenly => {
+        let first = assigned[&0].clone();
         assigned.values_mut().for_each(|replicas| replicas.clone_from(&first));
-    }
+    });
     Ok(assigned)
 }
 
@@ -161,9 +157,9 @@ pub fn create_internal_topic(name: &str, context: &mut RequestContext<'_, '_>) -
         set("compression.type", &"producer");
         set("segment.bytes", &group.offsets_topic_segment_bytes);
         let mut required = group.offsets_topic_replication_factor;
-        if context.config.has_defect(InjectedDefect::UnderReplicatesOffsetsTopic) {
+        defect!(context.cx, UnderReplicatesOffsetsTopic => {
             required = required.min(alive.cast_signed());
-        }
+        });
         let too_few = BrokerEvent::TooFewBrokersForOffsetsTopic { alive, required };
         (group.offsets_topic_partitions, required, too_few, for_groups)
     } else {
@@ -194,7 +190,7 @@ pub fn create_topic(topic: AutoCreatedTopic, config: Arc<KafkaConfig>) -> Operat
         }
         let brokers = registered_brokers(&reply, context.metadata_cache);
         let racks = RackAwareMode::Safe;
-        match assign_new_topic(&brokers, partitions, factor, racks, &config, context.cx) {
+        match assign_new_topic(&brokers, partitions, factor, racks, context.cx) {
             Ok(assignment) => {
                 let (config, preset) = (overrides, config.preset);
                 let id = new_topic_id(preset, context.cx);

@@ -13,7 +13,7 @@ use kafka_wire::id::BrokerId;
 use kraft::raft::{QuorumConfig, RaftConfig, StorageFormat};
 use machine::{Duration, SortedMap};
 
-use crate::mechanism::{InjectedDefect, Mechanisms};
+use crate::mechanism::Mechanisms;
 
 pub use endpoint::Endpoint;
 pub use topic::TopicConfig;
@@ -278,11 +278,6 @@ impl fmt::Display for ConfigWarning {
 }
 
 impl KafkaConfig {
-    #[inline]
-    pub(crate) fn has_defect(&self, defect: InjectedDefect) -> bool {
-        self.mechanisms.has_defect(defect)
-    }
-
     pub fn raft_config(&self) -> RaftConfig {
         let advertised = self.advertised_controller_listeners.first();
         RaftConfig {

@@ -13,7 +13,6 @@ use super::node_to_controller_channel_manager::{
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
 use crate::kafka_broker::KafkaBroker;
-use crate::mechanism::InjectedDefect;
 use crate::replica::{IsrProposal, IsrUpdateResult};
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
@@ -57,15 +56,7 @@ impl AlterPartitionManager {
             return false;
         };
         for proposal in std::mem::take(&mut self.in_flight) {
-            if let Some(mut result) = result_of(&proposal, &response) {
-                let mechanisms = &broker.config.mechanisms;
-                if result == IsrUpdateResult::Rejected
-                    && mechanisms.has_defect(InjectedDefect::TakesRejectedIsrForCommitted)
-                {
-                    result = IsrUpdateResult::Committed {
-                        partition_epoch: proposal.partition_epoch + 1,
-                    };
-                }
+            if let Some(result) = result_of(&proposal, &response) {
                 broker.complete_isr_update(&proposal, result, cx);
             } else if broker.replica_manager.is_pending(&proposal) {
                 self.retry_at = Some(cx.now() + RETRY_BACKOFF);

@@ -26,7 +26,7 @@ use crate::config::{KafkaConfig, ProcessRoles};
 use crate::controller_server::ControllerServer;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::{BrokerOutput, KafkaBroker, bind_failure};
-use crate::mechanism::{InjectedDefect, IsrExpand};
+use crate::mechanism::IsrExpand;
 use broker_lifecycle_manager::{BrokerLifecycleManager, BrokerState};
 use broker_metadata_publisher::BrokerMetadataPublisher;
 use raft_apis::RaftApis;
@@ -245,10 +245,6 @@ impl KafkaRaftServer {
             }
             RaftOutput::LoadSnapshot { id, records } => {
                 self.image.load_snapshot(records, delta)?;
-                let mechanisms = &self.broker.config.mechanisms;
-                if mechanisms.has_defect(InjectedDefect::LoadsSnapshotWithoutTopicConfigs) {
-                    self.image.topics.values_mut().for_each(|topic| topic.config.clear());
-                }
                 self.next_offset = id.offset;
             }
             RaftOutput::SnapshotDue(id) => {

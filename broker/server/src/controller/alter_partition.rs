@@ -5,6 +5,7 @@ use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use m::alter_partition_response::{PartitionData, TopicData};
+use machine::defect;
 use zookeeper::error_code::BAD_VERSION;
 
 use super::ControllerOutput;
@@ -13,7 +14,6 @@ use super::controller_context::{ControllerContext, LeaderIsrAndVersion};
 use super::controller_state::{ControllerState, write_result};
 use super::partition_state_machine::{check_controller_epoch, set_state};
 use crate::event::BrokerEvent;
-use crate::mechanism::InjectedDefect;
 use crate::replica::RequestId;
 use crate::zk::znode::TopicPartitionState;
 
@@ -93,9 +93,8 @@ pub fn process_alter_partition(
         controller.event.then(move |controller, cx| {
             controller.awaited_event = None;
             controller.outputs.push(ControllerOutput::Response(id, response.into()));
-            if !written.is_empty()
-                && !controller.config.has_defect(InjectedDefect::KeepsIsrChangesFromBrokers)
-            {
+            defect!(cx, KeepsIsrChangesFromBrokers => return);
+            if !written.is_empty() {
                 controller.send_update_metadata(&written, cx);
             }
         });

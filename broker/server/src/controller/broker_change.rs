@@ -5,7 +5,7 @@
 use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition};
-use machine::{SortedMap, SortedSet};
+use machine::{SortedMap, SortedSet, defect};
 
 use super::ControllerOutput;
 use super::controller_context::{LiveBroker, PartitionAndReplica, PartitionState};
@@ -17,7 +17,7 @@ use super::partition_state_machine::{move_partitions_online, trigger_online_part
 use super::replica_state_machine::{move_replicas_offline, move_replicas_online};
 use super::topic_deletion_manager::{fail_replica_deletion, resume_deletions};
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::mechanism::{BrokerEpochCheck, InjectedDefect};
+use crate::mechanism::BrokerEpochCheck;
 use crate::zk::requests::{children, data_and_stat, get_children2, get_data};
 use crate::zk::znode::{BROKER_IDS, BrokerInfo, broker_path};
 
@@ -115,10 +115,8 @@ fn on_broker_startup(
     let others = context.live_brokers.keys().filter(|id| !ids.contains(id)).copied();
     request_batch.add_update_metadata(others, [], context);
     controller.send_requests(cx);
-    let ControllerState { context, request_batch, config, .. } = controller;
-    let sends_all = !config.has_defect(InjectedDefect::SendsNewBrokersNoMetadata);
-    let partitions = context.partitions.keys().filter(|_| sends_all);
-    request_batch.add_update_metadata(ids.iter().copied(), partitions, context);
+    let ControllerState { context, request_batch, .. } = controller;
+    request_batch.add_update_metadata(ids.iter().copied(), context.partitions.keys(), context);
     controller.send_requests(cx);
 
     let replicas = controller.context.replicas_on_brokers(&ids);
@@ -126,10 +124,8 @@ fn on_broker_startup(
     controller.event.then(|controller, _| trigger_online_partitions(controller, None));
     resume_reassignments(controller, |broker| ids.contains(broker));
     let topics: SortedSet<_> = replicas.into_iter().map(|(_, partition)| partition.topic).collect();
-    let mechanisms = &controller.config.mechanisms;
-    if topics.iter().any(|topic| controller.context.is_queued_for_deletion(topic))
-        && !mechanisms.has_defect(InjectedDefect::KeepsTopicsIneligibleForDeletion)
-    {
+    if topics.iter().any(|topic| controller.context.is_queued_for_deletion(topic)) {
+        defect!(cx, KeepsTopicsIneligibleForDeletion => return);
         let ineligible = &mut controller.context.topics_ineligible_for_deletion;
         ineligible.retain(|topic| !topics.contains(topic));
         controller.event.then(resume_deletions);
@@ -144,9 +140,7 @@ fn on_broker_failure(controller: &mut ControllerState, brokers: &SortedSet<Broke
     for id in brokers {
         context.live_brokers.remove(id);
         context.replicas_on_offline_dirs.remove(id);
-        if !controller.config.has_defect(InjectedDefect::RemembersControlledShutdown) {
-            context.shutting_down_brokers.remove(id);
-        }
+        context.shutting_down_brokers.remove(id);
     }
     let replicas = context.replicas_on_brokers(brokers);
     on_replicas_become_offline(controller, replicas);
@@ -235,9 +229,7 @@ pub fn process_controlled_shutdown(
             group.push(name.clone());
         }
     }
-    if controller.config.has_defect(InjectedDefect::ControlledShutdownSkipsLastPartition) {
-        led.pop();
-    }
+    defect!(controller.config.mechanisms, ControlledShutdownSkipsLastPartition => led.pop());
     move_partitions_online(controller, led, ElectionStrategy::ControlledShutdown);
     controller.event.then(move |controller, cx| {
         for partition in &followed {

@@ -19,7 +19,7 @@ use super::controller_context::{ControllerContext, LeaderIsrAndVersion, LiveBrok
 use crate::channel_manager::ChannelManager;
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
-use crate::mechanism::{BrokerEpochCheck, InjectedDefect};
+use crate::mechanism::BrokerEpochCheck;
 use crate::metadata_cache::LEADER_DURING_DELETION;
 
 /// The requests to be sent, as of when they were added.
@@ -137,10 +137,7 @@ impl ControllerBrokerRequestBatch {
             send(broker, &|epoch| request.clone().with_broker_epoch(epoch).into());
         }
 
-        let mut brokers = take(&mut self.update_metadata_brokers);
-        if brokers.len() > 1 && config.has_defect(InjectedDefect::MetadataSkipsABroker) {
-            brokers.pop_first();
-        }
+        let brokers = take(&mut self.update_metadata_brokers);
         let partitions = take(&mut self.update_metadata_partitions);
         if !brokers.is_empty() {
             let topics = group_by_topic(partitions).map(|(topic, partitions)| {

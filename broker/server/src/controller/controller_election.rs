@@ -4,7 +4,7 @@
 //! cluster from ZooKeeper (`onControllerFailover`).
 
 use kafka_wire::id::{BrokerId, ControllerEpoch};
-use machine::Duration;
+use machine::{Duration, defect};
 use zookeeper::error_code;
 use zookeeper::wire::client::Request;
 
@@ -18,7 +18,6 @@ use super::replica_state_machine::{move_replicas_offline, move_replicas_online};
 use super::topic_change::read_topics;
 use super::topic_deletion_manager::{process_topic_deletion, resume_deletions};
 use crate::event::BrokerContext;
-use crate::mechanism::InjectedDefect;
 use crate::zk::requests::{
     self, children, create, create_ephemeral, data_and_stat, delete, exists, get_children2,
     get_data, set_data,
@@ -36,11 +35,12 @@ const FIRST_REBALANCE: Duration = Duration::from_secs(5);
 pub fn check_controller(controller: &mut ControllerState, elect: bool) {
     let requests = vec![exists(CONTROLLER, true), get_data(CONTROLLER, true)];
     controller.event.request(requests, move |controller, replies, cx| {
-        let mechanisms = &controller.config.mechanisms;
         match controller_id(&replies[1]) {
             Some(id) if id == controller.config.id => {}
-            Some(_) if mechanisms.has_defect(InjectedDefect::StaysControllerAfterExpiry) => {}
-            Some(_) => controller.resign("another broker is the controller", cx),
+            Some(_) => {
+                defect!(cx, StaysControllerAfterExpiry => return);
+                controller.resign("another broker is the controller", cx);
+            }
             None => {
                 controller.resign("its znode is gone", cx);
                 if elect {
@@ -75,10 +75,9 @@ fn register_controller(
     epoch_zk_version: i32,
     cx: &mut BrokerContext<'_>,
 ) {
-    let config = &controller.config;
-    let counts = last.0 == 0 || !config.has_defect(InjectedDefect::ReusesControllerEpoch);
-    let epoch = ControllerEpoch(last.0.saturating_add(i32::from(counts)));
-    let json = controller_json(config.id, cx.wall_time().as_millis());
+    let mut epoch = ControllerEpoch(last.0.saturating_add(1));
+    defect!(cx, ReusesControllerEpoch if last.0 > 0 => epoch = last);
+    let json = controller_json(controller.config.id, cx.wall_time().as_millis());
     let register = Request::Multi(vec![
         create_ephemeral(CONTROLLER, Some(json)),
         set_data(CONTROLLER_EPOCH, epoch.to_string().into(), epoch_zk_version),
@@ -157,9 +156,7 @@ fn on_elected(
         move_replicas_online(controller, &online, cx);
         move_replicas_offline(controller, offline);
     });
-    if !controller.config.has_defect(InjectedDefect::FailoverSkipsElections) {
-        event.then(|controller, _| trigger_online_partitions(controller, None));
-    }
+    event.then(|controller, _| trigger_online_partitions(controller, None));
     event.then(|controller, _| resume_reassignments(controller, |_| true));
     event.then(resume_deletions);
     event.then(|controller, _| process_preferred_replica_election(controller));

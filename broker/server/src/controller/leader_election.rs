@@ -67,21 +67,6 @@ pub fn elect_for_offline_partition(
     Some(ElectionResult { leader, isr, live_replicas, reason })
 }
 
-/// The defect [`crate::mechanism::InjectedDefect::ElectsOutsideIsr`]: elects the first live
-/// replica, in sync or not, as if the election were clean.
-pub fn elect_outside_isr(
-    assignment: &[BrokerId],
-    isr: &[BrokerId],
-    online: impl Fn(BrokerId) -> bool,
-) -> Option<ElectionResult> {
-    let (live_replicas, mut isr) = (select(assignment, &online), select(isr, online));
-    let leader = *live_replicas.first()?;
-    if !isr.contains(&leader) {
-        isr.push(leader);
-    }
-    Some(ElectionResult { leader, isr, live_replicas, reason: StateChangeReason::Offline })
-}
-
 /// Elects the preferred leader if it is live and in sync.
 pub fn elect_preferred_replica(
     assignment: &[BrokerId],
@@ -166,7 +151,7 @@ mod tests {
                 Offline => elect_for_offline_partition(&assignment, &isr, false, online),
                 Unclean => elect_for_offline_partition(&assignment, &isr, true, online),
                 Preferred => elect_preferred_replica(&assignment, &isr, online),
-                Created => elect_outside_isr(&assignment, &isr, online),
+
                 // Broker 3 is shutting down.
                 _ => elect_for_controlled_shutdown(&assignment, &isr, online, |id| id.0 == 3),
             }?;
@@ -183,7 +168,6 @@ mod tests {
             (Offline, &[3], &[3], None),
             (Unclean, &[3], &[3], Some((1, vec![1], vec![1, 2], Unclean))),
             (Unclean, &[3], &[1, 2, 3], None),
-            (Created, &[3], &[3], Some((1, vec![1], vec![1, 2], Offline))),
             (Preferred, &[2, 3, 1], &[], Some((3, vec![2, 3, 1], vec![3, 1, 2], Preferred))),
             (Preferred, &[2, 3, 1], &[3], None),
             (ControlledShutdown, &[3, 2], &[1], Some((2, vec![2], vec![3, 2], ControlledShutdown))),

@@ -27,12 +27,11 @@ use std::collections::VecDeque;
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::{Request, Response, error};
-use machine::{Conn, Input, Instant};
+use machine::{Conn, Input, Instant, defect};
 use zookeeper::wire::client::Response as ZkResponse;
 
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
-use crate::mechanism::InjectedDefect;
 use crate::replica::RequestId;
 use crate::zk::{KafkaZkClient, ZkError};
 use controller_state::ControllerState;
@@ -126,9 +125,8 @@ impl Controller {
             self.queue.push_back(ControllerEvent::Expire);
         } else {
             self.cancel_event();
-            if !self.state.config.has_defect(InjectedDefect::StaysControllerAfterExpiry) {
-                self.state.resign("its session has expired", cx);
-            }
+            defect!(cx, StaysControllerAfterExpiry => return);
+            self.state.resign("its session has expired", cx);
         }
     }
 

@@ -27,7 +27,7 @@ use m::alter_partition_reassignments_response::{
 use m::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
-use machine::{SortedMap, SortedSet};
+use machine::{SortedMap, SortedSet, defect};
 use zookeeper::error_code::BAD_VERSION;
 use zookeeper::wire::client::MAX_REQUEST_FRAME;
 
@@ -43,7 +43,6 @@ use super::partition_state_machine::{
 use super::replica_state_machine::move_replicas_offline;
 use super::topic_deletion_manager::resume_deletions;
 use crate::event::{BrokerContext, BrokerEvent, Reassignment, StateChangeReason};
-use crate::mechanism::InjectedDefect;
 use crate::replica::RequestId;
 use crate::zk::requests::{data_and_stat, get_data, set_data};
 use crate::zk::znode;
@@ -66,11 +65,13 @@ pub fn alter_reassignments(
             let mut result = ReassignablePartitionResponse::default()
                 .with_partition_index(name.partition)
                 .with_error_message(None);
-            let mechanisms = &controller.config.mechanisms;
-            let is_ignored = partition.replicas.is_none()
-                && mechanisms.has_defect(InjectedDefect::IgnoresReassignmentCancellation);
+            defect!(controller.config.mechanisms, IgnoresReassignmentCancellation => {
+                if partition.replicas.is_none() {
+                    results.push(result);
+                    continue;
+                }
+            });
             match validate_target(&controller.context, &name, partition.replicas) {
-                Ok(_) if is_ignored => {}
                 Ok(target) => {
                     accepted.insert(name, (target, response.responses.len(), results.len()));
                 }
@@ -224,19 +225,13 @@ pub fn maybe_complete_reassignment(
     let Some(change) = controller.context.partitions_being_reassigned.get(&name).cloned() else {
         return;
     };
-    let watches = !controller.config.has_defect(InjectedDefect::ReassignmentMissesIsrChanges);
-    let watch = get_data(znode::state_path(&name), watches);
+    let watch = get_data(znode::state_path(&name), true);
     controller.event.request(vec![watch], move |controller, replies, _| {
-        let mut target = target_replicas(&controller.context, &name);
-        if controller.config.has_defect(InjectedDefect::SortsReassignedReplicas) {
-            target.sort();
-        }
-        let isr = partition_state(&replies[0]).map(|(state, _)| state.isr).unwrap_or_default();
-        if without(&target, &isr).is_empty()
-            || change == Reassignment::default()
-            || controller.config.has_defect(InjectedDefect::CompletesReassignmentEarly)
-        {
-            complete_reassignment(controller, name, target, change.removing);
+let target = target_replicas(&controller.context, &name);
+let mut isr = partition_state(&replies[0]).map(|(state, _)| state.isr).unwrap_or_default();
+defect!(controller.config.mechanisms, CompletesReassignmentEarly => isr.clone_from(&target));
+if without(&target, &isr).is_empty() || change == Reassignment::default() {
+complete_reassignment(controller, name, target, change.removing);
         } else {
             otherwise(controller, name);
         }
@@ -289,8 +284,11 @@ fn delete_replicas(controller: &mut ControllerState, name: TopicPartition, ids: 
         let Some(partition) = controller.context.partitions.get_mut(&name) else { return };
         for id in ids {
             partition.replicas.remove(&id);
-            let delete = !controller.config.has_defect(InjectedDefect::OnlyStopsRemovedReplicas);
-            controller.request_batch.add_stop_replica(id, &name, delete);
+            defect!(cx, OnlyStopsRemovedReplicas => {
+                controller.request_batch.add_stop_replica(id, &name, false);
+                continue;
+            });
+            controller.request_batch.add_stop_replica(id, &name, true);
         }
         controller.send_requests(cx);
         if loses_leader {

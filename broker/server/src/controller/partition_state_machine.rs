@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, LeaderEpoch, TopicPartition};
-use machine::{SortedMap, SortedSet};
+use machine::{SortedMap, SortedSet, defect};
 use zookeeper::error_code;
 use zookeeper::wire::client::{MultiOp, Request};
 
@@ -14,7 +14,6 @@ use super::controller_state::{ControllerState, write_result};
 use super::event_in_progress::ZkResult;
 use super::leader_election::{self, ElectionResult, ElectionStrategy};
 use crate::event::{BrokerContext, BrokerEvent, StateChangeReason};
-use crate::mechanism::InjectedDefect;
 use crate::zk::requests::{create, data_and_stat, get_data, set_data};
 use crate::zk::znode::{self, CONTROLLER_EPOCH, TopicPartitionState};
 
@@ -168,27 +167,15 @@ fn write_elected_leaders(
     for (name, state, version) in states {
         let unclean = is_unclean_allowed(&name.topic);
         match elect_leader(controller, &name, &state.isr, strategy, unclean) {
-            Some(mut result) => {
+            Some(result) => {
                 let mut next = result.next_state(&state, controller.context.epoch);
-                let mechanisms = &controller.config.mechanisms;
-                if strategy == ElectionStrategy::Preferred
-                    && mechanisms.has_defect(InjectedDefect::PreferredElectionKeepsEpoch)
-                {
-                    next.leader_epoch = state.leader_epoch;
-                }
-                if strategy == OFFLINE
-                    && mechanisms.has_defect(InjectedDefect::ElectionAdmitsLiveReplicas)
-                {
-                    next.isr.clone_from(&result.live_replicas);
-                }
-                if strategy == ElectionStrategy::Preferred
-                    && mechanisms.has_defect(InjectedDefect::PreferredElectionSkipsOldLeader)
-                {
-                    result.live_replicas.retain(|id| *id != state.leader);
-                }
-                let state = next;
-                writes.push(controller.write(set_state(&name, &state, version)));
-                elected.push((name, state, result));
+                defect!(controller.config.mechanisms, PreferredElectionKeepsEpoch => {
+                    if strategy == ElectionStrategy::Preferred {
+                        next.leader_epoch = state.leader_epoch;
+                    }
+                });
+                writes.push(controller.write(set_state(&name, &next, version)));
+                elected.push((name, next, result));
             }
             None => election_failed(controller, name, strategy),
         }
@@ -222,22 +209,17 @@ fn elect_leader(
     strategy: ElectionStrategy,
     unclean: bool,
 ) -> Option<ElectionResult> {
-    let ControllerState { context, config, .. } = controller;
+    let context = &controller.context;
     let assignment = &context.partitions.get(name)?.assignment;
     let online = |id| context.is_replica_online(id, name);
-    let isr = match &context.partitions.get(name)?.leadership {
-        Some(cached) if config.has_defect(InjectedDefect::ElectsFromCachedIsr) => &cached.state.isr,
-        _ => isr,
-    };
     match strategy {
         ElectionStrategy::Offline { .. } => {
-            if config.has_defect(InjectedDefect::ElectsNoLeader) {
-                None
-            } else if config.has_defect(InjectedDefect::ElectsOutsideIsr) {
-                leader_election::elect_outside_isr(assignment, isr, online)
-            } else {
-                leader_election::elect_for_offline_partition(assignment, isr, unclean, online)
-            }
+            defect!(controller.config.mechanisms, ElectsNoLeader => return None);
+            defect!(controller.config.mechanisms, ElectsOutsideIsr => {
+                let isr = assignment;
+                return leader_election::elect_for_offline_partition(assignment, isr, false, online);
+            });
+            leader_election::elect_for_offline_partition(assignment, isr, unclean, online)
         }
         ElectionStrategy::Preferred => {
             leader_election::elect_preferred_replica(assignment, isr, online)

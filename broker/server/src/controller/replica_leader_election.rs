@@ -5,7 +5,7 @@ use std::mem::take;
 
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, TopicPartition};
-use machine::SortedMap;
+use machine::{SortedMap, defect};
 
 use super::ControllerOutput;
 use super::controller_context::PartitionState;
@@ -14,7 +14,6 @@ use super::controller_state::ControllerState;
 use super::leader_election::ElectionStrategy;
 use super::partition_state_machine::move_partitions_online;
 use super::topic_change::known_partitions;
-use crate::mechanism::InjectedDefect;
 use crate::zk::requests::{data_and_stat, delete, exists, get_data};
 use crate::zk::znode::{PREFERRED_REPLICA_ELECTION, partitions_from_json};
 
@@ -119,10 +118,9 @@ pub fn rebalance(controller: &mut ControllerState) {
             });
         }
     }
-    if !controller.config.has_defect(InjectedDefect::RebalancesOnce) {
-        let interval = controller.config.imbalance_check_interval;
-        controller.event.then(move |controller, cx| {
-            controller.rebalance_at = Some(cx.now() + interval);
-        });
-    }
+    defect!(controller.config.mechanisms, RebalancesOnce => return);
+    let interval = controller.config.imbalance_check_interval;
+    controller.event.then(move |controller, cx| {
+        controller.rebalance_at = Some(cx.now() + interval);
+    });
 }

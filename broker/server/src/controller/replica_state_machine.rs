@@ -1,7 +1,7 @@
 //! Starts and stops replicas, and removes offline replicas from the ISRs (`ReplicaStateMachine`).
 
 use kafka_wire::id::{BrokerId, TopicPartition};
-use machine::SortedMap;
+use machine::{SortedMap, defect};
 use zookeeper::error_code;
 
 use super::controller_context::{PartitionAndReplica, ReplicaState};
@@ -11,7 +11,6 @@ use super::partition_state_machine::{
     check_controller_epoch, get_states, partition_state, set_state, state_written,
 };
 use crate::event::{BrokerContext, StateChangeReason};
-use crate::mechanism::InjectedDefect;
 use crate::zk::znode::TopicPartitionState;
 
 /// Changes the states of replicas and returns those for which the transition was valid.
@@ -78,15 +77,14 @@ fn remove_replica_from_isr(
                 continue;
             }
             if let Some(mut without) = remove_from_isr(&state, replica, epoch) {
-                if controller.config.has_defect(InjectedDefect::EmptiesIsr) {
+                defect!(controller.config.mechanisms, EmptiesIsr => {
                     without.isr.retain(|id| *id != replica);
-                }
-                let mechanisms = &controller.config.mechanisms;
-                if without.leader == state.leader
-                    && mechanisms.has_defect(InjectedDefect::FollowerRemovalKeepsEpoch)
-                {
-                    without.leader_epoch = state.leader_epoch;
-                }
+                });
+                defect!(controller.config.mechanisms, FollowerRemovalKeepsEpoch => {
+                    if without.leader == state.leader {
+                        without.leader_epoch = state.leader_epoch;
+                    }
+                });
                 writes.push(controller.write(set_state(&name, &without, version)));
                 states.push((name, without));
             } else {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use kafka_wire::id::{BrokerId, TopicPartition};
-use machine::SortedSet;
+use machine::{SortedSet, defect};
 use serde::Deserialize;
 
 use super::controller_state::ControllerState;
@@ -12,7 +12,6 @@ use super::partition_state_machine::{
     OFFLINE, move_partitions_online, update_leader_and_isr_cache,
 };
 use super::replica_state_machine::move_replicas_online;
-use crate::mechanism::InjectedDefect;
 use crate::zk::requests::{children, data_and_stat, delete, get_children2, get_data};
 use crate::zk::znode::{
     ISR_CHANGE_NOTIFICATION, LOG_DIR_EVENT_NOTIFICATION, TOPICS, partition_iteration_order,
@@ -43,11 +42,7 @@ pub fn read_partitions(
     topics: Vec<Arc<str>>,
     then: impl FnOnce(&mut ControllerState, Vec<TopicPartition>) + Send + 'static,
 ) {
-    let ControllerState { config, context, .. } = controller;
-    let watch = !config.has_defect(InjectedDefect::WatchesOnlyNewTopics)
-        || context.epoch.0 == 1
-        || !context.partitions.is_empty();
-    let requests = topics.iter().map(|topic| get_data(topic_path(topic), watch)).collect();
+    let requests = topics.iter().map(|topic| get_data(topic_path(topic), true)).collect();
     controller.event.request(requests, move |controller, replies, _| {
         let mut new = Vec::new();
         for (topic, reply) in topics.iter().zip(replies) {
@@ -59,9 +54,6 @@ pub fn read_partitions(
             }
             controller.context.topic_ids.insert(topic.clone(), topic_id_from_json(json));
             let mut ongoing = reassignments_from_json(json);
-            if controller.config.has_defect(InjectedDefect::FailoverForgetsReassignments) {
-                ongoing.clear();
-            }
             let order = partition_iteration_order(topic, &assignment);
             for (number, replicas) in order.iter().filter_map(|id| assignment.get_key_value(id)) {
                 let partition = TopicPartition::new(topic.clone(), *number);
@@ -103,10 +95,8 @@ pub fn process_isr_change_notifications(controller: &mut ControllerState) {
         if !partitions.is_empty() {
             update_leader_and_isr_cache(controller, partitions.clone());
             controller.event.then(move |controller, cx| {
-                let mechanisms = &controller.config.mechanisms;
-                if !mechanisms.has_defect(InjectedDefect::KeepsIsrChangesFromBrokers) {
-                    controller.send_update_metadata(&partitions, cx);
-                }
+                defect!(cx, KeepsIsrChangesFromBrokers => return);
+                controller.send_update_metadata(&partitions, cx);
             });
         }
     });

@@ -13,13 +13,12 @@ use std::sync::Arc;
 use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, TopicPartition};
-use machine::SortedSet;
+use machine::{SortedSet, defect};
 
 use super::controller_context::{PartitionAndReplica, PartitionState, ReplicaState};
 use super::controller_state::ControllerState;
 use super::replica_state_machine::{move_replicas_offline, transition_replicas};
 use crate::event::BrokerContext;
-use crate::mechanism::InjectedDefect;
 use crate::zk::requests::{children, delete, get_children2};
 use crate::zk::znode::{self, DELETE_TOPICS};
 
@@ -59,15 +58,12 @@ pub fn resume_deletions(controller: &mut ControllerState, _: &mut BrokerContext<
             continue;
         }
         let partitions = context.partitions_for_topic(topic);
-        let states: SortedSet<_> =
+        let mut states: SortedSet<_> =
             partitions.flat_map(|(_, partition)| partition.replicas.values().copied()).collect();
-        let mechanisms = &controller.config.mechanisms;
-        let is_done = |state: &ReplicaState| {
-            *state == ReplicaState::DeletionSuccessful
-                || (*state == ReplicaState::DeletionIneligible
-                    && mechanisms.has_defect(InjectedDefect::DeletesTopicWithoutOfflineReplicas))
-        };
-        if states.iter().all(is_done) {
+        defect!(controller.config.mechanisms, DeletesTopicWithoutOfflineReplicas => {
+            states.remove(&ReplicaState::DeletionIneligible);
+        });
+        if states.iter().all(|state| *state == ReplicaState::DeletionSuccessful) {
             complete.push(topic.clone());
         } else if !states.contains(&ReplicaState::DeletionStarted) {
             if states.contains(&ReplicaState::DeletionIneligible) {
@@ -101,13 +97,12 @@ fn start_deletion(
 ) {
     let context = &mut controller.context;
     let partitions = topics.iter().flat_map(|topic| context.partitions_for_topic(topic));
-    let partitions: Vec<_> = partitions.map(|(name, _)| name.clone()).collect();
+    let mut partitions: Vec<_> = partitions.map(|(name, _)| name.clone()).collect();
     for partition in &partitions {
         context.put_partition_state(partition, PartitionState::NonExistent);
     }
-    if !controller.config.has_defect(InjectedDefect::KeepsDeletedTopicsInMetadata) {
-        controller.send_update_metadata(&partitions, cx);
-    }
+    defect!(cx, KeepsDeletedTopicsInMetadata => partitions.clear());
+    controller.send_update_metadata(&partitions, cx);
 
     let context = &controller.context;
     let is_pending = |state| state != ReplicaState::DeletionSuccessful;
@@ -153,9 +148,8 @@ fn complete_deletion(controller: &mut ControllerState, topic: Arc<str>) {
             paths.push(znode::partitions_path(&topic));
         }
         paths.push(root);
-        if !controller.config.has_defect(InjectedDefect::LeavesTopicConfig) {
-            paths.push(znode::config_path(&topic));
-        }
+        paths.push(znode::config_path(&topic));
+        defect!(controller.config.mechanisms, LeavesTopicConfig => paths.pop());
         paths.push(znode::delete_path(&topic));
         controller.write_all(paths.into_iter().map(delete));
         controller.event.then(move |controller, _| controller.context.remove_topic(&topic));

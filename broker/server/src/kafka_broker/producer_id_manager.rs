@@ -7,11 +7,12 @@ use std::ops::Range;
 use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::ProducerIdAndEpoch;
+use machine::defect;
 
 use super::{BrokerOutput, KafkaBroker};
 use crate::coordinator::TransactionCoordinator;
 use crate::event::BrokerContext;
-use crate::mechanism::{InjectedDefect, ProducerIdAllocation};
+use crate::mechanism::ProducerIdAllocation;
 use crate::replica::RequestId;
 
 /// A controller is asked for the next block when only this many ids are left.
@@ -52,9 +53,9 @@ impl KafkaBroker {
             }
         }
         (manager.next_block, manager.is_allocating) = (block, false);
-        if self.config.has_defect(InjectedDefect::ProducerIdBlocksStartAtZero) {
+        defect!(cx, ProducerIdBlocksStartAtZero => {
             manager.next_block = 0..manager.next_block.end - manager.next_block.start;
-        }
+        });
         self.assign_producer_ids(cx);
     }
 

@@ -14,7 +14,6 @@ use machine::SortedMap;
 
 use super::KafkaBroker;
 use crate::event::BrokerContext;
-use crate::mechanism::InjectedDefect;
 use crate::replica::{InternalSender, RequestId};
 use crate::topic_names::CONSUMER_OFFSETS;
 
@@ -92,9 +91,6 @@ impl KafkaBroker {
             for topic in marker.topics {
                 let partitions = topic.partition_indexes.iter().map(|&index| {
                     let code = codes.next().unwrap_or(error::REQUEST_TIMED_OUT);
-                    let hides_error =
-                        self.config.has_defect(InjectedDefect::AcknowledgesFailedMarkers);
-                    let code = if hides_error { error::NONE } else { code };
                     if code == error::NONE && *topic.name.0 == *CONSUMER_OFFSETS {
                         let groups = &mut self.group_coordinator;
                         groups.transaction_completed(index, producer_id.0, result, cx);

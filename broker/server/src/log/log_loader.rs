@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::record_batch::{self, RECORD_BATCH_OVERHEAD, RecordBatchHeader};
-use machine::{DiskError, SortedMap};
+use machine::{DiskError, SortedMap, defect};
 
 use super::Log;
 use super::files::{self, create_empty_file, ignore_not_found, read_whole_file};
@@ -34,14 +34,6 @@ pub(super) struct LogCheckpoints {
     pub log_start_offset: Offset,
     pub high_watermark: Offset,
     pub clean_shutdown: bool,
-    /// InjectedDefect: checksums are not verified.
-    pub keeps_torn_tail: bool,
-    /// InjectedDefect: the high watermark may be beyond the log end.
-    pub believes_checkpoint: bool,
-    /// InjectedDefect: the last byte of the log is not read.
-    pub drops_last_batch: bool,
-    /// InjectedDefect: the batches after the last producer snapshot are not read.
-    pub skips_producer_replay: bool,
 }
 
 pub(super) struct LogLoader {
@@ -250,20 +242,16 @@ impl LogLoader {
             return delete_segment_files_after(&mut self.base_offsets, index, &self.dir, cx);
         }
         let mut segment = LogSegment::with_jitter(&self.dir, base, &self.config, cx);
-        let file_size = cx.disk().len(&segment.path)?;
+        let mut file_size = cx.disk().len(&segment.path)?;
         segment.txn_index.has_file = self.txn_indexes.contains(&base);
         if !self.is_trusted(index)
             || self.swapped.contains(&base)
             || !load_indexes(&mut segment, file_size, cx)?
         {
-            let validation = match self.checkpoints.keeps_torn_tail {
-                true => ScanValidation::NoChecksums,
-                false => ScanValidation::Checksums,
-            };
-            let is_short =
-                self.checkpoints.drops_last_batch && index + 1 == self.base_offsets.len();
-            let file_size = file_size.saturating_sub(u64::from(is_short));
-            self.scan(SegmentScan::new(segment, validation, file_size));
+            defect!(cx, RecoveryDropsLastBatch if index + 1 == self.base_offsets.len() => {
+                file_size = file_size.saturating_sub(1);
+            });
+            self.scan(SegmentScan::new(segment, ScanValidation::Checksums, file_size));
             return Ok(());
         }
         segment.size = file_size;
@@ -349,8 +337,6 @@ impl LogLoader {
         let start = self.segments.front().map_or(Offset::ZERO, |first| first.base_offset);
         let start = start.max(self.checkpoints.log_start_offset);
         let (range, without_producers) = ((start, self.log_end_offset), self.without_producers);
-        let without_producers =
-            if self.checkpoints.skips_producer_replay { Some(start) } else { without_producers };
         let indexed = self.unindexed_markers.unwrap_or(self.log_end_offset);
         let (partition, segments) = (&self.partition, &mut self.segments);
         self.producer_state_manager.load(
@@ -385,10 +371,10 @@ impl LogLoader {
         if truncated_segment.is_some() {
             log.sync_segments(log.segments.len(), end, cx);
         }
-        log.high_watermark = match checkpoints.believes_checkpoint {
-            true => checkpoints.high_watermark,
-            false => log.clamp(checkpoints.high_watermark),
-        };
+        log.high_watermark = log.clamp(checkpoints.high_watermark);
+        defect!(cx, TrustsHighWatermarkCheckpoint => {
+            log.high_watermark = checkpoints.high_watermark;
+        });
         let truncated = log.leader_epoch_cache.truncate_from_end(end)
             | log.leader_epoch_cache.truncate_from_start(log.log_start_offset);
         if truncated || self.epochs_changed {
@@ -462,8 +448,6 @@ enum ScanValidation {
     /// The segment is trusted: only find its end, and keep the indexes.
     Headers,
     Checksums,
-    /// InjectedDefect: like `Checksums` without verifying them.
-    NoChecksums,
 }
 
 /// Reads a segment slice by slice, and collects what its indexes and the epoch cache should contain
@@ -530,9 +514,10 @@ impl SegmentScan {
                 self.read_length = header.size.max(SLICE_BYTES);
                 return Ok(header.size as u64 > self.file_size - self.position);
             }
-            if self.validation == ScanValidation::Checksums
-                && !record_batch::is_valid(&rest[..header.size])
-            {
+            let mut is_corrupt = self.validation == ScanValidation::Checksums
+                && !record_batch::is_valid(&rest[..header.size]);
+            defect!(cx, KeepsTornTail => is_corrupt = false);
+            if is_corrupt {
                 return Ok(true);
             }
             self.add_batch(&header, interval);

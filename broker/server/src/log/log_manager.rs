@@ -21,7 +21,7 @@ use std::sync::Arc;
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{BrokerEpoch, Offset, TopicPartition};
 use kafka_wire::partition_map::PartitionMap;
-use machine::{DiskError, Duration, Input, Instant, SortedMap, Ticket, Timers};
+use machine::{DiskError, Duration, Input, Instant, SortedMap, Ticket, Timers, defect};
 
 use super::checkpoint_file::{self, CheckpointFile};
 use super::files::{self, create_empty_file, ignore_not_found, read_whole_file};
@@ -32,7 +32,7 @@ use super::log_segment::LogSegment;
 use super::{Log, meta_properties};
 use crate::config::{KafkaConfig, TopicConfig};
 use crate::event::{BrokerContext, BrokerEvent, CheckpointKind, RecoveredLog};
-use crate::mechanism::{InjectedDefect, ProducerRetention};
+use crate::mechanism::ProducerRetention;
 
 /// The delay between loading the logs and the first run of the background tasks
 /// (`LogManager.InitialTaskDelayMs`).
@@ -308,13 +308,6 @@ impl LogManager {
 
     fn add_log(&mut self, mut log: Log, cx: &mut BrokerContext<'_>) -> LogId {
         let id = LogId(self.logs.len());
-        log.injected_defects.clone_from(&self.config.mechanisms.injected_defects);
-        log.producer_state_manager.ignores_sequences =
-            self.config.has_defect(InjectedDefect::AppendsRepeatedBatches);
-        log.producer_state_manager.retains_one_batch =
-            log.has_defect(InjectedDefect::DeduplicatesOnlyLastBatch);
-        log.producer_state_manager.ignores_marker_epochs =
-            log.has_defect(InjectedDefect::MarkerKeepsProducerEpoch);
         log.producer_state_manager.forgets_deleted =
             self.config.mechanisms.producer_retention == ProducerRetention::UntilDeletion;
         // All partitions of a topic share one allocation of its name.
@@ -519,8 +512,7 @@ impl LogManager {
                 });
             }
             BackgroundTask::CleanupLogs => {
-                let uncommitted = self.config.has_defect(InjectedDefect::DeletesUncommitted);
-                return self.for_each_log(|log| log.delete_old_segments(uncommitted, cx));
+                return self.for_each_log(|log| log.delete_old_segments(cx));
             }
             BackgroundTask::RemoveExpiredProducers => {
                 let expiration = self.config.producer_expiration;
@@ -566,15 +558,19 @@ impl LogManager {
     /// Starts replacing a checkpoint. If the previous replacement is still in progress, this one
     /// follows it.
     fn write_checkpoint(&mut self, kind: CheckpointKind, cx: &mut BrokerContext<'_>) {
-        let ahead = self.config.has_defect(InjectedDefect::CheckpointsAhead);
-        let offset_of = |log: &Log| match kind {
-            CheckpointKind::LogStart => {
-                let first = log.segment_base_offsets().next()?;
-                (log.log_start_offset > first).then_some(log.log_start_offset)
+        let offset_of = |log: &Log| {
+            defect!(cx, CheckpointsAhead if kind != CheckpointKind::LogStart => {
+                return Some(log.log_end_offset);
+            });
+            match kind {
+                CheckpointKind::LogStart => {
+                    let first = log.segment_base_offsets().next()?;
+                    (log.log_start_offset > first).then_some(log.log_start_offset)
+                }
+
+                CheckpointKind::HighWatermark => Some(log.clamp(log.high_watermark)),
+                CheckpointKind::RecoveryPoint => Some(log.recovery_point),
             }
-            _ if ahead => Some(log.log_end_offset),
-            CheckpointKind::HighWatermark => Some(log.clamp(log.high_watermark)),
-            CheckpointKind::RecoveryPoint => Some(log.recovery_point),
         };
         let logs = self.ids.values().filter_map(|id| self.logs[id.0].as_ref());
         let offsets = logs.filter_map(|log| Some((log.partition.clone(), offset_of(log)?)));
@@ -864,15 +860,8 @@ impl LogManager {
         let partition = files::parse_log_dir(name)?;
         let config = loader.topic_configs.get(&*partition.topic);
         let config = Arc::clone(config.unwrap_or(&self.default_topic_config));
-        let mechanisms = &self.config.mechanisms;
         let checkpoints = LogCheckpoints {
             clean_shutdown: loader.clean_shutdown,
-            skips_producer_replay: mechanisms
-                .has_defect(InjectedDefect::RecoverySkipsProducerReplay),
-            drops_last_batch: mechanisms.has_defect(InjectedDefect::RecoveryDropsLastBatch),
-            keeps_torn_tail: mechanisms.has_defect(InjectedDefect::KeepsTornTail),
-            believes_checkpoint: mechanisms
-                .has_defect(InjectedDefect::TrustsHighWatermarkCheckpoint),
             ..loader.checkpoints.get(&partition).copied().unwrap_or_default()
         };
         let dir = format!("{}/{name}", self.log_dir);

@@ -7,13 +7,12 @@
 use std::collections::VecDeque;
 
 use kafka_wire::id::Offset;
-use machine::DiskError;
+use machine::{DiskError, defect};
 
 use super::files::{DELETED_FILE_SUFFIX, ignore_not_found};
 use super::log_segment::{LogSegment, NO_TIMESTAMP};
 use super::{Log, LogError};
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::mechanism::InjectedDefect;
 
 impl Log {
     /// Removes all records from `to` on, and their epochs. A batch that contains `to` is removed
@@ -40,9 +39,7 @@ impl Log {
     /// Forgets an epoch in which this replica has led without appending a record. If it fetched
     /// with that epoch, its leader would answer for ever that the logs diverge.
     pub fn remove_empty_epoch(&mut self, cx: &mut BrokerContext<'_>) {
-        if self.leader_epoch_cache.truncate_from_end(self.log_end_offset) {
-            self.write_leader_epochs(cx);
-        }
+        self.truncate_leader_epochs(cx);
     }
 
     /// Removes all records, and continues the log at this offset.
@@ -126,6 +123,14 @@ impl Log {
         Ok(())
     }
 
+    /// Forgets the epochs that begin at the log end or later.
+    fn truncate_leader_epochs(&mut self, cx: &mut BrokerContext<'_>) {
+        defect!(cx, KeepsEpochsOfTruncatedRecords => return);
+        if self.leader_epoch_cache.truncate_from_end(self.log_end_offset) {
+            self.write_leader_epochs(cx);
+        }
+    }
+
     /// Updates everything that refers to removed records, if there are any.
     fn lower_log_end_offset(&mut self, end: Offset, cx: &mut BrokerContext<'_>) {
         let (from, high_watermark) = (self.log_end_offset, self.high_watermark);
@@ -146,11 +151,7 @@ impl Log {
         }
         self.sync_segments(self.segments.len(), end, cx);
         self.manager_work.truncated = true;
-        if !self.has_defect(InjectedDefect::KeepsEpochsOfTruncatedRecords)
-            && self.leader_epoch_cache.truncate_from_end(end)
-        {
-            self.write_leader_epochs(cx);
-        }
+        self.truncate_leader_epochs(cx);
         self.producer_state_manager.truncate_to(end);
         self.delete_producer_snapshots(|offset| offset > end, cx);
         self.take_producer_snapshot(cx);

@@ -38,11 +38,10 @@ use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::record_batch::{
     self, EndTransactionMarker, RECORD_BATCH_OVERHEAD, RecordBatchHeader,
 };
-use machine::{DiskError, Input, Instant, SortedSet, Ticket};
+use machine::{DiskError, Input, Instant, SortedSet, Ticket, defect};
 
 use crate::config::TopicConfig;
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::mechanism::InjectedDefect;
 use files::FileOperation;
 use index::{AbortedTxn, Index, OffsetPosition, TimestampOffset};
 use leader_epoch_cache::LeaderEpochCache;
@@ -119,7 +118,7 @@ pub struct Log {
     /// Increases when segments are truncated or deleted, which ends a cleaning in progress.
     removals: u64,
     leader_epoch_cache: LeaderEpochCache,
-    injected_defects: SortedSet<InjectedDefect>,
+
     producer_state_manager: ProducerStateManager,
     flush_requested_offset: Offset,
     pending_flushes: Vec<PendingFlush>,
@@ -188,7 +187,7 @@ impl Log {
             first_dirty_offset: start,
             removals: 0,
             leader_epoch_cache,
-            injected_defects: SortedSet::new(),
+
             producer_state_manager: ProducerStateManager::new(start),
             flush_requested_offset: start,
             pending_flushes: Vec::new(),
@@ -286,10 +285,6 @@ impl Log {
         self.segments.back_mut().expect("a log always has a segment")
     }
 
-    fn has_defect(&self, defect: InjectedDefect) -> bool {
-        self.injected_defects.contains(&defect)
-    }
-
     // -- leader epochs
 
     /// Adds an epoch of this leader that starts at the log end (`LeaderEpochFileCache.assign`).
@@ -298,9 +293,9 @@ impl Log {
         epoch: LeaderEpoch,
         cx: &mut BrokerContext<'_>,
     ) {
-        if !self.has_defect(InjectedDefect::SkipsLeaderEpochCache)
-            && self.leader_epoch_cache.assign(epoch, self.log_end_offset)
-        {
+        defect!(cx, Kafka7415 => return);
+        defect!(cx, SkipsLeaderEpochCache => return);
+        if self.leader_epoch_cache.assign(epoch, self.log_end_offset) {
             self.write_leader_epochs(cx);
         }
     }
@@ -377,9 +372,15 @@ impl Log {
             log_cleaner::validate_keys(&header, records)?;
         }
         self.load_producer_state(cx)?;
-        if let Some((first_offset, last_offset)) =
-            self.producer_state_manager.check_batch(&header, records, origin)?
-        {
+        let mut duplicate = self.producer_state_manager.check_batch(&header, records, origin);
+        defect!(cx, AppendsRepeatedBatches => duplicate = Ok(None));
+        defect!(cx, RejectsRepeatedBatches if matches!(duplicate, Ok(Some(_))) => {
+            return Err(LogError::OutOfOrderSequence);
+        });
+        defect!(cx, AcceptsFencedBatches if duplicate == Err(LogError::InvalidProducerEpoch) => {
+            duplicate = Ok(None);
+        });
+        if let Some((first_offset, last_offset)) = duplicate? {
             let max_timestamp_and_offset = (header.max_timestamp, last_offset);
             return Ok(LogAppendInfo {
                 first_offset,
@@ -500,23 +501,17 @@ impl Log {
         as_leader: bool,
         cx: &mut BrokerContext<'_>,
     ) {
-        let forgets_epochs = as_leader && self.has_defect(InjectedDefect::SkipsLeaderEpochCache);
         let active = self.segments.back_mut().expect("a log always has a segment");
         let (mut at, mut epochs_changed) = (0, false);
         while at < batches.len() {
             let header = RecordBatchHeader::read(&batches[at..]).expect("all batches are valid");
             let (base, epoch) = (header.base_offset, header.partition_leader_epoch);
             active.remember_batch(base, active.size + at as u64);
-            if let Some(aborted) = self.producer_state_manager.update(&header, &batches[at..])
-                && (as_leader
-                    || !self
-                        .injected_defects
-                        .contains(&InjectedDefect::FollowerSkipsTransactionIndex))
-            {
+            if let Some(aborted) = self.producer_state_manager.update(&header, &batches[at..]) {
                 active.txn_index.push(aborted);
             }
 
-            if epoch.0 >= 0 && !forgets_epochs {
+            if epoch.0 >= 0 {
                 epochs_changed |= self.leader_epoch_cache.assign(epoch, base);
             }
             cx.emit(BrokerEvent::Appended {
@@ -544,9 +539,10 @@ impl Log {
             let written = active.write_indexes(cx);
             self.check_disk_result(written).ok();
         }
-        if epochs_changed
-            && (as_leader || !self.has_defect(InjectedDefect::FollowerSkipsEpochCheckpoint))
-        {
+        defect!(cx, SkipsLeaderEpochCache if as_leader => {
+            self.leader_epoch_cache.truncate_from_end(info.first_offset);
+        });
+        if epochs_changed {
             self.write_leader_epochs(cx);
         }
         let unflushed = (self.log_end_offset.0 - self.flush_requested_offset.0) as u64;
@@ -602,15 +598,10 @@ impl Log {
         self.segments.partition_point(|segment| segment.base_offset <= offset).saturating_sub(1)
     }
 
-    /// Deletes expired segments. Can be repeated after `WouldBlock`. `uncommitted` is an injected
-    /// defect.
-    fn delete_old_segments(
-        &mut self,
-        uncommitted: bool,
-        cx: &mut BrokerContext<'_>,
-    ) -> Result<(), DiskError> {
+    /// Deletes expired segments. Can be repeated after `WouldBlock`.
+    fn delete_old_segments(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         for rule in RetentionRule::ALL {
-            let count = rule.count_expired(self, uncommitted, cx.wall_time().as_millis());
+            let count = rule.count_expired(self, cx);
             if count == self.segments.len() {
                 self.roll(self.log_end_offset, cx)?;
             }
@@ -698,8 +689,6 @@ impl Log {
 
     /// The producer ids and first offsets of the aborted transactions that overlap these offsets.
     pub fn aborted_transactions(&self, from: Offset, end: Offset) -> Box<[(i64, Offset)]> {
-        let is_early = self.has_defect(InjectedDefect::ListsAbortBeforeFetchOffset);
-        let from = Offset(from.0 - i64::from(is_early));
         self.collect_aborted_transactions(from, end)
             .iter()
             .map(|it| (it.producer_id, it.first_offset))
@@ -707,9 +696,8 @@ impl Log {
     }
 
     fn collect_aborted_transactions(&self, from: Offset, end: Offset) -> Vec<AbortedTxn> {
-        let only_first = self.has_defect(InjectedDefect::SearchesOneTransactionIndex);
         let segments = self.segments.range(self.segment_index_of(from)..);
-        let later = segments.take(if only_first { 1 } else { usize::MAX }).flat_map(|segment| {
+        let later = segments.flat_map(|segment| {
             let entries = segment.txn_index.entries();
             &entries[entries.partition_point(|it| it.last_offset < from)..]
         });
@@ -786,9 +774,9 @@ impl Log {
         self.flush_requested_offset = self.flush_requested_offset.max(up_to_offset);
         self.last_flush_time = cx.now();
         self.pending_flushes.push(PendingFlush { up_to_offset, pending_syncs, last_segment_sync });
-        if self.has_defect(InjectedDefect::AdvancesRecoveryPointBeforeSync) {
+        defect!(cx, AdvancesRecoveryPointBeforeSync => {
             self.recovery_point = self.recovery_point.max(up_to_offset);
-        }
+        });
     }
 
     /// The sync that an append with `flush.messages` must wait for, `None` if it is complete. In

@@ -50,12 +50,6 @@ pub(super) struct ProducerStateManager {
     /// sequence number 0. Since 2.4 (KAFKA-7190) it is remembered until it expires, and since 2.5
     /// (KIP-360) an unknown one may begin with any number.
     pub forgets_deleted: bool,
-    /// InjectedDefect: no batch is compared with earlier ones.
-    pub ignores_sequences: bool,
-    /// InjectedDefect: a marker does not change the epoch of its producer.
-    pub ignores_marker_epochs: bool,
-    /// InjectedDefect: only the last batch of a producer is known.
-    pub retains_one_batch: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,9 +99,6 @@ impl ProducerStateManager {
             end: Some(start),
             snapshots: SortedMap::new(),
             forgets_deleted: false,
-            ignores_sequences: false,
-            ignores_marker_epochs: false,
-            retains_one_batch: false,
         }
     }
 
@@ -131,7 +122,7 @@ impl ProducerStateManager {
         batch: &[u8],
         origin: AppendOrigin,
     ) -> Result<Option<(Offset, Offset)>, LogError> {
-        if header.producer_id < 0 || self.ignores_sequences {
+        if header.producer_id < 0 {
             return Ok(None);
         }
         let (epoch, first) = (header.producer_epoch, header.base_sequence);
@@ -197,12 +188,12 @@ impl ProducerStateManager {
             current_txn_first_offset: None,
         });
         entry.last_timestamp = header.max_timestamp;
-        if entry.epoch != epoch && !(header.is_control() && self.ignores_marker_epochs) {
+        if entry.epoch != epoch {
             entry.epoch = epoch;
             entry.batches.clear();
         }
         if !header.is_control() {
-            if entry.batches.len() == BATCHES_RETAINED || self.retains_one_batch {
+            if entry.batches.len() == BATCHES_RETAINED {
                 entry.batches.pop_front();
             }
             entry.batches.push_back(BatchMetadata::new(header));

@@ -11,14 +11,14 @@ use bytes::Bytes;
 use kafka_wire::fetch::{FetchRequest, FetchResponse, PartitionData};
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 use kafka_wire::{error, record_batch};
-use machine::{DiskError, Duration, WallTime};
+use machine::{DiskError, Duration, WallTime, defect};
 
 use super::fetch_session::{CachedPartition, FetchSession};
 use super::hosted_partitions::{HostedPartitions, LocalReplicas, PartitionIndex};
 use super::{BlockedOn, RequestError, RequestId, report_rejection};
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::mechanism::{FetchFencing, HighWatermarkPropagation, InjectedDefect};
+use crate::mechanism::{FetchFencing, HighWatermarkPropagation};
 
 #[derive(Debug)]
 pub(super) struct DelayedFetch {
@@ -214,15 +214,12 @@ impl DelayedFetch {
         }
         let expected_epoch =
             if self.checks_leader_epoch { cached.leader_epoch } else { LeaderEpoch::UNKNOWN };
-        let leader = match partition.check_current_leader_epoch(expected_epoch) {
-            Err(error::FENCED_LEADER_EPOCH)
-                if !self.replica_id.is_some()
-                    && partition.has_defect(InjectedDefect::FencedConsumersAreOutOfRange) =>
-            {
+        defect!(cx, FencedConsumersAreOutOfRange if !self.replica_id.is_some() => {
+            if (LeaderEpoch(0)..partition.leader_epoch()).contains(&expected_epoch) {
                 return Err(error::OFFSET_OUT_OF_RANGE.into());
             }
-            checked => checked?,
-        };
+        });
+        let leader = partition.check_current_leader_epoch(expected_epoch)?;
         let follower = leader.follower(self.replica_id);
         if self.replica_id.is_some() && follower.is_none() {
             return Err(error::UNKNOWN_TOPIC_OR_PARTITION.into());
@@ -246,9 +243,12 @@ impl DelayedFetch {
         if self.read_committed {
             let batches = records.as_ref().and_then(|it| record_batch::split_batches(it).ok());
             let end = batches.and_then(|batches| Some(batches.last()?.0.next_offset()));
-            let end =
-                end.filter(|_| !partition.has_defect(InjectedDefect::ServesAbortedTransactions));
-            let aborted = end.map(|end| log.aborted_transactions(cached.fetch_offset, end));
+            let mut aborted = end.map(|end| log.aborted_transactions(cached.fetch_offset, end));
+            defect!(cx, ServesAbortedTransactions => aborted = None);
+            defect!(cx, ListsAbortBeforeFetchOffset => {
+                let from = Offset(cached.fetch_offset.0 - 1);
+                aborted = end.map(|end| log.aborted_transactions(from, end));
+            });
             result.aborted_transactions = Some(aborted.unwrap_or_default());
         }
         result.high_watermark = log.high_watermark();
@@ -256,10 +256,7 @@ impl DelayedFetch {
         result.log_start_offset = log.log_start_offset();
         // Any fetch of a follower outside the ISR may add it to the ISR.
         result.keep_queued = records.is_some()
-            || follower.is_some_and(|follower| {
-                !leader.isr.contains(&follower.id)
-                    && !partition.has_defect(InjectedDefect::ForgetsIdleFollowers)
-            });
+            || follower.is_some_and(|follower| !leader.isr.contains(&follower.id));
         result.has_new_high_watermark = self.high_watermark_propagation
             == HighWatermarkPropagation::Immediate
             && follower.is_some_and(|it| it.last_sent_high_watermark < result.high_watermark);
@@ -326,12 +323,13 @@ impl DelayedFetch {
                 report_rejection(&partition.id, result.error, cx);
                 if result.error == error::NONE {
                     partition.set_sent_high_watermark(self.replica_id, result.high_watermark);
-                } else if partition.has_defect(InjectedDefect::Kafka8400) {
-                    let (unknown, never) = (Offset::UNKNOWN, WallTime::default());
+                }
+                defect!(cx, Kafka8400 if result.error != error::NONE => {
+                    let (unknown, never) = (Offset::UNKNOWN, machine::WallTime::default());
                     let offsets = (unknown, unknown);
                     let replica = (self.replica_id, self.replica_epoch);
                     partition.update_follower_fetch_state(replica, offsets, never, unknown);
-                }
+                });
             }
             if self.full_response || has_changes {
                 response.partitions.push(PartitionData {

@@ -15,13 +15,12 @@ use kafka_wire::produce::{
     PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
 };
 use kafka_wire::{Partitions, Response, error};
-use machine::Duration;
+use machine::{Duration, defect};
 
 use super::hosted_partitions::{HostedPartitions, PartitionIndex};
 use super::{ReplicaEvent, RequestId};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{LogAppendInfo, LogManager};
-use crate::mechanism::{InjectedDefect, Mechanisms};
 
 /// The high watermark of this partition has reached this offset.
 pub(super) type ProduceWatchKey = (PartitionIndex, Offset);
@@ -50,7 +49,6 @@ pub(super) struct ProducePartitionStatus {
     last_offset: Offset,
     log_start_offset: Offset,
     acks_pending: bool,
-    is_duplicate: bool,
 }
 
 impl ProducePartitionStatus {
@@ -64,7 +62,6 @@ impl ProducePartitionStatus {
         self.records = Bytes::new();
         (self.base_offset, self.last_offset) = (info.first_offset, info.last_offset);
         self.log_start_offset = log_start_offset;
-        self.is_duplicate = info.bytes == 0;
     }
 
     /// The high watermark at which the records are committed.
@@ -86,7 +83,6 @@ impl DelayedProduce {
             last_offset: Offset::UNKNOWN,
             log_start_offset: Offset::UNKNOWN,
             acks_pending: false,
-            is_duplicate: false,
         };
         let partitions: Vec<_> = request.partitions.iter().map(status).collect();
         Self {
@@ -121,10 +117,7 @@ impl DelayedProduce {
                 status.error = error::NOT_LEADER_FOR_PARTITION;
                 continue;
             };
-            if log_manager.log(partition.log).high_watermark() >= status.required_offset()
-                || status.is_duplicate
-                    && partition.has_defect(InjectedDefect::AcknowledgesDuplicatesAtOnce)
-            {
+            if log_manager.log(partition.log).high_watermark() >= status.required_offset() {
                 status.error = partition.error_after_commit();
             } else {
                 status.acks_pending = true;
@@ -156,7 +149,7 @@ impl DelayedProduce {
     pub fn response(
         &self,
         partitions: &HostedPartitions,
-        mechanisms: &Mechanisms,
+
         cx: &mut BrokerContext<'_>,
     ) -> ReplicaEvent {
         if self.acks == 0 {
@@ -180,15 +173,15 @@ impl DelayedProduce {
                     in_sync: u32::try_from(in_sync).unwrap_or(u32::MAX),
                 });
             }
-            let is_wrong =
-                is_acknowledged && mechanisms.has_defect(InjectedDefect::AnswersWrongOffset);
-            body.partitions.push(PartitionProduceResponse {
+            let mut response = PartitionProduceResponse {
                 topic: status.topic.clone(),
                 partition: status.partition,
                 error_code: status.error,
-                base_offset: Offset(status.base_offset.0 + i64::from(is_wrong)),
+                base_offset: status.base_offset,
                 log_start_offset: status.log_start_offset,
-            });
+            };
+            defect!(cx, AnswersWrongOffset if is_acknowledged => response.base_offset.0 += 1);
+            body.partitions.push(response);
         }
         ReplicaEvent::Response(self.id, Response::Produce(body))
     }

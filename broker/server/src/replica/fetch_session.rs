@@ -17,7 +17,7 @@ use machine::{Duration, Instant, SortedMap, WallTime};
 use super::RequestId;
 use super::hosted_partitions::{HostedPartitions, PartitionIndex};
 use crate::event::BrokerContext;
-use crate::mechanism::{HighWatermarkPropagation, InjectedDefect, Mechanisms};
+use crate::mechanism::{HighWatermarkPropagation, Mechanisms};
 
 /// `max.incremental.fetch.session.cache.slots`
 const CACHE_SLOTS: usize = 1_000;
@@ -425,9 +425,7 @@ impl FetchSessionCache {
             let Some(session) = self.sessions.get_mut(&watcher.session) else { continue };
             let is_follower = watcher.replica.is_some();
             let may_complete = match change {
-                PartitionChange::Appended => {
-                    is_follower || mechanisms.has_defect(InjectedDefect::ServesBeyondHighWatermark)
-                }
+                PartitionChange::Appended => is_follower,
                 PartitionChange::HighWatermark => {
                     !is_follower
                         || mechanisms.high_watermark_propagation

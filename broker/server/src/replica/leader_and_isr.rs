@@ -12,12 +12,12 @@ use kafka_protocol::messages::leader_and_isr_response::{
 use kafka_protocol::messages::stop_replica_response::StopReplicaPartitionError;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition, Uuid};
 use kafka_wire::{Response, error};
-use machine::SortedMap;
+use machine::{SortedMap, defect};
 
 use super::{ReplicaEvent, RequestId};
 use crate::config::TopicConfig;
 use crate::event::{BrokerContext, BrokerEvent, ControlRejection};
-use crate::mechanism::{BrokerEpochCheck, InjectedDefect, Mechanisms};
+use crate::mechanism::{BrokerEpochCheck, Mechanisms};
 
 /// The leader and ISR of a partition, as decided by a controller.
 #[derive(Clone, Debug)]
@@ -275,7 +275,8 @@ impl ControlRequestFence {
         let is_known = broker_epoch != BrokerEpoch::UNKNOWN;
         let is_older = is_known && broker_epoch < self.broker_epoch;
         let is_newer = is_known && broker_epoch > self.broker_epoch;
-        let is_deposed = controller_epoch < self.controller_epoch;
+        let mut is_deposed = controller_epoch < self.controller_epoch;
+        defect!(cx, AcceptsStaleControllerEpoch => is_deposed = false);
         let (reason, code) = match mechanisms.broker_epoch {
             BrokerEpochCheck::RejectsNewer if is_newer => {
                 (ControlRejection::NewerBrokerEpoch, error::UNKNOWN_SERVER_ERROR)
@@ -283,9 +284,7 @@ impl ControlRequestFence {
             BrokerEpochCheck::On | BrokerEpochCheck::RejectsNewer if is_older => {
                 (ControlRejection::StaleBrokerEpoch, error::STALE_BROKER_EPOCH)
             }
-            _ if is_deposed
-                && !mechanisms.has_defect(InjectedDefect::AcceptsStaleControllerEpoch) =>
-            {
+            _ if is_deposed => {
                 (ControlRejection::StaleControllerEpoch, error::STALE_CONTROLLER_EPOCH)
             }
             _ => {

@@ -12,13 +12,13 @@ use kafka_protocol::messages::offset_for_leader_epoch_response::{
 };
 use kafka_wire::id::{LeaderEpoch, Offset};
 use kafka_wire::{Response, error};
+use machine::defect;
 
 use super::hosted_partitions::LocalReplicas;
 use super::partition::Partition;
 use super::{BlockedOn, RequestError, RequestId, report_rejection};
 use crate::event::BrokerContext;
 use crate::log::Log;
-use crate::mechanism::InjectedDefect;
 
 /// The special timestamp for the last offset.
 pub(super) const LATEST_TIMESTAMP: i64 = -1;
@@ -67,12 +67,10 @@ impl OffsetLookup {
                 Ok(Response::ListOffsets(m::ListOffsetsResponse::default().with_topics(topics)))
             }
             OffsetQuery::OffsetForLeaderEpoch(request) => {
-                let is_client = request.replica_id.0 == -1;
                 let mut topics = Vec::with_capacity(request.topics.len());
                 for topic in &request.topics {
                     let partitions = topic.partitions.iter().map(|requested| {
-                        let found =
-                            find_epoch_end(&topic.topic, requested, is_client, replicas, cx);
+                        let found = find_epoch_end(&topic.topic, requested, replicas, cx);
                         Ok(self.epoch_end(requested.partition, code_or_blocked(found)?))
                     });
                     let partitions = partitions.collect::<Result<_, BlockedOn>>()?;
@@ -166,8 +164,7 @@ fn find_offset(
 ) -> Result<Option<TimestampAndOffset>, RequestError> {
     let ListOffsetsPartition { partition_index, current_leader_epoch, timestamp, .. } = *requested;
     let (partition, log) = find_leader(topic, partition_index, current_leader_epoch, replicas, cx)?;
-    let is_limited = is_client && !partition.has_defect(InjectedDefect::LatestOffsetIsLogEnd);
-    let end = if is_limited {
+    let mut end = if is_client {
         partition.last_fetchable_offset(log, read_committed)
     } else {
         log.log_end_offset()
@@ -176,13 +173,9 @@ fn find_offset(
     // lower than offsets that clients have already seen.
     let start = partition.leader().map(|leader| leader.epoch_start_offset);
     let is_lagging = is_client && start.is_some_and(|start| start > log.high_watermark());
+    defect!(cx, LatestOffsetIsEpochStart if is_client => end = start.unwrap_or(end));
     let (timestamp, offset, leader_epoch) = match timestamp {
         LATEST_TIMESTAMP if is_lagging => return Err(error::OFFSET_NOT_AVAILABLE.into()),
-        LATEST_TIMESTAMP
-            if is_client && partition.has_defect(InjectedDefect::LatestOffsetIsEpochStart) =>
-        {
-            (-1, start.unwrap_or(end), partition.leader_epoch())
-        }
         LATEST_TIMESTAMP => (-1, end, partition.leader_epoch()),
         EARLIEST_TIMESTAMP => {
             let start = log.log_start_offset();
@@ -201,16 +194,12 @@ fn find_offset(
 fn find_epoch_end(
     topic: &str,
     requested: &OffsetForLeaderPartition,
-    is_client: bool,
     replicas: LocalReplicas<'_>,
     cx: &mut BrokerContext<'_>,
 ) -> Result<(LeaderEpoch, Offset), RequestError> {
     let OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch, .. } = *requested;
-    let (partition, log) = find_leader(topic, partition, current_leader_epoch, replicas, cx)?;
-    let (epoch, end) = partition.last_offset_for_leader_epoch(LeaderEpoch(leader_epoch), log);
-    let is_short =
-        is_client && end.0 > 0 && partition.has_defect(InjectedDefect::EpochEndIsLastOffset);
-    Ok((epoch, Offset(end.0 - i64::from(is_short))))
+    let (_, log) = find_leader(topic, partition, current_leader_epoch, replicas, cx)?;
+    Ok(log.end_offset_for_epoch(LeaderEpoch(leader_epoch)))
 }
 
 /// The leader epoch of the record at this offset, if it is known.

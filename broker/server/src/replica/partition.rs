@@ -19,7 +19,7 @@ use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
-use machine::{DiskError, WallTime};
+use machine::{DiskError, WallTime, defect};
 use serde::Serialize;
 
 use super::high_watermark::committed_offset;
@@ -28,9 +28,7 @@ use super::leader_and_isr::LeaderAndIsrPartition;
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{AppendOrigin, Log, LogAppendInfo, LogError, LogId};
-use crate::mechanism::{
-    EmptyEpoch, FetchFencing, HighWatermarkUnderMinIsr, InjectedDefect, IsrExpand, IsrWrite,
-};
+use crate::mechanism::{EmptyEpoch, FetchFencing, HighWatermarkUnderMinIsr, IsrExpand, IsrWrite};
 use crate::metadata_cache::MetadataCache;
 
 #[derive(Debug)]
@@ -126,10 +124,6 @@ impl Partition {
         self.leader_epoch
     }
 
-    pub fn has_defect(&self, defect: InjectedDefect) -> bool {
-        self.config.has_defect(defect)
-    }
-
     /// The leader's state, if this broker is the leader.
     pub fn leader(&self) -> Option<&LeaderState> {
         match &self.role {
@@ -154,9 +148,7 @@ impl Partition {
         cx: &mut BrokerContext<'_>,
     ) {
         let (epoch_start_offset, now) = (log.log_end_offset(), cx.wall_time());
-        if !self.has_defect(InjectedDefect::Kafka7415) {
-            log.maybe_assign_epoch_start_offset(decision.leader_epoch, cx);
-        }
+        log.maybe_assign_epoch_start_offset(decision.leader_epoch, cx);
         let (is_new_leader, known) = match std::mem::replace(&mut self.role, Role::NoLeader) {
             Role::Leader(leader) => (false, leader.followers),
             Role::NoLeader | Role::Follower { .. } => (true, Vec::new()),
@@ -164,8 +156,7 @@ impl Partition {
         let follower = |id: &BrokerId| {
             let known = known.iter().find(|follower| follower.id == *id).cloned();
             let mut follower = known.unwrap_or_else(|| FollowerState::new(*id));
-            let in_sync = decision.isr.contains(id)
-                && !(is_new_leader && self.has_defect(InjectedDefect::NewLeaderGrantsNoLagTime));
+            let in_sync = decision.isr.contains(id);
             follower.reset_last_caught_up_time(epoch_start_offset, now, in_sync, is_new_leader);
             follower
         };
@@ -177,14 +168,7 @@ impl Partition {
             isr_update: None,
             rejected_zk_version: None,
         });
-        let old_zk_version = self.zk_version;
         self.update_epochs(decision);
-        if !is_new_leader && self.has_defect(InjectedDefect::ReelectedLeaderKeepsZkVersion) {
-            self.zk_version = old_zk_version;
-        }
-        if self.has_defect(InjectedDefect::NewLeaderCommitsItsLog) {
-            log.update_high_watermark(epoch_start_offset);
-        }
         cx.emit(BrokerEvent::BecameLeader {
             partition: self.id.clone(),
             epoch: self.leader_epoch,
@@ -261,18 +245,6 @@ impl Partition {
         self.leader().ok_or(error::NOT_LEADER_FOR_PARTITION)
     }
 
-    /// The end offset of an epoch in the leader's log (`Partition.lastOffsetForLeaderEpoch`).
-    pub fn last_offset_for_leader_epoch(
-        &self,
-        epoch: LeaderEpoch,
-        log: &Log,
-    ) -> (LeaderEpoch, Offset) {
-        match self.has_defect(InjectedDefect::EpochEndIsLogEnd) {
-            true => (epoch, log.log_end_offset()),
-            false => log.end_offset_for_epoch(epoch),
-        }
-    }
-
     /// Where the log of a follower with this last epoch and end offset leaves the leader's, if it
     /// does (`Partition.readRecords`). Returns the error code if that is not known.
     #[inline]
@@ -286,7 +258,7 @@ impl Partition {
         {
             return Ok(None);
         }
-        let (epoch, end) = self.last_offset_for_leader_epoch(last_epoch, log);
+        let (epoch, end) = log.end_offset_for_epoch(last_epoch);
         if end == Offset::UNKNOWN || from < log.log_start_offset() {
             return Err(error::OFFSET_OUT_OF_RANGE);
         }
@@ -297,26 +269,18 @@ impl Partition {
 
     /// Checks whether this broker accepts records with these acks. Returns the error code
     /// otherwise.
-    pub fn check_append(&self, acks: i16) -> Result<(), i16> {
-        let mechanisms = &self.config.mechanisms;
-        match &self.role {
-            Role::Leader(_) if acks == -1 && self.is_under_min_isr() => {
-                Err(error::NOT_ENOUGH_REPLICAS)
+    pub fn check_append(&self, mut acks: i16) -> Result<(), i16> {
+        defect!(self.config.mechanisms, AppendsAfterSteppingDown => {
+            if matches!(self.role, Role::Follower { .. }) {
+                return Ok(());
             }
-            Role::Leader(_)
-                if self.is_under_min_isr()
-                    && mechanisms.has_defect(InjectedDefect::AppliesMinIsrToAllAcks) =>
-            {
-                Err(error::NOT_ENOUGH_REPLICAS)
-            }
-            Role::Leader(_) => Ok(()),
-            Role::Follower { .. }
-                if mechanisms.has_defect(InjectedDefect::AppendsAfterSteppingDown) =>
-            {
-                Ok(())
-            }
-            Role::Follower { .. } | Role::NoLeader => Err(error::NOT_LEADER_FOR_PARTITION),
+        });
+        self.leader().ok_or(error::NOT_LEADER_FOR_PARTITION)?;
+        defect!(self.config.mechanisms, AppliesMinIsrToAllAcks => acks = -1);
+        if acks == -1 && self.is_under_min_isr() {
+            return Err(error::NOT_ENOUGH_REPLICAS);
         }
+        Ok(())
     }
 
     pub fn append_records_to_leader(
@@ -332,18 +296,13 @@ impl Partition {
     /// The error code for committed records, because the ISR may have shrunk since they were
     /// appended.
     pub fn error_after_commit(&self) -> i16 {
-        match self.is_under_min_isr()
-            && !self.has_defect(InjectedDefect::ChecksMinIsrOnlyBeforeAppend)
-        {
-            true => error::NOT_ENOUGH_REPLICAS_AFTER_APPEND,
-            false => error::NONE,
-        }
+        if self.is_under_min_isr() { error::NOT_ENOUGH_REPLICAS_AFTER_APPEND } else { error::NONE }
     }
 
     /// Whether there are fewer in-sync replicas than `min.insync.replicas`.
     fn is_under_min_isr(&self) -> bool {
-        let missing = usize::from(self.has_defect(InjectedDefect::AcceptsOneReplicaLess));
-        let in_sync = self.leader().map_or(0, |leader| leader.isr.len() + missing);
+        let mut in_sync = self.leader().map_or(0, |leader| leader.isr.len());
+        defect!(self.config.mechanisms, AcceptsOneReplicaLess => in_sync += 1);
         // `Partition.effectiveMinIsr`
         let has_all = || self.leader().is_some_and(|leader| in_sync > leader.followers.len());
         in_sync < usize::try_from(self.min_insync_replicas).unwrap_or(usize::MAX)
@@ -374,20 +333,13 @@ impl Partition {
         if from < log.log_start_offset() || from > log.log_end_offset() {
             return Err(LogError::OutOfRange);
         }
-        let (mechanisms, is_follower) = (&self.config.mechanisms, replica.is_some());
-        let reads_uncommitted =
-            is_follower || mechanisms.has_defect(InjectedDefect::ServesBeyondHighWatermark);
-        let end = if reads_uncommitted {
+        let is_follower = replica.is_some();
+        let mut end = if is_follower {
             log.log_end_offset()
         } else {
             self.last_fetchable_offset(log, read_committed)
         };
-        if from > end
-            && from > log.high_watermark()
-            && mechanisms.has_defect(InjectedDefect::OutOfRangeAboveHighWatermark)
-        {
-            return Err(LogError::OutOfRange);
-        }
+        defect!(cx, ServesBeyondHighWatermark => end = log.log_end_offset());
         if from >= end {
             return Ok(None);
         }
@@ -398,19 +350,14 @@ impl Partition {
         if records.len() > max_bytes && !min_one_batch {
             records.clear();
         }
-        if !is_follower && mechanisms.has_defect(InjectedDefect::ServesBatchTwice) {
-            records = [&records[..], &records[..]].concat().into();
-        }
+        defect!(cx, ServesBatchTwice if !is_follower => records = records.repeat(2).into());
         Ok(Some(records))
     }
 
     /// The offset before which consumers may read.
     pub fn last_fetchable_offset(&self, log: &Log, read_committed: bool) -> Offset {
-        if read_committed && !self.has_defect(InjectedDefect::ServesOpenTransactions) {
-            log.last_stable_offset()
-        } else {
-            log.high_watermark()
-        }
+        defect!(self.config.mechanisms, ServesOpenTransactions => return log.high_watermark());
+        if read_committed { log.last_stable_offset() } else { log.high_watermark() }
     }
 
     /// Advances the log start offset to `to`, or for -1 to the high watermark
@@ -445,10 +392,8 @@ impl Partition {
         at: WallTime,
         log_end: Offset,
     ) -> bool {
-        let remembers = self.has_defect(InjectedDefect::RemembersHighestFetchOffset);
         let follower = self.leader_mut().and_then(|leader| leader.follower_mut(replica));
         follower.is_some_and(|follower| {
-            let from = if remembers { from.max(follower.log_end_offset) } else { from };
             (follower.log_start_offset, follower.broker_epoch) = (log_start, broker_epoch);
             follower.update_fetch_state(from, at, log_end)
         })
@@ -482,47 +427,32 @@ impl Partition {
             return false;
         }
         let (current, log_end) = (log.high_watermark(), log.log_end_offset());
-        let mechanisms = &self.config.mechanisms;
-        let committed = match mechanisms.has_defect(InjectedDefect::CommitsWithoutFollowers) {
-            true => log_end,
-            false if mechanisms.has_defect(InjectedDefect::CommitsWithoutLaggingFollowers) => {
-                let (now, max_lag) = (cx.wall_time(), self.config.replica_lag_max);
-                let timely = leader.followers.iter().filter(|it| !it.exceeds_max_lag(now, max_lag));
-                timely.map(|it| it.log_end_offset).fold(log_end, Offset::min)
-            }
-            false if mechanisms.has_defect(InjectedDefect::Kafka4485) => {
-                let in_sync = leader.followers.iter().filter(|it| leader.is_in_maximal_isr(it.id));
-                in_sync.map(|it| it.log_end_offset).fold(log_end, Offset::min)
-            }
-            false => {
-                let (committed, awaited) = committed_offset(
-                    leader,
-                    log_end,
-                    || cx.wall_time(),
-                    self.config.replica_lag_max,
-                    |it| self.is_isr_eligible(it, metadata),
-                );
-                if let Some(follower) = awaited {
-                    let (partition, offset) = (self.id.clone(), committed.max(current));
-                    cx.emit(BrokerEvent::FollowerOutsideIsrAwaited { partition, follower, offset });
-                }
-                committed
-            }
-        };
-        let goes_back = (Offset::ZERO..current).contains(&committed)
-            && mechanisms.has_defect(InjectedDefect::DecreasesHighWatermark);
-        if committed > current || goes_back {
+        let is_eligible = |follower: &FollowerState| self.is_isr_eligible(follower, metadata);
+        let max_lag = self.config.replica_lag_max;
+        let (mut committed, mut awaited) =
+            committed_offset(leader, log_end, || cx.wall_time(), max_lag, is_eligible);
+        defect!(cx, CommitsWithoutFollowers => (committed, awaited) = (log_end, None));
+        defect!(cx, Kafka4485 => {
+            let now = || cx.wall_time();
+            (committed, awaited) = committed_offset(leader, log_end, now, max_lag, |_| false);
+        });
+        if let Some(follower) = awaited {
+            let (partition, offset) = (self.id.clone(), committed.max(current));
+            cx.emit(BrokerEvent::FollowerOutsideIsrAwaited { partition, follower, offset });
+        }
+        let mut has_changed = committed > current;
+        defect!(cx, DecreasesHighWatermark => {
+            has_changed |= (Offset::ZERO..current).contains(&committed);
+        });
+        if has_changed {
             self.update_high_watermark(committed, log, cx);
         }
-        committed > current || goes_back
+        has_changed
     }
 
     /// Advances the high watermark to the leader's, up to the local log end offset.
     pub fn update_follower_hw(&self, leaders: Offset, log: &mut Log, cx: &mut BrokerContext<'_>) {
-        let known = match self.has_defect(InjectedDefect::FollowerBelievesHighWatermark) {
-            true => leaders,
-            false => log.clamp(leaders),
-        };
+        let known = log.clamp(leaders);
         if known != log.high_watermark() {
             self.update_high_watermark(known, log, cx);
         }
@@ -569,35 +499,19 @@ impl Partition {
     /// Removes lagging followers from the ISR.
     pub fn maybe_shrink_isr(
         &mut self,
-        log_end: Offset,
+        mut log_end: Offset,
         cx: &mut BrokerContext<'_>,
     ) -> Option<IsrUpdateStep> {
         let leader = self.leader().filter(|leader| leader.isr_update.is_none())?;
-        let divisor = if self.has_defect(InjectedDefect::ShrinksIsrEarly) { 2 } else { 1 };
-        let max_lag = self.config.replica_lag_max.divided_by(divisor);
-        let checks_all = self.has_defect(InjectedDefect::ShrinksIsrOfIdlePartitions);
-        let log_end = Offset(log_end.0 + i64::from(checks_all));
+        let mut max_lag = self.config.replica_lag_max;
+        defect!(cx, ShrinksIsrEarly => max_lag = max_lag.divided_by(2));
+        defect!(cx, ShrinksIsrOfIdlePartitions => log_end.0 += 1);
         let mut isr = leader.shrunk_isr(log_end, cx.wall_time(), max_lag)?;
-        let mechanisms = &self.config.mechanisms;
-        if mechanisms.has_defect(InjectedDefect::ShrinksIsrOnlyAfterFirstFetch)
-            && leader
-                .isr
-                .iter()
-                .filter_map(|id| leader.follower(*id))
-                .any(|it| it.log_end_offset == Offset::UNKNOWN)
-        {
-            return None;
-        }
-        if mechanisms.has_defect(InjectedDefect::RemovesLeaderFromIsr) {
-            isr.retain(|id| *id != self.config.id);
-        }
-        if mechanisms.has_defect(InjectedDefect::ShrinksIsrWithoutZookeeper) {
+        defect!(cx, RemovesLeaderFromIsr => isr.retain(|id| *id != self.config.id));
+        defect!(cx, ShrinksIsrWithoutZookeeper => {
             self.update_isr(isr, self.zk_version, cx);
             return Some(IsrUpdateStep::Complete);
-        }
-        if mechanisms.has_defect(InjectedDefect::UsesShrunkIsrAtOnce) {
-            self.leader_mut()?.isr.clone_from(&isr);
-        }
+        });
         self.request_isr_update(isr, cx)
     }
 
@@ -605,21 +519,14 @@ impl Partition {
     pub fn maybe_expand_isr(
         &mut self,
         replica: BrokerId,
-        high_watermark: Offset,
+        mut high_watermark: Offset,
         metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
     ) -> Option<IsrUpdateStep> {
         let leader = self.leader().filter(|leader| leader.isr_update.is_none())?;
-        let mechanisms = &self.config.mechanisms;
-        if mechanisms.has_defect(InjectedDefect::NeverExpandsIsr) {
-            return None;
-        }
-        let tolerated = match mechanisms.has_defect(InjectedDefect::AdmitsFollowersEarly) {
-            true => 10,
-            false => 0,
-        };
-        let high_watermark = Offset(high_watermark.0 - tolerated);
-        let isr = leader.expanded_isr(replica, high_watermark, mechanisms.isr_expand)?;
+        defect!(cx, AdmitsFollowersEarly => high_watermark.0 -= 10);
+        let isr =
+            leader.expanded_isr(replica, high_watermark, self.config.mechanisms.isr_expand)?;
         if !self.is_isr_eligible(leader.follower(replica)?, metadata) {
             return None;
         }

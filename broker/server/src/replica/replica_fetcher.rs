@@ -22,7 +22,9 @@ use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, PartitionData};
 use kafka_wire::id::{BrokerEpoch, LeaderEpoch, Offset, Uuid};
 use kafka_wire::{Api, Partitions, Request, Response, error};
-use machine::{Conn, DiskError, FrameDecoder, Input, Instant, SortedMap, SortedSet, Ticket};
+use machine::{
+    Conn, DiskError, FrameDecoder, Input, Instant, SortedMap, SortedSet, Ticket, defect,
+};
 
 use super::ByTopic;
 use super::follower_truncation::{
@@ -33,7 +35,7 @@ use super::offset_lookup::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{Log, LogError, LogManager};
-use crate::mechanism::{EmptyEpoch, FetchFencing, InjectedDefect, Truncation};
+use crate::mechanism::{EmptyEpoch, FetchFencing, Truncation};
 
 const MAX_RESPONSE_BYTES: usize = 100 * 1024 * 1024;
 
@@ -158,10 +160,7 @@ impl ReplicaFetcher {
         Self {
             leader_address: String::new(),
             truncates_on_fetch: config.mechanisms.truncation == Truncation::OnFetch
-                && versions.fetch >= 12
-                && !config.has_defect(InjectedDefect::FetchesWithoutTruncating)
-                && !config.has_defect(InjectedDefect::TruncatesOneRecordTooFew)
-                && !config.has_defect(InjectedDefect::NeverTruncates),
+                && versions.fetch >= 12,
             client_id: format!("broker-{}-fetcher-0", config.id),
             config,
             versions,
@@ -195,9 +194,13 @@ impl ReplicaFetcher {
             self.truncating.insert(index);
             self.session.changed_partitions.insert(index);
             let log = fx.log_manager.log(partition.log);
-            if self.truncates_on_fetch && log.latest_epoch().is_some()
-                || partition.has_defect(InjectedDefect::FetchesWithoutTruncating)
-            {
+            defect!(fx.cx, NeverTruncates => self.truncates_on_fetch = false);
+            let mut skips_truncation = self.truncates_on_fetch && log.latest_epoch().is_some();
+            defect!(fx.cx, FetchesWithoutTruncating => {
+                self.truncates_on_fetch = false;
+                skips_truncation = true;
+            });
+            if skips_truncation {
                 self.fetch_from_log_end(index, log);
                 self.set_phase(index, FetchPhase::Fetching);
             }
@@ -684,9 +687,7 @@ impl ReplicaFetcher {
         {
             fx.cx.emit(BrokerEvent::EmptyEpochKept { partition: partition.id.clone() });
         }
-        let kept = partition.has_defect(InjectedDefect::TruncatesOneRecordTooFew);
-        let to = Offset(state.offset.0 + i64::from(kept)).min(log.log_end_offset());
-        if self.truncate(index, to, fx) && state.truncation_completed {
+        if self.truncate(index, state.offset, fx) && state.truncation_completed {
             self.set_phase(index, FetchPhase::Fetching);
         }
     }
@@ -696,14 +697,13 @@ impl ReplicaFetcher {
     fn truncate(
         &mut self,
         index: PartitionIndex,
-        to: Offset,
+        mut to: Offset,
         fx: &mut FetcherContext<'_, '_>,
     ) -> bool {
         let Some(partition) = fx.partitions.get(index) else { return true };
         let log = fx.log_manager.log_mut(partition.log);
-        let is_skipped =
-            to <= log.log_end_offset() && self.config.has_defect(InjectedDefect::NeverTruncates);
-        let result = if is_skipped { Ok(()) } else { partition.truncate_to(to, log, fx.cx) };
+        defect!(fx.cx, NeverTruncates => to = to.max(log.log_end_offset()));
+        let result = partition.truncate_to(to, log, fx.cx);
         self.fetch_from_log_end(index, log);
         match result {
             Ok(()) => {}
@@ -747,16 +747,17 @@ impl ReplicaFetcher {
         fx: &mut FetcherContext<'_, '_>,
     ) {
         let Some(partition) = fx.partitions.get(index) else { return };
-        if end >= fx.log_manager.log(partition.log).log_end_offset() {
+        let log = fx.log_manager.log(partition.log);
+        if end >= log.log_end_offset() {
             self.set_phase(index, FetchPhase::OutOfRange(Some(end)));
-        } else if partition.has_defect(InjectedDefect::Kafka3410)
-            && !fx.log_manager.log(partition.log).config().unclean_leader_election
-        {
-            fx.cx.exit(1, "Halting because log truncation is not allowed");
-        } else if self.config.has_defect(InjectedDefect::NeverTruncates) {
-            self.set_phase(index, FetchPhase::Fetching);
-            self.delay_partition(index, self.backoff(fx));
         } else {
+            defect!(fx.cx, Kafka3410 if !log.config().unclean_leader_election => {
+                return fx.cx.exit(1, "Halting because log truncation is not allowed");
+            });
+            defect!(fx.cx, NeverTruncates => {
+                self.set_phase(index, FetchPhase::Fetching);
+                return self.delay_partition(index, self.backoff(fx));
+            });
             self.fetch_offset_and_truncate(index, Offset::ZERO, end, fx);
         }
     }
@@ -770,10 +771,8 @@ impl ReplicaFetcher {
     ) {
         let Some(partition) = fx.partitions.get(index) else { return };
         let own_end = fx.log_manager.log(partition.log).log_end_offset();
-        let offset = match partition.has_defect(InjectedDefect::Kafka2143) {
-            true if leader_end >= own_end => leader_start,
-            _ => offset_after_out_of_range(own_end, leader_start, leader_end),
-        };
+        let mut offset = offset_after_out_of_range(own_end, leader_start, leader_end);
+        defect!(fx.cx, Kafka2143 if leader_end >= own_end => offset = leader_start);
         if self.truncate(index, offset, fx) {
             self.set_phase(index, FetchPhase::Fetching);
         }
@@ -882,8 +881,7 @@ impl ReplicaFetcher {
         let end = log.log_end_offset();
         // The next fetch tells the leader that these records are replicated. With `flush.messages`,
         // they must be on disk first.
-        let waits = !partition.has_defect(InjectedDefect::FollowerAcksBeforeFlush);
-        self.blocked_on = log.pending_flush_ticket(end).filter(|_| waits);
+        self.blocked_on = log.pending_flush_ticket(end);
         self.fetch_from_log_end(index, log);
         Ok(())
     }
@@ -902,10 +900,7 @@ impl ReplicaFetcher {
         epoch: LeaderEpoch,
         fx: &FetcherContext<'_, '_>,
     ) {
-        let is_fenced = code == error::FENCED_LEADER_EPOCH
-            || code == error::UNKNOWN_LEADER_EPOCH
-                && self.config.has_defect(InjectedDefect::DropsPartitionOnUnknownEpoch);
-        if is_fenced && self.phase_in_epoch(index, epoch).is_some() {
+        if code == error::FENCED_LEADER_EPOCH && self.phase_in_epoch(index, epoch).is_some() {
             self.remove_partition(index);
         } else {
             self.delay_partition(index, self.backoff(fx));

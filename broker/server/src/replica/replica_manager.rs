@@ -18,7 +18,7 @@ use kafka_wire::fetch::{FetchRequest, FetchResponse};
 use kafka_wire::id::{BrokerEpoch, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::produce::ProduceRequest;
 use kafka_wire::{Partitions, Response, error};
-use machine::{Conn, DiskError, Duration, Input, Instant, SortedMap, Ticket};
+use machine::{Conn, DiskError, Duration, Input, Instant, SortedMap, Ticket, defect};
 
 use super::delayed_delete_records::DelayedDeleteRecords;
 use super::delayed_fetch::{DelayedFetch, LogReadResults};
@@ -39,7 +39,6 @@ use super::{BlockedOn, ReplicaEvent, RequestError, RequestId, report_rejection};
 use crate::config::{KafkaConfig, TopicConfig};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{AppendOrigin, LogError, LogEvent, LogManager};
-use crate::mechanism::InjectedDefect;
 use crate::metadata_cache::MetadataCache;
 use crate::topic_names;
 
@@ -334,8 +333,6 @@ impl ReplicaManager {
         };
         let log = self.log_manager.log(partition.log);
         let (from, end) = (from.max(log.log_start_offset()), log.log_end_offset());
-        let is_short = partition.has_defect(InjectedDefect::ReadsInternalTopicsToHighWatermark);
-        let end = if is_short { log.high_watermark() } else { end };
         log.read(from, end, max_bytes, cx).map(|records| Some((records, end)))
     }
 
@@ -479,9 +476,6 @@ impl ReplicaManager {
                 *queued = Arc::new(config.clone());
             }
         }
-        if self.config.has_defect(InjectedDefect::KeepsOldMinInsyncReplicas) {
-            return;
-        }
         for index in self.partitions.indexes_of_topic(topic) {
             if let Some(partition) = self.partitions.get_mut(index) {
                 partition.min_insync_replicas = config.min_insync_replicas;
@@ -503,7 +497,7 @@ impl ReplicaManager {
         self.fetcher_manager.shutdown(cx);
         for mut produce in self.delayed_produces.drain() {
             produce.fail_pending(error::NOT_LEADER_FOR_PARTITION);
-            events.push(produce.response(&self.partitions, &self.config.mechanisms, cx));
+            events.push(produce.response(&self.partitions, cx));
         }
         let fetches = self.delayed_fetches.drain().map(|fetch| fetch.id);
         let response = || Response::Fetch(FetchResponse::default());
@@ -529,24 +523,17 @@ impl ReplicaManager {
         }
         while let Some(id) = self.delayed_produces.pop_expired(now) {
             if let Some(mut produce) = self.delayed_produces.remove(id) {
-                let mechanisms = &self.config.mechanisms;
-                produce.fail_pending(
-                    match mechanisms.has_defect(InjectedDefect::AcknowledgesExpiredProduce) {
-                        true => error::NONE,
-                        false => error::REQUEST_TIMED_OUT,
-                    },
-                );
+                produce.fail_pending(error::REQUEST_TIMED_OUT);
                 self.send_produce_response(&produce, ctx);
             }
         }
         while let Some(id) = self.delayed_fetches.pop_expired(now) {
             if let Some(fetch) = self.delayed_fetches.get_mut(id) {
                 fetch.timed_out = true;
-                if fetch.replica_id.is_some()
-                    || !self.config.has_defect(InjectedDefect::ForgetsExpiredConsumerFetch)
-                {
-                    self.fetch_sessions.schedule_retry(fetch.session);
-                }
+                defect!(ctx.cx, ForgetsExpiredConsumerFetch if !fetch.replica_id.is_some() => {
+                    continue;
+                });
+                self.fetch_sessions.schedule_retry(fetch.session);
             }
         }
         self.maybe_shrink_isr(ctx);
@@ -705,16 +692,18 @@ impl ReplicaManager {
             }
             produce.complete_append();
         }
-        let mechanisms = &self.config.mechanisms;
-        let keys = match acks == -1
-            && !mechanisms.has_defect(InjectedDefect::AcknowledgesBeforeReplication)
-        {
-            true => produce.await_acks(&self.partitions, &self.log_manager),
-            false => Partitions::new(),
+        defect!(ctx.cx, AcknowledgesBeforeReplication => {
+            return self.send_produce_response(&produce, ctx);
+        });
+        let keys = if acks == -1 {
+            produce.await_acks(&self.partitions, &self.log_manager)
+        } else {
+            Partitions::new()
         };
         if keys.is_empty() {
             self.send_produce_response(&produce, ctx);
-        } else if !mechanisms.has_defect(InjectedDefect::ForgetsDelayedProduce) {
+        } else {
+            defect!(ctx.cx, ForgetsDelayedProduce => return);
             ctx.delay(produce.id);
             let deadline = ctx.cx.now() + produce.timeout;
             self.delayed_produces.insert(produce.id, deadline, keys, produce);
@@ -747,15 +736,13 @@ impl ReplicaManager {
         if self.log_dir_offline {
             return Err(error::KAFKA_STORAGE_ERROR.into());
         }
-        let mechanisms = &self.config.mechanisms;
         if let Err(code) = partition.check_append(acks) {
             report_rejection(&partition.id, code, ctx.cx);
-            if code != error::NOT_ENOUGH_REPLICAS
-                || !mechanisms.has_defect(InjectedDefect::AppendsRejectedBatches)
-            {
-                return Err(code.into());
-            }
-            status.error = code;
+            defect!(ctx.cx, AppendsRejectedBatches if code == error::NOT_ENOUGH_REPLICAS => {
+                let (log, origin) = (self.log_manager.log_mut(partition.log), AppendOrigin::Client);
+                partition.append_records_to_leader(&status.records, origin, log, ctx.cx)?;
+            });
+            return Err(code.into());
         }
         if status.records.is_empty() {
             return Err(error::INVALID_RECORD.into());
@@ -770,12 +757,12 @@ impl ReplicaManager {
             }
         })?;
         status.set_appended(index, &info, log.log_start_offset());
-        let flush = log.pending_flush_ticket(log.log_end_offset());
-        let flush = flush.filter(|_| !mechanisms.has_defect(InjectedDefect::LeaderAcksBeforeFlush));
+        let mut flush = log.pending_flush_ticket(log.log_end_offset());
+        defect!(ctx.cx, LeaderAcksBeforeFlush => flush = None);
         for (replica, fetch_time) in self.fetch_sessions.idle_followers(index) {
             partition.record_idle_fetch(replica, fetch_time, old_end);
         }
-        self.fetch_sessions.partition_changed(index, PartitionChange::Appended, mechanisms);
+        self.partition_changed(index, PartitionChange::Appended);
         self.maybe_increment_leader_hw(index, ctx);
         match flush {
             Some(ticket) => Err(RequestError::Blocked(BlockedOn::Disk(ticket))),
@@ -806,7 +793,7 @@ impl ReplicaManager {
     }
 
     fn send_produce_response(&self, produce: &DelayedProduce, ctx: &mut RequestContext<'_, '_>) {
-        let response = produce.response(&self.partitions, &self.config.mechanisms, ctx.cx);
+        let response = produce.response(&self.partitions, ctx.cx);
         ctx.events.push(response);
     }
 
@@ -818,9 +805,8 @@ impl ReplicaManager {
         ctx: &mut RequestContext<'_, '_>,
     ) {
         while let Some((key, id)) = self.delayed_produces.pop_watcher(keys.clone()) {
-            let first = self.config.has_defect(InjectedDefect::AnswersAfterFirstPartition);
             let produce = self.delayed_produces.get_mut(id);
-            if produce.is_some_and(|produce| produce.complete_partition(key, error) || first)
+            if produce.is_some_and(|produce| produce.complete_partition(key, error))
                 && let Some(produce) = self.delayed_produces.remove(id)
             {
                 self.send_produce_response(&produce, ctx);
@@ -836,8 +822,6 @@ impl ReplicaManager {
     ) {
         let Some(partition) = self.partitions.get(index) else { return };
         let committed = self.log_manager.log(partition.log).high_watermark();
-        let is_early = partition.has_defect(InjectedDefect::AcknowledgesOneOffsetEarly);
-        let committed = Offset(committed.0 + i64::from(is_early));
         let error = partition.error_after_commit();
         self.complete_produces((index, Offset::ZERO)..=(index, committed), error, ctx);
     }
@@ -845,12 +829,7 @@ impl ReplicaManager {
     /// No longer the leader: fail the pending produce requests.
     fn fail_delayed_produces(&mut self, index: PartitionIndex, ctx: &mut RequestContext<'_, '_>) {
         let keys = (index, Offset::ZERO)..=(index, Offset(i64::MAX));
-        let mechanisms = &self.config.mechanisms;
-        let error = match mechanisms.has_defect(InjectedDefect::AcknowledgesWhenSteppingDown) {
-            true => error::NONE,
-            false => error::NOT_LEADER_FOR_PARTITION,
-        };
-        self.complete_produces(keys, error, ctx);
+        self.complete_produces(keys, error::NOT_LEADER_FOR_PARTITION, ctx);
     }
 }
 
@@ -1081,8 +1060,8 @@ impl ReplicaManager {
             let Some(position) = self.isr_shrink_position else {
                 let due_at = self.next_isr_shrink.filter(|at| *at <= ctx.cx.now());
                 let Some(due_at) = due_at else { return };
-                self.next_isr_shrink = Some(due_at + self.config.replica_lag_max.divided_by(2))
-                    .filter(|_| !self.config.has_defect(InjectedDefect::ShrinksIsrOnce));
+                self.next_isr_shrink = Some(due_at + self.config.replica_lag_max.divided_by(2));
+                defect!(ctx.cx, ShrinksIsrOnce => self.next_isr_shrink = None);
                 self.isr_shrink_position = Some(PartitionIndex::FIRST);
                 continue;
             };
@@ -1215,9 +1194,10 @@ impl ReplicaManager {
                     self.make_leader_or_follower(index, decision, ctx);
                 }
                 PartitionCommand::StopReplica { delete } => {
-                    let delete =
-                        *delete || self.config.has_defect(InjectedDefect::DeletesStoppedReplicas);
-                    self.stop_partition(topic, *number, delete, ctx)?;
+                    defect!(ctx.cx, DeletesStoppedReplicas => {
+                        self.stop_partition(topic, *number, true, ctx)?;
+                    });
+                    self.stop_partition(topic, *number, *delete, ctx)?;
                 }
             }
             if let Some((topic, number, _)) = request.remaining.pop_front() {
@@ -1267,12 +1247,11 @@ impl ReplicaManager {
         let leader = decision.leader;
         let was_leader = partition.leader().is_some();
         let log = self.log_manager.log_mut(partition.log);
-        if partition.has_defect(InjectedDefect::Kafka1647)
-            && partition.leader_epoch() == LeaderEpoch::UNKNOWN
-            && !ctx.metadata.is_alive(leader)
-        {
-            log.update_high_watermark(log.log_start_offset());
-        }
+        defect!(ctx.cx, Kafka1647 if partition.leader_epoch() == LeaderEpoch::UNKNOWN => {
+            if !ctx.metadata.is_alive(leader) {
+                log.update_high_watermark(log.log_start_offset());
+            }
+        });
         if leader == self.config.id {
             self.fetcher_manager.remove_fetcher_for_partition(index);
             partition.make_leader(decision, log, ctx.cx);
@@ -1322,7 +1301,7 @@ impl ReplicaManager {
         if let Some(index) = index {
             self.fetcher_manager.remove_fetcher_for_partition(index);
         }
-        if delete && !self.config.has_defect(InjectedDefect::KeepsDeletedReplicas) {
+        if delete {
             self.log_manager.async_delete(&id, ctx.cx)?;
         }
         if delete && topic_names::is_internal(&id.topic) {

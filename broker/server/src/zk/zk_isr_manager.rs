@@ -16,7 +16,7 @@
 
 use std::sync::Arc;
 
-use machine::SortedMap;
+use machine::{SortedMap, defect};
 use zookeeper::error_code::BAD_VERSION;
 use zookeeper::wire::client::{Request, Response};
 
@@ -25,7 +25,7 @@ use super::requests::{get_data, set_data};
 use super::znode::{self, TopicPartitionState};
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
-use crate::mechanism::{InjectedDefect, IsrWrite};
+use crate::mechanism::IsrWrite;
 use crate::replica::{IsrProposal, IsrUpdateResult, ReplicaManager};
 
 pub struct ZkIsrManager {
@@ -50,8 +50,8 @@ impl ZkIsrManager {
         if !zk_client.is_connected() {
             replicas.expect_long_wait(&proposal, cx.now());
         }
-        let is_unconditional = self.config.has_defect(InjectedDefect::WritesIsrUnconditionally);
-        let version = if is_unconditional { -1 } else { proposal.partition_epoch };
+        let mut version = proposal.partition_epoch;
+        defect!(cx, WritesIsrUnconditionally => version = -1);
         let request = set_data(
             znode::state_path(&proposal.partition),
             self.state_of(&proposal).to_json(),
@@ -71,15 +71,15 @@ impl ZkIsrManager {
     ) -> Option<(IsrProposal, IsrUpdateResult)> {
         let proposal = self.pending.remove(&number).filter(|it| replicas.is_pending(it))?;
         let mechanisms = &self.config.mechanisms;
+        defect!(cx, Kafka1382 if matches!(reply, Err(ZkError::ErrorCode(_))) => {
+            return Some((proposal, IsrUpdateResult::Rejected));
+        });
         let result = match reply {
             Ok(Response::Stat(stat)) => {
                 IsrUpdateResult::Committed { partition_epoch: stat.version }
             }
             Err(ZkError::SessionExpired) if mechanisms.isr_write == IsrWrite::Blocking => {
                 IsrUpdateResult::Abandoned
-            }
-            Err(ZkError::ErrorCode(_)) if mechanisms.has_defect(InjectedDefect::Kafka1382) => {
-                IsrUpdateResult::Rejected
             }
             // The update may have been written, and then its reply was lost (KAFKA-1382).
             Err(ZkError::ErrorCode(BAD_VERSION) | ZkError::SessionExpired) => {
@@ -91,9 +91,7 @@ impl ZkIsrManager {
                 let stored = data.as_deref().and_then(TopicPartitionState::from_json);
                 let new = self.state_of(&proposal);
                 let old = TopicPartitionState { isr: proposal.old_isr.clone(), ..new };
-                if stored == Some(new)
-                    || mechanisms.has_defect(InjectedDefect::AdoptsVersionAfterConflict)
-                {
+                if stored == Some(new) {
                     IsrUpdateResult::Committed { partition_epoch: stat.version }
                 } else if stored == Some(old) {
                     IsrUpdateResult::NotApplied

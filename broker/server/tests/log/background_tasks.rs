@@ -2,7 +2,7 @@
 
 use broker::config::TopicConfig;
 use broker::event::{BrokerEvent, CheckpointKind};
-use broker::mechanism::InjectedDefect;
+
 use kafka_wire::id::{LeaderEpoch, Offset};
 use machine::Duration;
 
@@ -10,11 +10,8 @@ use super::harness::{LogHarness, batch, config};
 use crate::environment::{EPOCH_MS, FaultyDisk};
 
 /// Segments 0, 1 and 2 with one record each, of a topic with this config.
-fn three_segments(
-    injected_defects: &[InjectedDefect],
-    change: impl FnOnce(&mut TopicConfig),
-) -> LogHarness {
-    let mut harness = LogHarness::start(FaultyDisk::new(1, 0), config(&[], injected_defects));
+fn three_segments(change: impl FnOnce(&mut TopicConfig)) -> LogHarness {
+    let mut harness = LogHarness::start(FaultyDisk::new(1, 0), config(&[]));
     harness.create_log(|config| {
         config.segment_bytes = batch(EPOCH_MS, &["a"]).len() as u32;
         change(config);
@@ -33,25 +30,21 @@ fn checkpoints(harness: &LogHarness, wanted: CheckpointKind) -> Vec<i64> {
 
 #[test]
 fn checkpoints_are_written_at_their_intervals() {
-    for (injected_defects, high_watermark, recovery_point) in
-        [(&[][..], 2, 2), (&[InjectedDefect::CheckpointsAhead], 3, 3)]
-    {
-        let mut harness = three_segments(injected_defects, |_| {});
-        assert_eq!(harness.log().recovery_point(), Offset(0), "the syncs are not complete");
-        harness.settle();
-        assert_eq!(harness.log().recovery_point(), Offset(2));
-        harness.commit(2);
-        harness.advance(95);
-        let found = checkpoints(&harness, CheckpointKind::HighWatermark);
-        assert_eq!(found, vec![high_watermark; 19]);
-        let found = checkpoints(&harness, CheckpointKind::RecoveryPoint);
-        assert_eq!(found, [recovery_point; 2]);
-    }
+    let mut harness = three_segments(|_| {});
+    assert_eq!(harness.log().recovery_point(), Offset(0), "the syncs are not complete");
+    harness.settle();
+    assert_eq!(harness.log().recovery_point(), Offset(2));
+    harness.commit(2);
+    harness.advance(95);
+    let found = checkpoints(&harness, CheckpointKind::HighWatermark);
+    assert_eq!(found, [2; 19]);
+    let found = checkpoints(&harness, CheckpointKind::RecoveryPoint);
+    assert_eq!(found, [2; 2]);
 }
 
 #[test]
 fn records_are_flushed_by_number_or_by_time() {
-    let mut harness = three_segments(&[], |config| config.flush_messages = Some(1));
+    let mut harness = three_segments(|config| config.flush_messages = Some(1));
     harness.settle();
     assert_eq!(harness.log().recovery_point(), Offset(3));
     harness.append_values(EPOCH_MS, &["d"]);
@@ -71,8 +64,7 @@ fn records_are_flushed_by_number_or_by_time() {
 
 #[test]
 fn expired_segments_are_deleted_once_they_are_committed() {
-    let mut harness =
-        three_segments(&[], |config| config.retention = Some(Duration::from_secs(10)));
+    let mut harness = three_segments(|config| config.retention = Some(Duration::from_secs(10)));
     harness.commit(2);
     harness.advance(31);
     assert_eq!((harness.bounds(), harness.segments()), ((2, 3), vec![2]));
@@ -95,7 +87,7 @@ fn expired_segments_are_deleted_once_they_are_committed() {
 #[test]
 fn a_log_keeps_no_more_than_retention_bytes() {
     let size = batch(EPOCH_MS, &["a"]).len() as u64;
-    let mut harness = three_segments(&[], |config| {
+    let mut harness = three_segments(|config| {
         (config.retention, config.retention_bytes) = (None, Some(2 * size));
     });
     harness.commit(3);
@@ -105,7 +97,7 @@ fn a_log_keeps_no_more_than_retention_bytes() {
 
 #[test]
 fn segments_before_the_log_start_offset_are_deleted() {
-    let mut harness = three_segments(&[], |config| config.retention = None);
+    let mut harness = three_segments(|config| config.retention = None);
     harness.commit(2);
     harness
         .with_log(|log, cx| {
@@ -133,7 +125,7 @@ fn a_segment_is_rolled_after_segment_ms() {
 
 #[test]
 fn a_deleted_log_leaves_nothing_behind() {
-    let mut harness = three_segments(&[], |_| {});
+    let mut harness = three_segments(|_| {});
     harness.commit(3);
     harness.advance(6);
     harness.delete_log().expect("the disk is healthy");
@@ -154,7 +146,7 @@ fn a_deleted_log_leaves_nothing_behind() {
 
 #[test]
 fn an_interrupted_deletion_is_finished_by_the_next_process() {
-    let mut harness = three_segments(&[], |_| {});
+    let mut harness = three_segments(|_| {});
     harness.disk().blocking_percent = 30;
     while harness.delete_log().is_err() && !harness.listing("/data/").contains("-delete/000") {}
     assert!(harness.has_log(), "some files are renamed, others are not");

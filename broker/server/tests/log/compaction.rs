@@ -169,8 +169,7 @@ fn run(seed: u64, compacts: bool, operations: Vec<Operation>) {
         ("log.cleaner.backoff.ms", "5000"),
         ("log.cleaner.delete.retention.ms", "0"),
     ];
-    let mut harness =
-        LogHarness::start(FaultyDisk::new(seed, seed % 2 * 10), config(&properties, &[]));
+    let mut harness = LogHarness::start(FaultyDisk::new(seed, seed % 2 * 10), config(&properties));
     harness.create_log(|_| {});
     let (mut appended, mut committed) = (Vec::new(), 0);
     for operation in operations.into_iter().chain([Operation::Commit(0)]) {

@@ -18,7 +18,7 @@ fn run_with_blocking_calls(percent: u64) -> LogHarness {
         ("log.index.interval.bytes", "1"),
         ("log.retention.ms", "20000"),
     ];
-    let mut harness = LogHarness::start(FaultyDisk::new(7, percent), config(&properties, &[]));
+    let mut harness = LogHarness::start(FaultyDisk::new(7, percent), config(&properties));
     harness.create_log(|_| {});
     for offset in 0..20 {
         harness.append(&batch(EPOCH_MS + offset, &[&offset.to_string()]), offset as i32 / 4);
@@ -70,7 +70,7 @@ fn a_failed_disk_call_takes_the_log_directory_offline() {
     // So does a failure while the logs are loaded.
     let mut disk = FaultyDisk::new(1, 0);
     disk.fails = Some(DiskError::Io);
-    let harness = LogHarness::start(disk, config(&[], &[]));
+    let harness = LogHarness::start(disk, config(&[]));
     assert_eq!(harness.log_events, [LogEvent::Failed(DiskError::Io)]);
 }
 
@@ -121,7 +121,7 @@ fn batches(harness: &mut LogHarness) -> Vec<Bytes> {
 
 fn run(operations: Vec<Operation>, disk: FaultyDisk) {
     let properties = [("log.segment.bytes", "1000"), ("log.index.interval.bytes", "200")];
-    let mut harness = LogHarness::start(disk, config(&properties, &[]));
+    let mut harness = LogHarness::start(disk, config(&properties));
     harness.create_log(|_| {});
     harness.settle();
     // `undone` contains truncated contents: until the truncation is synced, a power loss may

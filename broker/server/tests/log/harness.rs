@@ -5,7 +5,7 @@ use std::sync::Arc;
 use broker::config::{KafkaConfig, TopicConfig};
 use broker::event::{BrokerContext, BrokerEvent};
 use broker::log::{AppendOrigin, Log, LogAppendInfo, LogError, LogEvent, LogManager};
-use broker::mechanism::{InjectedDefect, Mechanisms};
+use broker::mechanism::Mechanisms;
 use bytes::Bytes;
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
@@ -22,14 +22,12 @@ pub struct LogHarness {
     pub log_events: Vec<LogEvent>,
 }
 
-pub fn config(properties: &[(&str, &str)], injected_defects: &[InjectedDefect]) -> KafkaConfig {
+pub fn config(properties: &[(&str, &str)]) -> KafkaConfig {
     let fixed = [("broker.id", "1"), ("zookeeper.connect", "zk:2181"), ("log.dirs", "/data")];
     let properties = fixed.iter().chain(properties);
     let properties: Vec<_> =
         properties.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let injected_defects = injected_defects.iter().copied().collect();
-    let mechanisms = Mechanisms { injected_defects, ..Mechanisms::default() };
-    let config = KafkaConfig::from_properties(&properties, Preset::V2_5, mechanisms);
+    let config = KafkaConfig::from_properties(&properties, Preset::V2_5, Mechanisms::default());
     config.expect("the properties are valid").0
 }
 
@@ -54,7 +52,7 @@ fn partition() -> TopicPartition {
 impl LogHarness {
     /// An empty log on an empty disk.
     pub fn new(properties: &[(&str, &str)]) -> Self {
-        let mut harness = Self::start(FaultyDisk::new(1, 0), config(properties, &[]));
+        let mut harness = Self::start(FaultyDisk::new(1, 0), config(properties));
         harness.create_log(|_| {});
         harness
     }

@@ -64,7 +64,7 @@ fn producers_expire_and_unknown_ones_may_continue_since_2_5() {
         (ProducerRetention::UntilDeletion, Err(LogError::UnknownProducerId)),
         (ProducerRetention::UntilExpiration, Ok(2)),
     ] {
-        let mut config = config(&[("transactional.id.expiration.ms", "60000")], &[]);
+        let mut config = config(&[("transactional.id.expiration.ms", "60000")]);
         config.mechanisms.producer_retention = retention;
         let mut harness = LogHarness::start(FaultyDisk::new(1, 0), config);
         harness.create_log(|_| {});

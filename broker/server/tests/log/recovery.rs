@@ -2,10 +2,10 @@
 
 use broker::event::BrokerEvent;
 use broker::log::LogError;
-use broker::mechanism::InjectedDefect;
+
 use kafka_wire::id::{LeaderEpoch, Offset};
 
-use super::harness::{LogHarness, batch, config};
+use super::harness::{LogHarness, batch};
 use crate::environment::EPOCH_MS;
 
 const LOG: &str = "/data/t-0/00000000000000000000.log";
@@ -68,13 +68,10 @@ fn after_a_torn_write_the_whole_batches_before_it_are_left() {
 }
 
 #[test]
-fn a_batch_with_a_wrong_checksum_is_removed_except_with_the_defect() {
-    for (injected_defects, end) in [(&[][..], 4), (&[InjectedDefect::KeepsTornTail], 6)] {
-        let mut harness = three_batches();
-        harness.config = config(&[], injected_defects);
-        flip_last_bit(&mut harness, LOG);
-        assert_eq!(harness.restart().bounds(), (0, end));
-    }
+fn a_batch_with_a_wrong_checksum_is_removed() {
+    let mut harness = three_batches();
+    flip_last_bit(&mut harness, LOG);
+    assert_eq!(harness.restart().bounds(), (0, 4));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Control requests, and the epochs that protect against outdated ones.
 
-use broker::mechanism::{FetchFencing, InjectedDefect};
+use broker::mechanism::FetchFencing;
 use kafka_protocol::messages as m;
 use kafka_wire::Request;
 use kafka_wire::api_versions::Preset;
@@ -37,11 +37,6 @@ fn only_the_newest_controller_is_obeyed_and_only_for_the_current_registration() 
         for_others.topic_states[0].partition_states[0].replicas = vec![m::BrokerId(2)];
         assert!(harness.send(for_others).contains("| 1 UNKNOWN_TOPIC_OR_PARTITION"));
     }
-    let mut harness = BrokerHarness::new(Preset::Fixed, |mechanisms| {
-        mechanisms.injected_defects.insert(InjectedDefect::AcceptsStaleControllerEpoch);
-    });
-    harness.send(leader_and_isr(0, 1, 0, &[1, 2]).with_controller_epoch(5));
-    assert!(harness.send(leader_and_isr(0, 1, 1, &[1])).contains("← NONE | 0 NONE"));
 }
 
 #[test]

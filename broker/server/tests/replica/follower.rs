@@ -1,6 +1,6 @@
 //! Broker 1 follows broker 2, whose responses are simulated by the test.
 
-use broker::mechanism::{InjectedDefect, Truncation};
+use broker::mechanism::Truncation;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages as m;
 use kafka_wire::api_versions::{ApiVersionRanges, Preset};
@@ -165,20 +165,6 @@ fn each_truncation_mechanism_asks_as_often_as_in_its_versions() {
     assert_eq!(leader.epoch_ends(0, 1, 2), 2);
     assert_eq!((leader.epoch_ends(0, 0, 1), leader.log_end()), (0, 1));
     assert_eq!(leader.serve(0, 0, Bytes::new()).2, Some(1));
-}
-
-#[test]
-fn a_follower_with_the_defect_never_truncates() {
-    let mut harness = BrokerHarness::new(Preset::Fixed, |mechanisms| {
-        mechanisms.injected_defects.insert(InjectedDefect::NeverTruncates);
-    });
-    harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
-    harness.send(produce(0, 1, 3));
-    let mut leader = Leader::of(harness, 1);
-    leader.epoch_ends(0, 0, 1);
-    assert_eq!(leader.serve(1, -1, Bytes::new()).2, Some(3));
-    leader.list_offset(1);
-    assert_eq!(leader.log_end(), 3);
 }
 
 #[test]

@@ -9,7 +9,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use broker::mechanism::{InjectedDefect, Mechanisms};
+use broker::defect::InjectedDefect;
+use broker::mechanism::Mechanisms;
 use broker::topic_names::CONSUMER_OFFSETS;
 use checks::history::zk_server::EnsembleConfig;
 use checks::history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
@@ -78,7 +79,7 @@ pub struct Deployment {
     client_configs: SortedMap<NodeId, Rc<RefCell<ClientConfig>>>,
     /// The published ports of the Docker host, each with its container.
     published_ports: Vec<(PublishedPort, HostId)>,
-    client_defects: kafka_client::InjectedDefects,
+    injected_defects: SortedSet<InjectedDefect>,
     /// The Kafka cluster that is observed, and the addresses of brokers in other clusters.
     observed_cluster: Option<ClusterRoot>,
     other_cluster_brokers: SortedSet<String>,
@@ -102,7 +103,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster) -> Deployment {
     }
     let mut deployment = Deployment {
         published_ports: publish_ports(&mut world, cluster, &hosts),
-        client_defects: client_defects(&plan.kafka_mechanisms(Mechanisms::default())),
+        injected_defects: plan.kafka_mechanisms(Mechanisms::default()).injected_defects,
         world,
         nodes: SortedMap::new(),
         history: History::default(),
@@ -483,7 +484,7 @@ impl Deployment {
         if config.bootstrap.iter().any(is_observed) {
             config.bootstrap.retain(is_observed);
         }
-        config.injected_defects = self.client_defects;
+        config.injected_defects = self.injected_defects.clone();
         let name = config.id.clone();
         let host = self.add_external_host(&name);
         let config = Rc::new(RefCell::new(config));
@@ -568,7 +569,7 @@ impl Deployment {
             preset: self.preset,
             start_delay: Duration::ZERO,
             kind: ClientKind::Admin(kind),
-            injected_defects: self.client_defects,
+            injected_defects: self.injected_defects.clone(),
         })
     }
 
@@ -606,17 +607,6 @@ impl Deployment {
             }
         }
         host
-    }
-}
-
-fn client_defects(mechanisms: &Mechanisms) -> kafka_client::InjectedDefects {
-    kafka_client::InjectedDefects {
-        assigns_overlapping_ranges: mechanisms.has_defect(InjectedDefect::AssignsOverlappingRanges),
-        retries_last: mechanisms.has_defect(InjectedDefect::ProducerRetriesLast),
-        trusts_lost_connections: mechanisms
-            .has_defect(InjectedDefect::ProducerTrustsLostConnections),
-        drops_batch_after_error: mechanisms
-            .has_defect(InjectedDefect::ConsumerDropsBatchAfterError),
     }
 }
 

@@ -11,7 +11,6 @@ use super::broker_lifecycle_manager::BrokerState;
 use crate::config::{Endpoint, KafkaConfig, TOPIC_KEYS, TopicConfig};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::{KafkaBroker, become_leader_time};
-use crate::mechanism::InjectedDefect;
 use crate::metadata_cache::{MetadataCache, PartitionMetadata};
 use crate::replica::{LeaderAndIsrPartition, PartitionCommand};
 
@@ -39,9 +38,7 @@ impl BrokerMetadataPublisher {
         broker: &mut KafkaBroker,
         cx: &mut BrokerContext<'_>,
     ) {
-        if !broker.config.has_defect(InjectedDefect::KeepsStrayLogs) {
-            self.changed.extend(broker.replica_manager.log_manager.log_sizes().into_keys());
-        }
+        self.changed.extend(broker.replica_manager.log_manager.log_sizes().into_keys());
         let name = |(topic, it): (&Arc<str>, &PartitionRegistration)| {
             TopicPartition::new(topic.clone(), it.partition_id)
         };
@@ -63,10 +60,8 @@ impl BrokerMetadataPublisher {
     ) {
         let cache = &mut broker.metadata_cache;
         for (name, topic) in &delta.deleted_topics {
-            if !broker.config.has_defect(InjectedDefect::ListsDeletedTopics) {
-                cache.topics.remove(name);
-                cx.emit(BrokerEvent::TopicUnlisted(name.clone()));
-            }
+            cache.topics.remove(name);
+            cx.emit(BrokerEvent::TopicUnlisted(name.clone()));
             cache.topic_ids.remove(name);
             broker.group_coordinator.topic_deleted(name, cx);
             let numbers = topic.partitions.iter().map(|partition| partition.partition_id);
@@ -106,16 +101,10 @@ impl BrokerMetadataPublisher {
             if old.as_ref().is_some_and(|old| old.leader != state.leader) {
                 time = LEADER_CHANGE_TIME;
             }
-            let is_skipped = broker.config.has_defect(InjectedDefect::AppliesOnlyNewLeaderEpochs)
-                && old.as_ref().is_some_and(|old| {
-                    old.epoch == state.leader_epoch && old.zk_version < state.partition_epoch
-                });
             becomes_leader |= state.leader == broker.config.id
                 && old.is_none_or(|old| old.leader != state.leader);
             leaders.push((name.clone(), state.leader, state.isr[..].into()));
-            if !is_skipped {
-                self.changed.insert(name);
-            }
+            self.changed.insert(name);
         }
         cx.emit(BrokerEvent::MetadataUpdated(leaders.into()));
         let leader_time = if becomes_leader { become_leader_time(cx) } else { Duration::ZERO };

@@ -12,7 +12,7 @@
 
 use kafka_wire::api_versions::Preset;
 use kafka_wire::id::BrokerEpoch;
-use machine::{Duration, Input, Instant, SortedMap};
+use machine::{Duration, Input, Instant, SortedMap, defect};
 use zookeeper::id::SessionId;
 
 use super::controlled_shutdown::{ControlledShutdown, NextStep};
@@ -23,7 +23,7 @@ use super::startup_znodes::{
 use super::{ZkServer, new_zk_client};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::bind_failure;
-use crate::mechanism::{InjectedDefect, ProducerIdAllocation};
+use crate::mechanism::ProducerIdAllocation;
 use crate::zk::ZkCall;
 
 /// How long the group and transaction coordinators take to start before producer ids are allocated.
@@ -147,25 +147,19 @@ impl ZkServer {
             | BrokerState::PendingControlledShutdown(_)
                 if new_session =>
             {
-                if !self.broker.config.has_defect(InjectedDefect::RegistersOnce) {
-                    let now = cx.wall_time().as_millis();
-                    let previous = match self.broker.config.has_defect(InjectedDefect::Kafka7165) {
-                        true => SessionId::NONE,
-                        false => self.registration_session,
-                    };
-                    let register = register_broker(&self.broker.config, now, previous);
-                    // As in Kafka, a broker that cannot register again continues without a
-                    // registration.
-                    self.call_zk(register, cx, |server, epoch, cx| {
-                        if let Ok(epoch) = epoch {
-                            server.handle_registered(epoch, cx);
-                        }
-                    });
-                }
-                let mechanisms = &self.broker.config.mechanisms;
-                if !mechanisms.has_defect(InjectedDefect::LosesConfigWatchWithSession) {
-                    self.config_manager.process_notifications(&mut self.zk_client, cx);
-                }
+                let now = cx.wall_time().as_millis();
+                let mut previous = self.registration_session;
+                defect!(cx, Kafka7165 => previous = SessionId::NONE);
+                let register = register_broker(&self.broker.config, now, previous);
+                // As in Kafka, a broker that cannot register again continues without a
+                // registration.
+                self.call_zk(register, cx, |server, epoch, cx| {
+                    if let Ok(epoch) = epoch {
+                        server.handle_registered(epoch, cx);
+                    }
+                });
+                defect!(cx, LosesConfigWatchWithSession => return);
+                self.config_manager.process_notifications(&mut self.zk_client, cx);
             }
             _ => {}
         }
@@ -206,11 +200,7 @@ impl ZkServer {
                     }
                     ProducerIdAllocation::FromController => ZkCall::Done(Ok(0..0)),
                 };
-                self.startup_call(allocate, cx, |server, mut ids, cx| {
-                    let mechanisms = &server.broker.config.mechanisms;
-                    if mechanisms.has_defect(InjectedDefect::IgnoresProducerIdBlockStart) {
-                        ids.start = 0;
-                    }
+                self.startup_call(allocate, cx, |server, ids, cx| {
                     server.broker.add_producer_ids(ids, cx);
                     server.state = BrokerState::ProcessingConfigChanges;
                     server.config_manager.process_notifications(&mut server.zk_client, cx);

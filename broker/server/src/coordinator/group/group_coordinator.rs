@@ -23,7 +23,7 @@ use m::list_groups_response::ListedGroup;
 use m::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use m::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use m::offset_fetch_response::{OffsetFetchResponsePartition, OffsetFetchResponseTopic};
-use machine::{Duration, Instant, SortedMap, Ticket};
+use machine::{Duration, Instant, SortedMap, Ticket, defect};
 
 use super::group_context::{AfterAppend, GroupAppend, GroupContext, GroupEffects};
 use super::group_metadata::{
@@ -34,7 +34,7 @@ use super::transactional_offsets::{OffsetKey, PendingOffsets, commit_response, p
 use crate::config::{GroupConfig, KafkaConfig};
 use crate::coordinator::internal_topic::{PartitionReader, append_request, fits, partition_count};
 use crate::event::{BrokerContext, BrokerEvent, GroupEvent};
-use crate::mechanism::{InjectedDefect, Mechanisms};
+
 use crate::metadata_cache::MetadataCache;
 use crate::replica::{InternalSender, ReplicaManager, RequestId};
 use crate::topic_names::{CONSUMER_OFFSETS, MAX_NAME_LENGTH, partition_for};
@@ -62,7 +62,7 @@ pub enum GroupOutput {
 pub struct GroupCoordinator {
     config: GroupConfig,
     preset: Preset,
-    mechanisms: Mechanisms,
+
     /// The partitions of the offsets topic that this broker leads; `None` if they are loaded.
     partitions: SortedMap<i32, Option<(PartitionReader, PartitionLoad)>>,
     /// By loaded partition.
@@ -78,8 +78,6 @@ pub struct GroupCoordinator {
 /// The state of a partition that is being read from its beginning.
 #[derive(Debug, Default)]
 struct PartitionLoad {
-    /// [`InjectedDefect::LoadsOldestOffsets`]
-    keeps_oldest: bool,
     pending_offsets: PendingOffsets,
     groups: SortedMap<String, StoredGroup>,
     offsets: SortedMap<(String, TopicPartition), OffsetAndMetadata>,
@@ -105,9 +103,7 @@ impl PartitionLoad {
                     return self.pending_offsets.add(header.producer_id, key, offset);
                 }
                 self.pending_offsets.supersede(&key);
-                if !(self.keeps_oldest && self.offsets.contains_key(&key)) {
-                    self.offsets.insert(key, offset);
-                }
+                self.offsets.insert(key, offset);
             }
             GroupRecord::Offset { group, partition, value: None } => {
                 self.offsets.remove(&(group, partition));
@@ -126,7 +122,7 @@ impl GroupCoordinator {
         Self {
             config: config.group.clone(),
             preset: config.preset,
-            mechanisms: config.mechanisms.clone(),
+
             partitions: SortedMap::new(),
             pending_offsets: SortedMap::new(),
             groups: SortedMap::new(),
@@ -163,7 +159,6 @@ impl GroupCoordinator {
             // The coordinator learns the result of its own append also with acks=0.
             request.acks = match self.config.offsets_commit_acks {
                 0 => 1,
-                _ if self.mechanisms.has_defect(InjectedDefect::StoresOffsetsWithoutReplicas) => 1,
                 acks => acks,
             };
             outputs.push(GroupOutput::Append(id, request));
@@ -241,7 +236,7 @@ impl GroupCoordinator {
                             self.store_offset(partition, key, offset, cx);
                         }
                     }
-                } else if !self.mechanisms.has_defect(InjectedDefect::AcknowledgesFailedCommits) {
+                } else {
                     let partitions = response.topics.iter_mut().flat_map(|it| &mut it.partitions);
                     for partition in partitions.filter(|it| it.error_code == error::NONE) {
                         partition.error_code = commit_error(code);
@@ -315,8 +310,8 @@ impl GroupCoordinator {
         &'a mut self,
         cx: &'a mut BrokerContext<'c>,
     ) -> (&'a mut SortedMap<Arc<str>, GroupMetadata>, GroupContext<'a, 'c>) {
-        let Self { config, mechanisms, groups, effects, .. } = self;
-        (groups, GroupContext { config, mechanisms, cx, effects })
+        let Self { config, groups, effects, .. } = self;
+        (groups, GroupContext { config, cx, effects })
     }
 }
 
@@ -324,16 +319,13 @@ impl GroupCoordinator {
 impl GroupCoordinator {
     /// This broker has become the leader of a partition (`onElection`). Call [`Self::load`] next.
     pub fn leader_elected(&mut self, partition: i32) {
-        let keeps_oldest = self.mechanisms.has_defect(InjectedDefect::LoadsOldestOffsets);
-        let load = PartitionLoad { keeps_oldest, ..Default::default() };
+        let load = PartitionLoad::default();
         self.partitions.insert(partition, Some((PartitionReader::default(), load)));
     }
 
     /// This broker no longer leads a partition (`onResignation`).
     pub fn leader_resigned(&mut self, partition: i32, cx: &mut BrokerContext<'_>) {
-        if self.mechanisms.has_defect(InjectedDefect::KeepsGroupsAfterResigning) {
-            return;
-        }
+        defect!(cx, KeepsGroupsAfterResigning => return);
         self.partitions.remove(&partition);
         self.pending_offsets.remove(&partition);
         let (groups, mut ctx) = self.split(cx);
@@ -358,7 +350,8 @@ impl GroupCoordinator {
                 (TopicPartition::new(CONSUMER_OFFSETS, partition), self.config.load_buffer_bytes);
             if reader.read(&name, max_bytes, replicas, cx, |it, batch| load.apply_batch(it, batch))
             {
-                let load = std::mem::take(load);
+                let mut load = std::mem::take(load);
+                defect!(cx, LoadsNoOffsets => load.offsets.clear());
                 self.partitions.insert(partition, None);
                 self.finish_load(partition, load, cx);
             }

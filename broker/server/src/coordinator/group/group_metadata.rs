@@ -19,13 +19,12 @@ use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
 use kafka_wire::id::TopicPartition;
 use m::join_group_response::JoinGroupResponseMember;
-use machine::{Duration, Instant, SortedMap};
+use machine::{Duration, Instant, SortedMap, defect};
 
 use super::group_context::{AfterAppend, GroupContext};
 use super::group_records::{GroupRecord, OffsetAndMetadata, StoredGroup, StoredMember};
 use crate::coordinator::internal_topic::{FieldReader, fits};
 use crate::event::{GroupEvent, LoadedGroup};
-use crate::mechanism::InjectedDefect;
 use crate::replica::RequestId;
 
 /// How long a new member may wait for the end of a rebalance: it cannot send heartbeats yet
@@ -185,9 +184,8 @@ impl GroupMetadata {
         }
         self.state = if self.members.is_empty() { GroupState::Empty } else { GroupState::Stable };
         self.state_since = stored.state_since;
-        if !ctx.mechanisms.has_defect(InjectedDefect::ForgetsGenerations) {
-            self.generation = stored.generation;
-        }
+        self.generation = stored.generation;
+        defect!(ctx.cx, ForgetsGenerations => self.generation = 0);
         self.protocol_type = Some(stored.protocol_type).filter(|name| !name.is_empty());
         (self.protocol_name, self.leader) = (stored.protocol, stored.leader);
         self.next_timeout().into_iter().for_each(|at| ctx.schedule(at));
@@ -345,9 +343,9 @@ impl GroupMetadata {
             self.static_members.insert(instance.clone(), member_id.clone());
         }
         (member.awaiting_join, member.is_new) = (Some(request), true);
-        if ctx.mechanisms.has_defect(InjectedDefect::ExpiresMembersEarly) {
-            member.session_timeout = Duration::from_millis(member.session_timeout.as_millis() / 2);
-        }
+        defect!(ctx.cx, ExpiresMembersEarly => {
+            member.session_timeout = member.session_timeout.divided_by(2);
+        });
         member.expires_at().into_iter().for_each(|at| ctx.schedule(at));
         self.members.insert(member_id, member);
         self.maybe_prepare_rebalance("a new member joins", ctx);
@@ -384,9 +382,7 @@ impl GroupMetadata {
         }
         if let Some(member) = self.members.get_mut(&id) {
             member.awaiting_join = None;
-            if ctx.mechanisms.has_defect(InjectedDefect::StaticMemberLosesAssignment) {
-                member.assignment.clear();
-            }
+            defect!(ctx.cx, StaticMemberLosesAssignment => member.assignment.clear());
         }
         self.record_heartbeat(&id, ctx);
         let assignments = self.members.iter().map(|(id, it)| (id.clone(), it.assignment.clone()));
@@ -501,9 +497,6 @@ impl GroupMetadata {
         self.protocol_name = self.select_protocol();
         if self.members.is_empty() {
             self.transition_to(GroupState::Empty, ctx);
-            if ctx.mechanisms.has_defect(InjectedDefect::EmptyGroupForgetsOffsets) {
-                self.offsets.clear();
-            }
             let record = self.record(&SortedMap::new());
             ctx.append(self.partition, vec![record], AfterAppend::Nothing);
         } else {
@@ -705,11 +698,10 @@ impl GroupMetadata {
     ) -> Result<(), i16> {
         let (member_id, instance) = (&*body.member_id, body.group_instance_id.as_deref());
         let generation = body.generation_id_or_member_epoch;
-        if generation < 0 && self.state == GroupState::Empty
-            || ctx.mechanisms.has_defect(InjectedDefect::AcceptsStaleCommits)
-        {
+        if generation < 0 && self.state == GroupState::Empty {
             return Ok(());
         }
+        defect!(ctx.cx, AcceptsStaleCommits => return Ok(()));
         self.check_generation(member_id, instance, generation)?;
         if self.state == GroupState::CompletingRebalance {
             return Err(error::REBALANCE_IN_PROGRESS);
@@ -802,11 +794,9 @@ impl GroupMetadata {
         let expired = self.members.iter().filter(|(_, member)| is_expired(member));
         for id in expired.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             ctx.emit(&self.id, GroupEvent::MemberExpired(id.as_str().into()));
-            if self.members.len() > 1
-                && ctx.mechanisms.has_defect(InjectedDefect::ExpiresMembersWithoutRebalance)
-            {
+            defect!(ctx.cx, ExpiresMembersWithoutRebalance if self.members.len() > 1 => {
                 self.remove_member(&id);
-            }
+            });
             self.remove_member_and_rebalance(&id, "a member has failed", ctx);
         }
         if let Some(deadline) = self.join_deadline.filter(|deadline| deadline.at <= now) {
@@ -841,9 +831,10 @@ impl GroupMetadata {
         ctx: &GroupContext<'_, '_>,
     ) -> Vec<TopicPartition> {
         let topics = self.offsets.keys().map(|name| name.topic.to_string()).collect();
-        let unused = match self.state {
+        let mut state = self.state;
+        defect!(ctx.cx, ExpiresOffsetsInUse => state = GroupState::Empty);
+        let unused = match state {
             GroupState::Empty => topics,
-            _ if ctx.mechanisms.has_defect(InjectedDefect::ExpiresOffsetsInUse) => topics,
             GroupState::Stable if by_subscription => self.unsubscribed(topics),
             _ => return Vec::new(),
         };
@@ -874,9 +865,8 @@ impl GroupMetadata {
     /// Fails all waiting requests, because this broker is no longer the coordinator.
     pub fn unload(self, ctx: &mut GroupContext<'_, '_>) {
         for (id, member) in self.members {
-            if let Some(request) = member.awaiting_join
-                && !ctx.mechanisms.has_defect(InjectedDefect::ForgetsDelayedJoins)
-            {
+            if let Some(request) = member.awaiting_join {
+                defect!(ctx.cx, ForgetsDelayedJoins => continue);
                 ctx.fail_join(request, &id, error::NOT_COORDINATOR);
             }
             if let Some(request) = member.awaiting_sync {

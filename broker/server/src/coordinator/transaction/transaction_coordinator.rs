@@ -16,7 +16,7 @@ use kafka_wire::{Request, Response, error};
 use m::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
 };
-use machine::{Conn, Duration, Input, Instant, SortedMap, SortedSet, Ticket, Timers};
+use machine::{Conn, Duration, Input, Instant, SortedMap, SortedSet, Ticket, Timers, defect};
 
 use super::transaction_log;
 use super::transaction_marker_channel_manager::TransactionMarkerChannelManager;
@@ -24,7 +24,6 @@ use super::transaction_metadata::TransactionMetadata;
 use crate::config::KafkaConfig;
 use crate::coordinator::internal_topic::{PartitionReader, append_request, fits, partition_count};
 use crate::event::{BrokerContext, BrokerEvent, TransactionState};
-use crate::mechanism::InjectedDefect;
 use crate::metadata_cache::MetadataCache;
 use crate::replica::{InternalSender, ReplicaManager, RequestId};
 use crate::topic_names::{self, CONSUMER_OFFSETS, TRANSACTION_STATE, partition_for};
@@ -154,21 +153,19 @@ impl TransactionCoordinator {
         let now = cx.wall_time().as_millis();
         let expired =
             now.saturating_sub_unsigned(self.config.transaction.id_expiration.as_millis());
-        let has_defect = |defect| self.config.has_defect(defect);
+        defect!(cx, KeepsTransactionsOpen => return);
         let mut transitions = Vec::new();
         for (&partition, owned) in self.partitions.iter().filter(|(_, it)| it.reader.is_none()) {
             for (id, known) in &owned.transactions {
                 let to = match task {
                     _ if owned.changing.contains(id) => continue,
-                    _ if has_defect(InjectedDefect::KeepsTransactionsOpen) => continue,
+
                     PeriodicTask::AbortTimedOut if known.has_timed_out(now) => {
                         let mut to = known.prepare_fence();
-                        if has_defect(InjectedDefect::TimeoutKeepsProducerEpoch) {
-                            to.producer = known.producer;
-                        }
-                        if has_defect(InjectedDefect::CommitsTimedOutTransactions) {
+                        defect!(cx, TimeoutKeepsProducerEpoch => to.producer = known.producer);
+                        defect!(cx, CommitsTimedOutTransactions => {
                             to.state = TransactionState::Prepare(TransactionResult::Commit);
-                        }
+                        });
                         report_fence(id, &to, true, cx);
                         Some(to)
                     }
@@ -227,19 +224,22 @@ impl TransactionCoordinator {
         self.has_work = true;
         self.schedule_tasks(cx.now());
         let max_bytes = self.config.transaction.load_buffer_bytes as usize;
-        let keeps_first = self.config.has_defect(InjectedDefect::LoadsOldestTransactionState);
         for (partition, owned) in &mut self.partitions {
             let Some(reader) = &mut owned.reader else { continue };
             let name = TopicPartition::new(TRANSACTION_STATE, *partition);
             let is_loaded = reader.read(&name, max_bytes, replicas, cx, |_, batch| {
                 for (_, record) in read_records(batch).unwrap_or_default() {
-                    match transaction_log::from_record(&record) {
-                        Some((id, _)) if keeps_first && owned.transactions.contains_key(&*id) => {
-                            None
+                    let Some((id, stored)) = transaction_log::from_record(&record) else {
+                        continue;
+                    };
+                    defect!(self.config.mechanisms, LoadsOldestTransactionState => {
+                        if owned.transactions.contains_key(&*id) {
+                            continue;
                         }
-                        Some((id, Some(stored))) => owned.transactions.insert(id.into(), stored),
-                        Some((id, None)) => owned.transactions.remove(id.as_str()),
-                        None => None,
+                    });
+                    match stored {
+                        Some(stored) => owned.transactions.insert(id.into(), stored),
+                        None => owned.transactions.remove(id.as_str()),
                     };
                 }
             });
@@ -248,12 +248,6 @@ impl TransactionCoordinator {
                 for (id, known) in &owned.transactions {
                     owned.report_state(id, known, true, cx);
                     owned.send_markers(id, &known.partitions, &mut self.markers, cx.now());
-                    if self
-                        .config
-                        .has_defect(InjectedDefect::CompletesLoadedTransactionsWithoutMarkers)
-                    {
-                        owned.send_markers(id, &[], &mut self.markers, cx.now());
-                    }
                 }
             }
         }
@@ -269,9 +263,7 @@ impl TransactionCoordinator {
         }
         let batch = build_batch(&[transaction_log::to_record(id, to.as_ref(), now)]);
         let mut request = append_request(TRANSACTION_STATE, *partition, batch, timeout);
-        if self.config.has_defect(InjectedDefect::StoresTransactionsWithoutReplicas) {
-            request.acks = 1;
-        }
+        defect!(cx, StoresTransactionsWithoutReplicas => request.acks = 1);
         let owned = self.partitions.get_mut(partition).expect("the id was found there");
         owned.changing.insert(id.clone());
         self.last_append += 1;
@@ -386,21 +378,18 @@ impl TransactionCoordinator {
             }
             Ok((partition, owned)) => {
                 let current = Some(current).filter(|it| *it != ProducerIdAndEpoch::NONE);
-                let to = match owned.transactions.get(&*id.0) {
+                let mut to = match owned.transactions.get(&*id.0) {
                     known
                         if !has_ids && known.is_none_or(|it| it.producer.epoch >= i16::MAX - 1) =>
                     {
                         Err(error::COORDINATOR_LOAD_IN_PROGRESS)
                     }
-                    Some(known)
-                        if known.state == TransactionState::Ongoing
-                            && self.config.has_defect(InjectedDefect::InitSkipsAbort) =>
-                    {
-                        Ok(TransactionMetadata::new(known.prepare_fence().producer, timeout_ms))
-                    }
                     Some(known) => known.prepare_init(current, timeout_ms, new_producer),
                     None => Ok(TransactionMetadata::new(new_producer(), timeout_ms)),
                 };
+                defect!(cx, InitSkipsAbort => {
+                    to = to.map(|to| TransactionMetadata::new(to.producer, timeout_ms));
+                });
                 to.map(|to| (partition, Some(to)))
             }
         };
@@ -442,12 +431,10 @@ impl TransactionCoordinator {
                 let producer = (body.v3_and_below_producer_id, body.v3_and_below_producer_epoch);
                 let decision = partitions.and_then(|added| {
                     self.decide(&id, producer, metadata, |it| {
-                        let keeps_start = it.started_at >= 0
-                            && self.config.has_defect(InjectedDefect::KeepsTransactionStartTime);
-                        it.prepare_add_partitions(
-                            added,
-                            if keeps_start { it.started_at } else { now },
-                        )
+                        defect!(cx, KeepsTransactionStartTime if it.started_at >= 0 => {
+                            return it.prepare_add_partitions(added, it.started_at);
+                        });
+                        it.prepare_add_partitions(added, now)
                     })
                 });
                 (id, decision, response.into())
@@ -497,16 +484,15 @@ impl TransactionCoordinator {
     fn decide(
         &self,
         id: &str,
-        (producer_id, epoch): (m::ProducerId, i16),
+        (producer_id, mut epoch): (m::ProducerId, i16),
         metadata: &MetadataCache,
         prepare: impl FnOnce(&TransactionMetadata) -> Result<Option<TransactionMetadata>, i16>,
     ) -> TxnTransition {
         let (partition, owned) = self.find(id, metadata)?;
         let known = owned.transactions.get(id).filter(|it| it.producer.id == producer_id.0);
         let known = known.ok_or(error::INVALID_PRODUCER_ID_MAPPING)?;
-        if epoch != known.producer.epoch
-            && !self.config.has_defect(InjectedDefect::AcceptsFencedProducers)
-        {
+        defect!(self.config.mechanisms, AcceptsFencedProducers => epoch = known.producer.epoch);
+        if epoch != known.producer.epoch {
             return Err(error::INVALID_PRODUCER_EPOCH);
         }
         if owned.changing.contains(id) {
