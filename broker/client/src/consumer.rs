@@ -112,7 +112,6 @@ pub struct Consumer {
     awaiting_validation: SortedSet<i32>,
     /// Partitions that are backing off after an error, by the end of their back-off.
     backing_off: SortedSet<(Instant, i32)>,
-
     group: Option<ConsumerCoordinator>,
     pipeline: Option<Box<Pipeline>>,
 }
@@ -145,7 +144,6 @@ impl Consumer {
             awaiting_reset: SortedSet::new(),
             awaiting_validation: SortedSet::new(),
             backing_off: SortedSet::new(),
-
             config,
         }
     }

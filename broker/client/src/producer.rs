@@ -81,7 +81,6 @@ impl Producer {
             retry_backoff: config.retry_backoff,
             delivery_timeout: config.delivery_timeout,
             guarantee_order: config.in_flight_max <= 1,
-
             idempotent: config.idempotent,
         };
         Self {
@@ -99,7 +98,6 @@ impl Producer {
             next_drain_at: Instant::NEVER,
             next_init_at: Instant::NEVER,
             acked: 0,
-
             config,
         }
     }

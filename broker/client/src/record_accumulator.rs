@@ -60,7 +60,6 @@ pub struct AccumulatorConfig {
     /// Whether a partition has at most one batch in flight
     /// (`max.in.flight.requests.per.connection=1`).
     pub guarantee_order: bool,
-
     /// `enable.idempotence`: failed batches return to their place, and are sent again one after the
     /// other.
     pub idempotent: bool,

@@ -19,10 +19,9 @@ use kafka_wire::{Request, RequestError, Response, decode_request, encode_respons
 use kraft::controller::{
     ControllerEvent, MetadataChange, QuorumController, QuorumControllerConfig,
 };
-use kraft::mechanism::InjectedDefect;
 use kraft::metadata::MetadataImage;
 use kraft::raft::{KafkaRaftClient, RaftOutput, is_raft_request};
-use machine::{Input, Instant, ListenError, Peer};
+use machine::{Input, Instant, ListenError, Peer, defect};
 
 use crate::config::{Endpoint, KafkaConfig};
 use crate::event::{BrokerContext, BrokerEvent, Reassignment};
@@ -197,15 +196,8 @@ impl ControllerServer {
             return;
         };
         cx.emit(BrokerEvent::Controller(ControllerEvent::Renounced { epoch }));
-        for (request, response) in uncommitted.into_iter().flat_map(|batch| batch.responses) {
-            match self
-                .config
-                .kraft_mechanisms
-                .has_defect(InjectedDefect::AcknowledgesWhenRenouncing)
-            {
-                true => self.respond(&request, &response, cx),
-                false => self.refuse(&request, cx),
-            }
+        for (request, _) in uncommitted.into_iter().flat_map(|batch| batch.responses) {
+            self.refuse(&request, cx);
         }
     }
 
@@ -300,12 +292,16 @@ impl ControllerServer {
         let Some(response) = apis.handle(&request.body, cx) else {
             return self.socket_server.close_connection(request.id, cx);
         };
-        let waits = !config.kraft_mechanisms.has_defect(InjectedDefect::AnswersBeforeCommit);
         request.last_offset = self.append_batch(raft, cx);
         match self.leadership.as_mut().map(|leadership| leadership.uncommitted.back_mut()) {
             None => self.refuse(&request, cx),
-            Some(Some(batch)) if waits => batch.responses.push((request, response)),
-            Some(_) => self.respond(&request, &response, cx),
+            Some(Some(batch)) => {
+                defect!(self.config.kraft_mechanisms, kraft::AnswersBeforeCommit => {
+                    return self.respond(&request, &response, cx);
+                });
+                batch.responses.push((request, response));
+            }
+            Some(None) => self.respond(&request, &response, cx),
         }
     }
 

@@ -4,6 +4,7 @@
 //! broker, a controller or both.
 
 pub mod controller;
+pub mod defect;
 pub mod mechanism;
 pub mod metadata;
 pub mod raft;

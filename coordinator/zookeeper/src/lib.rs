@@ -8,6 +8,7 @@
 pub mod client;
 pub mod config;
 pub mod data_tree;
+pub mod defect;
 pub mod election;
 pub mod error_code;
 pub mod event;

@@ -1,12 +1,11 @@
 //! Differences between versions of ZooKeeper: an enum for each one, with the versions of each
 //! variant. The default is the fixed behaviour. Presets set them together.
-//!
-//! Also injected defects: deliberate ones that no version had, used to test that every check can
-//! fail.
 use std::fmt;
 
 use machine::SortedSet;
 use serde::{Deserialize, Serialize};
+
+use crate::defect::InjectedDefect;
 
 /// What a follower has on disk when it acknowledges NEWLEADER.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -142,240 +141,6 @@ pub enum LeaderConnection {
     WithinInitLimit,
 }
 
-/// A deliberate defect, to test that a check fails. No version of ZooKeeper has any of these unless
-/// its comment says so.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum InjectedDefect {
-    /// Half of the voters count as a quorum: both sides of an even split elect a leader (breaks
-    /// `one-zookeeper-leader-at-a-time`, `one-zookeeper-leader-per-epoch`).
-    HalfIsQuorum,
-    /// Votes are ordered by server id alone, and a leader accepts a follower that is ahead of it
-    /// (breaks `committed-write-lost`, `zab-primary-integrity`).
-    VotesIgnoreHistory,
-    /// Every server keeps voting for itself (breaks `zookeeper-elects-leader`).
-    AlwaysVotesForItself,
-    /// A follower swaps two consecutive commits when both have arrived (breaks `zab-total-order`;
-    /// ZOOKEEPER-962 was of this kind).
-    FollowerSwapsCommits,
-    /// A leader proposes two waiting transactions in the wrong order (breaks `zab-primary-order`).
-    ProposesOutOfOrder,
-    /// The leader answers its own clients' writes when they are on its own disk, before a quorum
-    /// has them (breaks `linearizable-writes`).
-    AnswersBeforeCommit,
-    /// A server accepts reconnecting clients at once, even those that have seen a newer zxid, and
-    /// without asking the leader whether the session is open (breaks `session-reply-order`).
-    AcceptsClientsWithNewerZxid,
-    /// Reads are answered from the tree as it was before the last transaction (breaks
-    /// `consistent-znode-reads`).
-    ServesStaleReads,
-    /// A follower that applies closeSession keeps the ephemeral znodes (breaks
-    /// `ephemerals-end-with-session`; ZOOKEEPER-1367 was of this kind).
-    KeepsEphemerals,
-    /// The leader expires sessions after half of their timeout (breaks `session-expires-on-time`).
-    ExpiresEarly,
-    /// SetWatches after a reconnect is acknowledged and forgotten (breaks `watch-fires-once`).
-    ForgetsWatches,
-    /// The suffix of a sequential znode is the number of children (breaks
-    /// `sequential-znodes-increase` once children are deleted).
-    SequenceCountsChildren,
-    /// A multi that fails keeps the effects of the parts before the failure (breaks
-    /// `multi-is-atomic`).
-    PartialMulti,
-    /// A follower tells a reconnecting client that its session has expired, without asking the
-    /// leader (breaks `live-session-reported-expired`).
-    ExpiresWithoutLeader,
-    /// Transactions are acknowledged when written, not when synced, whatever `forceSync` is (breaks
-    /// `zookeeper-sync-before-ack`).
-    AcksBeforeSync,
-    /// One transaction of a DIFF is missing in the follower's log (breaks `zookeeper-trees-agree`,
-    /// `zookeeper-recovers-history`; ZOOKEEPER-4925 was of this kind).
-    SkipsTransactionInDiff,
-
-    // Discovery and synchronisation
-    /// A leader proposes its epoch while `acceptedEpoch` is still being written
-    /// (`zookeeper-epoch-promise`).
-    ProposesUnwrittenEpoch,
-    /// A follower promises an epoch while `acceptedEpoch` is still being written
-    /// (`zookeeper-epoch-promise`).
-    PromisesUnwrittenEpoch,
-    /// A follower promises the same epoch to a second leader (`zookeeper-epoch-promise`).
-    PromisesEpochTwice,
-    /// A follower acknowledges its log before NEWLEADER, and the leader takes one for the other
-    /// (`zookeeper-epoch-promise`).
-    AcceptsAnyAckForNewLeader,
-    /// A leader never lets a follower truncate its log (`zab-total-order`; as before
-    /// ZOOKEEPER-1154).
-    NeverSendsTrunc,
-    /// A leader that has lost its followers continues to lead (`isolated-zookeeper-steps-down`).
-    LeadsWithoutQuorum,
-
-    // Broadcast
-    /// A leader counts its own log before it is synced (`zookeeper-sync-before-ack`).
-    LeaderAcksBeforeSync,
-    /// Writes are checked against the committed tree only: two conditional updates of the same
-    /// version both succeed (`linearizable-writes`).
-    IgnoresOutstandingChanges,
-    /// A follower answers sync without asking the leader (`sync-sees-committed`).
-    FollowerAnswersSync,
-
-    // Bugs of released versions, by ticket (scenarios/failing/HISTORY.md)
-    /// Fixed for 3.4.0: a follower writes `currentEpoch` at UPTODATE, after it has acknowledged
-    /// NEWLEADER.
-    #[serde(rename = "zookeeper-1282")]
-    Zookeeper1282,
-    /// Before 3.3.5 and 3.4.3: sessions that are created in a DIFF are missing in the snapshot that
-    /// follows it (`synchronisation = snap-always`). As a leader, this server does not know them.
-    #[serde(rename = "zookeeper-1367")]
-    Zookeeper1367,
-    /// Before 3.4.6: the votes of an established ensemble only count together if their rounds and
-    /// zxids are equal. Otherwise no server can join it.
-    #[serde(rename = "zookeeper-1732")]
-    Zookeeper1732,
-    /// Fixed in 3.4.9 and 3.5.3: a leader that cannot write its log stops serving, but keeps its
-    /// followers by pinging them.
-    #[serde(rename = "zookeeper-2247")]
-    Zookeeper2247,
-    /// Fixed in 3.4.11 and 3.5.4: a follower adopts the leader's zxid when a DIFF begins. If the
-    /// DIFF breaks off and the database is retained, it never gets these transactions.
-    #[serde(rename = "zookeeper-2355")]
-    Zookeeper2355,
-    /// Before 3.5.10 and 3.6.3: a retained database keeps the tree of a SNAP that broke off before
-    /// NEWLEADER. After the next DIFF that tree is on no disk. `synchronisation = diff-nolog`
-    /// includes this.
-    #[serde(rename = "zookeeper-3642")]
-    Zookeeper3642,
-    /// 3.5.10, 3.6.3–3.9.2: a follower gives up with a `NullPointerException` if a proposal from
-    /// before NEWLEADER is committed before UPTODATE.
-    #[serde(rename = "zookeeper-4394")]
-    Zookeeper4394,
-
-    // Planted by a reader who had not seen the checks
-    /// When a sync ends, a follower also acknowledges what it has logged since the sync began. A
-    /// committed transaction may then be on the disks of less than a quorum
-    /// (`zookeeper-sync-before-ack`).
-    AcksAppendsDuringSync,
-    /// A follower that joins gets no proposals that are still in progress. Its history has a gap
-    /// (`committed-write-lost`, `zab-total-order`).
-    SyncOmitsOutstandingProposals,
-    /// A follower does not save the tree that it got with SNAP. After a restart it lacks committed
-    /// transactions (`zookeeper-sync-before-ack`).
-    KeepsSnapInMemory,
-    /// Recovery skips the log that begins before the snapshot, and loses the committed transactions
-    /// at its end (`zookeeper-recovers-history`).
-    ReplaySkipsSpanningLog,
-    /// Recovery does not replay createSession. As a leader, this server rejects open sessions and
-    /// never removes their ephemerals (`live-session-reported-expired`).
-    ReplayForgetsSessions,
-    /// A new leader grants the sessions that it inherits twice their timeout. The ephemerals of a
-    /// dead client outlive the timeout (`session-expires-on-time`).
-    InheritedSessionsExpireLate,
-    /// A write that reaches the leader after the end of its session is executed
-    /// (`session-write-order`).
-    AcceptsWritesOfClosedSessions,
-    /// Watches are set again after a reconnect, but do not fire for changes in the meantime
-    /// (`watch-fires-once`).
-    SetWatchesMissesChanges,
-    /// After a reconnect, watches fire although their znodes have not changed (`watch-fires-once`).
-    SetWatchesFiresAll,
-    /// A check only tests that its znode exists. A multi that must fail takes effect
-    /// (`linearizable-writes`).
-    CheckIgnoresVersion,
-    /// setData also accepts the version before the current one. Two conditional updates of the same
-    /// version both succeed (`linearizable-writes`).
-    AcceptsPreviousVersion,
-    /// The reply to a sequential create lacks the suffix: it names a znode that does not exist
-    /// (`linearizable-writes`).
-    AnswersRequestedPath,
-
-    // Sessions, watches and access control
-    /// A new leader does not know the sessions of the previous one
-    /// (`live-session-reported-expired`).
-    LeaderForgetsSessions,
-    /// A leader ignores the clients of its followers: their sessions expire
-    /// (`session-expires-on-time`).
-    IgnoresTouchTables,
-    /// A client may continue a session that has been closed (`session-write-order`).
-    RevalidatesClosedSessions,
-    /// A server that a client has left may still write for it (`session-write-order`; as before
-    /// ZOOKEEPER-417).
-    AcceptsMovedSessions,
-    /// When a session ends, those who watch the parents of its ephemerals are not told
-    /// (`watch-fires-once`).
-    SessionEndFiresNoChildWatch,
-    /// The permission to read a znode is enough to write to it (`znode-permissions`).
-    ReadersMayWrite,
-
-    // Planted by a reader who had not seen the checks: the whole server
-    /// Only the leader puts the new epoch into its vote. A server that looks for the leader later
-    /// finds no quorum of equal votes, and cannot join (recovery).
-    FollowerKeepsElectionVote,
-    /// A leader counts the quorum of ACKEPOCH again for NEWLEADER. It serves a history that no
-    /// quorum has yet (`zookeeper-epoch-promise`).
-    CountsAckEpochForNewLeader,
-    /// A follower that is behind the leader's committed log gets that log as a DIFF. Its history
-    /// has a gap (`committed-write-lost`, `zab-total-order`).
-    SendsDiffInsteadOfSnap,
-    /// A follower truncates its log one transaction too late, and applies a proposal that was never
-    /// committed (`zab-total-order`).
-    TruncKeepsOneTransaction,
-    /// A follower does not sync the snapshot that it takes after SNAP or TRUNC. A power loss
-    /// removes history that it has acknowledged (`zookeeper-sync-before-ack`).
-    AcksUnsyncedSnapshot,
-    /// A serving follower has no read timeout. Cut off from its leader, it serves stale data beyond
-    /// syncLimit and takes part in no election (`isolated-zookeeper-steps-down`).
-    FollowsSilentLeader,
-    /// A leader counts a follower's ACK for the next proposal too, which is then committed before a
-    /// quorum has it on disk (`committed-write-lost`).
-    AckCoversNextProposal,
-    /// Recovery does not sync the log that it has read. The server votes with, and acknowledges,
-    /// transactions that a power loss can remove (`zookeeper-sync-before-ack`).
-    RecoverySkipsLogSync,
-    /// Recovery takes `currentEpoch` for `acceptedEpoch`. The server forgets its promise, and may
-    /// propose or promise the same epoch again (`zookeeper-epoch-order`).
-    RecoveryForgetsAcceptedEpoch,
-    /// A commit also removes the outstanding changes of later proposals. The next write is checked
-    /// against an old state: a version or a sequence number is given out twice
-    /// (`linearizable-writes`, `sequential-znodes-increase`).
-    CommitClearsOutstandingChanges,
-    /// setData with version −1 does not increase the version. A conditional update can overwrite a
-    /// change that its author has not seen (`linearizable-writes`).
-    UnconditionalSetKeepsVersion,
-    /// A new znode gets the access control list of its parent instead of the requested one. Anybody
-    /// can write to a read-only znode (`znode-permissions`).
-    CreateInheritsParentAcl,
-    /// Transactions carry the leader's monotonic time. The ctime and mtime of a znode are not the
-    /// time since 1970 (`znode-times`).
-    StampsMonotonicTime,
-    /// Replies to reads carry zxid 0, so a client does not know what it has seen. After a
-    /// reconnect, its watches fire for changes that it has already read (`consistent-znode-reads`).
-    ReadRepliesOmitZxid,
-    /// A ping is answered but does not touch its session. The session of an idle, connected client
-    /// expires (`session-expires-on-time`).
-    PingsDoNotTouchSession,
-    /// A follower reports the same sessions as active in every ping. The session of a dead client,
-    /// and its ephemerals, outlive the timeout (`session-expires-on-time`).
-    FollowerKeepsTouchTable,
-    /// A session that moves to another server still belongs to the old one. The writes of its
-    /// client are refused as those of a moved session (`one-client-per-session`).
-    RevalidationKeepsOwner,
-    /// The connection of an expired session stays open. Its client is not told, still reads, and
-    /// relies on ephemerals that are gone (`session-write-order`).
-    ExpiryKeepsConnection,
-    /// Of the sessions that expire in the same tick, only the first is closed. The ephemerals of
-    /// the others stay until there is a new leader (`session-expires-on-time`).
-    ClosesOneSessionPerTick,
-    /// Session ids do not depend on when the server started. After a restart it gives a new client
-    /// the id of an earlier session, which may still be open (`one-client-per-session`).
-    ReusesSessionIds,
-    /// exists sets no watch on a znode that does not exist. The client is not told when it is
-    /// created (`watch-fires-once`).
-    MissingZnodeGetsNoWatch,
-    /// When a session ends, those who watch its ephemerals are told that the data has changed, and
-    /// not that the znodes are deleted (`watch-fires-once`).
-    SessionEndFiresDataChanged,
-}
-
 /// All mechanisms of one version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
@@ -395,7 +160,7 @@ pub struct Mechanisms {
 
 impl Mechanisms {
     /// Whether this defect is enabled.
-    pub fn has(&self, defect: InjectedDefect) -> bool {
+    pub fn has_defect(&self, defect: InjectedDefect) -> bool {
         self.injected_defects.contains(&defect)
     }
 

@@ -72,8 +72,8 @@ impl Voters {
     /// A quorum is a majority of these servers.
     pub fn majority(members: impl IntoIterator<Item = ServerId>) -> Self {
         let members: SortedSet<_> = members.into_iter().collect();
-        let rule = QuorumRule::Count(majority_of(members.len()));
-        Self { members, rule }
+        let quorum_size = majority_of(members.len());
+        Self::with_quorum_size(members, quorum_size)
     }
 
     /// A quorum is a majority of the groups of these servers.
@@ -81,8 +81,7 @@ impl Voters {
         Self { members: members.into_iter().collect(), rule: QuorumRule::Groups(groups) }
     }
 
-    /// Any `quorum_size` of these servers are a quorum, even if that is not a majority
-    /// ([`crate::mechanism::InjectedDefect::HalfIsQuorum`]).
+    /// Any `quorum_size` of these servers are a quorum.
     pub fn with_quorum_size(
         members: impl IntoIterator<Item = ServerId>,
         quorum_size: usize,

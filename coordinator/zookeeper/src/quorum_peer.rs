@@ -10,7 +10,7 @@
 //!     `------------------------------------- gives up its role
 //! ```
 
-use machine::{Conn, Context, Duration, Input, Instant, Machine, Peer};
+use machine::{Conn, Context, Duration, Input, Instant, Machine, Peer, defect};
 use serde::Serialize;
 
 use crate::config::{QuorumPeerConfig, RoleChangeTimes};
@@ -18,7 +18,7 @@ use crate::data_tree::DataTree;
 use crate::election::FastLeaderElection;
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::{Epoch, ServerId, Zxid};
-use crate::mechanism::{DatabaseRetention, DiskFailure, InjectedDefect, Synchronisation};
+use crate::mechanism::{DatabaseRetention, DiskFailure, Synchronisation};
 use crate::persistence::StorageEvent;
 use crate::server::four_letter_commands::{self, ServerMode};
 use crate::server::zookeeper_server::ZooKeeperServer;
@@ -114,6 +114,7 @@ impl Machine for QuorumPeer {
     type View = QuorumPeerView;
 
     fn handle(&mut self, input: Input, cx: &mut Context<'_, QuorumPeerEvent>) {
+        cx.inject_defects(&self.config.mechanisms.injected_defects);
         if input == Input::Booted {
             self.running = Some(RunningPeer::start(&self.config, cx));
         }
@@ -285,9 +286,6 @@ impl RunningPeer {
     /// ZOOKEEPER-1732).
     fn update_election_vote(&mut self) {
         let serving_epoch = match &self.role {
-            Role::Following(_) if self.server.has(InjectedDefect::FollowerKeepsElectionVote) => {
-                None
-            }
             Role::Following(follower) => follower.serving_epoch(),
             Role::Leading(leader) => leader.serving_epoch(),
             _ => None,
@@ -326,7 +324,13 @@ impl RunningPeer {
         let server = &mut self.server;
         let result = match &mut self.role {
             Role::Following(follower) => {
-                follower.process_request(request, server, cx);
+                defect!(cx, FollowerAnswersSync => {
+                    use crate::opcode::SYNC;
+                    if let LeaderRequest::Request { session, cxid, opcode: SYNC, .. } = request {
+                        return server.cnxn_factory.finish_sync(session, cxid, &mut server.db, cx);
+                    }
+                });
+                follower.process_request(request, cx);
                 Ok(())
             }
             Role::Leading(leader) => leader.process_request(request, server.config.id, server, cx),
@@ -416,9 +420,9 @@ impl RunningPeer {
         let truncating = matches!(&self.role, Role::Following(one) if one.is_truncating());
         // Since ZOOKEEPER-3642, a tree that is on no disk is not retained.
         let mechanisms = &self.server.config.mechanisms;
-        let is_unsaved = matches!(&self.role, Role::Following(one) if one.has_unsaved_tree())
-            && mechanisms.synchronisation != Synchronisation::DiffNolog
-            && !mechanisms.has(InjectedDefect::Zookeeper3642);
+        let mut is_unsaved = matches!(&self.role, Role::Following(one) if one.has_unsaved_tree())
+            && mechanisms.synchronisation != Synchronisation::DiffNolog;
+        defect!(cx, Zookeeper3642 => is_unsaved = false);
         let reloads = is_unsaved || mechanisms.database == DatabaseRetention::Reloaded;
         self.leave_role(cx);
         if truncating {
@@ -454,18 +458,18 @@ impl RunningPeer {
         };
         if config.mechanisms.database == DatabaseRetention::RetainedAndFastForwarded {
             for entry in &uncommitted {
-                db.process_txn(entry, false);
+                db.process_txn(entry);
             }
         }
     }
 
     fn handle_disk_failure(&mut self, operation: &'static str, cx: &mut Cx) {
-        if let Role::Leading(leader) = &mut self.role
-            && self.server.has(InjectedDefect::Zookeeper2247)
-        {
-            leader.stop_processing();
-            return self.server.cnxn_factory.stop_serving(&mut self.server.db, cx);
-        }
+        defect!(cx, Zookeeper2247 => {
+            if let Role::Leading(leader) = &mut self.role {
+                leader.processor = None;
+                return self.server.cnxn_factory.stop_serving(&mut self.server.db, cx);
+            }
+        });
         let in_role = matches!(self.role, Role::Following(_) | Role::Leading(_));
         if !in_role || self.server.config.mechanisms.disk_failure == DiskFailure::Exits {
             return self.exit_process(11, operation, cx);

@@ -12,11 +12,10 @@ use crate::file_context::{FileContext, Located};
 use crate::table_reader::{TableReader, Value, entries, list, text};
 
 /// Renamed keywords, each with its former name, which is still accepted.
-const RENAMED: [(&str, &str); 24] = [
+const RENAMED: [(&str, &str); 22] = [
     ("injected-defects", "mutants"),
     ("high-watermark-propagation", "high-watermark-news"),
     ("immediate", "at-once"),
-    ("accepts-clients-with-newer-zxid", "takes-clients-from-the-future"),
     ("acknowledges-before-replication", "acknowledges-before-replicated"),
     ("decreases-high-watermark", "high-watermark-goes-back"),
     ("shrinks-isr-without-zookeeper", "shrinks-isr-by-itself"),
@@ -33,7 +32,6 @@ const RENAMED: [(&str, &str); 24] = [
     ("trusts-high-watermark-checkpoint", "believes-the-checkpoint"),
     ("half-is-quorum", "half-is-enough"),
     ("always-votes-for-itself", "stubborn-voter"),
-    ("expires-without-leader", "guesses-expiry"),
     ("skips-transaction-in-diff", "logs-with-a-hole"),
     ("serves-stale-reads", "reads-overtake-writes"),
     ("rejects-newer", "on-refusing-newer"),

@@ -69,7 +69,6 @@ pub struct ConsumerCoordinator {
     member_id: StrBytes,
     /// `group.instance.id`
     instance_id: Option<StrBytes>,
-
     /// The phase in which the last commit was sent.
     committed_in: Phase,
     pub generation: i32,
@@ -95,7 +94,6 @@ impl ConsumerCoordinator {
     ) -> Self {
         Self {
             instance_id: config.is_static.then(|| client.id.clone().into()),
-
             committed_in: Phase::Stable,
             config,
             topic,

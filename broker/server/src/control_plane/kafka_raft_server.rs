@@ -17,7 +17,7 @@ use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::{BrokerId, Offset};
 use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
 use kraft::raft::{KafkaRaftClient, RaftEvent, RaftOutput};
-use machine::{DiskError, Input, Instant, Ticket};
+use machine::{DiskError, Input, Instant, Ticket, defect};
 
 use super::ControlPlane;
 use super::alter_partition_manager::AlterPartitionManager;
@@ -26,7 +26,6 @@ use crate::config::{KafkaConfig, ProcessRoles};
 use crate::controller_server::ControllerServer;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::{BrokerOutput, KafkaBroker, bind_failure};
-use crate::mechanism::IsrExpand;
 use broker_lifecycle_manager::{BrokerLifecycleManager, BrokerState};
 use broker_metadata_publisher::BrokerMetadataPublisher;
 use raft_apis::RaftApis;
@@ -168,13 +167,6 @@ impl ControlPlane for KafkaRaftServer {
 
 impl KafkaRaftServer {
     pub fn new(config: &KafkaConfig, roles: ProcessRoles) -> Self {
-        let config = &mut config.clone();
-        if config
-            .kraft_mechanisms
-            .has_defect(kraft::mechanism::InjectedDefect::AdmitsFencedReplicas)
-        {
-            config.mechanisms.isr_expand = IsrExpand::AtEpochStart;
-        }
         Self {
             roles,
             state: ProcessStatus::OpeningMetadataLog,
@@ -245,6 +237,9 @@ impl KafkaRaftServer {
             }
             RaftOutput::LoadSnapshot { id, records } => {
                 self.image.load_snapshot(records, delta)?;
+                defect!(self.broker.config.kraft_mechanisms, kraft::LoadsSnapshotWithoutConfigs => {
+                    self.image.topics.values_mut().for_each(|topic| topic.config.clear());
+                });
                 self.next_offset = id.offset;
             }
             RaftOutput::SnapshotDue(id) => {

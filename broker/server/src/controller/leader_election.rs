@@ -151,7 +151,6 @@ mod tests {
                 Offline => elect_for_offline_partition(&assignment, &isr, false, online),
                 Unclean => elect_for_offline_partition(&assignment, &isr, true, online),
                 Preferred => elect_preferred_replica(&assignment, &isr, online),
-
                 // Broker 3 is shutting down.
                 _ => elect_for_controlled_shutdown(&assignment, &isr, online, |id| id.0 == 3),
             }?;

@@ -567,7 +567,6 @@ impl LogManager {
                     let first = log.segment_base_offsets().next()?;
                     (log.log_start_offset > first).then_some(log.log_start_offset)
                 }
-
                 CheckpointKind::HighWatermark => Some(log.clamp(log.high_watermark)),
                 CheckpointKind::RecoveryPoint => Some(log.recovery_point),
             }

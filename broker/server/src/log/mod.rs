@@ -118,7 +118,6 @@ pub struct Log {
     /// Increases when segments are truncated or deleted, which ends a cleaning in progress.
     removals: u64,
     leader_epoch_cache: LeaderEpochCache,
-
     producer_state_manager: ProducerStateManager,
     flush_requested_offset: Offset,
     pending_flushes: Vec<PendingFlush>,
@@ -187,7 +186,6 @@ impl Log {
             first_dirty_offset: start,
             removals: 0,
             leader_epoch_cache,
-
             producer_state_manager: ProducerStateManager::new(start),
             flush_requested_offset: start,
             pending_flushes: Vec::new(),

@@ -149,7 +149,6 @@ impl DelayedProduce {
     pub fn response(
         &self,
         partitions: &HostedPartitions,
-
         cx: &mut BrokerContext<'_>,
     ) -> ReplicaEvent {
         if self.acks == 0 {

@@ -2,7 +2,6 @@
 
 use broker::config::TopicConfig;
 use broker::event::{BrokerEvent, CheckpointKind};
-
 use kafka_wire::id::{LeaderEpoch, Offset};
 use machine::Duration;
 

@@ -2,7 +2,6 @@
 
 use broker::event::BrokerEvent;
 use broker::log::LogError;
-
 use kafka_wire::id::{LeaderEpoch, Offset};
 
 use super::harness::{LogHarness, batch};

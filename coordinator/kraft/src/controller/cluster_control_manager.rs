@@ -4,7 +4,7 @@
 use kafka_protocol::messages as m;
 use kafka_wire::id::{BrokerEpoch, BrokerId, Offset, Uuid};
 use kafka_wire::{ApiError, error};
-use machine::Instant;
+use machine::{Instant, defect};
 
 use super::broker_heartbeat_manager::{BrokerControlState, BrokerHeartbeatManager};
 use super::controller_event::{ControllerEvent, StateChangeReason};
@@ -12,7 +12,7 @@ use super::feature_control_manager::METADATA_VERSION;
 use super::metadata_writer::MetadataWriter;
 use super::partition_change_builder::BrokerTransition::{Joins, Leaves, RestartsUncleanly};
 use super::replication_control_manager::update_leaders_and_isrs;
-use crate::mechanism::{BrokerSessionEnd, InjectedDefect};
+use crate::mechanism::BrokerSessionEnd;
 use crate::metadata::{
     BrokerRegistration, BrokerRegistrationChangeRecord, ControllerRegistration, ListenerEndpoint,
     MetadataRecord, ProducerIdsRecord, SupportedFeature,
@@ -46,15 +46,11 @@ impl ClusterControlManager {
     /// A new controller knows of no heartbeats, so every unfenced broker gets a whole session, even
     /// one that has long been dead.
     pub fn activate(metadata: &MetadataWriter, now: Instant) -> Self {
-        let expires_at = match metadata.has_defect(InjectedDefect::GivesNoFreshSessions) {
-            true => now,
-            false => now + metadata.config.session_timeout,
-        };
+        let mut expires_at = now + metadata.config.session_timeout;
+        defect!(metadata.config.mechanisms, GivesNoFreshSessions => expires_at = now);
         let mut heartbeats = BrokerHeartbeatManager::default();
         for broker in metadata.image().brokers.values().filter(|broker| !broker.fenced) {
-            if !metadata.has_defect(InjectedDefect::TracksOnlyBrokersHeardFrom) {
-                heartbeats.touch(broker.broker_id, Offset::UNKNOWN, expires_at);
-            }
+            heartbeats.touch(broker.broker_id, Offset::UNKNOWN, expires_at);
         }
         Self { heartbeats }
     }
@@ -88,14 +84,18 @@ impl ClusterControlManager {
             previous => {
                 let previous_epoch = previous.map(|previous| previous.broker_epoch);
                 // A broker knows its previous epoch only from the file of a clean shutdown.
-                let was_clean = previous_epoch == Some(BrokerEpoch(request.previous_broker_epoch))
-                    || metadata.has_defect(InjectedDefect::KeepsElrAfterUncleanShutdown);
+                let mut was_clean =
+                    previous_epoch == Some(BrokerEpoch(request.previous_broker_epoch));
+                defect!(metadata.config.mechanisms, KeepsElrAfterUncleanShutdown => {
+                    was_clean = true;
+                });
                 let transition = if was_clean { Leaves(broker) } else { RestartsUncleanly(broker) };
                 update_leaders_and_isrs(metadata, transition, StateChangeReason::ReplicaOffline);
                 self.heartbeats.remove(broker);
-                let epoch = previous_epoch
-                    .filter(|_| metadata.has_defect(InjectedDefect::ReusesBrokerEpoch))
-                    .unwrap_or(BrokerEpoch(next_offset.0 + metadata.batch_len() as i64));
+                let mut epoch = BrokerEpoch(next_offset.0 + metadata.batch_len() as i64);
+                defect!(metadata.config.mechanisms, ReusesBrokerEpoch => {
+                    epoch = previous_epoch.unwrap_or(epoch);
+                });
                 metadata.report(ControllerEvent::BrokerRegistered { broker, epoch });
                 let fenced = BrokerRegistration::default();
                 BrokerRegistration {
@@ -127,10 +127,7 @@ impl ClusterControlManager {
         metadata.check_broker_epoch(broker, BrokerEpoch(request.broker_epoch))?;
         let is_caught_up = request.current_metadata_offset >= request.broker_epoch;
         let (current, next) = self.heartbeats.transition(request, is_caught_up, metadata.image());
-        let expires_at = match metadata.has_defect(InjectedDefect::RenewsHalfOfSession) {
-            true => now + metadata.config.session_timeout.divided_by(2),
-            false => now + metadata.config.session_timeout,
-        };
+        let expires_at = now + metadata.config.session_timeout;
         self.heartbeats.touch(broker, Offset(request.current_metadata_offset), expires_at);
         match next {
             _ if next == current => {}
@@ -176,9 +173,8 @@ impl ClusterControlManager {
         loop {
             let (_, broker) = self.heartbeats.next_expiry().filter(|(at, _)| *at <= now)?;
             self.heartbeats.remove(broker);
-            if !metadata.image().brokers[&broker].fenced
-                && !metadata.has_defect(InjectedDefect::NeverFences)
-            {
+            if !metadata.image().brokers[&broker].fenced {
+                defect!(metadata.config.mechanisms, NeverFences => continue);
                 fence(metadata, broker, true);
                 return Some(broker);
             }
@@ -228,10 +224,7 @@ pub fn allocate_producer_ids(
         (BrokerId(request.broker_id.0), BrokerEpoch(request.broker_epoch));
     metadata.check_broker_epoch(broker_id, broker_epoch)?;
     let first = metadata.image().next_producer_id;
-    let next_producer_id = match metadata.has_defect(InjectedDefect::RepeatsProducerIdBlock) {
-        true => first,
-        false => first + i64::from(PRODUCER_ID_BLOCK_SIZE),
-    };
+    let next_producer_id = first + i64::from(PRODUCER_ID_BLOCK_SIZE);
     let block = ProducerIdsRecord { broker_id, broker_epoch, next_producer_id };
     metadata.write(MetadataRecord::ProducerIds(block));
     Ok(m::AllocateProducerIdsResponse::default()

@@ -10,7 +10,7 @@ use kafka_wire::{ApiError, error};
 use machine::Duration;
 
 use super::controller_event::{ControllerEvent, StateChangeReason};
-use crate::mechanism::{InjectedDefect, Mechanisms};
+use crate::mechanism::Mechanisms;
 use crate::metadata::{MetadataDelta, MetadataImage, MetadataRecord, PartitionRegistration};
 
 pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
@@ -98,10 +98,6 @@ impl MetadataWriter {
 
     pub(super) fn take_batch(&mut self) -> (Vec<Bytes>, Vec<MetadataChange>) {
         (take(&mut self.records), take(&mut self.changes))
-    }
-
-    pub(super) fn has_defect(&self, defect: InjectedDefect) -> bool {
-        self.config.mechanisms.has_defect(defect)
     }
 
     pub fn check_broker_epoch(&self, broker: BrokerId, epoch: BrokerEpoch) -> Result<(), ApiError> {

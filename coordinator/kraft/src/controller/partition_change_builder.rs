@@ -10,10 +10,10 @@
 //! 5. in an unclean election, the first replica. Logs are not compared.
 
 use kafka_wire::id::{BrokerId, TopicPartition};
+use machine::defect;
 
 use super::controller_event::StateChangeReason;
 use super::metadata_writer::MetadataWriter;
-use crate::mechanism::InjectedDefect;
 use crate::metadata::{MetadataRecord, PartitionChangeRecord, PartitionRegistration, RECOVERING};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,8 +51,8 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// The election is unclean if the topic allows that. The partition must exist.
     pub fn new(metadata: &'a mut MetadataWriter, name: &'a TopicPartition) -> Self {
         let current = metadata.image().partition(name).expect("callers look it up").clone();
-        let is_unclean = metadata.allows_unclean_election(&name.topic)
-            || metadata.has_defect(InjectedDefect::AlwaysElectsUncleanly);
+        let mut is_unclean = metadata.allows_unclean_election(&name.topic);
+        defect!(metadata.config.mechanisms, AlwaysElectsUncleanly => is_unclean = true);
         let election =
             if is_unclean { LeaderElectionType::Unclean } else { LeaderElectionType::Online };
         Self { metadata, name, target: current.clone(), current, election, transition: None }
@@ -117,13 +117,13 @@ impl<'a> PartitionChangeBuilder<'a> {
         let Self { metadata, current, target, .. } = self;
         let min_isr = metadata.min_insync_replicas(&self.name.topic).min(current.replicas.len());
         if target.isr.len() < min_isr {
-            if metadata.has_defect(InjectedDefect::ForgetsEarlierElrMembers) {
-                target.elr.clear();
-            }
             target.elr.extend(&current.isr);
             target.elr.sort_unstable();
-        } else if !metadata.has_defect(InjectedDefect::KeepsElrWhenIsrRecovers) {
+        } else {
             target.elr.clear();
+            defect!(metadata.config.mechanisms, KeepsElrWhenIsrRecovers => {
+                target.elr.extend(&current.elr);
+            });
         }
         target.elr = without(&target.elr, &target.isr);
         if let Some(BrokerTransition::RestartsUncleanly(broker)) = self.transition {
@@ -138,17 +138,16 @@ impl<'a> PartitionChangeBuilder<'a> {
         let preferred = replicas.first().filter(|_| is_preferred);
         let in_order = preferred.into_iter().chain([leader]).chain(replicas);
         let acceptable: Vec<_> = in_order.copied().filter(|id| self.is_acceptable(*id)).collect();
-        let (allowed, exception) = match (&isr[..], &elr[..]) {
+        let (mut allowed, mut exception) = match (&isr[..], &elr[..]) {
             ([], []) => (last_known_elr, Some(StateChangeReason::LastKnownLeader)),
-            ([], _)
-                if self.metadata.has_defect(InjectedDefect::PrefersLastLeaderToElr)
-                    && !without(last_known_elr, elr).is_empty() =>
-            {
-                (last_known_elr, Some(StateChangeReason::LastKnownLeader))
-            }
             ([], _) => (elr, Some(StateChangeReason::EligibleReplica)),
             _ => (isr, None),
         };
+        defect!(self.metadata.config.mechanisms, PrefersLastLeaderToElr if isr.is_empty() => {
+            if !without(last_known_elr, elr).is_empty() {
+                (allowed, exception) = (last_known_elr, Some(StateChangeReason::LastKnownLeader));
+            }
+        });
         if let Some(leader) = acceptable.iter().find(|id| allowed.contains(id)) {
             return (*leader, exception);
         }

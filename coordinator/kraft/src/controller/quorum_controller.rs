@@ -2,14 +2,14 @@
 //! request asks for. After each call, its owner appends [`QuorumController::take_batch`].
 
 use bytes::Bytes;
-use machine::{Context, Duration, Instant};
+use machine::{Context, Duration, Instant, defect};
 
 use super::cluster_control_manager::ClusterControlManager;
 use super::controller_event::ControllerEvent;
 use super::feature_control_manager::write_bootstrap_records;
 use super::metadata_writer::{MetadataChange, MetadataWriter, QuorumControllerConfig};
 use super::replication_control_manager::{elect_all_leaders, needs_election};
-use crate::mechanism::{ControllerTasks, InjectedDefect};
+use crate::mechanism::ControllerTasks;
 use crate::metadata::{EmptyRecord, MetadataImage, MetadataRecord};
 
 /// A shorter interval would leave no time for anything else.
@@ -29,9 +29,10 @@ pub struct QuorumController {
 impl QuorumController {
     /// The image must contain all records of earlier epochs.
     pub fn activate(config: QuorumControllerConfig, image: MetadataImage, now: Instant) -> Self {
-        let is_new_log = image.features.is_empty();
+        let mut is_new_log = image.features.is_empty();
         let mut metadata = MetadataWriter::new(config, image);
-        if is_new_log || metadata.has_defect(InjectedDefect::RepeatsBootstrapRecords) {
+        defect!(metadata.config.mechanisms, RepeatsBootstrapRecords => is_new_log = true);
+        if is_new_log {
             write_bootstrap_records(&mut metadata);
         }
         Self {

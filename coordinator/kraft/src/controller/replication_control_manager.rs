@@ -4,6 +4,7 @@
 use kafka_protocol::messages::alter_partition_request::PartitionData;
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition};
 use kafka_wire::{ApiError, error};
+use machine::defect;
 
 use super::controller_event::StateChangeReason;
 use super::metadata_writer::MetadataWriter;
@@ -11,7 +12,6 @@ use super::partition_change_builder::{
     BrokerTransition, LeaderElectionType, PartitionChangeBuilder, without,
 };
 use super::topic_control::validate_replicas;
-use crate::mechanism::InjectedDefect;
 use crate::metadata::{PartitionRegistration, RECOVERED, RECOVERING};
 
 pub fn partitions_where(
@@ -41,10 +41,12 @@ pub(super) fn update_leaders_and_isrs(
     use BrokerTransition::{Joins, Leaves, RestartsUncleanly};
     let affected = partitions_where(metadata, &|partition| match transition {
         Joins => !partition.leader.is_some(),
-        Leaves(id) if metadata.has_defect(InjectedDefect::KeepsFencedFollowersInIsr) => {
-            partition.leader == id
+        Leaves(id) => {
+            defect!(metadata.config.mechanisms, KeepsFencedFollowersInIsr => {
+                return partition.leader == id;
+            });
+            partition.isr.contains(&id)
         }
-        Leaves(id) => partition.isr.contains(&id),
         RestartsUncleanly(id) => partition.isr.contains(&id) || partition.elr.contains(&id),
     });
     for name in &affected {
@@ -80,23 +82,20 @@ pub fn alter_partition<'a>(
             let (id, epoch) = (BrokerId(it.broker_id.0), BrokerEpoch(it.broker_epoch));
             metadata.check_broker_epoch(id, epoch).is_ok()
         });
-    let (leader_epoch, partition_epoch) = (partition.leader_epoch.0, partition.partition_epoch);
+    let leader_epoch = partition.leader_epoch.0;
+    let mut partition_epoch = partition.partition_epoch;
+    defect!(metadata.config.mechanisms, AcceptsStalePartitionEpoch => {
+        partition_epoch = partition_epoch.min(request.partition_epoch);
+    });
     let refusals = [
         // The leader knows of changes that this controller does not, so there is a later one.
         (request.leader_epoch > leader_epoch, error::NOT_CONTROLLER),
         (request.partition_epoch > partition_epoch, error::NOT_CONTROLLER),
         (request.leader_epoch < leader_epoch, error::FENCED_LEADER_EPOCH),
         (sender != partition.leader, error::INVALID_REQUEST),
-        (
-            request.partition_epoch < partition_epoch
-                && !metadata.has_defect(InjectedDefect::AcceptsStalePartitionEpoch),
-            error::INVALID_UPDATE_VERSION,
-        ),
+        (request.partition_epoch < partition_epoch, error::INVALID_UPDATE_VERSION),
         (!is_valid, error::INVALID_REQUEST),
-        (
-            !are_eligible && !metadata.has_defect(InjectedDefect::AdmitsFencedReplicas),
-            error::INELIGIBLE_REPLICA,
-        ),
+        (!are_eligible, error::INELIGIBLE_REPLICA),
     ];
     if let Some((_, code)) = refusals.into_iter().find(|(applies, _)| *applies) {
         return Err(code.into());
@@ -176,11 +175,9 @@ pub fn cancel_reassignment(
     if !existing(metadata, name)?.is_reassigning() {
         return Err(error::NO_REASSIGNMENT_IN_PROGRESS.into());
     }
-    let keeps_added = metadata.has_defect(InjectedDefect::CancellationKeepsAddedReplicas);
     let mut builder = PartitionChangeBuilder::new(metadata, name);
     let target = &mut builder.target;
     let added = std::mem::take(&mut target.adding_replicas);
-    let added = if keeps_added { Vec::new() } else { added };
     target.removing_replicas.clear();
     (target.replicas, target.isr) =
         (without(&target.replicas, &added), without(&target.isr, &added));

@@ -6,12 +6,11 @@ use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
 use kafka_wire::{ApiError, error, topic_names};
 use m::create_partitions_request::CreatePartitionsTopic;
 use m::create_topics_request::CreatableTopic;
-use machine::{Rng, SortedMap};
+use machine::{Rng, SortedMap, defect};
 
 use super::controller_event::StateChangeReason;
 use super::metadata_writer::{MIN_INSYNC_REPLICAS, MetadataWriter};
 use super::striped_replica_placer;
-use crate::mechanism::InjectedDefect;
 use crate::metadata::{
     ClearElrRecord, MetadataRecord, PartitionRegistration, RemoveTopicRecord, TOPIC_RESOURCE,
     TopicImage, TopicRecord,
@@ -207,9 +206,7 @@ pub fn create_partitions(metadata: &mut MetadataWriter, topic: &str, assignment:
     let TopicImage { id: topic_id, ref partitions, .. } = metadata.image().topics[topic];
     for (partition_id, replicas) in (partitions.len() as i32..).zip(assignment) {
         let mut isr = replicas.clone();
-        if !metadata.has_defect(InjectedDefect::CreatesIsrWithFencedBrokers) {
-            isr.retain(|id| metadata.image().is_active(*id));
-        }
+        isr.retain(|id| metadata.image().is_active(*id));
         let record = MetadataRecord::Partition(PartitionRegistration {
             partition_id,
             topic_id,
@@ -227,14 +224,13 @@ pub fn create_partitions(metadata: &mut MetadataWriter, topic: &str, assignment:
 /// Sets all own values of an existing topic. Allowing unclean elections starts none.
 pub fn replace_config(metadata: &mut MetadataWriter, topic: &str, new: &SortedMap<String, String>) {
     let old = metadata.image().topics[topic].config.clone();
-    let compares_keys = metadata.has_defect(InjectedDefect::WritesOnlyNewConfigKeys);
-    let differs = |name: &str| match compares_keys {
-        true => old.contains_key(name) != new.contains_key(name),
-        false => old.get(name) != new.get(name),
-    };
+    let differs = |name: &str| old.get(name) != new.get(name);
     let removed = old.keys().filter(|name| !new.contains_key(*name));
     for name in new.keys().filter(|name| differs(name)).chain(removed) {
         let value = new.get(name).map(String::as_str);
+        defect!(metadata.config.mechanisms, WritesOnlyNewConfigKeys if old.contains_key(name) => {
+            continue;
+        });
         metadata.write(MetadataRecord::config(TOPIC_RESOURCE, topic, name, value));
     }
     // With another minimum, records may be committed without the ELR (KAFKA-16540).

@@ -13,7 +13,7 @@ use kafka_wire::error;
 use kafka_wire::flexible::{Flexible, FlexibleReader};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
 use kafka_wire::quorum::*;
-use machine::{Conn, Duration, Input, Instant};
+use machine::{Conn, Duration, Input, Instant, defect};
 
 use super::batch::OffsetAndEpoch;
 use super::config::RaftConfig;
@@ -30,7 +30,7 @@ use super::request_manager::{InboundResponse, RequestManager};
 use super::snapshot::RaftSnapshot;
 use super::storage::{self, StoredMetadata};
 use super::voter_set::{ReplicaKey, VoterNode, VoterSet};
-use crate::mechanism::{CommitPropagation, InjectedDefect};
+use crate::mechanism::CommitPropagation;
 
 /// How long a voter that shuts down waits for another leader (`KafkaRaftClientDriver`).
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -323,14 +323,14 @@ impl KafkaRaftClient {
         if let Some(committed) = self.quorum.high_watermark() {
             self.listener.update_progress(committed, &self.log, &self.config, now, &mut self.io);
         }
-        let may_know_leader = match &self.quorum.state {
-            EpochState::Leader(leader) => {
-                self.listener.next_offset() > leader.epoch_start_offset()
-                    || self.quorum.has_defect(InjectedDefect::ActivatesBeforeReplay)
-            }
+        let mut may_know_leader = match &self.quorum.state {
+            EpochState::Leader(leader) => self.listener.next_offset() > leader.epoch_start_offset(),
             EpochState::Resigned { .. } => false,
             _ => true,
         };
+        defect!(self.config.mechanisms, ActivatesBeforeReplay => {
+            may_know_leader |= self.quorum.role() == RaftRole::Leader;
+        });
         if may_know_leader {
             self.listener.update_leader(self.leader_and_epoch(), &mut self.io);
         }
@@ -370,11 +370,12 @@ impl KafkaRaftClient {
 
     fn poll_leader(&mut self, cx: &mut RaftContext<'_>) {
         let now = cx.now();
-        if self.log.voters().is_only_voter(self.quorum.local())
-            || self.quorum.has_defect(InjectedDefect::SkipsCheckQuorum)
-        {
+        if self.log.voters().is_only_voter(self.quorum.local()) {
             self.quorum.start_timer(self.config.quorum.check_quorum_timeout(), cx);
         }
+        defect!(self.config.mechanisms, SkipsCheckQuorum => {
+            self.quorum.start_timer(self.config.quorum.check_quorum_timeout(), cx);
+        });
         if self.voter_change.as_ref().is_some_and(|change| change.deadline <= now) {
             self.complete_voter_change(error::REQUEST_TIMED_OUT, None);
         }
@@ -605,9 +606,7 @@ impl KafkaRaftClient {
         }
         self.validate_voter_key(voter_id, request.voter_directory_id)?;
         let candidate = ReplicaKey { id, directory_id: request.replica_directory_id };
-        let is_up_to_date = end >= self.log.end()
-            || (end.epoch == self.log.end().epoch
-                && self.quorum.has_defect(InjectedDefect::VotesByLastEpochOnly));
+        let is_up_to_date = end >= self.log.end();
         let is_granted = self.quorum.can_grant_vote(candidate, is_up_to_date, pre_vote);
         if is_granted && pre_vote {
             self.io.emit(RaftEvent::PreVoteGranted { candidate: id, epoch });
@@ -796,23 +795,16 @@ impl KafkaRaftClient {
         leader.update_replica(local, self.log.end().offset, self.log.end().offset, now_ms);
         self.update_leader_high_watermark(cx);
         self.complete_parked_fetches(cx);
-        if !control_records.is_empty() || !self.quorum.has_defect(InjectedDefect::LeaderSkipsFlush)
-        {
-            self.log.flush(&mut self.io);
-        }
+        self.log.flush(&mut self.io);
     }
 
     /// Records of earlier epochs are committed only together with one of this epoch. Until then a
     /// candidate that lacks them could win, even if a majority has them (Raft, figure 8).
     fn update_leader_high_watermark(&mut self, cx: &mut RaftContext<'_>) {
         let EpochState::Leader(leader) = &self.quorum.state else { return };
-        let mut voters = self.log.voters();
-        if self.quorum.has_defect(InjectedDefect::CommitsWithOldVoters) {
-            voters = self.log.voters_before(self.committed_offset()).unwrap_or(voters);
-        }
-        let offset = voters.majority_offset(&|voter| leader.log_end_offset(voter));
-        let is_committed = offset > leader.epoch_start_offset()
-            || self.quorum.has_defect(InjectedDefect::CommitsOldEpochsByCounting);
+        let offset = self.log.voters().majority_offset(&|voter| leader.log_end_offset(voter));
+        let mut is_committed = offset > leader.epoch_start_offset();
+        defect!(self.config.mechanisms, CommitsOldEpochsByCounting => is_committed = true);
         if !is_committed || !self.quorum.advance_high_watermark(offset, &mut self.io) {
             return;
         }
@@ -964,10 +956,8 @@ impl KafkaRaftClient {
     }
 
     fn count_fetch(&mut self, replica: ReplicaKey, cx: &RaftContext<'_>) {
-        let is_enough = self.quorum.has_defect(InjectedDefect::CheckQuorumCountsObservers)
-            && !self.log.voters().contains(replica);
         if let EpochState::Leader(leader) = &mut self.quorum.state
-            && (leader.count_fetch(replica, self.log.voters()) || is_enough)
+            && leader.count_fetch(replica, self.log.voters())
         {
             self.quorum.extend_timer(self.config.quorum.check_quorum_timeout(), cx);
         }
@@ -991,19 +981,18 @@ impl KafkaRaftClient {
             follower.fetching_snapshot = Some((result.snapshot_id.into(), Vec::new()));
         } else {
             // The next fetch tells the leader that a voter has the records on its disk.
-            let must_flush = self.config.is_controller
-                && !result.records.is_empty()
-                && !self.quorum.has_defect(InjectedDefect::FetchesWithoutFlushing);
+            let mut must_flush = self.config.is_controller && !result.records.is_empty();
+            defect!(self.config.mechanisms, FetchesWithoutFlushing => must_flush = false);
             self.log.append_as_follower(result.records, self.quorum.epoch(), &mut self.io);
             if must_flush {
                 self.log.flush(&mut self.io);
             }
             let mut committed = result.high_watermark.min(self.log.end().offset);
-            if !self.config.is_controller
-                && self.quorum.has_defect(InjectedDefect::ObserversApplyUncommitted)
-            {
-                committed = self.log.end().offset;
-            }
+            defect!(self.config.mechanisms, ObserversApplyUncommitted => {
+                if !self.config.is_controller {
+                    committed = self.log.end().offset;
+                }
+            });
             self.quorum.advance_high_watermark(committed, &mut self.io);
         }
         self.quorum.extend_timer(self.config.quorum.fetch_timeout, cx);
@@ -1015,9 +1004,10 @@ impl KafkaRaftClient {
     fn truncate(&mut self, leader: DivergingEpoch) {
         let offset = leader.end_offset.min(self.log.end_offset_for_epoch(leader.epoch).offset);
         let committed = self.committed_offset();
-        if self.quorum.has_defect(InjectedDefect::TruncatesBelowHighWatermark) {
-            self.log.truncate_to(self.log.start_offset(), &mut self.io);
-        } else if offset < committed {
+        defect!(self.config.mechanisms, TruncatesBelowHighWatermark => {
+            return self.log.truncate_to(self.log.start_offset(), &mut self.io);
+        });
+        if offset < committed {
             self.io.fail(format!(
                 "the leader of the quorum requests truncation to offset {offset}, below the high \
                  watermark {committed}"
@@ -1127,8 +1117,9 @@ impl KafkaRaftClient {
         cluster_id: &Option<String>,
         voter: ReplicaKey,
     ) -> Result<(), RaftVoterResponse> {
-        let is_changing =
+        let mut is_changing =
             self.voter_change.is_some() || self.log.voters_offset() >= self.quorum.high_watermark();
+        defect!(self.config.mechanisms, ChangesTwoVotersAtOnce => is_changing = false);
         if self.is_other_cluster(cluster_id) {
             refuse(error::INCONSISTENT_CLUSTER_ID, "The request is for another cluster.")
         } else if self.quorum.role() != RaftRole::Leader {
@@ -1137,7 +1128,7 @@ impl KafkaRaftClient {
             refuse(error::UNSUPPORTED_VERSION, "With kraft.version 0, the voters cannot change.")
         } else if voter.id.0 < 0 || voter.directory_id == Uuid::ZERO {
             refuse(error::INVALID_REQUEST, "The voter needs an id and a directory id.")
-        } else if is_changing && !self.quorum.has_defect(InjectedDefect::ChangesTwoVotersAtOnce) {
+        } else if is_changing {
             refuse(error::REQUEST_TIMED_OUT, "The current voters are not committed yet.")
         } else {
             Ok(())
@@ -1209,9 +1200,9 @@ impl KafkaRaftClient {
     fn append_voters(&mut self, voters: Vec<VoterNode>, cx: &mut RaftContext<'_>) {
         let record = ControlRecord::voters(&VoterSet::new(voters), &self.config.listener_name);
         self.append_as_leader(&[record], cx);
-        if self.quorum.has_defect(InjectedDefect::AnswersVoterChangeBeforeCommit) {
+        defect!(self.config.mechanisms, AnswersVoterChangeBeforeCommit => {
             self.complete_voter_change(error::NONE, None);
-        }
+        });
     }
 
     /// A leader that has removed itself leads until that is committed.

@@ -8,7 +8,6 @@ use super::config::RaftConfig;
 use super::event::{LeaderAndEpoch, RaftEvent, RaftOutput};
 use super::io_queue::IoQueue;
 use super::metadata_log::MetadataLog;
-use crate::mechanism::InjectedDefect;
 
 #[derive(Default)]
 pub struct ListenerContext {
@@ -42,9 +41,6 @@ impl ListenerContext {
             io.emit(RaftEvent::SnapshotLoaded(id));
             io.output(RaftOutput::LoadSnapshot { id, records });
             self.next_offset = id.offset;
-            if config.mechanisms.has_defect(InjectedDefect::SkipsRecordAfterSnapshot) {
-                self.next_offset.0 += 1;
-            }
             (self.bytes_since_snapshot, self.last_snapshot_at) = (0, None);
         }
         let batches = log.batches_from(self.next_offset).iter();

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_wire::id::{LeaderEpoch, Offset, Uuid};
+use machine::defect;
 
 use super::batch::{EncodedBatch, OffsetAndEpoch};
 use super::config::RaftConfig;
@@ -17,7 +18,6 @@ use super::io_queue::{FileOperation, IoQueue};
 use super::snapshot::RaftSnapshot;
 use super::storage::{StoredMetadata, partition_dir};
 use super::voter_set::{VoterNode, VoterSet};
-use crate::mechanism::InjectedDefect;
 
 /// A file with at least one batch.
 struct MetadataSegment {
@@ -110,9 +110,7 @@ impl MetadataLog {
         let first = latest.and_then(|latest| Some((Offset(from.0 - 1), latest.voters.clone()?)));
         let later = self.batches_from(from).iter().filter_map(read_voters);
         self.voter_history = first.into_iter().chain(later).collect();
-        if self.config.mechanisms.has_defect(InjectedDefect::RecoversVotersOfSnapshot) {
-            self.voter_history.truncate(1);
-        }
+        defect!(self.config.mechanisms, RecoversVotersOfSnapshot => self.voter_history.truncate(1));
     }
 
     fn segment_path(&self, base_offset: Offset) -> Arc<str> {
@@ -163,10 +161,10 @@ impl MetadataLog {
     pub fn validate(&self, follower: OffsetAndEpoch) -> ValidOffsetAndEpoch {
         let is_before_start = follower.epoch < self.start.epoch
             || (follower.offset <= self.start.offset && follower != self.start);
-        let shared = match self.config.mechanisms.has_defect(InjectedDefect::ComparesOnlyOffsets) {
-            true => OffsetAndEpoch { epoch: follower.epoch, ..self.end() },
-            false => self.end_offset_for_epoch(follower.epoch),
-        };
+        let mut shared = self.end_offset_for_epoch(follower.epoch);
+        defect!(self.config.mechanisms, ComparesOnlyOffsets => {
+            shared = OffsetAndEpoch { epoch: follower.epoch, ..self.end() };
+        });
         match self.latest_snapshot() {
             Some(latest) if is_before_start || follower.offset == Offset::ZERO => {
                 ValidOffsetAndEpoch::Snapshot(latest.id)
@@ -243,9 +241,7 @@ impl MetadataLog {
                 io.file(&self.dir, FileOperation::SyncDir);
             }
         }
-        if let Some(active) = self.segments.last()
-            && !self.config.mechanisms.has_defect(InjectedDefect::TruncatesOnlyInMemory)
-        {
+        if let Some(active) = self.segments.last() {
             io.file(&active.path, FileOperation::Truncate(active.size));
         }
     }
@@ -261,7 +257,7 @@ impl MetadataLog {
     }
 
     /// The last voters in the log below this offset.
-    pub fn voters_before(&self, end: Offset) -> Option<&VoterSet> {
+    fn voters_before(&self, end: Offset) -> Option<&VoterSet> {
         self.voter_history.iter().rfind(|(offset, _)| *offset < end).map(|(_, voters)| voters)
     }
 
@@ -339,9 +335,9 @@ impl MetadataLog {
             self.delete_before_snapshot(1, io);
             io.emit(RaftEvent::LogStartMoved(self.start.offset));
         }
-        if self.config.mechanisms.has_defect(InjectedDefect::DeletesLogWithoutSnapshot) {
+        defect!(self.config.mechanisms, DeletesLogWithoutSnapshot => {
             self.start = self.batches.get(self.batches.len() / 2).map_or(self.start, |at| at.end());
             io.emit(RaftEvent::LogStartMoved(self.start.offset));
-        }
+        });
     }
 }

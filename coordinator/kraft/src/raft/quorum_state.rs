@@ -19,7 +19,7 @@
 use std::sync::Arc;
 
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
-use machine::{Duration, Instant};
+use machine::{Duration, Instant, defect};
 
 use super::batch::OffsetAndEpoch;
 use super::config::RaftConfig;
@@ -30,7 +30,7 @@ use super::metadata_log::MetadataLog;
 use super::quorum_state_store::{ElectionState, QUORUM_STATE_FILE};
 use super::storage::partition_dir;
 use super::voter_set::{ReplicaKey, VoterSet};
-use crate::mechanism::{InjectedDefect, PreVote};
+use crate::mechanism::PreVote;
 
 /// The unit of the backoff of candidates.
 const ELECTION_BACKOFF_BASE_MS: u64 = 100;
@@ -139,10 +139,10 @@ impl QuorumState {
         if stored.epoch < log.end().epoch {
             self.enter_epoch(log.end().epoch);
         } else if stored.leader == Some(self.local.id) {
-            self.state = match self.has_defect(InjectedDefect::RestartsAsLeader) {
-                true => EpochState::Leader(LeaderState::new(self.local, Offset::ZERO)),
-                false => self.resigned(log),
-            };
+            self.state = self.resigned(log);
+            defect!(self.config.mechanisms, RestartsAsLeader => {
+                self.state = EpochState::Leader(LeaderState::new(self.local, Offset::ZERO));
+            });
         } else if self.leader_address.is_some() {
             self.state = EpochState::Follower(FollowerState::default());
             self.start_timer(self.config.quorum.fetch_timeout, cx);
@@ -205,10 +205,6 @@ impl QuorumState {
         self.config.mechanisms.pre_vote == PreVote::On
     }
 
-    pub fn has_defect(&self, defect: InjectedDefect) -> bool {
-        self.config.mechanisms.has_defect(defect)
-    }
-
     pub fn remaining_time(&self, cx: &RaftContext<'_>) -> Duration {
         self.deadline.duration_since(wall_clock(cx).min(self.deadline))
     }
@@ -249,26 +245,29 @@ impl QuorumState {
         let (voters, is_voter, has_pre_vote) =
             (log.voters(), self.is_voter(log), self.has_pre_vote());
         let has_expired = !is_shutting_down && self.remaining_time(cx) == Duration::ZERO;
-        let has_defect = |defect| self.config.mechanisms.has_defect(defect);
+        defect!(self.config.mechanisms, NeverRepeatsElection => {
+            if matches!(&self.state, EpochState::Candidate(votes) if !votes.is_won(voters)) {
+                return None;
+            }
+        });
         match &mut self.state {
             EpochState::Leader(_) => None,
             EpochState::Prospective(votes) if votes.is_won(voters) => {
                 Some(RaftTransition::Candidate)
             }
-            EpochState::Prospective(_) if has_defect(InjectedDefect::StaysProspective) => None,
-            EpochState::Prospective(_)
-                if has_expired && has_defect(InjectedDefect::StandsWithoutPreVotes) =>
-            {
-                Some(RaftTransition::Candidate)
+            EpochState::Prospective(votes) => {
+                defect!(self.config.mechanisms, StaysProspective => return None);
+                defect!(self.config.mechanisms, StandsWithoutPreVotes if has_expired => {
+                    return Some(RaftTransition::Candidate);
+                });
+                (has_expired || votes.is_lost(voters)).then(|| {
+                    match self.election.leader.zip(self.leader_address.clone()) {
+                        Some((id, address)) => RaftTransition::Follower(self.epoch(), id, address),
+                        None => RaftTransition::Unattached(self.epoch()),
+                    }
+                })
             }
-            EpochState::Prospective(votes) => (has_expired || votes.is_lost(voters)).then(|| {
-                match self.election.leader.zip(self.leader_address.clone()) {
-                    Some((id, address)) => RaftTransition::Follower(self.epoch(), id, address),
-                    None => RaftTransition::Unattached(self.epoch()),
-                }
-            }),
             EpochState::Candidate(votes) if votes.is_won(voters) => Some(RaftTransition::Leader),
-            EpochState::Candidate(_) if has_defect(InjectedDefect::NeverRepeatsElection) => None,
             EpochState::Candidate(votes) if !has_pre_vote && !votes.is_backing_off => {
                 if !has_expired && !votes.is_lost(voters) {
                     return None;
@@ -293,19 +292,20 @@ impl QuorumState {
     }
 
     pub fn can_grant_vote(&self, candidate: ReplicaKey, is_up_to_date: bool, is_pre: bool) -> bool {
-        let is_up_to_date =
-            is_up_to_date || self.has_defect(InjectedDefect::VotesWithoutComparingLogs);
         match &self.state {
             EpochState::Leader(_) => false,
             EpochState::Follower(follower) if follower.has_fetched => {
-                is_pre && self.has_defect(InjectedDefect::GrantsPreVotesWhileFetching)
+                defect!(self.config.mechanisms, GrantsPreVotesWhileFetching => return is_pre);
+                false
             }
             _ if is_pre => is_up_to_date,
             EpochState::Unattached | EpochState::Prospective(_) => match self.election.voted {
-                Some(_) if is_up_to_date && self.has_defect(InjectedDefect::GrantsSecondVote) => {
-                    true
+                Some(voted) => {
+                    defect!(self.config.mechanisms, GrantsSecondVote if is_up_to_date => {
+                        return true;
+                    });
+                    voted.matches(candidate)
                 }
-                Some(voted) => voted.matches(candidate),
                 None => self.election.leader.is_none() && is_up_to_date,
             },
             _ => false,
@@ -372,11 +372,8 @@ impl QuorumState {
         }
         self.report(log, io);
         // The previous leader may have shown a higher high watermark than this one knows.
-        if self.role() == RaftRole::Leader
-            && let Some(old) = self.high_watermark.take()
-            && self.has_defect(InjectedDefect::KeepsOldHighWatermark)
-        {
-            self.advance_high_watermark(old, io);
+        if self.role() == RaftRole::Leader {
+            self.high_watermark = None;
         }
     }
 
@@ -408,9 +405,10 @@ impl QuorumState {
     }
 
     fn store(&self, log: &MetadataLog, io: &mut IoQueue) {
-        let voted = self.election.voted.filter(|_| !self.has_defect(InjectedDefect::ForgetsVote));
+        let mut election = self.election;
+        defect!(self.config.mechanisms, ForgetsVote => election.voted = None);
         let static_voters = log.voters_offset().is_none().then(|| log.voters());
-        let json = ElectionState { voted, ..self.election }.to_json(static_voters);
+        let json = election.to_json(static_voters);
         io.replace(format!("{}/{QUORUM_STATE_FILE}", partition_dir(&self.config)), json.into());
     }
 

@@ -8,11 +8,11 @@ mod parse;
 mod server_line;
 use std::fmt;
 
-use machine::{Duration, SortedMap};
+use machine::{Duration, SortedMap, defect};
 
 use crate::event::Cx;
 use crate::id::ServerId;
-use crate::mechanism::{InjectedDefect, Mechanisms, Preset};
+use crate::mechanism::{Mechanisms, Preset};
 use crate::quorum::{ServerGroups, Voters};
 
 /// Everything that a server needs to know before it starts. The defaults are those of `zoo.cfg`.
@@ -128,6 +128,14 @@ impl QuorumPeerConfig {
         self.servers.get(&self.id).is_some_and(|server| server.is_observer)
     }
 
+    #[cfg(test)]
+    pub(crate) fn standalone() -> Self {
+        let properties = [("dataDir", "/data"), ("clientPort", "2181"), ("tickTime", "2000")]
+            .map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let parsed = Self::from_properties(&properties, None, Preset::Fixed, Mechanisms::default());
+        parsed.expect("the properties are valid").0
+    }
+
     /// The voting servers, and which of them are a quorum.
     pub fn voters(&self) -> Voters {
         if self.is_standalone() {
@@ -137,12 +145,13 @@ impl QuorumPeerConfig {
         let members = voting.map(|(id, _)| *id);
         match &self.groups {
             Some(groups) => Voters::hierarchical(members, groups.clone()),
-            None if self.mechanisms.has(InjectedDefect::HalfIsQuorum) => {
-                let members: Vec<ServerId> = members.collect();
-                let half = members.len() / 2;
-                Voters::with_quorum_size(members, half)
+            None => {
+                defect!(self.mechanisms, HalfIsQuorum => {
+                    let members: Vec<_> = members.collect();
+                    return Voters::with_quorum_size(members.clone(), members.len() / 2);
+                });
+                Voters::majority(members)
             }
-            None => Voters::majority(members),
         }
     }
 

@@ -30,7 +30,7 @@ pub use watch_manager::{EventType, WatchKind, WatchManager, WatchedEvent};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DataTree {
     nodes: BTreeMap<Arc<str>, DataNode>,
-    ephemerals: BTreeMap<SessionId, BTreeSet<Arc<str>>>,
+    pub(crate) ephemerals: BTreeMap<SessionId, BTreeSet<Arc<str>>>,
     /// Container and TTL znodes.
     containers: BTreeSet<Arc<str>>,
     sessions: BTreeMap<SessionId, i32>,
@@ -136,11 +136,6 @@ impl DataTree {
         &self.sessions
     }
 
-    /// For [`crate::mechanism::InjectedDefect::Zookeeper1367`].
-    pub(crate) fn forget_session(&mut self, session: SessionId) {
-        self.sessions.remove(&session);
-    }
-
     /// The last transaction applied, or the one after which a loaded snapshot was begun.
     pub fn last_zxid(&self) -> Zxid {
         self.last_zxid
@@ -212,12 +207,6 @@ impl DataTree {
         missed
     }
 
-    /// Swaps all znodes and sessions with another tree. The watches are not swapped.
-    pub fn swap_without_watches(&mut self, other: &mut Self) {
-        std::mem::swap(self, other);
-        std::mem::swap(&mut self.watches, &mut other.watches);
-    }
-
     // -- changes
 
     /// Applies a transaction. Replaying one whose effects the tree already contains, or which later
@@ -225,18 +214,9 @@ impl DataTree {
     /// itself, and the rest of the log undoes the effects again. (Real servers before 3.6 can fail
     /// here when an ephemeral of a closed session was replaced: their closeSession has no paths,
     /// only the owner.)
-    ///
-    /// `keep_ephemerals` does not delete the ephemerals of a closed session
-    /// ([`crate::mechanism::InjectedDefect::KeepsEphemerals`]).
-    pub fn process_txn(
-        &mut self,
-        header: &TxnHeader,
-        txn: &Txn,
-        keep_ephemerals: bool,
-    ) -> ProcessTxnResult {
+    pub fn process_txn(&mut self, header: &TxnHeader, txn: &Txn) -> ProcessTxnResult {
         let (fired, ephemerals_removed) = (Vec::new(), 0);
-        let mut cx =
-            ProcessTxnContext { tree: self, header, keep_ephemerals, fired, ephemerals_removed };
+        let mut cx = ProcessTxnContext { tree: self, header, fired, ephemerals_removed };
         let outcome = cx.apply(txn);
         let ProcessTxnContext { fired, ephemerals_removed, .. } = cx;
         self.advance_last_zxid(header.zxid);
@@ -300,7 +280,6 @@ impl DataTree {
 struct ProcessTxnContext<'a> {
     tree: &'a mut DataTree,
     header: &'a TxnHeader,
-    keep_ephemerals: bool,
     fired: Vec<(Conn, WatchedEvent)>,
     ephemerals_removed: u32,
 }
@@ -396,9 +375,6 @@ impl ProcessTxnContext<'_> {
 
     fn close_session(&mut self, session: SessionId) {
         self.tree.sessions.remove(&session);
-        if self.keep_ephemerals {
-            return;
-        }
         for path in self.tree.ephemerals.get(&session).cloned().unwrap_or_default() {
             self.ephemerals_removed += u32::from(self.delete(&path).is_ok());
         }

@@ -10,9 +10,9 @@ use proptest::prelude::*;
 
 use super::snapshot::{self, TreeDeserializer, TreeSerializer};
 use super::{DataTree, path};
+use crate::config::QuorumPeerConfig;
 use crate::error_code;
 use crate::id::{SessionId, Zxid};
-use crate::mechanism::Mechanisms;
 use crate::server::prep_request_processor::PrepRequestProcessor;
 use crate::txn::{Acl, Txn, TxnHeader};
 use crate::wire::client::Request;
@@ -217,7 +217,7 @@ fn step() -> impl Strategy<Value = Step> {
 fn apply(steps: &[Step]) -> (DataTree, Vec<(TxnHeader, Txn)>) {
     let (mut tree, mut prep, mut model) =
         (DataTree::new(), PrepRequestProcessor::default(), Model::new());
-    let mechanisms = Mechanisms::default();
+    let config = QuorumPeerConfig::standalone();
     let mut history: Vec<(TxnHeader, Txn)> = Vec::new();
     let mut applied = 0;
     // The last sequential suffix below each parent that has existed since.
@@ -228,7 +228,7 @@ fn apply(steps: &[Step]) -> (DataTree, Vec<(TxnHeader, Txn)>) {
                 let zxid = Zxid(history.len() as u64 + 1);
                 let time_ms = zxid.0 as i64 * 10;
                 let header = TxnHeader { session: SessionId(*session), cxid: 0, zxid, time_ms };
-                let txn = prep.prepare(&tree, &header, request, &[], &mechanisms);
+                let txn = prep.prepare(&tree, &header, request, &[], &config);
                 let result = outcome(&txn);
                 assert_eq!(result, model.write(*session, request), "{request:?} at {zxid}");
                 suffixes.retain(|parent, _| model.0.contains_key(parent));
@@ -243,7 +243,7 @@ fn apply(steps: &[Step]) -> (DataTree, Vec<(TxnHeader, Txn)>) {
             Step::Apply { but } => {
                 let end = history.len().saturating_sub(*but).max(applied);
                 for (header, txn) in &history[applied..end] {
-                    tree.process_txn(header, txn, false);
+                    tree.process_txn(header, txn);
                     prep.remove_committed(header.zxid);
                 }
                 applied = end;
@@ -262,7 +262,7 @@ proptest! {
         // Replaying the history, or reading a snapshot, must give the same tree.
         let mut again = DataTree::new();
         for (header, txn) in &history {
-            again.process_txn(header, txn, false);
+            again.process_txn(header, txn);
         }
         prop_assert_eq!(&again, &tree);
         let mut loading = TreeDeserializer::new();
@@ -278,7 +278,7 @@ proptest! {
         let (tree, history) = apply(&steps);
         let mut again = tree.clone();
         for (header, txn) in &history[from.index(history.len() + 1)..] {
-            again.process_txn(header, txn, false);
+            again.process_txn(header, txn);
         }
         prop_assert_eq!(again, tree);
     }
@@ -294,7 +294,7 @@ proptest! {
         let begin = begin.index(history.len() + 1);
         let mut live = DataTree::new();
         for (header, txn) in &history[..begin] {
-            live.process_txn(header, txn, false);
+            live.process_txn(header, txn);
         }
         let mut writing = TreeSerializer::begin(&live);
         let mut loading = TreeDeserializer::new();
@@ -303,13 +303,13 @@ proptest! {
         while let Some(slice) = writing.next_chunk(&live, target) {
             loading.push(&slice).expect("valid");
             for (header, txn) in late.by_ref().take(*pauses.next().expect("endless")) {
-                live.process_txn(header, txn, false);
+                live.process_txn(header, txn);
             }
         }
         prop_assert!(loading.remaining().is_empty());
         let mut loaded = loading.finish(writing.zxid()).expect("valid");
         for (header, txn) in &history[begin..] {
-            loaded.process_txn(header, txn, false);
+            loaded.process_txn(header, txn);
         }
         prop_assert_eq!(loaded, tree);
     }

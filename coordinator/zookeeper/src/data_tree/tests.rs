@@ -15,7 +15,7 @@ const SESSION: SessionId = SessionId(77);
 fn apply(tree: &mut DataTree, zxid: u64, txn: Txn) -> ProcessTxnResult {
     let header =
         TxnHeader { session: SESSION, cxid: 1, zxid: Zxid(zxid), time_ms: 1_000 + zxid as i64 };
-    tree.process_txn(&header, &txn, false)
+    tree.process_txn(&header, &txn)
 }
 
 fn create(path: &str, parent_cversion: i32) -> Txn {
@@ -110,12 +110,9 @@ fn a_closed_session_takes_its_ephemeral_znodes_along() {
     let owned: Vec<_> = tree.ephemerals_of(SESSION).map(|path| &**path).collect();
     assert_eq!(owned, ["/e1", "/e2"]);
     let header = TxnHeader { session: SESSION, cxid: 0, zxid: Zxid(4), time_ms: 0 };
-    for (keep_ephemerals, removed, nodes) in [(false, 2, 3), (true, 0, 5)] {
-        let mut tree = tree.clone();
-        let result = tree.process_txn(&header, &Txn::CloseSession, keep_ephemerals);
-        assert_eq!((result.ephemerals_removed, tree.node_count()), (removed, nodes));
-        assert!(tree.sessions().is_empty());
-    }
+    let result = tree.process_txn(&header, &Txn::CloseSession);
+    assert_eq!((result.ephemerals_removed, tree.node_count()), (2, 3));
+    assert!(tree.sessions().is_empty());
 }
 
 #[test]

@@ -20,14 +20,13 @@
 
 use std::collections::VecDeque;
 
-use machine::{Conn, Duration, Input, Instant, ListenError, Peer};
+use machine::{Conn, Duration, Input, Instant, ListenError, Peer, defect};
 
 use super::quorum_cnx_manager::QuorumCnxManager;
-use super::votes::{NO_CANDIDATE, ReceivedVotes, Vote, VoteOrder};
+use super::votes::{NO_CANDIDATE, ReceivedVotes, Vote};
 use crate::config::QuorumPeerConfig;
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::{Epoch, ServerId, Zxid};
-use crate::mechanism::InjectedDefect;
 use crate::quorum::Voters;
 use crate::wire::election_message::{Notification, ServerState};
 
@@ -52,9 +51,6 @@ pub struct FastLeaderElection {
     is_observer: bool,
     address: String,
     voters: Voters,
-    vote_order: VoteOrder,
-    /// [`InjectedDefect::Zookeeper1732`]
-    compares_rounds: bool,
     cnx_manager: QuorumCnxManager,
     recv_queue: VecDeque<(ServerId, Notification)>,
     phase: ElectionPhase,
@@ -78,8 +74,6 @@ impl FastLeaderElection {
             is_observer: own.is_observer,
             address: format!("{}:{}", own.host, own.election_port),
             voters: voters.clone(),
-            vote_order: VoteOrder::of(&config.mechanisms),
-            compares_rounds: config.mechanisms.has(InjectedDefect::Zookeeper1732),
             cnx_manager: QuorumCnxManager::new(config),
             recv_queue: VecDeque::new(),
             phase: ElectionPhase::Idle,
@@ -104,9 +98,7 @@ impl FastLeaderElection {
         };
         let round = self.round().saturating_add(1);
         cx.emit(QuorumPeerEvent::LookingForLeader { round });
-        let mut search = LookForLeader::new(own, round, self.vote_order, cx.now());
-        search.received_votes.compares_rounds = self.compares_rounds;
-        self.phase = ElectionPhase::Looking(search);
+        self.phase = ElectionPhase::Looking(LookForLeader::new(own, round, cx.now()));
         self.perform(ElectionAction::SendNotifications, cx);
         self.process_recv_queue(cx);
     }
@@ -203,6 +195,11 @@ impl FastLeaderElection {
         while let ElectionPhase::Looking(search) = &mut self.phase
             && let Some((sender, notification)) = self.recv_queue.pop_front()
         {
+            defect!(cx, AlwaysVotesForItself if sender != self.me => continue);
+            defect!(cx, Zookeeper1732 if notification.state != ServerState::Looking => {
+                let key = |it: &Notification| (it.round, it.zxid);
+                search.received_votes.out_of_election.retain(|_, it| key(it) == key(&notification));
+            });
             let action = search.process_notification(sender, notification, &self.voters, cx.now());
             self.perform(action, cx);
         }
@@ -286,7 +283,6 @@ enum ElectionAction {
 #[derive(Debug)]
 struct LookForLeader {
     initial_vote: Vote,
-    vote_order: VoteOrder,
     vote: Vote,
     /// The logical clock.
     round: u64,
@@ -305,10 +301,9 @@ enum SearchPhase {
 }
 
 impl LookForLeader {
-    fn new(initial_vote: Vote, round: u64, vote_order: VoteOrder, now: Instant) -> Self {
+    fn new(initial_vote: Vote, round: u64, now: Instant) -> Self {
         Self {
             initial_vote,
-            vote_order,
             vote: initial_vote,
             round,
             received_votes: ReceivedVotes::default(),
@@ -404,7 +399,7 @@ impl LookForLeader {
 
     /// Whether this vote is better than the current one.
     fn prefers(&self, vote: Vote, voters: &Voters) -> bool {
-        voters.may_lead(vote.leader) && self.vote_order.prefers(vote, self.vote)
+        voters.may_lead(vote.leader) && vote > self.vote
     }
 
     /// Processes the vote of a server that follows or leads.

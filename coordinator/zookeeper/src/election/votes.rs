@@ -12,7 +12,6 @@ use machine::SortedMap;
 use serde::Serialize;
 
 use crate::id::{Epoch, ServerId, Zxid};
-use crate::mechanism::{InjectedDefect, Mechanisms};
 use crate::quorum::Voters;
 use crate::wire::election_message::{Notification, ServerState};
 
@@ -48,44 +47,12 @@ impl From<&Notification> for Vote {
     }
 }
 
-/// Which of two candidates a server prefers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum VoteOrder {
-    /// The one with the later history, as in every version.
-    History,
-    /// The one with the larger id ([`InjectedDefect::VotesIgnoreHistory`]).
-    Id,
-    /// Itself ([`InjectedDefect::AlwaysVotesForItself`]).
-    AlwaysSelf,
-}
-
-impl VoteOrder {
-    pub fn of(mechanisms: &Mechanisms) -> Self {
-        match mechanisms {
-            _ if mechanisms.has(InjectedDefect::AlwaysVotesForItself) => Self::AlwaysSelf,
-            _ if mechanisms.has(InjectedDefect::VotesIgnoreHistory) => Self::Id,
-            _ => Self::History,
-        }
-    }
-
-    /// Whether to vote for `new` instead of `old`.
-    pub fn prefers(self, new: Vote, old: Vote) -> bool {
-        match self {
-            Self::History => new > old,
-            Self::Id => new.leader > old.leader,
-            Self::AlwaysSelf => false,
-        }
-    }
-}
-
 #[derive(Debug, Default)]
 pub(super) struct ReceivedVotes {
     /// `recvset`: the vote of each server, and its round.
     recv_set: SortedMap<ServerId, (Vote, u64)>,
     /// `outofelection`: the last notification of each server that follows or leads.
-    out_of_election: SortedMap<ServerId, Notification>,
-    /// [`InjectedDefect::Zookeeper1732`]
-    pub compares_rounds: bool,
+    pub out_of_election: SortedMap<ServerId, Notification>,
 }
 
 impl ReceivedVotes {
@@ -114,10 +81,6 @@ impl ReceivedVotes {
     pub fn has_quorum_out_of_election(&self, notification: &Notification, voters: &Voters) -> bool {
         let same =
             self.out_of_election.iter().filter(|(_, other)| have_same_leader(notification, other));
-        let same = same.filter(|(_, other)| {
-            !self.compares_rounds
-                || (other.round, other.zxid) == (notification.round, notification.zxid)
-        });
         voters.is_quorum(same.map(|(from, _)| *from))
     }
 

@@ -34,7 +34,7 @@ use machine::{DiskError, Duration, Input, Instant};
 use crate::data_tree::DataTree;
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::{Epoch, Zxid};
-use crate::mechanism::{InjectedDefect, Mechanisms, Truncation};
+use crate::mechanism::{Mechanisms, Truncation};
 use crate::txn::TxnLogEntry;
 
 use data_paths::DataPaths;
@@ -137,13 +137,8 @@ impl Storage {
     /// Does not access the disk yet. Call [`Self::recover`] first.
     pub fn new(config: StorageConfig) -> Self {
         let paths = DataPaths::new(&config.data_dir, &config.data_log_dir);
-        let sync_policy = match config.force_sync {
-            false => SyncPolicy::NeverSynced,
-            true if config.mechanisms.has(InjectedDefect::AcksBeforeSync) => {
-                SyncPolicy::WhenWritten
-            }
-            true => SyncPolicy::AfterSync,
-        };
+        let sync_policy =
+            if config.force_sync { SyncPolicy::AfterSync } else { SyncPolicy::NeverSynced };
         let txn_log = FileTxnLog::new(paths.clone(), sync_policy, config.snap_count, Zxid::ZERO);
         Self {
             events: VecDeque::new(),

@@ -15,6 +15,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use machine::defect;
 
 use super::data_paths::{CHUNK_LEN, DataPaths};
 use super::disk_task::{OrPause, Pause, StorageError, remove_file};
@@ -24,10 +25,8 @@ use super::{COMMIT_LOG_COUNT, Recovered, epoch_files};
 use crate::data_tree::DataTree;
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::{Epoch, Zxid};
-use crate::mechanism::{
-    EmptyLog, EpochFile, InjectedDefect, Mechanisms, MissingSnapshot, OutdatedEpoch,
-};
-use crate::txn::{Txn, TxnLogEntry};
+use crate::mechanism::{EmptyLog, EpochFile, Mechanisms, MissingSnapshot, OutdatedEpoch};
+use crate::txn::TxnLogEntry;
 
 /// How many snapshots are tried before giving up.
 const MAX_SNAPSHOTS_TRIED: usize = 100;
@@ -154,9 +153,7 @@ impl Recovery {
                 }
                 RecoveryPhase::SyncLog => {
                     self.stage = RecoveryPhase::SyncDirectory;
-                    if let Some(first) = self.last_log.filter(|_| self.force_sync)
-                        && !self.mechanisms.has(InjectedDefect::RecoverySkipsLogSync)
-                    {
+                    if let Some(first) = self.last_log.filter(|_| self.force_sync) {
                         return Err(Pause::sync_file(&self.paths.log_path(first), syncing, cx));
                     }
                     continue;
@@ -208,10 +205,7 @@ impl Recovery {
         // Replay begins in the file that contains the transaction after the snapshot, or would
         // contain it.
         let next = Zxid(self.last_zxid.0.saturating_add(1));
-        let before = match self.mechanisms.has(InjectedDefect::ReplaySkipsSpanningLog) {
-            true => logs.partition_point(|first| *first < next),
-            false => logs.partition_point(|first| *first <= next).saturating_sub(1),
-        };
+        let before = logs.partition_point(|first| *first <= next).saturating_sub(1);
         self.logs = logs.split_off(before).into();
         Ok(())
     }
@@ -264,15 +258,7 @@ impl Recovery {
                 Err(_) => Err(format!("{zxid} stands behind {}", self.last_zxid)),
             };
         }
-        let keep_ephemerals = self.mechanisms.has(InjectedDefect::KeepsEphemerals);
-        match entry.txn {
-            Txn::CreateSession { .. }
-                if self.mechanisms.has(InjectedDefect::ReplayForgetsSessions) =>
-            {
-                self.tree.advance_last_zxid(zxid);
-            }
-            _ => drop(self.tree.process_txn(&entry.header, &entry.txn, keep_ephemerals)),
-        }
+        self.tree.process_txn(&entry.header, &entry.txn);
         self.last_zxid = zxid;
         self.replayed.push((zxid, digest));
         if self.committed_log.len() == COMMIT_LOG_COUNT {
@@ -284,10 +270,9 @@ impl Recovery {
 
     fn finish(&mut self, cx: &mut Cx) -> Result<Recovered, Pause> {
         let last_zxid = self.last_zxid;
-        let accepted = epoch_files::read(&self.paths.accepted_epoch_path(), cx)?;
+        let mut accepted = epoch_files::read(&self.paths.accepted_epoch_path(), cx)?;
         let current = self.read_current_epoch(cx)?;
-        let forgets = self.mechanisms.has(InjectedDefect::RecoveryForgetsAcceptedEpoch);
-        let accepted = if forgets { Some(current) } else { accepted };
+        defect!(cx, RecoveryForgetsAcceptedEpoch => accepted = Some(current));
         let (accepted_epoch, current_epoch) = check_epochs(last_zxid.epoch(), accepted, current)?;
         let snapshot_zxid = self.snapshot_zxid.unwrap_or(Zxid::ZERO);
         cx.emit(QuorumPeerEvent::Recovered {

@@ -13,7 +13,7 @@
 
 use std::sync::Arc;
 
-use machine::{Input, Ticket};
+use machine::{Input, Ticket, defect};
 
 use super::data_paths::DataPaths;
 use super::disk_task::{OrPause, Pause, StorageError, remove_file};
@@ -26,9 +26,6 @@ use crate::txn::TxnLogEntry;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SyncPolicy {
     AfterSync,
-    /// As soon as it is written, although the file is still synced afterwards (a deliberate
-    /// defect).
-    WhenWritten,
     /// As soon as it is written; the file is never synced (`forceSync=no`).
     NeverSynced,
 }
@@ -185,7 +182,8 @@ impl FileTxnLog {
         if self.failed {
             return None;
         }
-        let waits = self.sync_policy == SyncPolicy::AfterSync;
+        let mut waits = self.sync_policy == SyncPolicy::AfterSync;
+        defect!(cx, AcksBeforeSync => waits = false);
         let synced = (!waits && std::mem::take(&mut self.has_unreported))
             .then(|| self.report_synced(self.last_logged_zxid));
         let syncs = self.sync_policy != SyncPolicy::NeverSynced;
@@ -214,9 +212,7 @@ impl FileTxnLog {
                     return Err(self.fail(StorageError::Failed(what, error)));
                 }
                 cx.emit(QuorumPeerEvent::Synced { last_zxid });
-                if self.sync_policy == SyncPolicy::AfterSync {
-                    return Ok(Some(self.report_synced(last_zxid)));
-                }
+                return Ok(Some(self.report_synced(last_zxid)));
             }
             _ => {}
         }

@@ -9,12 +9,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{SortedMap, SortedSet};
+use machine::{SortedMap, SortedSet, defect};
 
+use crate::config::QuorumPeerConfig;
 use crate::data_tree::{DataTree, path};
 use crate::error_code;
 use crate::id::{SessionId, Zxid};
-use crate::mechanism::{InjectedDefect, Mechanisms};
 use crate::server::acl::{check_acl, fixup_acl, perms};
 use crate::txn::{Acl, EphemeralType, Identity, Txn, TxnHeader};
 use crate::wire::client::{CreateFlags, Request};
@@ -26,8 +26,6 @@ pub struct PrepRequestProcessor {
     outstanding_changes_for_path: SortedMap<Arc<str>, ChangeRecord>,
     /// All outstanding changes in the order of their zxids.
     outstanding_changes: VecDeque<(Zxid, Arc<str>)>,
-    /// Whether TTL znodes may be created.
-    extended_types_enabled: bool,
 }
 
 /// A znode after an outstanding transaction; `None` if it will be deleted.
@@ -48,10 +46,6 @@ struct PendingNode {
 }
 
 impl PrepRequestProcessor {
-    pub fn new(extended_types_enabled: bool) -> Self {
-        Self { extended_types_enabled, ..Self::default() }
-    }
-
     /// Converts a write into the transaction to propose under `header`, and records its changes as
     /// outstanding. Zxids must increase from call to call.
     pub fn prepare(
@@ -60,14 +54,14 @@ impl PrepRequestProcessor {
         header: &TxnHeader,
         request: &Request,
         identities: &[Identity],
-        mechanisms: &Mechanisms,
+        config: &QuorumPeerConfig,
     ) -> Txn {
         let mut cx = PrepareContext {
             processor: self,
             tree,
             header,
             identities,
-            mechanisms,
+            config,
             replaced_changes: Vec::new(),
         };
         match request {
@@ -106,7 +100,7 @@ struct PrepareContext<'a> {
     header: &'a TxnHeader,
     /// Who the author is.
     identities: &'a [Identity],
-    mechanisms: &'a Mechanisms,
+    config: &'a QuorumPeerConfig,
     /// The previous outstanding change of each path that this write has changed.
     replaced_changes: Vec<(Arc<str>, Option<ChangeRecord>)>,
 }
@@ -132,7 +126,7 @@ impl PrepareContext<'_> {
                 (*flags == 4).then_some((EphemeralType::Container, false)),
             ),
             Request::CreateTtl { path, data, acl, flags, ttl_ms }
-                if self.processor.extended_types_enabled =>
+                if self.config.extended_types_enabled =>
             {
                 let is_valid = matches!((*flags, *ttl_ms), (5 | 6, 1..=EphemeralType::MAX_TTL_MS));
                 let mode = (EphemeralType::Ttl { ms: *ttl_ms }, *flags == 6);
@@ -142,19 +136,10 @@ impl PrepareContext<'_> {
             Request::Delete { path, version } => self.delete(path, *version),
             Request::SetData { path, data, version } => {
                 let mut node = self.get_record_for_path(path)?;
-                let permission = match self.mechanisms.has(InjectedDefect::ReadersMayWrite) {
-                    true => perms::READ,
-                    false => perms::WRITE,
-                };
+                let mut permission = perms::WRITE;
+                defect!(self.config.mechanisms, ReadersMayWrite => permission = perms::READ);
                 check_acl(&node.acl, permission, self.identities)?;
-                let is_tolerated = self.mechanisms.has(InjectedDefect::AcceptsPreviousVersion)
-                    && *version == node.version.wrapping_sub(1);
-                let expected = if is_tolerated { node.version } else { *version };
-                if expected != -1
-                    || !self.mechanisms.has(InjectedDefect::UnconditionalSetKeepsVersion)
-                {
-                    node.version = check_and_inc_version(node.version, expected)?;
-                }
+                node.version = check_and_inc_version(node.version, *version)?;
                 let (path, data, version) = (path.clone(), data.clone(), node.version);
                 self.add_change_record(&path, Some(node));
                 Ok(Txn::SetData { path, data, version })
@@ -172,9 +157,9 @@ impl PrepareContext<'_> {
             Request::Check { path, version } => {
                 let node = self.get_record_for_path(path)?;
                 check_acl(&node.acl, perms::READ, self.identities)?;
-                if !self.mechanisms.has(InjectedDefect::CheckIgnoresVersion) {
-                    check_and_inc_version(node.version, *version)?;
-                }
+                let mut expected = *version;
+                defect!(self.config.mechanisms, CheckIgnoresVersion => expected = -1);
+                check_and_inc_version(node.version, expected)?;
                 Ok(Txn::Check { path: path.clone(), version: node.version })
             }
             _ => Err(error_code::UNIMPLEMENTED),
@@ -192,17 +177,14 @@ impl PrepareContext<'_> {
     ) -> Result<Txn, i32> {
         let slash = requested.rfind('/').filter(|_| !requested.contains('\0'));
         let slash = slash.ok_or(error_code::BAD_ARGUMENTS)?;
-        let acl = fixup_acl(acl, self.identities)?;
+        let mut acl = fixup_acl(acl, self.identities)?;
         let parent_path: Arc<str> = requested[..slash.max(1)].into();
         let mut parent = self.get_record_for_path(&parent_path)?;
         check_acl(&parent.acl, perms::CREATE, self.identities)?;
-        let inherits = self.mechanisms.has(InjectedDefect::CreateInheritsParentAcl);
-        let acl = if inherits { parent.acl.clone() } else { acl };
+        defect!(self.config.mechanisms, CreateInheritsParentAcl => acl = parent.acl.clone());
         let (ephemeral, is_sequential) = mode.ok_or(error_code::BAD_ARGUMENTS)?;
-        let suffix = match self.mechanisms.has(InjectedDefect::SequenceCountsChildren) {
-            true => i32::try_from(parent.children).unwrap_or(i32::MAX),
-            false => parent.cversion,
-        };
+        let mut suffix = parent.cversion;
+        defect!(self.config.mechanisms, SequenceCountsChildren => suffix = parent.children as i32);
         let path = match is_sequential {
             true => format!("{requested}{suffix:010}").into(),
             false => requested.clone(),
@@ -259,10 +241,12 @@ impl PrepareContext<'_> {
             match self.prepare_single(part) {
                 Ok(txn) => txns.push(txn),
                 Err(code) => {
-                    if !self.mechanisms.has(InjectedDefect::PartialMulti) {
-                        self.rollback_pending_changes();
-                        txns.fill(Txn::Error { code: error_code::OK });
-                    }
+                    defect!(self.config.mechanisms, PartialMulti => {
+                        txns.resize(parts.len(), Txn::Error { code });
+                        break;
+                    });
+                    self.rollback_pending_changes();
+                    txns.fill(Txn::Error { code: error_code::OK });
                     txns.push(Txn::Error { code });
                     let code = error_code::RUNTIME_INCONSISTENCY;
                     txns.resize(parts.len(), Txn::Error { code });
@@ -300,9 +284,7 @@ impl PrepareContext<'_> {
 
     /// The znode as it will be after all outstanding changes.
     fn get_record_for_path(&self, path: &str) -> Result<PendingNode, i32> {
-        if let Some(change) = self.processor.outstanding_changes_for_path.get(path)
-            && !self.mechanisms.has(InjectedDefect::IgnoresOutstandingChanges)
-        {
+        if let Some(change) = self.processor.outstanding_changes_for_path.get(path) {
             return change.node.clone().ok_or(error_code::NO_NODE);
         }
         let node = self.tree.get(path).ok_or(error_code::NO_NODE)?;

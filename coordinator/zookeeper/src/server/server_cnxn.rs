@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{Conn, FrameDecoder, FrameTooLong, Instant, SortedMap};
+use machine::{Conn, FrameDecoder, FrameTooLong, Instant, SortedMap, defect};
 
 use super::acl;
 use super::final_request_processor::{self, reply_frame};
@@ -22,10 +22,9 @@ use super::server_stats::{LastResponse, ServerStats};
 use super::session_tracker::generate_password;
 use super::zk_database::ZkDatabase;
 use crate::config::QuorumPeerConfig;
-use crate::data_tree::{DataTree, EventType, ProcessTxnResult, TxnEffect, WatchedEvent};
+use crate::data_tree::{ProcessTxnResult, TxnEffect, WatchedEvent};
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::{SessionId, Zxid};
-use crate::mechanism::InjectedDefect;
 use crate::txn::{Identity, Txn, TxnLogEntry};
 use crate::wire::client::{
     ConnectRequest, ConnectResponse, MAX_REQUEST_FRAME, Request, RequestHeader, Response,
@@ -59,10 +58,6 @@ pub struct ServerCnxnFactory {
     stats: ServerStats,
     /// A four-letter word that is not answered yet.
     command: Option<(Conn, String)>,
-    /// [`InjectedDefect::ServesStaleReads`]: the tree after the last transaction, and the one
-    /// before it.
-    latest_tree: Option<DataTree>,
-    stale_tree: Option<DataTree>,
 }
 
 #[derive(Debug)]
@@ -124,8 +119,6 @@ impl ServerCnxnFactory {
             read_only: false,
             stats: ServerStats::default(),
             command: None,
-            latest_tree: None,
-            stale_tree: None,
         }
     }
 
@@ -190,11 +183,6 @@ impl ServerCnxnFactory {
 
     pub fn owns(&self, conn: Conn) -> bool {
         self.cnxns.contains_key(&conn)
-    }
-
-    /// For [`InjectedDefect::FollowerKeepsTouchTable`].
-    pub(crate) fn touch_table(&self) -> &SortedMap<SessionId, i32> {
-        &self.touch_table
     }
 
     /// Sessions that were active since the last call, with their timeouts in ms.
@@ -351,8 +339,6 @@ impl ServerCnxnFactory {
         cx: &mut Cx,
     ) -> Result<(), &'static str> {
         let request = ConnectRequest::decode(body).map_err(|_| "a ConnectRequest")?;
-        let accepts_clients_ahead =
-            self.config.mechanisms.has(InjectedDefect::AcceptsClientsWithNewerZxid);
         // Only a quorum knows whether a global session is still open.
         let may_read = self.read_only
             && request.read_only == Some(true)
@@ -361,7 +347,7 @@ impl ServerCnxnFactory {
             self.refuse(conn, "not serving", db, cx);
             return Ok(());
         }
-        if request.last_zxid_seen > db.last_zxid() && !accepts_clients_ahead {
+        if request.last_zxid_seen > db.last_zxid() {
             self.refuse(conn, "it has seen a newer zxid", db, cx);
             return Ok(());
         }
@@ -386,9 +372,6 @@ impl ServerCnxnFactory {
             self.leader_requests.push_back(request);
         } else if request.password[..] != generate_password(session) {
             self.complete_handshake(conn, false, db, cx);
-        } else if accepts_clients_ahead {
-            // Asking the leader first would give this server time to catch up.
-            self.complete_handshake(conn, true, db, cx);
         } else {
             // A write that is still in an older connection must not follow the revalidation
             // (`ZooKeeperServer.processConnectRequest`).
@@ -459,11 +442,10 @@ impl ServerCnxnFactory {
         let (RequestHeader { xid, opcode }, body) =
             RequestHeader::split(body).map_err(|_| "a request header")?;
         let request = Request::decode(opcode, body.clone()).map_err(|_| "a request")?;
-        if request != Request::Ping
-            || !self.config.mechanisms.has(InjectedDefect::PingsDoNotTouchSession)
-        {
-            self.touch_table.insert(session, timeout_ms);
-        }
+        self.touch_table.insert(session, timeout_ms);
+        defect!(cx, PingsDoNotTouchSession if request == Request::Ping => {
+            self.touch_table.remove(&session);
+        });
         if let Request::Auth { scheme, auth, .. } = &request {
             let credentials = auth.as_deref().unwrap_or_default();
             let identity = acl::authenticate(scheme, credentials, &cnxn.remote_host);
@@ -516,9 +498,14 @@ impl ServerCnxnFactory {
             && (!is_throttled(conn, cx) || pending_requests.iter().any(|later| !later.ready))
             && let Some(pending) = pending_requests.pop_front()
         {
-            let result = self.process_read(conn, &pending.request, db, cx);
-            let omits_zxid = self.config.mechanisms.has(InjectedDefect::ReadRepliesOmitZxid);
-            let zxid = if omits_zxid { Zxid::ZERO } else { db.last_zxid() };
+            let mut result = self.process_read(conn, &pending.request, db, cx);
+            defect!(cx, ServesStaleReads => {
+                if let Ok(Response::Data { stat, .. }) = &mut result {
+                    stat.version = (stat.version - 1).max(0);
+                }
+            });
+            let mut zxid = db.last_zxid();
+            defect!(cx, ReadRepliesOmitZxid => zxid = Zxid::ZERO);
             self.send_response(conn, &pending, zxid, result, db, cx);
             if matches!(pending.request, Request::CloseSession) {
                 self.close_cnxn(conn, db, cx);
@@ -533,7 +520,7 @@ impl ServerCnxnFactory {
         db: &mut ZkDatabase,
         cx: &mut Cx,
     ) -> Result<Response, i32> {
-        let restored = match request {
+        let mut restored = match request {
             Request::CloseSession => return Ok(Response::Empty),
             _ if self.read_only && needs_leader(request) => return Err(error_code::NOT_READ_ONLY),
             Request::SetWatches { relative_zxid, data, exist, child } => {
@@ -544,26 +531,19 @@ impl ServerCnxnFactory {
             }
             _ => None,
         };
-        if let Some((relative_zxid, paths)) = restored
-            && !self.config.mechanisms.has(InjectedDefect::ForgetsWatches)
-        {
-            let seen = match &self.config.mechanisms {
-                it if it.has(InjectedDefect::SetWatchesMissesChanges) => db.last_zxid(),
-                it if it.has(InjectedDefect::SetWatchesFiresAll) => Zxid::ZERO,
-                _ => *relative_zxid,
-            };
+        defect!(cx, ForgetsWatches => restored = None);
+        if let Some((relative_zxid, paths)) = restored {
+            let mut seen = *relative_zxid;
+            defect!(cx, SetWatchesMissesChanges => seen = db.last_zxid());
+            defect!(cx, SetWatchesFiresAll => seen = Zxid::ZERO);
             for event in db.tree.set_watches(conn, seen, paths.map(Vec::as_slice)) {
                 self.send(conn, event_frame(event), db, cx);
             }
         }
-        let visible = self.stale_tree.as_ref().unwrap_or(&db.tree);
         let cnxn = self.cnxns.get(&conn).ok_or(error_code::CONNECTION_LOSS)?;
         let (session, _) = cnxn.session().expect("requests are read once the session is open");
         let result =
-            final_request_processor::process_read(request, session, &cnxn.identities, visible);
-        if result.is_err() && self.config.mechanisms.has(InjectedDefect::MissingZnodeGetsNoWatch) {
-            return result;
-        }
+            final_request_processor::process_read(request, session, &cnxn.identities, &db.tree);
         final_request_processor::update_watches(request, &result, conn, &mut db.tree.watches)?;
         result
     }
@@ -578,27 +558,14 @@ impl ServerCnxnFactory {
         cx: &mut Cx,
     ) {
         self.stats.proposal_size.add(entry.bytes.len() as u64);
-        let is_silent = entry.txn == Txn::CloseSession
-            && self.config.mechanisms.has(InjectedDefect::SessionEndFiresNoChildWatch);
-        for (watcher, mut event) in result.fired {
-            if event.event_type == EventType::NodeDeleted
-                && entry.txn == Txn::CloseSession
-                && self.config.mechanisms.has(InjectedDefect::SessionEndFiresDataChanged)
-            {
-                event.event_type = EventType::NodeDataChanged;
-            }
-            if !is_silent || event.event_type != EventType::NodeChildrenChanged {
-                self.send(watcher, event_frame(event), db, cx);
-            }
+        for (watcher, event) in result.fired {
+            self.send(watcher, event_frame(event), db, cx);
         }
         let session = entry.header.session;
         match entry.txn {
             Txn::CreateSession { .. } => self.finish_session_init(session, true, db, cx),
             Txn::CloseSession => self.session_closed(entry, db, cx),
             _ => self.answer_write(entry, result.outcome, db, cx),
-        }
-        if self.config.mechanisms.has(InjectedDefect::ServesStaleReads) {
-            self.stale_tree = self.latest_tree.replace(db.tree.clone());
         }
     }
 
@@ -623,14 +590,12 @@ impl ServerCnxnFactory {
             // (ZOOKEEPER-710).
             return self.refuse(conn, "its session has moved to another server", db, cx);
         }
-        let response = match &author.request {
-            Request::Create { path, .. }
-                if self.config.mechanisms.has(InjectedDefect::AnswersRequestedPath) =>
-            {
-                outcome.map(|_| Response::Create { path: path.clone() })
+        let mut response = final_request_processor::write_response(&author.request, outcome);
+        defect!(cx, AnswersRequestedPath => {
+            if let Request::Create { path, .. } = &author.request {
+                response = response.map(|_| Response::Create { path: path.clone() });
             }
-            request => final_request_processor::write_response(request, outcome),
-        };
+        });
         self.send_response(conn, &author, entry.header.zxid, response, db, cx);
         self.answer_ready_requests(conn, db, cx);
     }
@@ -642,8 +607,6 @@ impl ServerCnxnFactory {
             && first.request == Request::CloseSession
         {
             cx.send(conn, reply_frame(first.xid, entry.header.zxid, Ok(Response::Empty)));
-        } else if self.config.mechanisms.has(InjectedDefect::ExpiryKeepsConnection) {
-            return;
         }
         self.close_cnxn(conn, db, cx);
     }

@@ -86,24 +86,12 @@ impl ZkDatabase {
 
     /// Applies a transaction to the tree, without notifying clients: see
     /// [`super::zookeeper_server::ZooKeeperServer::process_txn`].
-    pub fn process_txn(
-        &mut self,
-        entry: &Arc<TxnLogEntry>,
-        keep_ephemerals: bool,
-    ) -> ProcessTxnResult {
+    pub fn process_txn(&mut self, entry: &Arc<TxnLogEntry>) -> ProcessTxnResult {
         self.committed_log.push_back(entry.clone());
         if self.committed_log.len() > COMMIT_LOG_COUNT {
             self.committed_log.pop_front();
         }
-        self.tree.process_txn(&entry.header, &entry.txn, keep_ephemerals)
-    }
-
-    /// Runs `answer` with a tree that contains uncommitted transactions
-    /// ([`crate::mechanism::InjectedDefect::AnswersBeforeCommit`]).
-    pub fn with_tree(&mut self, tree: &mut DataTree, answer: impl FnOnce(&mut Self)) {
-        self.tree.swap_without_watches(tree);
-        answer(self);
-        self.tree.swap_without_watches(tree);
+        self.tree.process_txn(&entry.header, &entry.txn)
     }
 
     /// Sets the last zxid to that of NEWLEADER, which is not a transaction.

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use machine::defect;
+
 use crate::config::QuorumPeerConfig;
 use crate::event::{Cx, QuorumPeerEvent};
-use crate::mechanism::{InjectedDefect, SessionClock};
+use crate::mechanism::SessionClock;
 use crate::quorum::Voters;
 use crate::server::server_cnxn::ServerCnxnFactory;
 use crate::server::session_tracker;
@@ -19,9 +21,8 @@ pub struct ZooKeeperServer {
 }
 
 impl ZooKeeperServer {
-    pub fn new(config: QuorumPeerConfig, wall_ms: i64) -> Self {
-        let wall_ms =
-            if config.mechanisms.has(InjectedDefect::ReusesSessionIds) { 0 } else { wall_ms };
+    pub fn new(config: QuorumPeerConfig, mut wall_ms: i64) -> Self {
+        defect!(config.mechanisms, ReusesSessionIds => wall_ms = 0);
         let first_session = session_tracker::first_session_id(config.id, wall_ms);
         Self {
             voters: config.voters(),
@@ -31,15 +32,13 @@ impl ZooKeeperServer {
         }
     }
 
-    /// Whether this defect is enabled.
-    pub fn has(&self, defect: InjectedDefect) -> bool {
-        self.config.mechanisms.has(defect)
-    }
-
     /// Applies a committed transaction. Only here do transactions become visible: the tree changes,
     /// watches fire, the author gets a reply.
-    pub fn process_txn(&mut self, entry: &Arc<TxnLogEntry>, keep_ephemerals: bool, cx: &mut Cx) {
-        let result = self.db.process_txn(entry, keep_ephemerals);
+    pub fn process_txn(&mut self, entry: &Arc<TxnLogEntry>, cx: &mut Cx) {
+        defect!(cx, KeepsEphemerals if entry.txn == crate::txn::Txn::CloseSession => {
+            self.db.tree.ephemerals.remove(&entry.header.session);
+        });
+        let result = self.db.process_txn(entry);
         cx.emit(QuorumPeerEvent::Applied {
             record: entry.clone(),
             tree_digest: self.db.tree().digest(),

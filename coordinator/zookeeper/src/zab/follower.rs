@@ -17,16 +17,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use machine::{Conn, Duration, Input, Instant};
+use machine::{Conn, Duration, Input, Instant, defect};
 
 use super::{RoleLost, RoleResult};
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::{Epoch, ServerId, SessionId, Zxid};
-use crate::mechanism::{InjectedDefect, LeaderConnection, Synchronisation};
+use crate::mechanism::{LeaderConnection, Synchronisation};
 use crate::opcode;
 use crate::persistence::StorageEvent;
 use crate::server::zookeeper_server::ZooKeeperServer;
-use crate::txn::{Txn, TxnLogEntry};
+use crate::txn::TxnLogEntry;
 use crate::wire::quorum_packet::{
     LeaderRequest, LearnerInfo, PROTOCOL_VERSION, QuorumPacket, QuorumPacketStream,
 };
@@ -54,8 +54,6 @@ pub struct Follower {
     packets_committed: VecDeque<Zxid>,
     /// Logged and not yet acknowledged.
     unacknowledged: VecDeque<Zxid>,
-    /// [`InjectedDefect::FollowerSwapsCommits`]: a delayed commit.
-    held_back_commit: Option<Zxid>,
     /// The zxid after which the leader wants the log truncated.
     truncate_to: Zxid,
     /// Syncs requested from the leader, oldest first, by session and cxid.
@@ -109,7 +107,6 @@ impl Follower {
             pending_txns: VecDeque::new(),
             packets_committed: VecDeque::new(),
             unacknowledged: VecDeque::new(),
-            held_back_commit: None,
             truncate_to: Zxid::ZERO,
             pending_syncs: VecDeque::new(),
             deadline: Instant::NEVER,
@@ -255,26 +252,9 @@ impl Follower {
     }
 
     /// Forwards a request of one of this server's clients to the leader.
-    pub fn process_request(
-        &mut self,
-        request: LeaderRequest,
-        server: &mut ZooKeeperServer,
-        cx: &mut Cx,
-    ) {
-        match request {
-            LeaderRequest::Request { session, cxid, opcode: opcode::SYNC, .. } => {
-                if server.has(InjectedDefect::FollowerAnswersSync) {
-                    return server.cnxn_factory.finish_sync(session, cxid, &mut server.db, cx);
-                }
-                self.pending_syncs.push_back((session, cxid));
-            }
-            LeaderRequest::Revalidate { session, .. }
-                if server.has(InjectedDefect::ExpiresWithoutLeader) =>
-            {
-                let ZooKeeperServer { cnxn_factory, db, .. } = server;
-                return cnxn_factory.finish_session_init(session, false, db, cx);
-            }
-            _ => {}
+    pub fn process_request(&mut self, request: LeaderRequest, cx: &mut Cx) {
+        if let LeaderRequest::Request { session, cxid, opcode: opcode::SYNC, .. } = request {
+            self.pending_syncs.push_back((session, cxid));
         }
         self.send(&QuorumPacket::LeaderRequest(request), cx);
     }
@@ -334,10 +314,10 @@ impl Follower {
     fn extend_deadline(&mut self, server: &ZooKeeperServer, cx: &Cx) {
         self.deadline = match self.stage {
             Connecting => return,
-            Serving if server.has(InjectedDefect::FollowsSilentLeader) => Instant::NEVER,
             Serving => cx.now() + server.config.sync_timeout(),
             _ => cx.now() + server.config.init_timeout(),
         };
+        defect!(cx, FollowsSilentLeader if self.stage == Serving => self.deadline = Instant::NEVER);
     }
 
     fn send(&self, packet: &QuorumPacket, cx: &mut Cx) {
@@ -377,13 +357,14 @@ impl Follower {
                     self.log_pending_txns(server, cx);
                 }
             }
-            (AwaitingUpToDate, QuorumPacket::Commit { .. })
-                if server.has(InjectedDefect::Zookeeper4394)
-                    && self.pending_txns.back().is_some_and(|(_, logged)| *logged) =>
-            {
-                return Err(RoleLost("NullPointerException in Learner.syncWithLeader"));
+            (_, QuorumPacket::Commit { zxid }) => {
+                defect!(cx, Zookeeper4394 if self.stage == AwaitingUpToDate => {
+                    if self.pending_txns.back().is_some_and(|(_, logged)| *logged) {
+                        return Err(RoleLost("NullPointerException in Learner.syncWithLeader"));
+                    }
+                });
+                self.process_commit(zxid, server, cx);
             }
-            (_, QuorumPacket::Commit { zxid }) => self.process_commit(zxid, server, cx),
             (stage, QuorumPacket::Inform(entry)) if self.is_observer => {
                 let zxid = entry.header.zxid;
                 self.pending_txns.push_back((entry, false));
@@ -395,11 +376,12 @@ impl Follower {
             (Synchronising, QuorumPacket::NewLeader { .. }) => self.process_new_leader(server, cx),
             (AwaitingUpToDate, QuorumPacket::UpToDate) => self.process_up_to_date(server, cx),
             (Serving, QuorumPacket::Ping { zxid, .. }) => {
-                let touched = match server.has(InjectedDefect::FollowerKeepsTouchTable) {
-                    true => server.cnxn_factory.touch_table().clone().into_iter().collect(),
-                    false => server.cnxn_factory.take_touch_table().into_iter().collect(),
-                };
-                self.send(&QuorumPacket::Ping { zxid, touch_table: Some(touched) }, cx);
+                let mut touched = server.cnxn_factory.take_touch_table();
+                defect!(cx, TouchesAllSessions => {
+                    touched.extend(server.db.tree.sessions().clone());
+                });
+                let touch_table = Some(touched.into_iter().collect());
+                self.send(&QuorumPacket::Ping { zxid, touch_table }, cx);
             }
             // Not answered during synchronisation (Learner.syncWithLeader).
             (_, QuorumPacket::Ping { .. }) => {}
@@ -431,14 +413,10 @@ impl Follower {
         if epoch > server.db.accepted_epoch() {
             self.stage = WritingAcceptedEpoch;
             server.db.storage.set_accepted_epoch(epoch, cx);
-            if server.has(InjectedDefect::PromisesUnwrittenEpoch) {
-                self.send_ack_epoch(Some(server.db.current_epoch()), server, cx);
-            }
         } else {
             // This epoch was already accepted: the leader must not count this acknowledgement
             // again.
-            let counts = server.has(InjectedDefect::PromisesEpochTwice);
-            self.send_ack_epoch(counts.then(|| server.db.current_epoch()), server, cx);
+            self.send_ack_epoch(None, server, cx);
         }
         Ok(())
     }
@@ -463,11 +441,13 @@ impl Follower {
         server: &mut ZooKeeperServer,
         cx: &mut Cx,
     ) -> RoleResult {
+        defect!(cx, Zookeeper2355 => {
+            if let QuorumPacket::Diff { zxid } = packet {
+                server.db.tree.advance_last_zxid(zxid);
+            }
+        });
         match packet {
-            QuorumPacket::Diff { zxid } => {
-                if server.has(InjectedDefect::Zookeeper2355) {
-                    server.db.tree.advance_last_zxid(zxid);
-                }
+            QuorumPacket::Diff { .. } => {
                 let synchronisation = server.config.mechanisms.synchronisation;
                 self.snapshot_needed = synchronisation == Synchronisation::SnapAlways;
                 self.stage = Synchronising;
@@ -475,15 +455,13 @@ impl Follower {
             QuorumPacket::Trunc { zxid } => {
                 self.stage = Truncating;
                 self.truncate_to = zxid;
-                let too_late =
-                    zxid.next().filter(|_| server.has(InjectedDefect::TruncKeepsOneTransaction));
-                server.db.storage.truncate(too_late.unwrap_or(zxid), cx);
+                server.db.storage.truncate(zxid, cx);
             }
             QuorumPacket::Snapshot(tree) => {
                 let (leader, zxid, tree_digest) = (self.leader, tree.last_zxid(), tree.digest());
                 cx.emit(QuorumPeerEvent::SnapshotInstalled { leader, zxid, tree_digest });
                 server.db.install_snapshot(*tree, cx);
-                self.snapshot_needed = !server.has(InjectedDefect::KeepsSnapInMemory);
+                self.snapshot_needed = true;
                 self.stage = Synchronising;
             }
             QuorumPacket::Snap { .. } | QuorumPacket::Ping { .. } => {}
@@ -519,10 +497,15 @@ impl Follower {
         self.snapshot_or_set_epoch(synced, server, cx);
     }
 
-    fn snapshot_or_set_epoch(&mut self, synced: bool, server: &mut ZooKeeperServer, cx: &mut Cx) {
+    fn snapshot_or_set_epoch(
+        &mut self,
+        mut synced: bool,
+        server: &mut ZooKeeperServer,
+        cx: &mut Cx,
+    ) {
         if self.snapshot_needed {
             self.stage = TakingSnapshot;
-            let synced = synced && !server.has(InjectedDefect::AcksUnsyncedSnapshot);
+            defect!(cx, AcksUnsyncedSnapshot => synced = false);
             server.db.take_snapshot(synced, cx);
         } else {
             self.set_current_epoch(server, cx);
@@ -530,13 +513,8 @@ impl Follower {
     }
 
     fn set_current_epoch(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) {
-        if server.has(InjectedDefect::Zookeeper1282) {
-            return self.ack_new_leader(server, cx);
-        }
+        defect!(cx, Zookeeper1282 => return self.ack_new_leader(server, cx));
         self.stage = WritingCurrentEpoch;
-        if server.has(InjectedDefect::AcceptsAnyAckForNewLeader) {
-            self.send(&QuorumPacket::Ack { zxid: server.db.storage.last_synced_zxid() }, cx);
-        }
         server.db.storage.set_current_epoch(self.epoch, cx);
     }
 
@@ -551,9 +529,7 @@ impl Follower {
     }
 
     fn process_up_to_date(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) {
-        if server.has(InjectedDefect::Zookeeper1282) {
-            server.db.storage.set_current_epoch(self.epoch, cx);
-        }
+        defect!(cx, Zookeeper1282 => server.db.storage.set_current_epoch(self.epoch, cx));
         self.send(&QuorumPacket::Ack { zxid: Zxid::new(self.epoch, 0) }, cx);
         self.log_pending_txns(server, cx);
         self.commit_packets_committed(server, cx);
@@ -566,9 +542,11 @@ impl Follower {
     // -- broadcast
 
     fn process_commit(&mut self, zxid: Zxid, server: &mut ZooKeeperServer, cx: &mut Cx) {
-        if self.stage == Serving && server.has(InjectedDefect::FollowerSwapsCommits) {
-            return self.commit_swapped(zxid, server, cx);
-        }
+        defect!(cx, FollowerSwapsCommits if self.stage == Serving => {
+            if let Some((next, _)) = self.pending_txns.get(1) {
+                server.process_txn(next, cx);
+            }
+        });
         if self.stage == Serving || (self.stage == Synchronising && self.snapshot_needed) {
             self.commit(zxid, server, cx);
         } else {
@@ -581,49 +559,39 @@ impl Follower {
     fn commit(&mut self, zxid: Zxid, server: &mut ZooKeeperServer, cx: &mut Cx) {
         let is_next = |(entry, _): &mut (Arc<TxnLogEntry>, bool)| entry.header.zxid == zxid;
         if let Some((entry, _)) = self.pending_txns.pop_front_if(is_next) {
-            apply(&entry, server, cx);
-            if self.stage == Synchronising
-                && server.has(InjectedDefect::Zookeeper1367)
-                && matches!(entry.txn, Txn::CreateSession { .. })
-            {
-                server.db.tree.forget_session(entry.header.session);
-            }
+            server.process_txn(&entry, cx);
+            defect!(cx, Zookeeper1367 if self.stage == Synchronising => {
+                use crate::txn::Txn;
+                if matches!(entry.txn, Txn::CreateSession { .. }) {
+                    server.db.tree.process_txn(&entry.header, &Txn::CloseSession);
+                }
+            });
         } else if !self.pending_txns.is_empty() {
             cx.exit(12, "committing a zxid that is not the next pending one");
         }
-    }
-
-    fn commit_swapped(&mut self, zxid: Zxid, server: &mut ZooKeeperServer, cx: &mut Cx) {
-        let Some(first) = self.held_back_commit.take() else {
-            self.held_back_commit = Some(zxid);
-            return;
-        };
-        let index = self.pending_txns.iter().position(|(entry, _)| entry.header.zxid == zxid);
-        if let Some((entry, _)) = index.and_then(|index| self.pending_txns.remove(index)) {
-            apply(&entry, server, cx);
-        }
-        self.commit(first, server, cx);
     }
 
     fn commit_packets_committed(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) {
         while let Some(zxid) = self.packets_committed.pop_front() {
             let next = self.pending_txns.pop_front_if(|(entry, _)| entry.header.zxid == zxid);
             if let Some((entry, _)) = next {
-                apply(&entry, server, cx);
+                server.process_txn(&entry, cx);
             }
         }
     }
 
     /// Logs pending transactions that are not in the log yet.
     fn log_pending_txns(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) {
-        let unlogged = self.pending_txns.iter().filter(|(_, logged)| !logged).count();
-        let mut leave_out = server.has(InjectedDefect::SkipsTransactionInDiff) && unlogged > 1;
+        defect!(cx, SkipsTransactionInDiff => {
+            let mut unlogged = self.pending_txns.iter_mut().filter(|(_, logged)| !logged);
+            if let (Some((_, logged)), Some(_)) = (unlogged.next(), unlogged.next()) {
+                *logged = true;
+            }
+        });
         for (entry, logged) in self.pending_txns.iter_mut().filter(|(_, logged)| !logged) {
             *logged = true;
-            if !std::mem::take(&mut leave_out) {
-                self.unacknowledged.push_back(entry.header.zxid);
-                server.db.storage.append(entry.clone(), cx);
-            }
+            self.unacknowledged.push_back(entry.header.zxid);
+            server.db.storage.append(entry.clone(), cx);
         }
     }
 
@@ -633,10 +601,7 @@ impl Follower {
         if !matches!(self.stage, AwaitingUpToDate | Serving) {
             return;
         }
-        let synced = match server.has(InjectedDefect::AcksAppendsDuringSync) {
-            true => server.db.storage.last_logged_zxid(),
-            false => server.db.storage.last_synced_zxid(),
-        };
+        let synced = server.db.storage.last_synced_zxid();
         while let Some(zxid) = self.unacknowledged.pop_front_if(|zxid| *zxid <= synced) {
             if self.is_observer {
                 continue;
@@ -645,8 +610,4 @@ impl Follower {
             self.send(&QuorumPacket::Ack { zxid }, cx);
         }
     }
-}
-
-fn apply(entry: &Arc<TxnLogEntry>, server: &mut ZooKeeperServer, cx: &mut Cx) {
-    server.process_txn(entry, server.has(InjectedDefect::KeepsEphemerals), cx);
 }

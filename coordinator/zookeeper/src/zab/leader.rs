@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{Conn, Duration, Input, Instant, SortedMap, SortedSet};
+use machine::{Conn, Duration, Input, Instant, SortedMap, SortedSet, defect};
 
 use super::learner_handler::{LearnerHandler, LearnerStage};
 use super::proposal_request_processor::{
@@ -19,7 +19,6 @@ use super::{RoleLost, RoleResult};
 use crate::config::RoleChangeTimes;
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::{Epoch, ServerId, Zxid};
-use crate::mechanism::InjectedDefect;
 use crate::opcode;
 use crate::persistence::StorageEvent;
 use crate::server::four_letter_commands::ServerMode;
@@ -37,7 +36,7 @@ pub struct Leader {
     /// The largest epoch accepted by any server that has connected, even if it is gone.
     max_accepted_epoch: Epoch,
     /// Set only while serving.
-    processor: Option<ProposalRequestProcessor>,
+    pub(crate) processor: Option<ProposalRequestProcessor>,
     stage_deadline: Instant,
     /// The earliest time at which it can serve clients; `None` once that has come.
     startup_at: Option<Instant>,
@@ -95,11 +94,6 @@ impl Leader {
     /// Transactions that are proposed and not committed. A restart would replay them.
     pub fn uncommitted(&self) -> impl Iterator<Item = &Arc<TxnLogEntry>> {
         self.processor.iter().flat_map(ProposalRequestProcessor::uncommitted)
-    }
-
-    /// [`InjectedDefect::Zookeeper2247`]: ignores all requests from now on.
-    pub fn stop_processing(&mut self) {
-        self.processor = None;
     }
 
     pub fn mode(&self) -> ServerMode {
@@ -187,11 +181,6 @@ impl Leader {
             LeaderStage::Serving => Instant::NEVER,
             _ => cx.now() + server.config.init_timeout(),
         };
-        if stage > LeaderStage::AwaitingAckEpoch
-            && server.has(InjectedDefect::CountsAckEpochForNewLeader)
-        {
-            return;
-        }
         self.quorum_members = SortedSet::from([server.config.id]);
     }
 
@@ -207,9 +196,7 @@ impl Leader {
             self.epoch = Epoch(epoch.ok_or(RoleLost("no epoch is left"))?);
             self.enter_stage(LeaderStage::WritingAcceptedEpoch, server, cx);
             server.db.storage.set_accepted_epoch(self.epoch, cx);
-            if server.has(InjectedDefect::ProposesUnwrittenEpoch) {
-                self.propose_epoch(server, cx);
-            }
+            defect!(cx, ProposesUnwrittenEpoch => self.propose_epoch(server, cx));
         }
         Ok(())
     }
@@ -282,9 +269,7 @@ impl Leader {
                 self.process_ack_epoch(conn, current_epoch, last_zxid, server, cx);
             }
             (AwaitingNewLeaderAck, QuorumPacket::Ack { zxid }) => {
-                if zxid != Zxid::new(self.epoch, 0)
-                    && !server.has(InjectedDefect::AcceptsAnyAckForNewLeader)
-                {
+                if zxid != Zxid::new(self.epoch, 0) {
                     // This ACK of a transaction has overtaken that of NEWLEADER and does not
                     // replace it (ZOOKEEPER-4685).
                     return Ok(());
@@ -301,17 +286,12 @@ impl Leader {
                 learner.proposal_acked(zxid);
                 if let Some(processor) = &mut self.processor {
                     processor.process_ack(zxid, sid);
-                    if server.has(InjectedDefect::AckCoversNextProposal) {
-                        processor.process_ack(zxid.next().unwrap_or(zxid), sid);
-                    }
                 }
                 self.commit_ready(server, cx);
             }
             (_, QuorumPacket::Ping { touch_table, .. }) if learner.is_forwarding() => {
                 for (session, _) in touch_table.unwrap_or_default() {
-                    if let Some(processor) = &mut self.processor
-                        && !server.has(InjectedDefect::IgnoresTouchTables)
-                    {
+                    if let Some(processor) = &mut self.processor {
                         processor.touch_session(session, server, cx);
                     }
                 }
@@ -364,9 +344,7 @@ impl Leader {
         if self.stage == LeaderStage::AwaitingAckEpoch {
             if let (Some(current_epoch), Some(sid)) = (current_epoch, learner.sid()) {
                 let own = (server.db.current_epoch(), server.db.last_zxid());
-                if (current_epoch, last_zxid) > own
-                    && !server.has(InjectedDefect::VotesIgnoreHistory)
-                {
+                if (current_epoch, last_zxid) > own {
                     // Only this follower is refused (Leader.waitForEpochAck), because there may be
                     // a quorum without it.
                     return self.disconnect_learner(conn, "it is ahead of the leader", cx);
@@ -440,9 +418,8 @@ impl Leader {
                     processor.touch_session(session, server, cx);
                 }
                 let author = RequestAuthor { session, cxid, identities };
-                let entries =
-                    processor.submit_request(author, opcode, body, through, server, cx)?;
-                self.send_proposals(entries, server, cx);
+                let entry = processor.submit_request(author, opcode, body, through, server, cx)?;
+                self.send_proposals(vec![entry], server, cx);
             }
             LeaderRequest::Revalidate { session, .. } => {
                 let valid = processor.revalidate_session(session, through, server, cx);
@@ -470,6 +447,10 @@ impl Leader {
             for learner in self.learner_handlers.values_mut() {
                 learner.proposal_sent(entry.header.zxid, cx.now());
             }
+            defect!(cx, AnswersBeforeCommit => {
+                let result = server.db.tree.clone().process_txn(&entry.header, &entry.txn);
+                server.cnxn_factory.answer_write(&entry, result.outcome, &mut server.db, cx);
+            });
             server.db.storage.append(entry, cx);
         }
         self.commit_ready(server, cx);
@@ -478,9 +459,6 @@ impl Leader {
     fn commit_ready(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) {
         let Some(processor) = &mut self.processor else { return };
         processor.ack_own_log(server, cx);
-        if server.has(InjectedDefect::AnswersBeforeCommit) {
-            processor.answer_before_commit(server, cx);
-        }
         while let Some(processor) = &mut self.processor
             && let Some((entry, syncs)) = processor.try_to_commit(server, cx)
         {
@@ -572,9 +550,8 @@ impl Leader {
         if self.half_ticks.is_multiple_of(2) {
             let synced = self.learner_handlers.values().filter(|one| one.is_synced(self.tick()));
             let supporters = synced.filter_map(LearnerHandler::sid).chain([config.id]);
-            if !server.voters.is_quorum(supporters)
-                && !server.has(InjectedDefect::LeadsWithoutQuorum)
-            {
+            if !server.voters.is_quorum(supporters) {
+                defect!(cx, LeadsWithoutQuorum => return Ok(()));
                 return Err(RoleLost("a quorum no longer follows"));
             }
         }

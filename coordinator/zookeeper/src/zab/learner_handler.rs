@@ -4,12 +4,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use machine::{Conn, Duration, Instant};
+use machine::{Conn, Duration, Instant, defect};
 
 use crate::config::QuorumPeerConfig;
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::{Epoch, ServerId, Zxid};
-use crate::mechanism::InjectedDefect;
 use crate::server::zk_database::ZkDatabase;
 use crate::txn::TxnLogEntry;
 use crate::wire::quorum_packet::{
@@ -177,16 +176,11 @@ impl LearnerHandler {
         cx: &mut Cx,
     ) {
         let (peer_last, leader_last) = (self.peer_last_zxid, db.last_zxid());
-        let SyncPlan { mut mode, mut send_from } =
+        let SyncPlan { mut mode, send_from } =
             plan_sync(peer_last, leader_last, db.committed_log());
-        if mode == SyncMode::Snap && config.mechanisms.has(InjectedDefect::SendsDiffInsteadOfSnap) {
-            (mode, send_from) = (SyncMode::Diff, 0);
-        }
+        defect!(cx, NeverSendsTrunc if matches!(mode, SyncMode::Trunc(_)) => mode = SyncMode::Diff);
         let (name, packet) = match mode {
             SyncMode::Diff => ("DIFF", QuorumPacket::Diff { zxid: leader_last }),
-            SyncMode::Trunc(_) if config.mechanisms.has(InjectedDefect::NeverSendsTrunc) => {
-                ("DIFF", QuorumPacket::Diff { zxid: leader_last })
-            }
             SyncMode::Trunc(zxid) => ("TRUNC", QuorumPacket::Trunc { zxid }),
             SyncMode::Snap => ("SNAP", QuorumPacket::Snap { zxid: leader_last }),
         };
@@ -206,9 +200,10 @@ impl LearnerHandler {
             self.send(&QuorumPacket::Proposal(entry.clone()), cx);
             self.send(&QuorumPacket::Commit { zxid: entry.header.zxid }, cx);
         }
-        let omits = config.mechanisms.has(InjectedDefect::SyncOmitsOutstandingProposals);
-        for entry in uncommitted.iter().filter(|_| !self.is_observer && !omits) {
-            self.send(&QuorumPacket::Proposal(entry.clone()), cx);
+        if !self.is_observer {
+            for entry in uncommitted {
+                self.send(&QuorumPacket::Proposal(entry.clone()), cx);
+            }
         }
         self.send(&QuorumPacket::NewLeader { zxid: Zxid::new(epoch, 0) }, cx);
         self.enter_stage(LearnerStage::AwaitingNewLeaderAck, config, cx.now());

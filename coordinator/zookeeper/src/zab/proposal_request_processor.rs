@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{Duration, Instant, SortedMap};
+use machine::{Duration, Instant, SortedMap, defect};
 
 use super::RoleLost;
 use super::outstanding_proposals::OutstandingProposals;
 use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::{ServerId, SessionId, Zxid};
-use crate::mechanism::{InjectedDefect, SessionClock};
+use crate::mechanism::SessionClock;
 use crate::server::prep_request_processor::PrepRequestProcessor;
 use crate::server::session_tracker::SessionTracker;
 use crate::server::zookeeper_server::ZooKeeperServer;
@@ -43,9 +43,6 @@ pub struct ProposalRequestProcessor {
     session_expiry_at: Option<Instant>,
     /// The next run of the `ContainerManager`, while there are container or TTL znodes.
     container_check_at: Option<Instant>,
-    /// [`InjectedDefect::ProposesOutOfOrder`]: a transaction delayed until the next one is
-    /// proposed.
-    held_back: Option<Arc<TxnLogEntry>>,
 }
 
 impl ProposalRequestProcessor {
@@ -53,24 +50,19 @@ impl ProposalRequestProcessor {
     pub fn new(last_proposed: Zxid, server: &ZooKeeperServer, cx: &Cx) -> Self {
         let mut session_tracker = SessionTracker::new(server.config.tick_time.as_millis());
         let now_ms = server.session_clock_ms(cx);
-        let forgets_sessions = server.has(InjectedDefect::LeaderForgetsSessions);
-        for (session, timeout_ms) in
-            server.db.tree().sessions().iter().filter(|_| !forgets_sessions)
-        {
-            let factor =
-                if server.has(InjectedDefect::InheritedSessionsExpireLate) { 2 } else { 1 };
-            let timeout_ms = factor * effective_timeout(*timeout_ms, server);
+        for (session, timeout_ms) in server.db.tree().sessions() {
+            let mut timeout_ms = u64::try_from(*timeout_ms).unwrap_or_default();
+            defect!(cx, InheritedSessionsExpireLate => timeout_ms *= 2);
             session_tracker.add_session(*session, timeout_ms, now_ms);
         }
         Self {
-            prep_processor: PrepRequestProcessor::new(server.config.extended_types_enabled),
+            prep_processor: PrepRequestProcessor::default(),
             session_tracker,
             proposals: OutstandingProposals::default(),
             last_proposed,
             pending_syncs: SortedMap::new(),
             session_expiry_at: None,
             container_check_at: None,
-            held_back: None,
         }
     }
 
@@ -125,21 +117,19 @@ impl ProposalRequestProcessor {
         server: &ZooKeeperServer,
         cx: &mut Cx,
     ) -> bool {
-        let is_open = self.session_tracker.timeout_ms(session).is_some()
-            || server.has(InjectedDefect::RevalidatesClosedSessions);
+        let mut is_open = self.session_tracker.timeout_ms(session).is_some();
+        defect!(cx, RevalidatesClosedSessions => is_open = true);
         if is_open {
             cx.emit(QuorumPeerEvent::SessionRevalidated { session, server: owner });
             self.touch_session(session, server, cx);
-            if !server.has(InjectedDefect::RevalidationKeepsOwner) {
-                self.session_tracker.set_owner(session, owner);
-            }
+            defect!(cx, RevalidationKeepsOwner => return true);
+            self.session_tracker.set_owner(session, owner);
         }
         is_open
     }
 
     /// Converts a request into a transaction with the next zxid; a request that fails becomes an
-    /// error transaction. Returns the transactions to propose now: the caller sends them to
-    /// followers and then logs them.
+    /// error transaction. The caller sends it to the followers and then logs it.
     ///
     /// # Errors
     /// The zxids of the epoch are exhausted: a new epoch must begin (ZOOKEEPER-1277).
@@ -151,23 +141,27 @@ impl ProposalRequestProcessor {
         owner: ServerId,
         server: &ZooKeeperServer,
         cx: &mut Cx,
-    ) -> Result<Vec<Arc<TxnLogEntry>>, RoleLost> {
+    ) -> Result<Arc<TxnLogEntry>, RoleLost> {
         let RequestAuthor { session, cxid, identities } = author;
         let used_up = RoleLost("the zxids of this epoch are used up");
-        let zxid = self.last_proposed.next().ok_or(used_up)?;
+        let mut zxid = self.last_proposed.next().ok_or(used_up)?;
+        defect!(cx, SkipsZxids => zxid = zxid.next().unwrap_or(zxid));
         let mut header = TxnHeader { session, cxid, zxid, time_ms: cx.wall_time().as_millis() };
-        if server.has(InjectedDefect::StampsMonotonicTime) {
+        defect!(cx, StampsMonotonicTime => {
             header.time_ms = (cx.now().as_micros() / 1_000).cast_signed();
-        }
+        });
         let txn = match self.check_and_decode(session, owner, opcode, body, server, cx) {
             Ok(request) => {
-                let (tree, mechanisms) = (server.db.tree(), &server.config.mechanisms);
-                self.prep_processor.prepare(tree, &header, &request, &identities, mechanisms)
+                let (tree, config) = (server.db.tree(), &server.config);
+                self.prep_processor.prepare(tree, &header, &request, &identities, config)
             }
             Err(code) => Txn::Error { code },
         };
         self.last_proposed = zxid;
-        Ok(self.propose(Arc::new(TxnLogEntry::new(header, txn)), server, cx))
+        let entry = Arc::new(TxnLogEntry::new(header, txn));
+        cx.emit(QuorumPeerEvent::Proposed(entry.clone()));
+        self.proposals.add_proposal(entry.clone());
+        Ok(entry)
     }
 
     /// Proposes to close each session that has expired, and to delete expired containers.
@@ -184,12 +178,10 @@ impl ProposalRequestProcessor {
             let (session, idle_ms, timeout_ms) =
                 (expired.session, expired.idle_ms, expired.timeout_ms);
             cx.emit(QuorumPeerEvent::SessionExpired { session, idle_ms, timeout_ms });
-            if !proposals.is_empty() && server.has(InjectedDefect::ClosesOneSessionPerTick) {
-                continue;
-            }
+            defect!(cx, ClosesOneSessionPerTick if !proposals.is_empty() => continue);
             let (opcode, body, owner) = (opcode::CLOSE_SESSION, Bytes::new(), server.config.id);
             let author = RequestAuthor { session, cxid: 0, identities: [].into() };
-            proposals.extend(self.submit_request(author, opcode, body, owner, server, cx)?);
+            proposals.push(self.submit_request(author, opcode, body, owner, server, cx)?);
         }
         if self.container_check_at.take_if(|at| *at <= cx.now()).is_some() {
             for path in server.db.tree().expired_containers(cx.wall_time().as_millis()) {
@@ -197,7 +189,7 @@ impl ProposalRequestProcessor {
                 let (opcode, body, owner) = (request.opcode(), request.body(), server.config.id);
                 let author =
                     RequestAuthor { session: SessionId::NONE, cxid: 0, identities: [].into() };
-                proposals.extend(self.submit_request(author, opcode, body, owner, server, cx)?);
+                proposals.push(self.submit_request(author, opcode, body, owner, server, cx)?);
             }
         }
         Ok(proposals)
@@ -206,30 +198,12 @@ impl ProposalRequestProcessor {
     /// Acknowledges the transactions that are on this server's own disk.
     pub fn ack_own_log(&mut self, server: &ZooKeeperServer, cx: &mut Cx) {
         let me = server.config.id;
-        let storage = &server.db.storage;
-        let on_disk = match server.has(InjectedDefect::LeaderAcksBeforeSync) {
-            true => storage.last_logged_zxid(),
-            false => storage.last_synced_zxid(),
-        };
+        let on_disk = server.db.storage.last_synced_zxid();
         while let Some(zxid) = self.proposals.first_not_acked_by(me)
             && zxid <= on_disk
         {
             cx.emit(QuorumPeerEvent::Acknowledged { zxid });
             self.proposals.add_ack(zxid, me);
-        }
-    }
-
-    /// [`InjectedDefect::AnswersBeforeCommit`]: answers writes that are on this server's own disk,
-    /// without waiting for a quorum.
-    pub fn answer_before_commit(&self, server: &mut ZooKeeperServer, cx: &mut Cx) {
-        let ZooKeeperServer { db, cnxn_factory, .. } = server;
-        let mut foreseen = db.tree().clone();
-        let synced = db.storage.last_synced_zxid();
-        for entry in self.proposals.iter().filter(|entry| entry.header.zxid <= synced) {
-            let result = foreseen.process_txn(&entry.header, &entry.txn, false);
-            db.with_tree(&mut foreseen, |db| {
-                cnxn_factory.answer_write(entry, result.outcome, db, cx);
-            });
         }
     }
 
@@ -251,11 +225,11 @@ impl ProposalRequestProcessor {
         if entry.txn == Txn::CloseSession {
             self.session_tracker.remove_session(entry.header.session);
         }
-        server.process_txn(&entry, false, cx);
+        server.process_txn(&entry, cx);
         self.prep_processor.remove_committed(zxid);
-        if server.has(InjectedDefect::CommitClearsOutstandingChanges) {
+        defect!(cx, CommitClearsOutstandingChanges => {
             self.prep_processor.remove_committed(self.last_proposed);
-        }
+        });
         let syncs = self.pending_syncs.remove(&zxid).unwrap_or_default();
         Some((entry, syncs))
     }
@@ -288,11 +262,10 @@ impl ProposalRequestProcessor {
             opcode::CREATE_SESSION => {
                 let body = body[..].try_into().map_err(|_| malformed)?;
                 let timeout_ms = i32::from_be_bytes(body);
-                let effective_ms = effective_timeout(timeout_ms, server);
-                let now_ms = server.session_clock_ms(cx);
-                self.session_tracker.add_session(session, effective_ms, now_ms);
-                self.session_tracker.set_owner(session, owner);
                 let requested_ms = u64::try_from(timeout_ms).unwrap_or_default();
+                let now_ms = server.session_clock_ms(cx);
+                self.session_tracker.add_session(session, requested_ms, now_ms);
+                self.session_tracker.set_owner(session, owner);
                 cx.emit(QuorumPeerEvent::SessionCreated { session, timeout_ms: requested_ms });
                 Ok(Request::CreateSession { timeout_ms })
             }
@@ -304,46 +277,21 @@ impl ProposalRequestProcessor {
                 Ok(Request::CloseSession)
             }
             _ => {
-                match self.session_tracker.check_session(session, owner) {
-                    Err(error_code::SESSION_MOVED)
-                        if server.has(InjectedDefect::AcceptsMovedSessions) => {}
-                    Err(code @ error_code::SESSION_MOVED) => {
-                        cx.emit(QuorumPeerEvent::MovedSessionRejected { session, server: owner });
-                        return Err(code);
+                let mut checked = self.session_tracker.check_session(session, owner);
+                defect!(cx, AcceptsMovedSessions if checked == Err(error_code::SESSION_MOVED) => {
+                    checked = Ok(());
+                });
+                defect!(cx, AcceptsWritesOfClosedSessions => {
+                    if checked == Err(error_code::SESSION_EXPIRED) {
+                        checked = Ok(());
                     }
-                    Err(error_code::SESSION_EXPIRED)
-                        if server.has(InjectedDefect::AcceptsWritesOfClosedSessions) => {}
-                    checked => checked?,
+                });
+                if checked == Err(error_code::SESSION_MOVED) {
+                    cx.emit(QuorumPeerEvent::MovedSessionRejected { session, server: owner });
                 }
+                checked?;
                 Request::decode(opcode, body).map_err(|_| malformed)
             }
         }
     }
-
-    fn propose(
-        &mut self,
-        entry: Arc<TxnLogEntry>,
-        server: &ZooKeeperServer,
-        cx: &mut Cx,
-    ) -> Vec<Arc<TxnLogEntry>> {
-        let mut entries = vec![entry];
-        if server.has(InjectedDefect::ProposesOutOfOrder) {
-            match self.held_back.take() {
-                Some(held) => entries.push(held),
-                None if self.proposals.last_zxid().is_some() => self.held_back = entries.pop(),
-                None => {}
-            }
-        }
-        for entry in &entries {
-            cx.emit(QuorumPeerEvent::Proposed(entry.clone()));
-            self.proposals.add_proposal(entry.clone());
-        }
-        entries
-    }
-}
-
-/// The session timeout that the leader uses; [`InjectedDefect::ExpiresEarly`] halves it.
-fn effective_timeout(timeout_ms: i32, server: &ZooKeeperServer) -> u64 {
-    let timeout_ms = u64::try_from(timeout_ms).unwrap_or_default();
-    if server.has(InjectedDefect::ExpiresEarly) { timeout_ms / 2 } else { timeout_ms }
 }

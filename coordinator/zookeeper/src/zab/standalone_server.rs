@@ -48,9 +48,8 @@ impl StandaloneServer {
             }
             LeaderRequest::Request { session, cxid, opcode, body, identities } => {
                 let author = RequestAuthor { session, cxid, identities };
-                let proposals =
-                    self.processor.submit_request(author, opcode, body, me, server, cx)?;
-                self.log(proposals, server, cx);
+                let entry = self.processor.submit_request(author, opcode, body, me, server, cx)?;
+                server.db.storage.append(entry, cx);
             }
             LeaderRequest::Revalidate { session, .. } => {
                 let valid = self.processor.revalidate_session(session, me, server, cx);

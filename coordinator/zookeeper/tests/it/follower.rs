@@ -138,7 +138,7 @@ fn a_snapshot_of_the_leader_is_installed() {
     let (mut server, leader) = with_a_past(Mechanisms::default());
     let mut tree = DataTree::new();
     let newest = create(1, 900);
-    tree.process_txn(&newest.header, &newest.txn, false);
+    tree.process_txn(&newest.header, &newest.txn);
     server.receive(leader, QuorumPacket::Snap { zxid: zxid(1, 900) });
     server.receive(leader, QuorumPacket::Snapshot(Box::new(tree)));
     propose_and_commit(&mut server, leader, 1, 901);

@@ -11,7 +11,7 @@ use machine::{Context, Duration, Input, Instant, Machine};
 use zookeeper::data_tree::DataTree;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, SessionId, Zxid};
-use zookeeper::mechanism::{InjectedDefect, Mechanisms, Preset};
+use zookeeper::mechanism::{Mechanisms, Preset};
 use zookeeper::persistence::{Recovered, Storage, StorageConfig, StorageEvent};
 use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 
@@ -75,7 +75,7 @@ impl StorageMachine {
                 let is_synced = |entry: &mut Arc<TxnLogEntry>| entry.header.zxid <= synced;
                 for _ in 0..count {
                     let Some(entry) = self.uncommitted.pop_front_if(is_synced) else { return };
-                    self.tree.process_txn(&entry.header, &entry.txn, false);
+                    self.tree.process_txn(&entry.header, &entry.txn);
                 }
             }
             Snapshot { synced } => self.storage.take_snapshot(&self.tree, synced, cx),
@@ -206,15 +206,11 @@ fn transactions_that_arrive_during_a_sync_share_the_next_one() {
 #[test]
 fn transactions_can_be_acknowledged_before_they_are_on_disk() {
     let unsynced = StorageConfig { force_sync: false, ..config(Mechanisms::default()) };
-    let injected_defects = [InjectedDefect::AcksBeforeSync].into();
-    let defect = config(Mechanisms { injected_defects, ..Mechanisms::default() });
-    for (config, syncs) in [(unsynced, 0), (defect, 1)] {
-        let mut storage = started(config).with_manual_sync();
-        storage.take_transcript();
-        send(&mut storage, [append(1, 1)]);
-        assert_eq!(storage.machine().storage.last_synced_zxid(), zxid(1, 1));
-        assert_eq!(storage.take_transcript().matches("  syncs /").count(), syncs);
-    }
+    let mut storage = started(unsynced).with_manual_sync();
+    storage.take_transcript();
+    send(&mut storage, [append(1, 1)]);
+    assert_eq!(storage.machine().storage.last_synced_zxid(), zxid(1, 1));
+    assert_eq!(storage.take_transcript().matches("  syncs /").count(), 0);
 }
 
 #[test]

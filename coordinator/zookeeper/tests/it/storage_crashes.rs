@@ -272,7 +272,7 @@ impl CheckedStorage {
         let last = last_zxid(&self.history);
         let counter = if last.epoch() == self.epoch { last.counter() + 1 } else { 1 };
         let entry = Arc::new(transaction(Zxid::new(self.epoch, counter), &self.tree));
-        self.tree.process_txn(&entry.header, &entry.txn, false);
+        self.tree.process_txn(&entry.header, &entry.txn);
         self.history.push(entry.clone());
         self.storage.send(Append(entry));
     }
@@ -356,7 +356,7 @@ fn last_zxid(history: &History) -> Zxid {
 fn tree_of(history: &History) -> DataTree {
     let mut tree = DataTree::new();
     for entry in history {
-        tree.process_txn(&entry.header, &entry.txn, false);
+        tree.process_txn(&entry.header, &entry.txn);
     }
     tree
 }

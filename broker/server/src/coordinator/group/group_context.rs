@@ -12,12 +12,10 @@ use machine::{Instant, SortedMap};
 use super::group_records::{GroupRecord, OffsetAndMetadata};
 use crate::config::GroupConfig;
 use crate::event::{BrokerContext, BrokerEvent, GroupEvent};
-
 use crate::replica::RequestId;
 
 pub struct GroupContext<'a, 'c> {
     pub config: &'a GroupConfig,
-
     pub cx: &'a mut BrokerContext<'c>,
     pub effects: &'a mut GroupEffects,
 }

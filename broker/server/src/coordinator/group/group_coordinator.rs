@@ -34,7 +34,6 @@ use super::transactional_offsets::{OffsetKey, PendingOffsets, commit_response, p
 use crate::config::{GroupConfig, KafkaConfig};
 use crate::coordinator::internal_topic::{PartitionReader, append_request, fits, partition_count};
 use crate::event::{BrokerContext, BrokerEvent, GroupEvent};
-
 use crate::metadata_cache::MetadataCache;
 use crate::replica::{InternalSender, ReplicaManager, RequestId};
 use crate::topic_names::{CONSUMER_OFFSETS, MAX_NAME_LENGTH, partition_for};
@@ -62,7 +61,6 @@ pub enum GroupOutput {
 pub struct GroupCoordinator {
     config: GroupConfig,
     preset: Preset,
-
     /// The partitions of the offsets topic that this broker leads; `None` if they are loaded.
     partitions: SortedMap<i32, Option<(PartitionReader, PartitionLoad)>>,
     /// By loaded partition.
@@ -122,7 +120,6 @@ impl GroupCoordinator {
         Self {
             config: config.group.clone(),
             preset: config.preset,
-
             partitions: SortedMap::new(),
             pending_offsets: SortedMap::new(),
             groups: SortedMap::new(),

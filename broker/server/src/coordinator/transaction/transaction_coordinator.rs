@@ -159,7 +159,6 @@ impl TransactionCoordinator {
             for (id, known) in &owned.transactions {
                 let to = match task {
                     _ if owned.changing.contains(id) => continue,
-
                     PeriodicTask::AbortTimedOut if known.has_timed_out(now) => {
                         let mut to = known.prepare_fence();
                         defect!(cx, TimeoutKeepsProducerEpoch => to.producer = known.producer);

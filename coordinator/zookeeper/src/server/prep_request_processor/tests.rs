@@ -5,10 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::PrepRequestProcessor;
+use crate::config::QuorumPeerConfig;
 use crate::data_tree::DataTree;
 use crate::error_code;
 use crate::id::{SessionId, Zxid};
-use crate::mechanism::{InjectedDefect, Mechanisms};
 use crate::txn::{Acl, Txn, TxnHeader};
 use crate::wire::client::Request;
 
@@ -16,26 +16,23 @@ use crate::wire::client::Request;
 struct Leader {
     tree: DataTree,
     prep: PrepRequestProcessor,
-    mechanisms: Mechanisms,
+    config: QuorumPeerConfig,
     proposed: Vec<(TxnHeader, Txn)>,
     zxid: u64,
 }
 
 impl Leader {
-    fn new(injected_defects: &[InjectedDefect]) -> Self {
-        let mechanisms = Mechanisms {
-            injected_defects: injected_defects.iter().copied().collect(),
-            ..Mechanisms::default()
-        };
+    fn new() -> Self {
+        let config = QuorumPeerConfig::standalone();
         let (tree, prep) = (DataTree::new(), PrepRequestProcessor::default());
-        Self { tree, prep, mechanisms, proposed: Vec::new(), zxid: 0 }
+        Self { tree, prep, config, proposed: Vec::new(), zxid: 0 }
     }
 
     fn write_in(&mut self, session: i64, write: Request) -> Txn {
         self.zxid += 1;
         let (session, zxid) = (SessionId(session), Zxid(self.zxid));
         let header = TxnHeader { session, cxid: 0, zxid, time_ms: 0 };
-        let txn = self.prep.prepare(&self.tree, &header, &write, &[], &self.mechanisms);
+        let txn = self.prep.prepare(&self.tree, &header, &write, &[], &self.config);
         self.proposed.push((header, txn.clone()));
         txn
     }
@@ -46,7 +43,7 @@ impl Leader {
 
     fn apply(&mut self) {
         for (header, txn) in self.proposed.drain(..) {
-            self.tree.process_txn(&header, &txn, false);
+            self.tree.process_txn(&header, &txn);
             self.prep.remove_committed(header.zxid);
         }
         assert_eq!(self.prep.outstanding(), 0);
@@ -83,7 +80,7 @@ fn path_of(txn: &Txn) -> &str {
 
 #[test]
 fn invalid_writes_are_refused_with_zookeepers_codes() {
-    let mut leader = Leader::new(&[]);
+    let mut leader = Leader::new();
     leader.write(create("/a", 0));
     leader.write(create("/a/b", 1));
     for applied in [false, true] {
@@ -124,7 +121,7 @@ fn invalid_writes_are_refused_with_zookeepers_codes() {
 
 #[test]
 fn a_write_sees_those_before_it_that_are_not_applied_yet() {
-    let mut leader = Leader::new(&[]);
+    let mut leader = Leader::new();
     leader.write(create("/a", 0));
     assert!(matches!(leader.write(set("/a", 0)), Txn::SetData { version: 1, .. }));
     assert!(matches!(leader.write(set("/a", 1)), Txn::SetData { version: 2, .. }));
@@ -137,20 +134,15 @@ fn a_write_sees_those_before_it_that_are_not_applied_yet() {
 
 #[test]
 fn sequential_suffixes_grow_when_children_are_deleted() {
-    for (injected_defects, second) in [
-        (&[][..], "/q/n-0000000001"),
-        (&[InjectedDefect::SequenceCountsChildren], "/q/n-0000000000"),
-    ] {
-        let mut leader = Leader::new(injected_defects);
-        leader.write(create("/q", 0));
-        let first = leader.write(create("/q/n-", 2));
-        assert_eq!(path_of(&first), "/q/n-0000000000");
-        leader.write(delete("/q/n-0000000000"));
-        leader.apply();
-        assert_eq!(path_of(&leader.write(create("/q/n-", 3))), second);
-    }
+    let mut leader = Leader::new();
+    leader.write(create("/q", 0));
+    let first = leader.write(create("/q/n-", 2));
+    assert_eq!(path_of(&first), "/q/n-0000000000");
+    leader.write(delete("/q/n-0000000000"));
+    leader.apply();
+    assert_eq!(path_of(&leader.write(create("/q/n-", 3))), "/q/n-0000000001");
     // A name may consist of the suffix alone.
-    let mut leader = Leader::new(&[]);
+    let mut leader = Leader::new();
     leader.write(create("/q", 0));
     assert_eq!(path_of(&leader.write(create("/q/", 2))), "/q/0000000000");
 }
@@ -158,27 +150,20 @@ fn sequential_suffixes_grow_when_children_are_deleted() {
 #[test]
 fn a_failed_multi_changes_nothing() {
     let parts = vec![create("/a/n-", 2), set("/a", -1), set("/x", -1), create("/b", 0)];
-    let mut leader = Leader::new(&[]);
+    let mut leader = Leader::new();
     leader.write(create("/a", 0));
     let codes =
         [error_code::OK, error_code::OK, error_code::NO_NODE, error_code::RUNTIME_INCONSISTENCY];
     let expected = Txn::Multi(codes.into_iter().map(refused).collect());
-    assert_eq!(leader.write(Request::Multi(parts.clone())), expected);
+    assert_eq!(leader.write(Request::Multi(parts)), expected);
     // Neither the version nor the number of the parent's children has changed.
     assert!(matches!(leader.write(set("/a", 0)), Txn::SetData { version: 1, .. }));
     assert_eq!(path_of(&leader.write(create("/a/n-", 2))), "/a/n-0000000000");
-    leader.apply();
-
-    let mut defect = Leader::new(&[InjectedDefect::PartialMulti]);
-    defect.write(create("/a", 0));
-    defect.write(Request::Multi(parts));
-    defect.apply();
-    assert!(defect.tree.get("/a/n-0000000000").is_some());
 }
 
 #[test]
 fn parts_of_a_multi_see_each_other() {
-    let mut leader = Leader::new(&[]);
+    let mut leader = Leader::new();
     let check = Request::Check { path: "/a".into(), version: 1 };
     let parts = vec![create("/a", 0), set("/a", 0), check, create("/a/b", 0), delete("/a/b")];
     let Txn::Multi(txns) = leader.write(Request::Multi(parts)) else { panic!("it was a multi") };
@@ -191,7 +176,7 @@ fn parts_of_a_multi_see_each_other() {
 
 #[test]
 fn a_closing_session_deletes_ephemeral_znodes_that_are_not_applied_yet() {
-    let mut leader = Leader::new(&[]);
+    let mut leader = Leader::new();
     leader.write(create("/p", 0));
     leader.write(create("/p/old", 1));
     leader.write(create("/p/freed", 1));
@@ -214,7 +199,7 @@ fn a_closing_session_deletes_ephemeral_znodes_that_are_not_applied_yet() {
 
 #[test]
 fn writes_need_a_permission_of_world_anyone() {
-    let mut leader = Leader::new(&[]);
+    let mut leader = Leader::new();
     let only_read = Acl { perms: 1, scheme: "world".into(), id: "anyone".into() };
     let someone = Acl { perms: 31, scheme: "digest".into(), id: "bob:hash".into() };
     let acl: Arc<[Acl]> = Arc::new([only_read.clone(), someone.clone(), only_read.clone()]);
