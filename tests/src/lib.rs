@@ -1,5 +1,7 @@
 //! Shared test utilities: running scenario files, and starting ZooKeeper servers on real sockets.
 
+pub mod defects;
+
 use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};

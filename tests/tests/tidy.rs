@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use tests::defects::{FailingScenario, INJECTED, declared_defects};
+
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace is above").to_path_buf()
 }
@@ -300,6 +302,97 @@ fn protocols_do_not_know_their_environment() {
             assert_none("protocol code that names its environment", found);
         }
     }
+}
+
+/// Separates the `defect!` statements of a file from the rest of its code. A `defect!` that is part
+/// of an expression stays in the rest.
+fn split_defects(text: &str) -> (Vec<String>, String) {
+    let (mut statements, mut rest) = (Vec::new(), String::new());
+    let mut lines = code(text).map(|(_, line)| line.trim());
+    while let Some(line) = lines.next() {
+        if !line.starts_with("defect!(") || !rest.trim_end().ends_with([';', '{', '}']) {
+            rest += line;
+            rest.push('\n');
+            continue;
+        }
+        let mut statement = line.to_owned();
+        while statement.matches('(').count() > statement.matches(')').count() {
+            statement += lines.next().expect("the statement ends");
+        }
+        if statement.ends_with(");") {
+            statements.push(statement);
+        } else {
+            rest += &statement;
+        }
+    }
+    (statements, rest)
+}
+
+fn identifiers(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|symbol: char| !symbol.is_alphanumeric() && symbol != '_')
+}
+
+#[test]
+fn a_defect_in_an_expression_is_no_statement() {
+    let text = "fn f() {\ndefect!(cx, A => {\ng();\n});\nlet a =\ndefect!(cx, B => 1);\ndefect!(cx, C => 1)\n}";
+    let (statements, rest) = split_defects(text);
+    assert_eq!(statements, ["defect!(cx, A => {g();});"]);
+    assert_eq!(rest.matches("defect!").count(), 2);
+}
+
+/// Protocol code without its `defect!` statements knows nothing of defects, except that each
+/// machine hands those of its config to its context. CI also compiles it without them.
+#[test]
+fn defects_occur_only_in_defect_statements() {
+    let declared = declared_defects();
+    let switches = [
+        "pub injected_defects: SortedSet<defect::InjectedDefect>,",
+        "cx.inject_defects(&self.config.injected_defects);",
+        "cx.inject_defects(&self.config.mechanisms.injected_defects);",
+    ];
+    let is_forbidden = |word: &str| {
+        word != "defect" && word.to_lowercase().contains("defect")
+            || declared.iter().any(|defect| defect.variant == word)
+    };
+    let (mut wrong, mut sites) = (Vec::new(), BTreeSet::new());
+    for (folder, table) in [
+        ("broker/protocol", "kafka-mechanisms"),
+        ("broker/client", "kafka-mechanisms"),
+        ("broker/server", "kafka-mechanisms"),
+        ("coordinator/kraft", "kraft-mechanisms"),
+        ("coordinator/zookeeper", "zookeeper-mechanisms"),
+    ] {
+        for (module, text) in modules(&root().join(folder).join("src")) {
+            if module == ["defect"] || module == ["mechanism"] {
+                continue;
+            }
+            let (statements, rest) = split_defects(&text);
+            for line in rest.lines().filter(|line| !switches.contains(line)) {
+                if line.contains("defect!") || identifiers(line).any(is_forbidden) {
+                    wrong.push(format!("{folder}: {}: {line}", module.join("/")));
+                }
+            }
+            for statement in statements {
+                let name =
+                    statement.split([',', ' ']).nth(2).expect("the second argument names it");
+                sites.insert(match name.strip_prefix("kraft::") {
+                    Some(name) => ("kraft-mechanisms", name.to_owned()),
+                    None => (table, name.to_owned()),
+                });
+            }
+        }
+    }
+    assert_none("defects outside of a defect! statement", wrong);
+    let unused = declared.iter().filter(|it| !sites.contains(&(it.table, it.variant.clone())));
+    assert_none("defects without a statement", unused.map(|it| it.variant.clone()).collect());
+}
+
+#[test]
+fn every_defect_has_a_failing_scenario() {
+    let failing = FailingScenario::all();
+    let mut missing = declared_defects();
+    missing.retain(|it| !failing.iter().any(|one| one.switches_on(it.table, INJECTED, &it.word)));
+    assert_none("defects without a scenario", missing.into_iter().map(|it| it.word).collect());
 }
 
 #[test]

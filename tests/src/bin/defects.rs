@@ -10,8 +10,8 @@
 //! Each defect is tried alone: with the seed that caught it last time, which is kept in
 //! `tests/defects.json`, and with the first few seeds. The injected ones that are left are rare, so
 //! they share runs: when such a run fails, they are halved until one fails alone. Seeds that also
-//! fail without a defect do not count. If its documentation names checks, one of them must fail.
-//! A violation that is recognised as a known behaviour catches only a historical defect.
+//! fail without a defect do not count. One of the checks that its scenarios are named after must
+//! fail. A violation that is recognised as a known behaviour catches only a historical defect.
 //!
 //! It fails if nobody catches a defect, or if a check catches nothing.
 
@@ -34,7 +34,8 @@ use rehearsal::testing::parse_seeds;
 use scenario::mechanisms::deviations;
 use scenario::{ScenarioFile, plan};
 use serde::{Deserialize, Serialize};
-use tests::{root, scenarios, stem};
+use tests::defects::{FailingScenario, INJECTED, declared_defects};
+use tests::{check_named, root, scenarios, stem};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -45,8 +46,6 @@ const SINGLE_SEEDS: u64 = 5;
 const UNSHARED_SEEDS: u64 = 200;
 /// Enough for the deepest call stack of an unoptimised build.
 const STACK_SIZE: usize = 16 << 20;
-const RECOVERY: &str = check_list::RECOVERY.name;
-const INJECTED: &str = "injected-defects";
 /// Differences between versions that break no promise.
 const HARMLESS: [&str; 6] = [
     "kafka: producer-retention = until-deletion",
@@ -58,24 +57,18 @@ const HARMLESS: [&str; 6] = [
 ];
 
 /// What differs from the default behaviour, as in the `[cluster]` table of a scenario.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug)]
 struct Defect {
     /// `kafka-mechanisms`, `kraft-mechanisms` or `zookeeper-mechanisms`
     table: &'static str,
     key: String,
     word: String,
-    /// Whether it is tried on KRaft clusters: it is in their code, or its scenario has one.
-    is_on_kraft: bool,
-    /// The checks that guard the promise which it breaks, as its documentation names them.
-    guards: Vec<&'static str>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Author {
-    ReleasedVersion,
-    Maintainer,
-    /// Somebody who had not seen the checks.
-    BlindReader,
+    /// Empty for a mechanism.
+    description: &'static str,
+    /// Whether a released version had it.
+    is_historical: bool,
+    /// The scenarios in `scenarios/failing` that switch it on.
+    scenarios: Vec<FailingScenario>,
 }
 
 /// A seed that catches a defect, and the checks that fail.
@@ -92,41 +85,39 @@ struct Detection {
 type Detections = BTreeMap<String, Detection>;
 
 impl Defect {
-    fn new(table: &'static str, key: String, word: String) -> Self {
-        let defect = Self { table, key, word, is_on_kraft: false, guards: Vec::new() };
-        let has_controllers = |name: &String| {
-            let text = fs::read_to_string(root().join(format!("scenarios/failing/{name}.toml")));
-            text.is_ok_and(|text| parse(&text).1.is_kraft())
-        };
-        let description = defect.description();
-        let ids = check_list::invariants().map(|check| check.name);
-        let ids = ids.filter(|id| description.split('`').any(|it| it == *id));
-        Self {
-            guards: ids.chain(description.contains("(recovery)").then_some(RECOVERY)).collect(),
-            is_on_kraft: table == "kraft-mechanisms"
-                || defect.heading().ends_with("on KRaft")
-                || scripted(&defect).first().is_some_and(has_controllers),
-            ..defect
+    fn all() -> Vec<Self> {
+        let (declared, failing) = (declared_defects(), FailingScenario::all());
+        let mut all = Vec::new();
+        for (table, deviations) in [
+            ("kafka-mechanisms", deviations::<broker::mechanism::Mechanisms>()),
+            ("zookeeper-mechanisms", deviations::<zookeeper::mechanism::Mechanisms>()),
+            ("kraft-mechanisms", deviations::<kraft::mechanism::Mechanisms>()),
+        ] {
+            for (key, words) in deviations {
+                for word in words {
+                    let injected = declared.iter().find(|it| it.table == table && it.word == word);
+                    let scenarios = failing.iter().filter(|it| it.switches_on(table, &key, &word));
+                    all.push(Self {
+                        table,
+                        key: key.clone(),
+                        description: injected.map_or("", |it| it.description),
+                        is_historical: injected.is_none_or(|it| it.ticket.is_some()),
+                        scenarios: scenarios.cloned().collect(),
+                        word,
+                    });
+                }
+            }
         }
+        all.retain(|defect| {
+            !HARMLESS.contains(&&*defect.name())
+                && (!defect.is_of_later_version() || !defect.scenarios.is_empty())
+        });
+        all
     }
 
-    fn all() -> Vec<Self> {
-        let kafka = deviations::<broker::mechanism::Mechanisms>();
-        let zookeeper = deviations::<zookeeper::mechanism::Mechanisms>();
-        let in_table = |table, all: Vec<(String, Vec<String>)>| {
-            all.into_iter().flat_map(move |(key, words)| {
-                words.into_iter().map(move |word| Self::new(table, key.clone(), word))
-            })
-        };
-        let kafka = in_table("kafka-mechanisms", kafka);
-        let all = kafka
-            .chain(in_table("zookeeper-mechanisms", zookeeper))
-            .chain(in_table("kraft-mechanisms", deviations::<kraft::mechanism::Mechanisms>()));
-        all.filter(|defect| {
-            !HARMLESS.contains(&&*defect.name())
-                && (!defect.is_of_later_version() || !scripted(defect).is_empty())
-        })
-        .collect()
+    /// Whether it is tried on KRaft clusters: it is in their code, or its scenario has one.
+    fn is_on_kraft(&self) -> bool {
+        self.table == "kraft-mechanisms" || self.scenarios.first().is_some_and(|it| it.is_kraft)
     }
 
     /// Whether it is how Kafka 3.9 or later works. Sweeps on those platforms test that.
@@ -160,72 +151,17 @@ impl Defect {
         }
     }
 
-    /// Whether a released version had it. Single bugs are named by their tickets.
-    fn is_historical(&self) -> bool {
-        self.key != INJECTED || self.word.ends_with(|letter: char| letter.is_ascii_digit())
-    }
-
     /// Whether random faults must find it. For a historical behaviour a scenario is enough.
     fn needs_seed(&self) -> bool {
-        !self.is_historical() || scripted(self).is_empty()
+        !self.is_historical || self.scenarios.is_empty()
     }
 
-    /// That the cluster does not recover, or that another check sees a consequence, is not enough.
+    /// For a defect that never existed, it is not enough that another check sees a consequence.
     fn is_caught_by(&self, failed: &BTreeSet<String>) -> bool {
-        failed.iter().any(|check| match &self.guards[..] {
-            [] => check != RECOVERY || self.is_historical(),
-            guards => guards.contains(&check.as_str()),
-        })
-    }
-
-    /// The file that defines it.
-    fn source(&self) -> &'static str {
-        match self.table {
-            "kafka-mechanisms" => include_str!("../../../broker/server/src/mechanism.rs"),
-            "kraft-mechanisms" => include_str!("../../../coordinator/kraft/src/mechanism.rs"),
-            _ => include_str!("../../../coordinator/zookeeper/src/mechanism.rs"),
+        if self.is_historical {
+            return !failed.is_empty();
         }
-    }
-
-    fn is_defined_by(&self, line: &str) -> bool {
-        line.trim_end_matches(',').to_lowercase() == self.word.replace('-', "")
-    }
-
-    /// The comment above its group of defects.
-    fn heading(&self) -> &'static str {
-        let lines = self.source().lines().map(str::trim);
-        let before = lines.take_while(|line| !self.is_defined_by(line));
-        before.filter_map(|line| line.strip_prefix("// ")).last().unwrap_or_default()
-    }
-
-    fn author(&self) -> Author {
-        if self.is_historical() {
-            Author::ReleasedVersion
-        } else if self.heading().contains("had not seen the checks") {
-            Author::BlindReader
-        } else {
-            Author::Maintainer
-        }
-    }
-
-    /// What its documentation says.
-    fn description(&self) -> String {
-        let source = self.source();
-        let field = format!("pub {}: ", self.key.replace('-', "_"));
-        let kind = source.split(&field).nth(1).and_then(|rest| rest.split(',').next());
-        let kind =
-            kind.map_or("", |kind| kind.trim_start_matches("SortedSet<").trim_end_matches('>'));
-        let variants = source.split(&format!("pub enum {kind} {{")).nth(1).unwrap_or_default();
-        let mut lines: Vec<&str> = Vec::new();
-        for line in variants.lines().map(str::trim) {
-            match line.strip_prefix("///") {
-                Some(text) => lines.push(text.trim()),
-                None if self.is_defined_by(line) => return lines.join(" "),
-                None if line.starts_with('#') => {}
-                None => lines.clear(),
-            }
-        }
-        String::new()
+        self.scenarios.iter().any(|scenario| failed.contains(check_named(&scenario.name)))
     }
 }
 
@@ -245,9 +181,10 @@ fn draw(seed: u64, defects: &[&Defect]) -> (ScenarioFile, Cluster) {
 
 /// The same scenario without the defects, which all belong to one kind of cluster.
 fn draw_without(seed: u64, defects: &[&Defect]) -> (ScenarioFile, Cluster) {
-    let source = match defects[0].is_on_kraft {
-        true => ChaosSource::Platform(Platform::KRAFT),
-        false => ChaosSource::Default,
+    let source = if defects[0].is_on_kraft() {
+        ChaosSource::Platform(Platform::KRAFT)
+    } else {
+        ChaosSource::Default
     };
     source.draw(seed).expect("the default needs no files")
 }
@@ -272,7 +209,7 @@ fn run(
 ) -> BTreeSet<String> {
     let plan = plan::make_plan(&scenario, &cluster, seed);
     let run = runner::run(&plan, &cluster, &mut RunObserver::default());
-    let counts_known = defects.iter().all(|defect| defect.is_historical());
+    let counts_known = defects.iter().all(|defect| defect.is_historical);
     let all = run.violations.into_iter().chain(run.accepted);
     all.filter(|one| counts_known || one.kind.known().is_none()).map(|one| one.check).collect()
 }
@@ -302,18 +239,17 @@ fn isolate(seed: u64, defects: &[&Defect], checks: BTreeSet<String>) -> Detectio
 /// Random faults on the cluster and the clients of the defect's own scenario, for those that need
 /// special settings.
 fn detect_with_own_clients(defect: &Defect, seeds: RangeInclusive<u64>) -> Option<Detection> {
-    let name = scripted(defect).into_iter().next()?;
-    let with = fs::read_to_string(root().join(format!("scenarios/failing/{name}.toml"))).ok()?;
+    let FailingScenario { name, source: with, .. } = defect.scenarios.first()?;
     let without = with.replace(&format!("[\"{}\"]", defect.word), "[]");
     let failed = |source: &str, seed| {
         let (scenario, cluster) = parse(source);
         let drawn = ChaosSource::Scenario(scenario.into(), cluster.into()).draw(seed);
         drawn.map(|drawn| run(drawn, seed, &[defect])).unwrap_or_default()
     };
-    let mut runs = seeds.map(|seed| (seed, failed(&with, seed)));
+    let mut runs = seeds.map(|seed| (seed, failed(with, seed)));
     let (seed, checks) = runs
         .find(|(seed, checks)| defect.is_caught_by(checks) && failed(&without, *seed).is_empty())?;
-    Some(Detection { seed, checks, scenario: Some(name) })
+    Some(Detection { seed, checks, scenario: Some(name.clone()) })
 }
 
 /// Searches the seeds for all defects.
@@ -338,11 +274,11 @@ fn search(defects: &[&Defect], known: &Detections, seeds: RangeInclusive<u64>) -
         let alone = |seed| Some(detect(seed, &[defect])).filter(|it| !it.is_empty());
         if let Some(detections) = seeds.find_map(alone) {
             add(detections);
-        } else if !defect.is_historical()
+        } else if !defect.is_historical
             && (1..=SINGLE_SEEDS).any(|seed| !failed_checks(seed, &[defect]).is_empty())
         {
             // It fails other checks so often that it would hide the defects that share its runs.
-            disruptive.lock().expect("no worker panics with it").push(*defect);
+            disruptive.lock().expect("no worker panics with it").push(defect.name());
             add((SINGLE_SEEDS..=UNSHARED_SEEDS).find_map(alone).unwrap_or_default());
         }
     });
@@ -350,12 +286,12 @@ fn search(defects: &[&Defect], known: &Detections, seeds: RangeInclusive<u64>) -
     let mut rare = defects.to_vec();
     rare.retain(|one| one.needs_seed());
     in_parallel(seeds.clone(), |seed| {
-        let left = rare
-            .iter()
-            .copied()
-            .filter(|defect| !disruptive.contains(defect) && !lock().contains_key(&defect.name()));
+        let left = rare.iter().copied().filter(|defect| {
+            !disruptive.contains(&defect.name()) && !lock().contains_key(&defect.name())
+        });
         let (injected, mechanisms): (Vec<_>, Vec<_>) = left.partition(|one| one.key == INJECTED);
-        let (kraft, others): (Vec<_>, Vec<_>) = injected.into_iter().partition(|it| it.is_on_kraft);
+        let (kraft, others): (Vec<_>, Vec<_>) =
+            injected.into_iter().partition(|it| it.is_on_kraft());
         for group in mechanisms.chunks(1).chain([&others[..], &kraft]).filter(|it| !it.is_empty()) {
             add(detect(seed, group));
         }
@@ -395,44 +331,33 @@ fn in_parallel<T>(items: impl Iterator<Item = T> + Send, work: impl Fn(T) + Sync
     });
 }
 
-/// Which scenarios in `scenarios/failing` inject each defect.
-fn scripted(defect: &Defect) -> Vec<String> {
-    let uses = |path: &std::path::PathBuf| {
-        let text = fs::read_to_string(path).unwrap_or_default();
-        let Defect { table, key, word, .. } = defect;
-        match key == INJECTED {
-            true => text.contains(table) && text.contains(&format!("\"{word}\"")),
-            false => text.contains(&format!("{key} = \"{word}\"")),
-        }
-    };
-    scenarios("failing")
-        .iter()
-        .filter(|path| uses(path))
-        .map(|path| stem(path).to_owned())
-        .collect()
-}
-
 fn markdown(defects: &[Defect], table: &Detections) -> String {
     let mut text = String::from(
-        "# Defects, and which check catches them\n\n\
+        "# Known defects, and which check catches them\n\n\
+         This table shows that each check can fail, and how soon random runs find these *known*\n\
+         defects. It does not measure how many unknown bugs are found: the checks and the random\n\
+         faults were written, or improved, with these defects in view.\n\n\
          Each defect is injected into a default cluster with random faults (`rehearsal sweep`).\n\
          Those of KRaft get one with `--platform kafka-4.1-kraft`.\n\
          Seeds are tried from 1 on, so the seed says how many runs it took, at most. Historical\n\
          behaviours are those of released versions ([HISTORY.md](HISTORY.md)); those that have a\n\
-         scenario are tried with five seeds only. All other defects never existed.\n\n\
+         scenario are tried with five seeds only. An injected defect is kept because a lesson uses\n\
+         it, or because it is the only proof that a check can report one of its violations.\n\n\
          Written by `cargo run --release --bin defects`.\n",
     );
-    for (title, author) in [
-        ("historical behaviours", Author::ReleasedVersion),
-        ("defects by the authors of the checks", Author::Maintainer),
-        ("defects by readers who had not seen the checks", Author::BlindReader),
-    ] {
-        let defects: Vec<_> = defects.iter().filter(|defect| defect.author() == author).collect();
+    for (title, is_historical) in [("historical behaviours", true), ("injected defects", false)] {
+        let defects: Vec<_> =
+            defects.iter().filter(|defect| defect.is_historical == is_historical).collect();
         let count = defects.len();
         let _ = write!(text, "\n## {count} {title}\n\n| defect | seed | checks | scenarios |\n");
         text.push_str("|---|---|---|---|\n");
         for defect in defects {
-            let (name, why) = (defect.name(), defect.description().replace('|', "\\|"));
+            let name = defect.name();
+            let why = if defect.description.is_empty() {
+                String::new()
+            } else {
+                format!(": {}", defect.description)
+            };
             let caught = table.get(&name).cloned().map_or("none |".to_owned(), |detection| {
                 let clients =
                     detection.scenario.map_or("", |_| ", with the clients of its scenario");
@@ -442,9 +367,9 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
                     Vec::from_iter(detection.checks).join(", ")
                 )
             });
-            let links = scripted(defect).into_iter().map(|name| format!("[{name}]({name}.toml)"));
+            let links = defect.scenarios.iter().map(|it| format!("[{0}]({0}.toml)", it.name));
             let links = links.collect::<Vec<_>>().join(", ");
-            let _ = writeln!(text, "| **{name}**: {why} | {caught} | {links} |");
+            let _ = writeln!(text, "| **{name}**{why} | {caught} | {links} |");
         }
     }
     text
@@ -457,7 +382,7 @@ fn gaps(defects: &[Defect], table: &Detections) -> Vec<String> {
     let mut gaps: Vec<_> = missed.map(|one| format!("nobody catches {}", one.name())).collect();
     let catching: BTreeSet<_> = table.values().flat_map(|detection| &detection.checks).collect();
     let scripted: Vec<String> =
-        scenarios("failing").iter().map(|path| tests::check_named(stem(path)).to_owned()).collect();
+        scenarios("failing").iter().map(|path| check_named(stem(path)).to_owned()).collect();
     let idle = check_list::invariants().map(|check| check.name.to_owned());
     let idle = idle.filter(|id| !catching.contains(id) && !scripted.contains(id));
     gaps.extend(idle.map(|id| format!("{id} catches nothing")));
@@ -488,7 +413,7 @@ fn main() -> ExitCode {
     }
     let is_check = args.iter().any(|arg| arg == "--check");
     let found = search(&chosen, &table, seeds);
-    table.retain(|name, _| !is_chosen(name));
+    table.retain(|name, _| !is_chosen(name) && all.iter().any(|one| one.name() == *name));
     table.extend(found);
     if !is_check {
         let json = serde_json::to_string_pretty(&table).expect("a table is plain data");
