@@ -232,6 +232,9 @@ impl Consumer {
         let known: Vec<_> = known.map(|(partition, known)| (*partition, known.epoch)).collect();
         if let Some(group) = &mut self.group {
             group.partitions_changed(self.client.metadata.partitions().len());
+        } else if known.is_empty() {
+            // `KafkaConsumer.partitionsFor` until the topic exists.
+            self.client.metadata.request_update();
         }
         for (partition, epoch) in known {
             let assigned = self.assigned.entry(partition).or_insert(AssignedPartition::NEW);

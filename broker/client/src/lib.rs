@@ -231,6 +231,8 @@ pub struct KafkaClientView {
     pub in_progress: u64,
     /// Acknowledged batches.
     pub acked: u64,
+    /// Whether a producer has sent all its batches, and waits for none.
+    pub is_finished: bool,
     /// Positions of a consumer.
     pub positions: SortedMap<String, Offset>,
     /// The ids of the brokers in its metadata. Bootstrap servers have negative ones.

@@ -183,6 +183,7 @@ impl Producer {
         KafkaClientView {
             in_progress: self.accumulator.incomplete_batches(),
             acked: self.acked,
+            is_finished: self.is_done() && self.accumulator.incomplete_batches() == 0,
             known_brokers: self.client.metadata.brokers().keys().map(|id| id.0).collect(),
             ..KafkaClientView::default()
         }
@@ -230,7 +231,11 @@ impl Producer {
         {
             return None;
         }
-        let partition = self.choose_partition()?;
+        let Some(partition) = self.choose_partition() else {
+            // `KafkaProducer.waitOnMetadata`
+            self.client.metadata.request_update();
+            return None;
+        };
         if let Some(transactions) = &mut self.transactions {
             transactions.record_sent(partition, now);
         }

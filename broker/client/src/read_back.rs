@@ -37,8 +37,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// `max.partition.fetch.bytes`
 const FETCH_BYTES_MAX: i32 = 1 << 20;
 
-/// The timestamp with which ListOffsets asks for the start of a log.
+/// The timestamps with which ListOffsets asks for the start and the end of a log.
 const EARLIEST: i64 = -2;
+const LATEST: i64 = -1;
 
 /// The resource type of a topic in DescribeConfigs.
 const TOPIC: i8 = 2;
@@ -50,8 +51,14 @@ enum Call {
     ListGroups,
     FetchOffsets(Arc<str>),
     DescribeConfigs,
+    /// A new leader refuses this while it does not know how far its log is committed (KIP-207).
+    FindLogEnd(TopicPartition),
     FindLogStart(TopicPartition),
-    Fetch { partition: TopicPartition, offset: Offset, read_committed: bool },
+    Fetch {
+        partition: TopicPartition,
+        offset: Offset,
+        read_committed: bool,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,7 +160,7 @@ impl ReadBack {
                 if topic_names::is_internal(topic) {
                     self.contents.has_all_groups &= self.contents.topics.contains_key(leader);
                 } else if self.contents.topics.contains_key(leader) {
-                    let call = Call::FindLogStart(TopicPartition::new(topic.clone(), *number));
+                    let call = Call::FindLogEnd(TopicPartition::new(topic.clone(), *number));
                     self.calls.entry(*leader).or_default().push_back(call);
                 }
             }
@@ -189,10 +196,11 @@ impl ReadBack {
                 });
                 m::DescribeConfigsRequest::default().with_resources(resources.collect()).into()
             }
-            Call::FindLogStart(name) => {
+            Call::FindLogStart(name) | Call::FindLogEnd(name) => {
+                let timestamp = if matches!(call, Call::FindLogEnd(_)) { LATEST } else { EARLIEST };
                 let partition = ListOffsetsPartition::default()
                     .with_partition_index(name.partition)
-                    .with_timestamp(EARLIEST);
+                    .with_timestamp(timestamp);
                 let topic = ListOffsetsTopic::default()
                     .with_name(m::TopicName(text(&name.topic)))
                     .with_partitions(vec![partition]);
@@ -237,10 +245,13 @@ impl ReadBack {
                     self.contents.configs.insert(name, configs.collect());
                 }
             }
+            (Call::FindLogEnd(partition), Response::ListOffsets(response)) => {
+                if listed_offset(&response).is_some() {
+                    self.calls.entry(node).or_default().push_front(Call::FindLogStart(partition));
+                }
+            }
             (Call::FindLogStart(partition), Response::ListOffsets(response)) => {
-                let mut answers = response.topics.iter().flat_map(|topic| &topic.partitions);
-                if let Some(answer) = answers.find(|it| it.error_code == error::NONE) {
-                    let offset = Offset(answer.offset);
+                if let Some(offset) = listed_offset(&response) {
                     let log = FetchedLog { start: offset, end: offset, batches: Vec::new() };
                     self.unfinished.insert(partition.clone(), log);
                     let call = Call::Fetch { partition, offset, read_committed: true };
@@ -353,6 +364,11 @@ impl ReadBack {
         cx.emit(KafkaClientEvent::AdminCommandFinished { id: self.step_id.clone(), result });
         cx.exit(exit_code, "the command has ended");
     }
+}
+
+fn listed_offset(response: &m::ListOffsetsResponse) -> Option<Offset> {
+    let mut answers = response.topics.iter().flat_map(|topic| &topic.partitions);
+    answers.find(|it| it.error_code == error::NONE).map(|answer| Offset(answer.offset))
 }
 
 fn fetched_batch(

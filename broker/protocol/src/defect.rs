@@ -34,6 +34,8 @@ machine::declare_defects! {
     ServesBeyondHighWatermark,
     /// The consumer receives a batch twice.
     ServesBatchTwice,
+    /// A consumer's fetch passes over the first record of a segment.
+    FetchSkipsStartOfSegment,
     /// `read_committed` consumers read up to the high watermark.
     ServesOpenTransactions,
     /// Fetch responses do not list aborted transactions.
@@ -105,6 +107,10 @@ machine::declare_defects! {
     DeletesUncommitted,
     /// `retention.ms` is read as a thousandth of it.
     RetentionCountsSeconds,
+    /// The cleaner takes the latest value of every second key for an outdated one.
+    CleanerDropsEverySecondKey,
+    /// The cleaner removes a tombstone in its second pass, without regard to `delete.retention.ms`.
+    CleanerDropsTombstonesAtOnce,
 
     // The controller on ZooKeeper
     /// A new controller reuses the epoch of the previous one.
@@ -135,6 +141,10 @@ machine::declare_defects! {
     // Topics
     /// All partitions of a new topic get the same replicas.
     AssignsUnevenly,
+    /// A new topic does not get the configs that were asked for.
+    CreatesTopicWithoutConfigs,
+    /// Partitions that are added to a topic get one replica.
+    AddsPartitionsWithOneReplica,
     /// Adding partitions changes the assignment of existing ones.
     ReassignsExistingPartitions,
     /// CreatePartitions takes the requested count for the number of the last partition. The topic
@@ -165,6 +175,12 @@ machine::declare_defects! {
     // Groups
     /// A new group coordinator loads its groups without their offsets.
     LoadsNoOffsets,
+    /// A new group coordinator loads its groups without their members.
+    LoadsGroupWithoutMembers,
+    /// A group is deleted without tombstones for its offsets. The next coordinator loads them.
+    DeletesOffsetsOnlyInMemory,
+    /// The offsets of a transaction take effect although it is aborted.
+    CommitsOffsetsOfAbortedTransactions,
     /// A new coordinator counts generations from the beginning.
     ForgetsGenerations,
     /// Offsets are committed for members of any generation.

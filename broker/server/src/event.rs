@@ -406,6 +406,8 @@ pub enum GroupEvent {
     JoinReceived { request: u64, session_timeout_ms: i32 },
     /// A heartbeat of this member is answered without an error.
     HeartbeatAccepted(Arc<str>),
+    /// So is that of any member, because the group is not loaded yet.
+    HeartbeatAcceptedWhileLoading,
     /// `generation` is the last one.
     RebalanceStarted { generation: i32, reason: &'static str },
     /// A rebalance has ended with these members. They do not have their assignments yet.
@@ -436,6 +438,9 @@ impl GroupEvent {
             }
             Self::HeartbeatAccepted(member) => {
                 write!(f, "accepts a heartbeat of {member} in group {group}")
+            }
+            Self::HeartbeatAcceptedWhileLoading => {
+                write!(f, "accepts a heartbeat for group {group}, which it is still loading")
             }
             Self::RebalanceStarted { generation, reason } => {
                 write!(f, "rebalances group {group} after generation {generation}: {reason}")
@@ -576,6 +581,7 @@ impl machine::Event for BrokerEvent {
                 GroupEvent::Stable { .. }
                 | GroupEvent::JoinReceived { .. }
                 | GroupEvent::HeartbeatAccepted(_)
+                | GroupEvent::HeartbeatAcceptedWhileLoading
                 | GroupEvent::CommitAcknowledged(..)
                 | GroupEvent::OffsetFetched(..)
                 | GroupEvent::CommitAccepted { .. }

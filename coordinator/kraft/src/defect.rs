@@ -76,6 +76,8 @@ machine::declare_defects! {
     /// The last leader is elected after an unclean shutdown, although the ELR still has a replica
     /// with all committed records.
     PrefersLastLeaderToElr,
+    /// Partitions that are added to a topic get one replica.
+    AddsPartitionsWithOneReplica,
     /// A new value for a config that the topic already has is acknowledged, but not written.
     WritesOnlyNewConfigKeys,
 }

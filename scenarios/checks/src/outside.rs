@@ -309,7 +309,8 @@ declare_check! {
     /// Otherwise it loses its partitions without a commit, and records are processed twice. To
     /// break it: let a new coordinator load a group without its members.
     ///
-    /// A heartbeat promises nothing if a coordinator accepts it that has been replaced.
+    /// A heartbeat promises nothing if a coordinator accepts it that has been replaced, or that is
+    /// still loading its groups (`GroupCoordinator.handleHeartbeat`).
     HealthyMemberStays {
         name: "healthy-member-stays",
         rule: "A member whose heartbeats are accepted is not removed or fenced.",
@@ -322,7 +323,7 @@ declare_check! {
 pub struct HealthyMemberStays {
     /// By group: the longest session that a member has asked for.
     session_timeouts: SortedMap<Arc<str>, Duration>,
-    /// By group: when a replaced coordinator has last accepted a heartbeat.
+    /// By group: when a heartbeat was last accepted that promises nothing.
     misled_at: SortedMap<Arc<str>, Instant>,
 }
 
@@ -334,6 +335,9 @@ impl Check for HealthyMemberStays {
                 let longest = self.session_timeouts.entry(group.clone()).or_default();
                 *longest =
                     Duration::from_millis(session_timeout_ms.unsigned_abs().into()).max(*longest);
+            }
+            GroupEvent::HeartbeatAcceptedWhileLoading => {
+                self.misled_at.insert(group.clone(), cx.state.now);
             }
             GroupEvent::HeartbeatAccepted(_) => {
                 let partition = cx.state.kafka.offsets_partition(group);

@@ -119,7 +119,7 @@ impl NewPartitions {
                     return failed(error::UNKNOWN_TOPIC_OR_PARTITION, message);
                 }
                 match self.assign(&brokers, &existing) {
-                    Ok(new) => {
+                    Ok(mut new) => {
                         if !self.is_conditional && !self.validate_only {
                             context.cx.emit(BrokerEvent::AddsPartitionsUnconditionally {
                                 topic: self.topic.as_str().into(),
@@ -127,6 +127,9 @@ impl NewPartitions {
                                 total: self.total_count.unsigned_abs(),
                             });
                         }
+                        defect!(context.cx, AddsPartitionsWithOneReplica => {
+                            new.values_mut().for_each(|replicas| replicas.truncate(1));
+                        });
                         defect!(context.cx, ReassignsExistingPartitions => {
                             existing.values_mut().for_each(|replicas| replicas.rotate_left(1));
                         });

@@ -41,7 +41,8 @@ pub fn create_topics(
         "Found multiple entries for this topic.",
         context,
         |topic, context| {
-            let config = requested_config(topic, context.config)?;
+            let mut config = requested_config(topic, context.config)?;
+            defect!(context.cx, CreatesTopicWithoutConfigs => config.clear());
             let assignment = requested_assignment(topic, context)?;
             let name = topic.name.to_string();
             let release = context.config.release;

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use kafka_wire::id::Offset;
 use kafka_wire::record_batch::{RecordBatchHeader, split_batches, visit_records, with_records};
-use machine::{DiskError, SortedSet};
+use machine::{DiskError, SortedSet, defect};
 
 use super::files::{create_empty_file, ignore_not_found, segment_path};
 use super::log_segment::LogSegment;
@@ -268,6 +268,11 @@ impl Cleaner {
         cx: &mut BrokerContext<'_>,
     ) -> Result<Vec<u8>, LogError> {
         let mut retained = Vec::new();
+        defect!(cx, CleanerDropsEverySecondKey => {
+            let latest = self.filter.offset_map.values_mut();
+            latest.step_by(2).for_each(|offset| *offset = self.filter.end);
+        });
+        defect!(cx, CleanerDropsTombstonesAtOnce => self.filter.delete_horizon_ms = Some(i64::MAX));
         for batch @ (old, ..) in self.read(log, cx)? {
             let is_needed = old.next_offset() == self.group_end
                 || log.producer_state_manager.is_last_batch(&old);

@@ -326,7 +326,7 @@ impl Partition {
         &self,
         log: &Log,
         (replica, read_committed): (BrokerId, bool),
-        from: Offset,
+        mut from: Offset,
         (max_bytes, min_one_batch): (usize, bool),
         cx: &mut BrokerContext<'_>,
     ) -> Result<Option<Bytes>, LogError> {
@@ -340,6 +340,9 @@ impl Partition {
             self.last_fetchable_offset(log, read_committed)
         };
         defect!(cx, ServesBeyondHighWatermark => end = log.log_end_offset());
+        defect!(cx, FetchSkipsStartOfSegment if !is_follower => {
+            from.0 += i64::from(log.segment_base_offsets().skip(1).any(|base| base == from));
+        });
         if from >= end {
             return Ok(None);
         }

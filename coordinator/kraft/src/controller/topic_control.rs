@@ -107,7 +107,8 @@ pub fn assign_partitions(
         let message = format!("Topic already has {count} partition(s); {wanted} is no increase.");
         return refuse(error::INVALID_PARTITIONS, &message);
     }
-    let factor = partitions.first().map_or(1, |first| first.replicas.len());
+    let mut factor = partitions.first().map_or(1, |first| first.replicas.len());
+    defect!(metadata.config.mechanisms, AddsPartitionsWithOneReplica => factor = 1);
     let Some(assignments) = &topic.assignments else {
         return assign_automatically(metadata, additional, factor, rng);
     };

@@ -239,9 +239,9 @@ impl MetadataImage {
         values
     }
 
-    /// Equal images have equal checksums.
+    /// Equal images have equal checksums. It covers every field, also one that a snapshot forgets.
     pub fn checksum(&self) -> u32 {
-        crc32c::crc32c(&self.snapshot().concat())
+        crc32c::crc32c(format!("{self:?}").as_bytes())
     }
 
     /// Replaces this image by the result of these record values. All of it counts as changed.

@@ -343,8 +343,11 @@ fn unsynced_segment(
 
 fn is_unsynced(by: BrokerKey, name: &TopicPartition, base: Offset, cx: &CheckContext<'_>) -> bool {
     let broker = cx.state.kafka.broker(by);
-    let path = format!("{}/{name}/{:020}.log", broker.log_dir, base.0);
-    cx.world.has_unsynced_data(broker.node, &path)
+    let path = |suffix| format!("{}/{name}/{:020}.{suffix}", broker.log_dir, base.0);
+    // While the cleaner replaces a segment, a power loss leaves the old file or the new one.
+    let is_being_replaced = || cx.world.durable_len(broker.node, &path("swap")).is_some();
+    cx.world.has_unsynced_data(broker.node, &path("log"))
+        && !is_being_replaced()
         && !cx.is_exempt(Exemption::IgnoredSyncs, Scope::Node(broker.node))
 }
 

@@ -14,6 +14,7 @@
 use broker::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use checks::history::MetadataOwner;
 use checks::{Anomaly, KnownCauses};
+use kafka_client::KafkaClientView;
 use kafka_wire::id::BrokerId;
 use machine::{Duration, Instant, Machine, SortedMap, SortedSet};
 use scenario::action::{ActionKind, DiskAction};
@@ -240,6 +241,9 @@ impl RecoveryStatus {
         limited_topics: &SortedSet<String>,
     ) {
         for (client, service) in outages::interrupted_now(view) {
+            if client_view(client, view.deployment).is_some_and(|client| client.is_finished) {
+                continue;
+            }
             let work = view.plan.clients.iter().find(|one| one.id == client).map(|one| &one.work);
             let topic = work.and_then(|work| work.topic());
             let offsets = work.and_then(|work| work.group()).map(|_| CONSUMER_OFFSETS);
@@ -266,14 +270,19 @@ fn knows_only_lost_brokers(
     deployment: &Deployment,
     back: &SortedSet<String>,
 ) -> bool {
-    let Deployment { world, nodes, history, .. } = deployment;
-    let Some(NodeView::KafkaClient(view)) = world.machine(nodes[client]).map(Machine::view) else {
-        return false;
-    };
+    let Deployment { world, history, .. } = deployment;
+    let Some(view) = client_view(client, deployment) else { return false };
     let is_lost = |id: &i32| {
         history.kafka.node_of(BrokerId(*id)).is_some_and(|node| !back.contains(world.name_of(node)))
     };
     !view.known_brokers.is_empty() && view.known_brokers.iter().all(is_lost)
+}
+
+fn client_view(client: &str, deployment: &Deployment) -> Option<KafkaClientView> {
+    match deployment.world.machine(deployment.nodes[client])?.view() {
+        NodeView::KafkaClient(view) => Some(*view),
+        _ => None,
+    }
 }
 
 /// Why a ZooKeeper server refuses to start, if it has lost power with a disk that tears writes.

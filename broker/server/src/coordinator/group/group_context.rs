@@ -46,6 +46,11 @@ pub enum AfterAppend {
         generation: i32,
         assignments: SortedMap<String, Bytes>,
     },
+    /// A static member that has restarted receives its new id.
+    ReplaceStaticMember {
+        group: Arc<str>,
+        replacement: StaticMemberReplacement,
+    },
     /// The offsets become visible, and the client gets this response. It contains the errors of the
     /// offsets that were not appended.
     CommitOffsets {
@@ -57,6 +62,14 @@ pub enum AfterAppend {
         producer: Option<ProducerIdAndEpoch>,
         response: m::OffsetCommitResponse,
     },
+}
+
+#[derive(Debug)]
+pub struct StaticMemberReplacement {
+    pub old_id: String,
+    pub new_id: String,
+    /// The id of the group's leader before the replacement.
+    pub old_leader: Option<String>,
 }
 
 impl GroupContext<'_, '_> {

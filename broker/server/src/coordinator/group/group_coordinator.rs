@@ -214,6 +214,12 @@ impl GroupCoordinator {
                     group.assign(generation, assignments, assignment_result(code), &mut { ctx });
                 }
             }
+            Some(AfterAppend::ReplaceStaticMember { group, replacement }) => {
+                let (groups, ctx) = self.split(cx);
+                if let Some(group) = groups.get_mut(&group) {
+                    group.complete_replacement(replacement, assignment_result(code), &mut { ctx });
+                }
+            }
             Some(AfterAppend::CommitOffsets {
                 group,
                 partition,
@@ -258,9 +264,10 @@ impl GroupCoordinator {
         &mut self,
         partition: i32,
         producer_id: i64,
-        result: TransactionResult,
+        mut result: TransactionResult,
         cx: &mut BrokerContext<'_>,
     ) {
+        defect!(cx, CommitsOffsetsOfAbortedTransactions => result = TransactionResult::Commit);
         let Some(pending) = self.pending_offsets.get_mut(&partition) else { return };
         for (key, offset) in pending.complete(producer_id, result) {
             self.store_offset(partition, key, offset, cx);
@@ -443,6 +450,7 @@ impl GroupContext<'_, '_> {
         let id = || group.id.to_string();
         let offset = |partition| GroupRecord::Offset { group: id(), partition, value: None };
         let mut records: Vec<_> = offsets.into_iter().map(offset).collect();
+        defect!(self.cx, DeletesOffsetsOnlyInMemory => records.clear());
         // A group that never had a generation was not stored.
         if is_deleted && group.generation > 0 {
             self.emit(&group.id, GroupEvent::Removed);
@@ -576,7 +584,11 @@ impl GroupCoordinator {
                 ctx.emit(&group.id, GroupEvent::HeartbeatAccepted(body.member_id.as_str().into()));
             }),
             (Ok(_), None) => Err(error::UNKNOWN_MEMBER_ID),
-            (Err(error::COORDINATOR_LOAD_IN_PROGRESS), _) => Ok(()),
+            (Err(error::COORDINATOR_LOAD_IN_PROGRESS), _) => {
+                let group = body.group_id.as_str().into();
+                ctx.emit(&group, GroupEvent::HeartbeatAcceptedWhileLoading);
+                Ok(())
+            }
             (Err(code), _) => Err(code),
         };
         m::HeartbeatResponse::default().with_error_code(code_of(result))

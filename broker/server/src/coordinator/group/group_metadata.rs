@@ -21,7 +21,7 @@ use kafka_wire::id::TopicPartition;
 use m::join_group_response::JoinGroupResponseMember;
 use machine::{Duration, Instant, SortedMap, defect};
 
-use super::group_context::{AfterAppend, GroupContext};
+use super::group_context::{AfterAppend, GroupContext, StaticMemberReplacement};
 use super::group_records::{GroupRecord, OffsetAndMetadata, StoredGroup, StoredMember};
 use crate::coordinator::internal_topic::{FieldReader, fits};
 use crate::event::{GroupEvent, LoadedGroup};
@@ -183,6 +183,7 @@ impl GroupMetadata {
             self.members.insert(member.id, restored);
         }
         self.state = if self.members.is_empty() { GroupState::Empty } else { GroupState::Stable };
+        defect!(ctx.cx, LoadsGroupWithoutMembers => self.members.clear());
         self.state_since = stored.state_since;
         self.generation = stored.generation;
         defect!(ctx.cx, ForgetsGenerations => self.generation = 0);
@@ -368,31 +369,58 @@ impl GroupMetadata {
             ctx.respond_to_sync(request, Err(error::FENCED_INSTANCE_ID));
         }
         let old_leader = self.leader.clone();
-        if self.leader.as_deref() == Some(old_id) {
-            self.leader = Some(id.clone());
-        }
-        if let Some(instance) = &join.member.instance_id {
-            self.static_members.insert(instance.clone(), id.clone());
-        }
         let awaiting_join = Some(join.request);
         let member = MemberMetadata { assignment: old.assignment, awaiting_join, ..join.member };
-        self.members.insert(id.clone(), member);
+        self.members.insert(old_id.to_owned(), member);
+        self.change_member_id(old_id, id.clone());
         if self.state != GroupState::Stable || self.select_protocol() != self.protocol_name {
             return self.maybe_prepare_rebalance("a static member has restarted", ctx);
         }
-        if let Some(member) = self.members.get_mut(&id) {
-            member.awaiting_join = None;
-            defect!(ctx.cx, StaticMemberLosesAssignment => member.assignment.clear());
-        }
-        self.record_heartbeat(&id, ctx);
+        defect!(ctx.cx, StaticMemberLosesAssignment => {
+            self.members.get_mut(&id).expect("it was inserted").assignment.clear();
+        });
         let assignments = self.members.iter().map(|(id, it)| (id.clone(), it.assignment.clone()));
         let record = self.record(&assignments.collect());
-        ctx.append(self.partition, vec![record], AfterAppend::Nothing);
+        let replacement =
+            StaticMemberReplacement { old_id: old_id.to_owned(), new_id: id, old_leader };
+        let then = AfterAppend::ReplaceStaticMember { group: self.id.clone(), replacement };
+        ctx.append(self.partition, vec![record], then);
+    }
+
+    /// The new id of a static member is stored, or cannot be. Only now is its JoinGroup answered,
+    /// so that the next coordinator does not fence it (`updateStaticMemberAndRebalance`,
+    /// KAFKA-10284).
+    pub fn complete_replacement(
+        &mut self,
+        StaticMemberReplacement { old_id, new_id, old_leader }: StaticMemberReplacement,
+        result: Result<(), i16>,
+        ctx: &mut GroupContext<'_, '_>,
+    ) {
+        // A rebalance, or the next restart of the member, may have answered it.
+        let member = self.members.get_mut(&new_id);
+        let Some(request) = member.and_then(|member| member.awaiting_join.take()) else { return };
+        self.record_heartbeat(&new_id, ctx);
+        if let Err(code) = result {
+            self.change_member_id(&new_id, old_id);
+            return ctx.fail_join(request, "", code);
+        }
         // With the old leader's id, the member does not compute an assignment.
-        let mut response = self.join_response(&id);
+        let mut response = self.join_response(&new_id);
         response.leader = text(old_leader.as_deref().unwrap_or_default());
         response.members.clear();
-        ctx.respond(join.request.id, response);
+        ctx.respond(request.id, response);
+    }
+
+    /// `GroupMetadata.replaceStaticMember`
+    fn change_member_id(&mut self, old_id: &str, new_id: String) {
+        let member = self.members.remove(old_id).expect("it is a member");
+        if self.leader.as_deref() == Some(old_id) {
+            self.leader = Some(new_id.clone());
+        }
+        if let Some(instance) = &member.instance_id {
+            self.static_members.insert(instance.clone(), new_id.clone());
+        }
+        self.members.insert(new_id, member);
     }
 
     fn respond_to_join(

@@ -845,7 +845,11 @@ impl KafkaState {
         // A leader that was replaced and does not know it may still answer.
         let lowest = |partition: &ObservedPartition| {
             let leaders = partition.replicas.iter().filter(|one| one.role == ReplicaRole::Leading);
-            leaders.map(|leader| leader.high_watermark).min().unwrap_or_default()
+            match (leaders.clone().count(), partition.leader_replica()) {
+                // It must not answer with less than its predecessors have committed (KIP-207).
+                (1, Some(leader)) => leader.high_watermark.max(partition.committed.end()),
+                _ => leaders.map(|leader| leader.high_watermark).min().unwrap_or_default(),
+            }
         };
         let index = usize::from(client.0);
         self.clients[index].committed_at_start = self.partitions.iter().map(lowest).collect();
