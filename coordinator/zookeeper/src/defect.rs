@@ -54,7 +54,7 @@ machine::declare_defects! {
     /// Transactions carry the leader's monotonic time. The ctime and mtime of a znode are not the
     /// time since 1970.
     StampsMonotonicTime,
-    /// getData is answered with the version that the znode had before its last change.
+    /// exists does not see a znode that the last transaction has created.
     ServesStaleReads,
     /// Replies to reads carry zxid 0, so a client does not know what it has seen. After a
     /// reconnect, its watches fire for changes that it has already read.

@@ -500,8 +500,8 @@ impl ServerCnxnFactory {
         {
             let mut result = self.process_read(conn, &pending.request, db, cx);
             defect!(cx, ServesStaleReads => {
-                if let Ok(Response::Data { stat, .. }) = &mut result {
-                    stat.version = (stat.version - 1).max(0);
+                if matches!(&result, Ok(Response::Stat(stat)) if stat.czxid == db.last_zxid()) {
+                    result = Err(error_code::NO_NODE);
                 }
             });
             let mut zxid = db.last_zxid();
