@@ -341,8 +341,9 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
          Those of KRaft get one with `--platform kafka-4.1-kraft`.\n\
          Seeds are tried from 1 on, so the seed says how many runs it took, at most. Historical\n\
          behaviours are those of released versions ([HISTORY.md](HISTORY.md)); those that have a\n\
-         scenario are tried with five seeds only. An injected defect is kept because a lesson uses\n\
-         it, or because it is the only proof that a check can report one of its violations.\n\n\
+         scenario are tried with five seeds only. An injected defect is kept because a lesson\n\
+         uses it, or because it is the only proof that a check can report one of its\n\
+         violations.\n\n\
          Written by `cargo run --release --bin defects`.\n",
     );
     for (title, is_historical) in [("historical behaviours", true), ("injected defects", false)] {
