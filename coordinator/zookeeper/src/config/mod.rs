@@ -134,8 +134,12 @@ impl QuorumPeerConfig {
     pub(crate) fn standalone() -> Self {
         let properties = [("dataDir", "/data"), ("clientPort", "2181"), ("tickTime", "2000")]
             .map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let release = crate::release::table::FIXED;
-        let parsed = Self::from_properties(&properties, None, release, Mechanisms::default());
+        let parsed = Self::from_properties(
+            &properties,
+            None,
+            ZooKeeperRelease::FIXED,
+            Mechanisms::default(),
+        );
         parsed.expect("the properties are valid").0
     }
 
