@@ -46,9 +46,12 @@ pub const GUEST: CheckDescription = CheckDescription {
 /// The check of the simulated nodes themselves.
 pub const PANIC: CheckDescription = CheckDescription {
     name: "panic",
-    rule: "Nodes never panic.",
-    explanation: "An assertion in a simulated server or client has failed. That is a bug of the \
-        simulator, unless the scenario injects a defect.",
+    rule: "No assertion of a simulated server or client fails.",
+    explanation: "Raft, ZAB, the controllers, partitions, logs and coordinators assert what they \
+        rely on and what they leave behind, and arithmetic must not overflow. No fault and no \
+        message of a peer may break that, so a failure is a bug of the simulator. It ends the run, \
+        and names the file and the line. A node with an injected defect asserts less, so that the \
+        other checks can show what they catch.",
     exemptions: &[],
 };
 

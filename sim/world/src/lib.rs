@@ -28,6 +28,7 @@ mod hardware;
 mod network;
 mod node;
 mod node_context;
+mod panics;
 mod step;
 mod tcp;
 mod trace;

@@ -29,7 +29,7 @@ pub struct Step<E> {
     /// timer, the request of a completed sync, the connect of an opened connection. `None` if the
     /// cause is a fault or the start.
     pub cause: Option<u64>,
-    /// The message of the panic that ended the process, if the machine panicked.
+    /// The message, file and line of the panic that ended the process, if the machine panicked.
     pub panicked: Option<String>,
 }
 

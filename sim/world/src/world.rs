@@ -1,13 +1,12 @@
 //! The world and its machines: steps, faults and queries.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
-
 use bytes::Bytes;
-use machine::{Context, Duration, Input, Instant, Machine, WallTime, panic_message};
+use machine::{Context, Duration, Input, Instant, Machine, WallTime};
 
 use crate::event_queue::NodeInput;
 use crate::node::Node;
 use crate::node_context::NodeContext;
+use crate::panics;
 use crate::tcp::ProcessExit;
 use crate::world_state::WorldState;
 
@@ -31,6 +30,7 @@ pub struct World<M: Machine> {
 impl<M: Machine> World<M> {
     /// An empty world.
     pub fn new(seed: u64) -> Self {
+        panics::install_hook();
         let step = Step {
             id: 0,
             at: Instant::ZERO,
@@ -166,19 +166,19 @@ impl<M: Machine> World<M> {
             step.input = input.clone();
         }
         let machine = machines[node as usize].as_mut().expect("only running nodes have inputs");
-        let result = catch_unwind(AssertUnwindSafe(|| {
+        let result = panics::catch(|| {
             let mut environment = NodeContext { state, id: node };
             let mut emit = |event| step.events.push(event);
             machine.handle(input, &mut Context::new(&mut environment, &mut emit));
             machine.wake_at()
-        }));
+        });
         match result {
             Ok(_) if self.state.nodes[node as usize].exit.is_some() => {
                 self.terminate(node, ProcessExit::Exited);
             }
             Ok(wake_at) => self.state.step_done(node, wake_at),
-            Err(panic) => {
-                self.step.panicked = Some(panic_message(&*panic).to_owned());
+            Err(message) => {
+                self.step.panicked = Some(message);
                 self.state.fingerprint.tag(99);
                 self.terminate(node, ProcessExit::Killed);
             }

@@ -207,7 +207,7 @@ impl<'w> Runner<'w> {
         Instant::ZERO + self.plan.duration
     }
 
-    /// Whether the rest of the scenario is left out, although nothing has failed.
+    /// Whether the rest of the scenario is left out.
     #[inline]
     fn ends_early(&self) -> bool {
         self.is_cut_short || self.recovery.ends_run(&self.plan)
@@ -278,9 +278,7 @@ impl<'w> Runner<'w> {
         }
         self.deployment.world.recycle_events(events);
         if let Some(message) = &panicked {
-            let message = format!("{} panicked: {message}", self.deployment.world.name_of(node));
-            let failure = CheckFailure { check: &check_list::PANIC, message, anomaly: None };
-            self.log.add_broken_invariant(failure, None, at, true);
+            self.node_panicked(node, message, at);
         }
         if exited || panicked.is_some() {
             self.process_exited(node, at);
@@ -362,6 +360,14 @@ impl<'w> Runner<'w> {
                 self.data_corrupted(behaviour);
             }
         }
+    }
+
+    /// The node has stopped in the middle of an input, so nothing that follows can be judged.
+    #[cold]
+    fn node_panicked(&mut self, node: NodeId, message: &str, at: Instant) {
+        let name = self.deployment.world.name_of(node);
+        self.log.add_panic(format!("an assertion of {name} has failed: {message}"), at);
+        self.is_cut_short = true;
     }
 
     /// Nothing that follows can be judged, so a run that accepts the behaviour ends here.

@@ -30,6 +30,8 @@ pub(super) struct RunLog {
     is_faithful: bool,
     /// Whether a known behaviour has left a server with wrong data.
     pub is_corrupted: bool,
+    /// Whether an assertion of a node has failed. That is the last violation of a run.
+    has_panicked: bool,
     /// Unmet expectations, if the scenario is written for another platform.
     pub differences: Option<Vec<String>>,
     pub marks: SortedSet<&'static str>,
@@ -114,6 +116,19 @@ impl RunLog {
         self.add(failure, kind, at, is_event);
     }
 
+    /// No behaviour of a real release explains that an assertion of ours has failed.
+    pub(super) fn add_panic(&mut self, message: String, at: Instant) {
+        let kind =
+            if self.is_faithful { ViolationKind::Unexplained } else { ViolationKind::Scenario };
+        self.add(
+            CheckFailure { check: &check_list::PANIC, message, anomaly: None },
+            kind,
+            at,
+            true,
+        );
+        self.has_panicked = true;
+    }
+
     pub(super) fn accepts(&self, name: &str) -> bool {
         self.accepted_behaviours.iter().any(|behaviour| behaviour.name() == name)
     }
@@ -128,7 +143,7 @@ impl RunLog {
         let CheckDescription { name: check, rule, .. } = *check;
         let all = self.violations.iter().chain(&self.accepted);
         let alike = all.filter(|one| one.check == check && one.kind.known() == kind.known());
-        if alike.count() >= VIOLATIONS_PER_CHECK {
+        if self.has_panicked || alike.count() >= VIOLATIONS_PER_CHECK {
             return;
         }
         let step = is_event.then(|| self.timeline.current_step());

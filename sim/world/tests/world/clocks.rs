@@ -126,7 +126,8 @@ fn a_panic_is_reported_and_kills_only_its_node() {
     let mut test = TestWorld::new(1, [clumsy, listener]);
     let mut panics = Vec::new();
     test.run_seeing(ms(200), |step| panics.extend(step.panicked.clone()));
-    assert_eq!(panics, ["this was impossible"]);
+    let expected = format!("this was impossible ({}:", file!());
+    assert!(matches!(&panics[..], [only] if only.starts_with(&expected)), "{panics:?}");
     assert!(!test.world.is_up(test.nodes[0]) && test.world.is_up(test.nodes[1]));
     assert_eq!(test.node(1).closed.len(), 1, "its streams are reset");
 }

@@ -1,0 +1,48 @@
+//! Catches the panics of machines. They are findings of a run, so they are returned with their
+//! place in the source, and not printed. All other panics are printed as usual.
+
+use std::cell::Cell;
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::Once;
+
+use machine::panic_message;
+
+thread_local! {
+    static IS_IN_MACHINE: Cell<bool> = const { Cell::new(false) };
+    /// The file and line of the panic that is being caught.
+    static PLACE: Cell<Option<String>> = const { Cell::new(None) };
+}
+
+/// Only the hook of the process learns where a panic has happened.
+pub(crate) fn install_hook() {
+    static INSTALLED: Once = Once::new();
+    INSTALLED.call_once(|| {
+        let previous = panic::take_hook();
+        panic::set_hook(Box::new(move |panic| {
+            if IS_IN_MACHINE.get() {
+                PLACE.set(panic.location().map(|at| format!("{}:{}", at.file(), at.line())));
+            } else {
+                previous(panic);
+            }
+        }));
+    });
+}
+
+/// Runs the code of a machine. The error is the message of its panic, on one line, and the place.
+#[inline(always)]
+pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+    IS_IN_MACHINE.set(true);
+    let result = panic::catch_unwind(AssertUnwindSafe(run));
+    IS_IN_MACHINE.set(false);
+    result.map_err(|panic| describe(panic_message(&*panic)))
+}
+
+#[cold]
+fn describe(message: &str) -> String {
+    let message = message.split_whitespace().collect::<Vec<_>>().join(" ");
+    match PLACE.take() {
+        Some(place) => format!("{message} ({place})"),
+        // The program has replaced the hook.
+        None => message,
+    }
+}
