@@ -30,10 +30,11 @@ use std::path::Path;
 use cluster::Cluster;
 use machine::Duration;
 use reports::diagnosis::{Diagnosis, Subject};
-use reports::run::Run;
+use reports::run::{Run, Verdict};
 use scenario::selector::Selector;
 use scenario::{ScenarioFile, ScenarioNames, plan};
 
+use crate::check_list::PANIC;
 use crate::runner::{self, RunObserver};
 use crate::{ScenarioError, add_cluster_errors, diagnosis};
 
@@ -79,7 +80,10 @@ pub fn answer(
     let plan = plan::make_plan(&script, &cluster, first);
     let mut run = diagnosis::run(&plan, &cluster, &mut RunObserver::default());
     add_cluster_errors(&mut run, &cluster);
-    answer.verdict = run.verdict;
+    // A run that an assertion has ended has measured nothing.
+    let has_panicked =
+        runs.iter().flat_map(|run| &run.violations).any(|(check, _)| check == PANIC.name);
+    answer.verdict = if has_panicked { Verdict::Fail } else { run.verdict };
     let main = run.main_subject().and_then(|subject| run.diagnosis(subject));
     if let Some(Diagnosis { subject: Subject::Outage(index), remedies, .. }) = main {
         answer.remedies.clone_from(remedies);
