@@ -7,6 +7,7 @@ mod failing_scenarios;
 mod foreign_zookeeper_client;
 mod harmless_changes;
 mod known_behaviours;
+mod lying_peers;
 mod measured;
 mod nothing_is_silent;
 mod platforms;

@@ -1,0 +1,211 @@
+//! Nothing that a peer sends trips an assertion. Whole clusters run with clients and restarts, and
+//! now and then a number in the bytes that a server receives is replaced. Most such messages are
+//! still well formed, so they get past the decoders, which `limits.rs` tests, into the protocols.
+//!
+//! `REHEARSAL_SEEDS=1..500 cargo test --test main lying_peers` tries more.
+
+use std::collections::BTreeMap;
+
+use broker::kafka_server::Broker;
+use bytes::Bytes;
+use checks::NodeEvent;
+use kafka_client::{AdminConfig, Client, ClientConfig, ClientKind};
+use machine::{Context, Duration, Input, Instant, Machine, Rng, RngKey};
+use rehearsal::deploy::Node;
+use scenario::action::ActionKind;
+use scenario::plan::make_plan;
+use sim::world::{Fault, HostSpec, NodeId, World};
+use tests::seeds_or;
+use zookeeper::quorum_peer::QuorumPeer;
+
+/// The steps only say what admin tools do. One of them starts every two seconds.
+const SCENARIO: &str = r#"
+name = "lying-peers"
+duration = "60s"
+
+[cluster]
+CLUSTER
+brokers = 3
+topics = [
+  { name = "orders", partitions = 2, replication-factor = 3, min-insync-replicas = 2 },
+  { name = "invoices", partitions = 1, replication-factor = 2 },
+]
+
+[cluster.kafka-config]
+"default.replication.factor" = 3
+"num.partitions" = 2
+"offsets.topic.num.partitions" = 1
+"transaction.state.log.num.partitions" = 1
+"log.segment.bytes" = 4000
+"log.retention.bytes" = 8000
+"log.retention.check.interval.ms" = 2000
+"replica.lag.time.max.ms" = 3000
+"request.timeout.ms" = 3000
+
+[[clients]]
+id = "shop"
+produce = { topic = "orders", every = "300ms", request-timeout = "2s" }
+
+[[clients]]
+id = "bank"
+produce = { topic = "orders", every = "300ms", transactional = true, abort-every = 3, request-timeout = "2s" }
+
+[[clients]]
+id = "billing"
+consume = { topic = "orders", group = "billing", members = 2, output = { topic = "invoices", transactional = true } }
+
+[[clients]]
+id = "audit"
+consume = { topic = "orders", group = "audit", commit-interval = "1s" }
+
+[timeline]
+steps = [
+  { at = "1s", do = "create-topic", topic = "other", partitions = 2, replication-factor = 2 },
+  { at = "2s", do = "add-partitions", topic = "other", partitions = 3 },
+  { at = "3s", do = "alter-config", topic = "orders", config = { "unclean.leader.election.enable" = true } },
+  { at = "4s", do = "reassign-partitions", topic = "orders", replicas = [[3, 2], [1, 3]] },
+  { at = "5s", do = "elect-leaders", partitions = ["orders-0"] },
+  { at = "6s", do = "describe-topic", topic = "orders" },
+  { at = "7s", do = "reassign-partitions", topic = "orders", replicas = [[1, 2, 3], [2, 3, 1]] },
+  { at = "8s", do = "delete-topic", topic = "other" },
+]
+"#;
+
+const ZOOKEEPER_2_5: &str = "zookeeper = 3\nzookeeper-version = '3.4.14'\nkafka-version = '2.5'";
+const ZOOKEEPER_3_9: &str = "zookeeper = 3\nkafka-version = '3.9'";
+const KRAFT_3_9: &str = "controllers = 3\nkafka-version = '3.9'";
+const KRAFT_4_1: &str = "controllers = 3\nvoters = 'dynamic'\n\
+    controller-config = { 'metadata.log.max.record.bytes.between.snapshots' = 2000 }";
+
+/// A node that gets a lie in one of so many pieces of input; never if that is 0.
+struct Deceived {
+    node: Node,
+    one_in: u64,
+}
+
+impl Machine for Deceived {
+    type Event = NodeEvent;
+    type View = ();
+
+    fn handle(&mut self, mut input: Input, cx: &mut Context<'_, NodeEvent>) {
+        if let Input::Received { bytes, .. } = &mut input
+            && self.one_in > 0
+            && cx.rng("lie").random_ratio(1, self.one_in)
+        {
+            *bytes = with_other_number(bytes, cx.rng("lie"));
+        }
+        self.node.handle(input, cx);
+    }
+
+    fn wake_at(&self) -> Option<Instant> {
+        self.node.wake_at()
+    }
+
+    fn view(&self) {}
+}
+
+/// Replaces a number of 1, 2, 4 or 8 bytes by one that is near it, or at a limit. Places that hold
+/// a small number are preferred: they are more likely to be fields.
+fn with_other_number(bytes: &[u8], rng: &mut Rng) -> Bytes {
+    let size = *rng.choose(&[1, 2, 4, 4, 4, 8, 8]).expect("there are sizes");
+    let number = |field: &[u8]| {
+        field[1..].iter().fold(i64::from(field[0].cast_signed()), |all, byte| all << 8 | i64::from(*byte))
+    };
+    let fields = bytes.windows(size).map(number).enumerate();
+    let is_small = |old: i64| (-1..256).contains(&(old as i32)) && (-1..256).contains(&(old >> 32));
+    let fields: Vec<_> = fields.filter(|(_, old)| is_small(*old)).collect();
+    let mut changed = bytes.to_vec();
+    if let Some(&(at, old)) = rng.choose(&fields) {
+        let max = i64::MAX >> (64 - 8 * size);
+        let others = [old - 1, old + 1, old + 2, old + 100, 0, 1, -1, -2, max, max - 1, -max - 1];
+        let new = rng.choose(&others).expect("there are others");
+        changed[at..at + size].copy_from_slice(&new.to_be_bytes()[8 - size..]);
+    }
+    changed.into()
+}
+
+fn add_node(
+    world: &mut World<Deceived>,
+    name: &str,
+    one_in: u64,
+    make: impl Fn() -> Node + 'static,
+) -> NodeId {
+    let host = world.add_host(HostSpec::simple(name));
+    world.add_node(name, host, move |_| Deceived { node: make(), one_in })
+}
+
+/// The messages of the panics of servers.
+fn panics(cluster: &str, seed: u64) -> Vec<String> {
+    let script = scenario::parse(&SCENARIO.replace("CLUSTER", cluster), "lying-peers")
+        .unwrap_or_else(|problems| panic!("{}", scenario::render(&problems, false)));
+    let cluster = script.build_cluster(None).expect("it defines its own cluster");
+    let plan = make_plan(&script, &cluster, seed);
+    let mut rng = Rng::for_key(seed, "test", 0, RngKey { component: 0, purpose: "faults" });
+    // With too many lies a cluster does not get far, so nodes differ.
+    let mut draw_rate = || *rng.choose(&[0, 10, 30, 100]).expect("there are rates");
+    let mut world = World::new(seed);
+    world.record_only_exits();
+
+    let mut servers = Vec::new();
+    for server in &cluster.zookeepers {
+        let (config, _) = server.config(server.release, server.release.mechanisms()).expect("valid");
+        let make = move || Node::ZooKeeper(Box::new(QuorumPeer::new(config.clone())));
+        servers.push(add_node(&mut world, &server.name, draw_rate(), make));
+    }
+    for broker in cluster.kafka_nodes() {
+        let (config, _) = broker.config(broker.mechanisms()).expect("valid");
+        let make = move || Node::Broker(Box::new(Broker::new(config.clone())));
+        servers.push(add_node(&mut world, &broker.name, draw_rate(), make));
+    }
+    let release = cluster.brokers[0].release;
+    let workloads: Vec<_> = plan.clients.iter().filter_map(|it| it.kafka_config(release)).collect();
+    let mut add_client = |config: ClientConfig| {
+        let name = config.id.clone();
+        let make = move || Node::KafkaClient(Box::new(Client::new(config.clone())));
+        add_node(&mut world, &name, 0, make)
+    };
+    let mut tools = Vec::new();
+    for step in &plan.steps {
+        let ActionKind::Admin(admin) = &step.action.kind else { continue };
+        let kind = ClientKind::Admin(AdminConfig {
+            step_id: step.id.as_str().into(),
+            command: (&admin.command).into(),
+            timeout: Duration::from_secs(5),
+        });
+        tools.push(add_client(ClientConfig { id: step.id.clone(), kind, ..workloads[0].clone() }));
+    }
+    let clients: Vec<_> = workloads.into_iter().map(add_client).collect();
+
+    let mut found = Vec::new();
+    for (round, tool) in (1..=plan.duration.as_millis() / 2_000).zip(tools.iter().cycle()) {
+        for node in servers.iter().chain(&clients).chain([tool]) {
+            world.apply(&Fault::Boot { node: *node });
+        }
+        if rng.random_ratio(1, 3) {
+            let victims = if rng.random_ratio(2, 3) { &servers } else { &clients };
+            world.apply(&Fault::Kill { node: *rng.choose(victims).expect("there are nodes") });
+        }
+        let end = Instant::ZERO + Duration::from_secs(2 * round);
+        while let Some(step) = world.step_until(end) {
+            if servers.contains(&step.node) {
+                found.extend(step.panicked.clone());
+            }
+        }
+        world.advance_to(end);
+    }
+    found
+}
+
+#[test]
+fn no_message_trips_an_assertion() {
+    let mut by_place = BTreeMap::new();
+    for seed in seeds_or(1..=5) {
+        for cluster in [ZOOKEEPER_2_5, ZOOKEEPER_3_9, KRAFT_3_9, KRAFT_4_1] {
+            for message in panics(cluster, seed) {
+                let place = message.rsplit('(').next().unwrap_or_default().to_owned();
+                by_place.entry(place).or_insert(format!("seed {seed}, {cluster:?}: {message}"));
+            }
+        }
+    }
+    assert!(by_place.is_empty(), "{}", Vec::from_iter(by_place.into_values()).join("\n"));
+}
