@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::event::{BrokerEvent, TransactionState};
 use broker::kafka_server::Broker;
 use bytes::Bytes;
 use checks::NodeEvent;
@@ -136,9 +137,16 @@ fn add_node(
     world.add_node(name, host, move |_| Deceived { node: make(), one_in })
 }
 
-/// The messages of the panics of servers.
-fn panics(cluster: &str, seed: u64) -> Vec<String> {
-    let script = scenario::parse(&SCENARIO.replace("CLUSTER", cluster), "lying-peers")
+#[derive(Default)]
+struct Findings {
+    /// The first panic of a server at each place in the source.
+    panics: BTreeMap<String, String>,
+    /// How many transactions have ended: that needs nearly everything else to work.
+    transactions: usize,
+}
+
+fn run(section: &str, seed: u64, found: &mut Findings) {
+    let script = scenario::parse(&SCENARIO.replace("CLUSTER", section), "lying-peers")
         .unwrap_or_else(|problems| panic!("{}", scenario::render(&problems, false)));
     let cluster = script.build_cluster(None).expect("it defines its own cluster");
     let plan = make_plan(&script, &cluster, seed);
@@ -179,7 +187,6 @@ fn panics(cluster: &str, seed: u64) -> Vec<String> {
     }
     let clients: Vec<_> = workloads.into_iter().map(add_client).collect();
 
-    let mut found = Vec::new();
     for (round, tool) in (1..=plan.duration.as_millis() / 2_000).zip(tools.iter().cycle()) {
         for node in servers.iter().chain(&clients).chain([tool]) {
             world.apply(&Fault::Boot { node: *node });
@@ -190,25 +197,40 @@ fn panics(cluster: &str, seed: u64) -> Vec<String> {
         }
         let end = Instant::ZERO + Duration::from_secs(2 * round);
         while let Some(step) = world.step_until(end) {
-            if servers.contains(&step.node) {
-                found.extend(step.panicked.clone());
+            if let Some(message) = &step.panicked
+                && servers.contains(&step.node)
+            {
+                let place = message.rsplit('(').next().unwrap_or_default().to_owned();
+                found.panics.entry(place).or_insert(format!("seed {seed}, {section:?}: {message}"));
             }
+            found.transactions += step.events.iter().filter(|it| ends_transaction(it)).count();
         }
         world.advance_to(end);
     }
-    found
+}
+
+fn ends_transaction(event: &NodeEvent) -> bool {
+    matches!(
+        event,
+        NodeEvent::Broker(BrokerEvent::TransactionStateChanged {
+            state: TransactionState::Complete(_),
+            is_loaded: false,
+            ..
+        })
+    )
 }
 
 #[test]
 fn no_message_trips_an_assertion() {
-    let mut by_place = BTreeMap::new();
-    for seed in seeds_or(1..=5) {
-        for cluster in [ZOOKEEPER_2_5, ZOOKEEPER_3_9, KRAFT_3_9, KRAFT_4_1] {
-            for message in panics(cluster, seed) {
-                let place = message.rsplit('(').next().unwrap_or_default().to_owned();
-                by_place.entry(place).or_insert(format!("seed {seed}, {cluster:?}: {message}"));
-            }
-        }
+    for section in [ZOOKEEPER_2_5, ZOOKEEPER_3_9, KRAFT_3_9, KRAFT_4_1] {
+        let mut found = Findings::default();
+        seeds_or(1..=5).for_each(|seed| run(section, seed, &mut found));
+        assert!(
+            found.panics.is_empty(),
+            "{}",
+            Vec::from_iter(found.panics.into_values()).join("\n")
+        );
+        println!("{section:?}: {} transactions", found.transactions);
+        assert!(found.transactions > 0, "{section:?}: the cluster has never worked");
     }
-    assert!(by_place.is_empty(), "{}", Vec::from_iter(by_place.into_values()).join("\n"));
 }
