@@ -58,7 +58,8 @@ impl Runner<'_> {
             let (node, at) = (step.node, step.at);
             let has_exited = step.outputs.iter().any(|it| matches!(it, Output::Exited { .. }));
             if let Some(message) = step.panicked.clone() {
-                let message = format!("{} panicked: {message}", world.name_of(node));
+                let name = world.name_of(node);
+                let message = format!("an assertion of {name} has failed: {message}");
                 return vec![CheckFailure { check: &check_list::PANIC, message, anomaly: None }];
             }
             let events = world.take_events();

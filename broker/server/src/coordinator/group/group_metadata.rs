@@ -265,9 +265,10 @@ impl GroupMetadata {
             self.members.len()
         );
         for member in self.members.values() {
+            let may_await_new_id = state == GroupState::Stable && member.instance_id.is_some();
             invariant!(
                 ctx.cx,
-                member.awaiting_join.is_none() || is_preparing,
+                member.awaiting_join.is_none() || is_preparing || may_await_new_id,
                 "group {id} is {state:?}, and a JoinGroup waits"
             );
             invariant!(
