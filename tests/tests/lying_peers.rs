@@ -109,7 +109,9 @@ impl Machine for Deceived {
 fn with_other_number(bytes: &[u8], rng: &mut Rng) -> Bytes {
     let size = *rng.choose(&[1, 2, 4, 4, 4, 8, 8]).expect("there are sizes");
     let number = |field: &[u8]| {
-        field[1..].iter().fold(i64::from(field[0].cast_signed()), |all, byte| all << 8 | i64::from(*byte))
+        field[1..]
+            .iter()
+            .fold(i64::from(field[0].cast_signed()), |all, byte| all << 8 | i64::from(*byte))
     };
     let fields = bytes.windows(size).map(number).enumerate();
     let is_small = |old: i64| (-1..256).contains(&(old as i32)) && (-1..256).contains(&(old >> 32));
@@ -148,7 +150,8 @@ fn panics(cluster: &str, seed: u64) -> Vec<String> {
 
     let mut servers = Vec::new();
     for server in &cluster.zookeepers {
-        let (config, _) = server.config(server.release, server.release.mechanisms()).expect("valid");
+        let (config, _) =
+            server.config(server.release, server.release.mechanisms()).expect("valid");
         let make = move || Node::ZooKeeper(Box::new(QuorumPeer::new(config.clone())));
         servers.push(add_node(&mut world, &server.name, draw_rate(), make));
     }

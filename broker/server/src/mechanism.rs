@@ -42,6 +42,10 @@ impl Mechanisms {
         Self { chosen: release.broker.mechanisms, injected_defects: SortedSet::new() }
     }
 
+    pub fn has_defects(&self) -> bool {
+        !self.injected_defects.is_empty()
+    }
+
     pub fn has_defect(&self, defect: InjectedDefect) -> bool {
         self.injected_defects.contains(&defect)
     }

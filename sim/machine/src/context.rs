@@ -157,6 +157,11 @@ impl<'a, E> Context<'a, E> {
         self.defects.contains(defect)
     }
 
+    #[doc(hidden)]
+    pub fn has_defects(&self) -> bool {
+        !self.defects.is_empty()
+    }
+
     /// Calls `run` with a context for a component: its events become this machine's through `wrap`,
     /// and its random streams are its own, keyed by `name`.
     #[inline]

@@ -27,6 +27,10 @@ impl DefectSet {
         self.0[usize::from(defect.index() / 64)] |= 1 << (defect.index() % 64);
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0 == [0; 4]
+    }
+
     #[inline]
     pub fn contains(&self, defect: impl Defect) -> bool {
         self.0[usize::from(defect.index() / 64)] & (1 << (defect.index() % 64)) != 0

@@ -15,6 +15,7 @@ mod disk;
 mod event;
 mod frame_decoder;
 mod input;
+mod invariant;
 mod rng;
 mod sorted_map;
 pub mod testing;

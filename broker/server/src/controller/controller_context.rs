@@ -220,6 +220,12 @@ impl ControllerContext {
 
     pub fn put_partition_state(&mut self, partition: &TopicPartition, state: PartitionState) {
         if let Some(known) = self.partitions.get_mut(partition) {
+            assert!(
+                state != PartitionState::Online
+                    || (known.state != PartitionState::NonExistent && known.leadership.is_some()),
+                "{partition} cannot go online from {:?}, or without a state znode",
+                known.state
+            );
             known.state = state;
         }
     }

@@ -64,6 +64,7 @@ impl ControllerState {
         epoch_zk_version: i32,
         cx: &mut BrokerContext<'_>,
     ) {
+        assert!(!self.is_active, "the controller of epoch {} is elected again", self.context.epoch);
         cx.emit(BrokerEvent::ControllerElected { epoch });
         self.is_active = true;
         self.context = ControllerContext { epoch, epoch_zk_version, ..Default::default() };
@@ -85,6 +86,7 @@ impl ControllerState {
 
     /// Sends the collected control requests.
     pub fn send_requests(&mut self, cx: &mut BrokerContext<'_>) {
+        assert!(self.is_active, "a broker that is not the controller sends control requests");
         let Self { config, context, request_batch, channel_manager, .. } = self;
         request_batch.send_requests_to_brokers(context, config, channel_manager, cx);
     }
@@ -107,6 +109,7 @@ impl ControllerState {
     /// A write that fails if there is a later controller, because it checks the version of
     /// `/controller_epoch` in the same transaction (KAFKA-6082).
     pub fn write(&self, operation: MultiOp) -> Request {
+        assert!(self.is_active, "a broker that is not the controller writes its znodes");
         if self.is_fenced() {
             let (path, version) = (CONTROLLER_EPOCH.into(), self.context.epoch_zk_version);
             return Request::Multi(vec![MultiOp::Check { path, version }, operation]);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, LeaderEpoch, TopicPartition};
-use machine::{SortedMap, SortedSet, defect};
+use machine::{SortedMap, SortedSet, defect, invariant};
 use zookeeper::error_code;
 use zookeeper::wire::client::{MultiOp, Request};
 
@@ -168,6 +168,7 @@ fn write_elected_leaders(
         let unclean = is_unclean_allowed(&name.topic);
         match elect_leader(controller, &name, &state.isr, strategy, unclean) {
             Some(result) => {
+                assert_valid_election(controller, &name, &state.isr, &result, unclean);
                 let mut next = result.next_state(&state, controller.context.epoch);
                 defect!(controller.config.mechanisms, PreferredElectionKeepsEpoch => {
                     if strategy == ElectionStrategy::Preferred {
@@ -200,6 +201,34 @@ fn write_elected_leaders(
             elect_leaders(controller, conflicts, strategy);
         }
     });
+}
+
+fn assert_valid_election(
+    controller: &ControllerState,
+    name: &TopicPartition,
+    old_isr: &[BrokerId],
+    result: &ElectionResult,
+    is_unclean_allowed: bool,
+) {
+    let (context, mechanisms) = (&controller.context, &controller.config.mechanisms);
+    let ElectionResult { leader, isr, reason, .. } = result;
+    invariant!(
+        mechanisms,
+        context.partitions[name].assignment.contains(leader)
+            && context.is_replica_online(*leader, name),
+        "{name}: the new leader {leader} is no live replica"
+    );
+    invariant!(
+        mechanisms,
+        isr.contains(leader),
+        "{name}: the new leader {leader} is not in the ISR"
+    );
+    invariant!(
+        mechanisms,
+        isr.iter().all(|id| old_isr.contains(id))
+            || (is_unclean_allowed && *reason == StateChangeReason::Unclean),
+        "{name}: a clean election adds a replica to the ISR"
+    );
 }
 
 fn elect_leader(
@@ -268,6 +297,13 @@ pub fn state_written(
     reason: StateChangeReason,
     cx: &mut BrokerContext<'_>,
 ) {
+    invariant!(
+        controller.config.mechanisms,
+        state.controller_epoch == controller.context.epoch,
+        "{partition}: the controller of epoch {} has written a state of epoch {}",
+        controller.context.epoch,
+        state.controller_epoch
+    );
     cx.emit(BrokerEvent::LeaderAndIsrWritten {
         partition: partition.clone(),
         controller_epoch: state.controller_epoch,

@@ -277,7 +277,7 @@ impl LogLoader {
 
     fn finish_scan(&mut self) {
         let state = std::mem::replace(&mut self.state, LogLoaderState::OpenSegment);
-        let LogLoaderState::ScanSegment(scan) = state else { return };
+        let LogLoaderState::ScanSegment(scan) = state else { unreachable!("a scan has ended") };
         self.log_end_offset = scan.next_offset;
         self.expected_next_base_offset = Some(scan.next_offset);
         if scan.has_producers {
@@ -308,7 +308,9 @@ impl LogLoader {
     fn repair_segment(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         let index = self.segments.len();
         let is_trusted = self.is_trusted(index);
-        let LogLoaderState::RepairSegment(scan) = &mut self.state else { return Ok(()) };
+        let LogLoaderState::RepairSegment(scan) = &mut self.state else {
+            unreachable!("a segment is being repaired")
+        };
         if scan.found_corruption() {
             if !is_trusted {
                 delete_segment_files_after(&mut self.base_offsets, index + 1, &self.dir, cx)?;
@@ -384,6 +386,7 @@ impl LogLoader {
         let start = log.log_start_offset;
         log.delete_producer_snapshots(|offset| offset > end || offset <= start, cx);
         log.take_producer_snapshot(cx);
+        log.assert_offsets(cx);
         let recovered = RecoveredLog {
             partition: log.partition.clone(),
             start,

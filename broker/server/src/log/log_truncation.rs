@@ -33,6 +33,7 @@ impl Log {
         let result = result.and_then(|()| self.truncate_active_segment(to, cx));
         let result = result.map(|truncated| end = truncated);
         self.lower_log_end_offset(end, cx);
+        self.assert_offsets(cx);
         self.check_disk_result(result)
     }
 
@@ -66,6 +67,7 @@ impl Log {
         (self.flush_requested_offset, self.recovery_point) = (at, at);
         self.pending_flushes.clear();
         self.manager_work.truncated = true;
+        self.assert_offsets(cx);
         Ok(())
     }
 

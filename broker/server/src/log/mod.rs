@@ -38,7 +38,7 @@ use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::record_batch::{
     self, EndTransactionMarker, RECORD_BATCH_OVERHEAD, RecordBatchHeader,
 };
-use machine::{DiskError, Input, Instant, SortedSet, Ticket, defect};
+use machine::{DiskError, Input, Instant, SortedSet, Ticket, defect, invariant};
 
 use crate::config::TopicConfig;
 use crate::event::{BrokerContext, BrokerEvent};
@@ -283,6 +283,40 @@ impl Log {
         self.segments.back_mut().expect("a log always has a segment")
     }
 
+    // -- invariants
+
+    #[inline]
+    #[track_caller]
+    pub(crate) fn assert_high_watermark(&self, cx: &BrokerContext<'_>) {
+        let Self {
+            partition, log_start_offset: start, log_end_offset: end, high_watermark, ..
+        } = self;
+        invariant!(
+            cx,
+            start <= high_watermark && high_watermark <= end,
+            "{partition}: the high watermark {high_watermark} is outside the log from {start} to {end}"
+        );
+    }
+
+    /// What holds after a truncation or a deletion, even if it has stopped at a disk error.
+    #[track_caller]
+    fn assert_offsets(&self, cx: &BrokerContext<'_>) {
+        self.assert_high_watermark(cx);
+        let (partition, end) = (&self.partition, self.log_end_offset);
+        let last_epoch_start = self.epoch_entries().last().map_or(end, |(_, start)| *start);
+        for (what, offset) in [
+            ("recovery point", self.recovery_point),
+            ("active segment", self.active_segment().base_offset),
+            ("last leader epoch", last_epoch_start),
+        ] {
+            invariant!(
+                cx,
+                offset <= end,
+                "{partition}: the {what} at {offset} is beyond the log end {end}"
+            );
+        }
+    }
+
     // -- leader epochs
 
     /// Adds an epoch of this leader that starts at the log end (`LeaderEpochFileCache.assign`).
@@ -476,6 +510,14 @@ impl Log {
         as_leader: bool,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), LogError> {
+        assert!(
+            info.first_offset == self.log_end_offset && info.last_offset >= info.first_offset,
+            "{}: the offsets {} to {} do not continue the log at {}",
+            self.partition,
+            info.first_offset,
+            info.last_offset,
+            self.log_end_offset
+        );
         if info.bytes > u64::from(self.config.segment_bytes) {
             return Err(LogError::TooLarge);
         }
@@ -611,6 +653,7 @@ impl Log {
                 self.update_log_start_offset(first, cx);
             }
         }
+        self.assert_offsets(cx);
         Ok(())
     }
 
@@ -631,6 +674,7 @@ impl Log {
         let to = to.min(self.high_watermark).min(self.log_end_offset);
         if to > self.log_start_offset {
             self.update_log_start_offset(to, cx);
+            self.assert_offsets(cx);
         }
     }
 

@@ -19,7 +19,7 @@ use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
-use machine::{DiskError, WallTime, defect};
+use machine::{DiskError, WallTime, defect, invariant};
 use serde::Serialize;
 
 use super::high_watermark::committed_offset;
@@ -147,6 +147,7 @@ impl Partition {
         log: &mut Log,
         cx: &mut BrokerContext<'_>,
     ) {
+        assert_eq!(decision.leader, self.config.id, "{}: another broker is to lead", self.id);
         let (epoch_start_offset, now) = (log.log_end_offset(), cx.wall_time());
         log.maybe_assign_epoch_start_offset(decision.leader_epoch, cx);
         let (is_new_leader, known) = match std::mem::replace(&mut self.role, Role::NoLeader) {
@@ -189,6 +190,7 @@ impl Partition {
         cx: &mut BrokerContext<'_>,
     ) -> bool {
         let leader = decision.leader;
+        assert_ne!(leader, self.config.id, "{}: a broker cannot follow itself", self.id);
         let is_same = matches!(self.role, Role::Follower { leader: known } if known == leader);
         self.role = Role::Follower { leader };
         self.update_epochs(decision);
@@ -226,6 +228,14 @@ impl Partition {
     }
 
     fn update_epochs(&mut self, decision: &LeaderAndIsrPartition) {
+        invariant!(
+            self.config.mechanisms,
+            decision.leader_epoch > self.leader_epoch,
+            "{}: a role in leader epoch {} follows one in epoch {}",
+            self.id,
+            decision.leader_epoch,
+            self.leader_epoch
+        );
         self.leader_epoch = decision.leader_epoch;
         self.controller_epoch = decision.controller_epoch;
         self.zk_version = decision.zk_version;
@@ -290,6 +300,12 @@ impl Partition {
         log: &mut Log,
         cx: &mut BrokerContext<'_>,
     ) -> Result<LogAppendInfo, LogError> {
+        invariant!(
+            cx,
+            self.leader().is_some(),
+            "{}: only the leader appends the records of clients",
+            self.id
+        );
         log.append_as_leader(records, self.leader_epoch, origin, cx)
     }
 
@@ -445,6 +461,15 @@ impl Partition {
             has_changed |= (Offset::ZERO..current).contains(&committed);
         });
         if has_changed {
+            let lacks_records = |it: &FollowerState| {
+                it.log_end_offset < committed && leader.is_in_maximal_isr(it.id)
+            };
+            invariant!(
+                cx,
+                !leader.followers.iter().any(lacks_records),
+                "{}: offset {committed} is committed before all of the ISR have it",
+                self.id
+            );
             self.update_high_watermark(committed, log, cx);
         }
         has_changed
@@ -452,6 +477,12 @@ impl Partition {
 
     /// Advances the high watermark to the leader's, up to the local log end offset.
     pub fn update_follower_hw(&self, leaders: Offset, log: &mut Log, cx: &mut BrokerContext<'_>) {
+        invariant!(
+            cx,
+            self.leader().is_none(),
+            "{}: the leader fetches from another broker",
+            self.id
+        );
         let known = log.clamp(leaders);
         if known != log.high_watermark() {
             self.update_high_watermark(known, log, cx);
@@ -460,6 +491,7 @@ impl Partition {
 
     fn update_high_watermark(&self, offset: Offset, log: &mut Log, cx: &mut BrokerContext<'_>) {
         log.update_high_watermark(offset);
+        log.assert_high_watermark(cx);
         let (partition, as_leader) = (self.id.clone(), self.leader().is_some());
         cx.emit(BrokerEvent::HighWatermarkUpdated { partition, offset, as_leader });
     }
@@ -472,6 +504,7 @@ impl Partition {
         log: &mut Log,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), DiskError> {
+        invariant!(cx, self.leader().is_none(), "{}: the leader truncates its log", self.id);
         let before = log.high_watermark();
         if to == log.log_end_offset() && self.config.mechanisms.empty_epoch == EmptyEpoch::Removed {
             log.remove_empty_epoch(cx);
@@ -538,13 +571,36 @@ impl Partition {
         isr: Vec<BrokerId>,
         cx: &mut BrokerContext<'_>,
     ) -> Option<IsrUpdateStep> {
+        self.assert_valid_proposal(&isr);
         cx.emit(BrokerEvent::IsrUpdateRequested {
             partition: self.id.clone(),
             isr: isr.as_slice().into(),
             zk_version: self.zk_version,
         });
-        self.leader_mut()?.isr_update = Some(IsrUpdate { isr, number: 0 });
+        self.leader_mut().expect("only leaders propose").isr_update =
+            Some(IsrUpdate { isr, number: 0 });
         Some(IsrUpdateStep::Propose)
+    }
+
+    /// The current ISR is what a controller has sent, so only the change is judged.
+    fn assert_valid_proposal(&self, isr: &[BrokerId]) {
+        let (id, mechanisms) = (&self.id, &self.config.mechanisms);
+        let leader = self.leader().expect("only leaders propose");
+        invariant!(
+            mechanisms,
+            leader.isr_update.is_none(),
+            "{id}: a second change of the ISR begins"
+        );
+        invariant!(
+            mechanisms,
+            isr.contains(&self.config.id) == leader.isr.contains(&self.config.id),
+            "{id}: the leader leaves its own ISR"
+        );
+        invariant!(
+            mechanisms,
+            isr.iter().all(|it| leader.isr.contains(it) || leader.follower(*it).is_some()),
+            "{id}: a broker that is no replica joins the ISR"
+        );
     }
 
     /// Gives the pending update a number, by which its result is recognised.

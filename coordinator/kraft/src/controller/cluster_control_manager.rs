@@ -4,7 +4,7 @@
 use kafka_protocol::messages as m;
 use kafka_wire::id::{BrokerEpoch, BrokerId, Offset, Uuid};
 use kafka_wire::{ApiError, error};
-use machine::{Instant, defect};
+use machine::{Instant, defect, invariant};
 
 use super::broker_heartbeat_manager::{BrokerControlState, BrokerHeartbeatManager};
 use super::controller_event::{ControllerEvent, StateChangeReason};
@@ -150,6 +150,11 @@ impl ClusterControlManager {
             }
         }
         let is_fenced = matches!(next, Fenced | ShutdownNow);
+        invariant!(
+            metadata.config.mechanisms,
+            is_fenced == metadata.image().brokers[&broker].fenced,
+            "the answer to broker {broker} and its registration disagree on whether it is fenced"
+        );
         if is_fenced && metadata.config.mechanisms.broker_session_end == BrokerSessionEnd::Fencing {
             self.heartbeats.remove(broker);
         }
@@ -186,6 +191,13 @@ fn fence(metadata: &mut MetadataWriter, broker: BrokerId, is_expired: bool) {
     metadata.report(ControllerEvent::BrokerFenced { broker, is_expired });
     update_leaders_and_isrs(metadata, Leaves(broker), StateChangeReason::ReplicaOffline);
     change_registration(metadata, broker, 1, false);
+    let mut partitions = metadata.image().partitions();
+    invariant!(
+        metadata.config.mechanisms,
+        !partitions.any(|(_, it)| it.isr.contains(&broker)
+            && (it.leader == broker || it.isr.iter().any(|id| *id != broker))),
+        "the fenced broker {broker} still leads a partition, or is one of several in an ISR"
+    );
 }
 
 fn change_registration(

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition, Uuid};
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{ApiError, error};
-use machine::Duration;
+use machine::{Duration, invariant};
 
 use super::controller_event::{ControllerEvent, StateChangeReason};
 use crate::mechanism::Mechanisms;
@@ -81,10 +81,65 @@ impl MetadataWriter {
         record: MetadataRecord,
         reason: Option<StateChangeReason>,
     ) {
-        let was = Box::new(self.image.partition(name).cloned().unwrap_or_default());
+        let was = self.image.partition(name).cloned();
         self.write(record);
         let now = Box::new(self.image.partition(name).expect("it was just written").clone());
+        self.assert_valid_change(name, was.as_ref(), &now);
+        let was = Box::new(was.unwrap_or_default());
         self.changes.push(MetadataChange::Partition { name: name.clone(), was, now, reason });
+    }
+
+    /// After a loss of committed records, a partition may be inconsistent already.
+    fn assert_valid_change(
+        &self,
+        name: &TopicPartition,
+        was: Option<&PartitionRegistration>,
+        now: &PartitionRegistration,
+    ) {
+        let mechanisms = &self.config.mechanisms;
+        if was.is_none_or(|was| self.inconsistency(was).is_none()) {
+            let problem = self.inconsistency(now);
+            invariant!(mechanisms, problem.is_none(), "{name}: {}", problem.unwrap_or_default());
+        }
+        if now.leader.is_some() && was.is_none_or(|was| was.leader != now.leader) {
+            invariant!(
+                mechanisms,
+                self.image.is_active(now.leader),
+                "{name}: the new leader {} is fenced or shutting down",
+                now.leader
+            );
+        }
+        if let Some(was) = was {
+            assert!(now.partition_epoch > was.partition_epoch, "{name} changes in the same epoch");
+            assert!(
+                now.leader == was.leader || now.leader_epoch > was.leader_epoch,
+                "{name} gets a second leader in epoch {}",
+                now.leader_epoch
+            );
+        }
+    }
+
+    fn inconsistency(&self, partition: &PartitionRegistration) -> Option<&'static str> {
+        let PartitionRegistration { replicas, isr, elr, leader, .. } = partition;
+        let are_replicas = |ids: &[BrokerId]| ids.iter().all(|id| replicas.contains(id));
+        let are_distinct =
+            |ids: &[BrokerId]| (0..ids.len()).all(|at| !ids[..at].contains(&ids[at]));
+        let (adding, removing) = (&partition.adding_replicas, &partition.removing_replicas);
+        if !are_distinct(replicas) || !are_distinct(isr) {
+            Some("a replica is listed twice")
+        } else if !are_replicas(isr) {
+            Some("a member of the ISR is no replica")
+        } else if !are_replicas(adding) || !are_replicas(removing) {
+            Some("a broker that is being added or removed is no replica")
+        } else if replicas.len() <= adding.len().max(removing.len()) {
+            Some("no replica would be left")
+        } else if leader.is_some() && !isr.contains(leader) {
+            Some("the leader is not in the ISR")
+        } else if elr.iter().any(|id| isr.contains(id) || !self.image.is_elr_enabled()) {
+            Some("the ELR overlaps with the ISR, or is not enabled")
+        } else {
+            None
+        }
     }
 
     pub(super) fn report(&mut self, event: ControllerEvent) {

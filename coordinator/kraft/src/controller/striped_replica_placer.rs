@@ -55,6 +55,7 @@ fn place_partition(racks: &mut [RackBrokers], replication_factor: usize) -> Vec<
         replicas.extend(turns.filter(|id| Some(*id) != leader));
     }
     replicas.truncate(replication_factor);
+    assert_eq!(replicas.len(), replication_factor, "too few replicas are placed");
     for list in racks.iter_mut().flatten() {
         if list.first().is_some_and(|first| replicas.contains(first)) {
             rotate(list, 1);

@@ -125,6 +125,9 @@ impl MetadataImage {
             MetadataRecord::Topic(TopicRecord { name, topic_id }) => {
                 let name = Arc::<str>::from(name.as_str());
                 self.remove_topic(&name, delta);
+                if let Some(other) = self.topic_name(*topic_id).cloned() {
+                    self.remove_topic(&other, delta);
+                }
                 self.topic_names.insert(*topic_id, name.clone());
                 self.topics
                     .insert(name.clone(), TopicImage { id: *topic_id, ..Default::default() });

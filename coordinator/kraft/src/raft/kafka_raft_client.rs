@@ -13,7 +13,7 @@ use kafka_wire::error;
 use kafka_wire::flexible::{Flexible, FlexibleReader};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
 use kafka_wire::quorum::*;
-use machine::{Conn, Duration, Input, Instant, defect};
+use machine::{Conn, Duration, Input, Instant, defect, invariant};
 
 use super::batch::OffsetAndEpoch;
 use super::config::RaftConfig;
@@ -352,6 +352,9 @@ impl KafkaRaftClient {
         if self.config.is_controller {
             self.quorum.report_stalled_timer(&mut self.io, cx);
         }
+        if self.quorum.epoch() == LeaderEpoch(i32::MAX) {
+            return self.io.fail("the quorum has used up its epochs".to_owned());
+        }
         if let Some(transition) = self.quorum.due_transition(&self.log, is_shutting_down, cx) {
             return self.transition(transition, cx);
         }
@@ -380,7 +383,9 @@ impl KafkaRaftClient {
             self.complete_voter_change(error::REQUEST_TIMED_OUT, None);
         }
         let has_lost_majority = self.quorum.remaining_time(cx) == Duration::ZERO;
-        let EpochState::Leader(leader) = &mut self.quorum.state else { return };
+        let EpochState::Leader(leader) = &mut self.quorum.state else {
+            unreachable!("only a leader gets here")
+        };
         if has_lost_majority || leader.is_resign_requested || self.shutdown_at <= now {
             if has_lost_majority {
                 self.io.emit(RaftEvent::CheckQuorumFailed);
@@ -550,7 +555,7 @@ impl KafkaRaftClient {
     fn send_vote_requests(&mut self, cx: &mut RaftContext<'_>) {
         let (EpochState::Prospective(votes) | EpochState::Candidate(votes)) = &self.quorum.state
         else {
-            return;
+            unreachable!("only candidates ask for votes")
         };
         for VoterNode { key, address } in self.ready_voters(cx.now()) {
             if votes.needs_answer_of(key.id, self.log.voters()) {
@@ -692,7 +697,7 @@ impl KafkaRaftClient {
 
     fn send_end_quorum_epoch_requests(&mut self, cx: &mut RaftContext<'_>) {
         let EpochState::Resigned { preferred_successors, acknowledged } = &self.quorum.state else {
-            return;
+            unreachable!("only a leader that has resigned ends its epoch")
         };
         let candidate = |&ReplicaKey { id, directory_id }| PreferredCandidate { id, directory_id };
         let request = EndQuorumEpochRequest {
@@ -787,7 +792,9 @@ impl KafkaRaftClient {
     /// (`flushLeaderLog`), and an only voter even commits them before.
     fn append_as_leader(&mut self, control_records: &[ControlRecord], cx: &mut RaftContext<'_>) {
         let (epoch, local, now_ms) = (self.quorum.epoch(), self.quorum.local(), wall_ms(cx));
-        let EpochState::Leader(leader) = &mut self.quorum.state else { return };
+        let EpochState::Leader(leader) = &mut self.quorum.state else {
+            unreachable!("only a leader gets here")
+        };
         let control = (!control_records.is_empty()).then(|| control_batch(control_records, now_ms));
         for batch in [leader.drain(), control].into_iter().flatten() {
             self.log.append_as_leader(batch, epoch, &mut self.io);
@@ -801,8 +808,16 @@ impl KafkaRaftClient {
     /// Records of earlier epochs are committed only together with one of this epoch. Until then a
     /// candidate that lacks them could win, even if a majority has them (Raft, figure 8).
     fn update_leader_high_watermark(&mut self, cx: &mut RaftContext<'_>) {
-        let EpochState::Leader(leader) = &self.quorum.state else { return };
+        let EpochState::Leader(leader) = &self.quorum.state else {
+            unreachable!("only a leader gets here")
+        };
         let offset = self.log.voters().majority_offset(&|voter| leader.log_end_offset(voter));
+        let end = self.log.end().offset;
+        invariant!(
+            self.config.mechanisms,
+            offset <= end,
+            "a majority has offset {offset}, but the leader's log ends at {end}"
+        );
         let mut is_committed = offset > leader.epoch_start_offset();
         defect!(self.config.mechanisms, CommitsOldEpochsByCounting => is_committed = true);
         if !is_committed || !self.quorum.advance_high_watermark(offset, &mut self.io) {
@@ -977,6 +992,9 @@ impl KafkaRaftClient {
         follower.has_fetched = true;
         if result.diverging_epoch.epoch.0 >= 0 {
             self.truncate(result.diverging_epoch);
+        } else if result.snapshot_id.epoch > result.current_leader.leader_epoch {
+            // No leader has records of a later epoch than its own.
+            return Err(error::UNKNOWN_SERVER_ERROR);
         } else if result.snapshot_id.epoch.0 >= 0 {
             follower.fetching_snapshot = Some((result.snapshot_id.into(), Vec::new()));
         } else {
@@ -1198,6 +1216,15 @@ impl KafkaRaftClient {
 
     /// The new voters count at once, also for the commit of this record.
     fn append_voters(&mut self, voters: Vec<VoterNode>, cx: &mut RaftContext<'_>) {
+        invariant!(
+            self.config.mechanisms,
+            self.log.voters_offset() < self.quorum.high_watermark(),
+            "the voters change before their last change is committed"
+        );
+        assert!(
+            voters.len().abs_diff(self.log.voters().nodes().len()) <= 1,
+            "more than one voter is added or removed at once"
+        );
         let record = ControlRecord::voters(&VoterSet::new(voters), &self.config.listener_name);
         self.append_as_leader(&[record], cx);
         defect!(self.config.mechanisms, AnswersVoterChangeBeforeCommit => {

@@ -2,7 +2,7 @@
 //! write a snapshot (`SnapshotGenerator`).
 
 use kafka_wire::id::Offset;
-use machine::{Duration, Instant};
+use machine::{Duration, Instant, invariant};
 
 use super::config::RaftConfig;
 use super::event::{LeaderAndEpoch, RaftEvent, RaftOutput};
@@ -45,6 +45,13 @@ impl ListenerContext {
         }
         let batches = log.batches_from(self.next_offset).iter();
         for batch in batches.take_while(|batch| batch.end().offset <= high_watermark) {
+            invariant!(
+                config.mechanisms,
+                batch.header.base_offset <= self.next_offset,
+                "the records from offset {} to {} are never applied",
+                self.next_offset,
+                batch.header.base_offset
+            );
             io.output(RaftOutput::Commit(batch.decode()));
             self.next_offset = batch.end().offset;
             self.bytes_since_snapshot += batch.bytes.len() as u64;

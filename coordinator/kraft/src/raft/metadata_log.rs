@@ -191,6 +191,12 @@ impl MetadataLog {
     }
 
     fn append(&mut self, batch: EncodedBatch, event: RaftEvent, io: &mut IoQueue) {
+        let (end, base_offset) = (self.end(), batch.header.base_offset);
+        assert!(
+            base_offset == end.offset && batch.end().epoch >= end.epoch,
+            "a batch from offset {base_offset} to {} does not continue the log at {end}",
+            batch.end()
+        );
         let (size, timestamp) = (batch.bytes.len() as u64, batch.header.max_timestamp);
         let config = &self.config.quorum;
         let must_roll = self.segments.last().is_none_or(|active| {
@@ -200,7 +206,7 @@ impl MetadataLog {
         });
         if must_roll {
             self.flush(io);
-            let (base_offset, first_timestamp) = (batch.header.base_offset, timestamp);
+            let first_timestamp = timestamp;
             let path = self.segment_path(base_offset);
             self.segments.push(MetadataSegment { path, base_offset, size: 0, first_timestamp });
         }

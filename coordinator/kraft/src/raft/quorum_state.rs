@@ -19,7 +19,7 @@
 use std::sync::Arc;
 
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
-use machine::{Duration, Instant, defect};
+use machine::{Duration, Instant, defect, invariant};
 
 use super::batch::OffsetAndEpoch;
 use super::config::RaftConfig;
@@ -324,6 +324,7 @@ impl QuorumState {
         io: &mut IoQueue,
         cx: &mut RaftContext<'_>,
     ) {
+        self.assert_legal(&to, log);
         let is_durable = !matches!(to, RaftTransition::Prospective | RaftTransition::Resigned);
         // A candidate that cannot win must not keep the others from standing, so its higher epoch
         // does not restart their timers.
@@ -367,6 +368,11 @@ impl QuorumState {
             }
             RaftTransition::Resigned => self.state = self.resigned(log),
         }
+        let (epoch, log_epoch) = (self.epoch(), log.end().epoch);
+        assert!(
+            epoch >= log_epoch,
+            "epoch {epoch} is older than the log, which has epoch {log_epoch}"
+        );
         if is_durable {
             self.store(log, io);
         }
@@ -377,8 +383,59 @@ impl QuorumState {
         }
     }
 
+    /// What the `transitionTo` methods of Kafka throw an `IllegalStateException` for.
+    fn assert_legal(&self, to: &RaftTransition, log: &MetadataLog) {
+        let (role, voters) = (self.role(), log.voters());
+        let ElectionState { epoch, leader, voted } = self.election;
+        match to {
+            RaftTransition::Unattached(next) => assert!(
+                *next > epoch || (*next == epoch && role == RaftRole::Prospective),
+                "{role:?} in epoch {epoch} cannot become unattached in epoch {next}"
+            ),
+            RaftTransition::Voted(_) => {
+                assert!(
+                    matches!(role, RaftRole::Unattached | RaftRole::Prospective),
+                    "{role:?} cannot grant a vote"
+                );
+                assert!(voted.is_none(), "a second vote in epoch {epoch}");
+                assert!(leader.is_none(), "a vote in epoch {epoch}, which already has a leader");
+            }
+            RaftTransition::Prospective => {
+                assert!(self.is_voter(log), "an observer cannot ask for pre-votes");
+                assert!(
+                    matches!(role, RaftRole::Unattached | RaftRole::Follower | RaftRole::Candidate),
+                    "{role:?} cannot ask for pre-votes"
+                );
+            }
+            RaftTransition::Candidate => {
+                assert!(self.is_voter(log), "an observer cannot become a candidate");
+                assert!(role != RaftRole::Leader, "a leader cannot become a candidate");
+                let has_pre_votes =
+                    matches!(&self.state, EpochState::Prospective(votes) if votes.is_won(voters));
+                invariant!(
+                    self.config.mechanisms,
+                    has_pre_votes || !self.has_pre_vote() || voters.is_only_voter(self.local),
+                    "{role:?} cannot become a candidate without a majority of pre-votes"
+                );
+            }
+            RaftTransition::Leader => assert!(
+                matches!(&self.state, EpochState::Candidate(votes) if votes.is_won(voters)),
+                "{role:?} cannot lead epoch {epoch} without a majority of votes"
+            ),
+            RaftTransition::Follower(next, id, _) => {
+                assert!(*id != self.local.id, "a replica cannot follow itself");
+                assert!(*next >= epoch, "the epoch goes back from {epoch} to {next}");
+                assert!(
+                    *next > epoch || leader.is_none_or(|known| known == *id),
+                    "a second leader in epoch {epoch}"
+                );
+            }
+            RaftTransition::Resigned => assert!(role == RaftRole::Leader, "{role:?} cannot resign"),
+        }
+    }
+
     fn next_epoch(&self) -> LeaderEpoch {
-        LeaderEpoch(self.epoch().0.saturating_add(1))
+        LeaderEpoch(self.epoch().0.checked_add(1).expect("a replica halts in the last epoch"))
     }
 
     fn enter_epoch(&mut self, epoch: LeaderEpoch) {

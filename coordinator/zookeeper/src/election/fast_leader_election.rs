@@ -223,6 +223,14 @@ impl FastLeaderElection {
             ElectionAction::ResendOrReconnect => self.cnx_manager.connect_all(cx),
             ElectionAction::Decided(vote) => {
                 let (leader, round) = (vote.leader, self.round());
+                assert!(
+                    matches!(self.phase, ElectionPhase::Looking(_)),
+                    "a second decision in round {round}"
+                );
+                assert!(
+                    self.voters.contains(leader),
+                    "server {leader} is elected, but is no voter"
+                );
                 self.recv_queue.clear();
                 self.phase = ElectionPhase::Decided { vote, round };
                 self.elected = Some(leader);
@@ -358,6 +366,10 @@ impl LookForLeader {
             return ElectionAction::Nothing;
         }
         if self.phase == SearchPhase::Finalising {
+            assert!(
+                self.vote >= self.initial_vote,
+                "a server elects a worse candidate than itself"
+            );
             return ElectionAction::Decided(self.vote);
         }
         self.answers = 0;

@@ -17,7 +17,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use machine::{Conn, Duration, Input, Instant, defect};
+use machine::{Conn, Duration, Input, Instant, defect, invariant};
 
 use super::{RoleLost, RoleResult};
 use crate::event::{Cx, QuorumPeerEvent};
@@ -427,6 +427,12 @@ impl Follower {
         server: &ZooKeeperServer,
         cx: &mut Cx,
     ) {
+        invariant!(
+            cx,
+            server.db.accepted_epoch() == self.epoch,
+            "epoch {} is acknowledged before it is in acceptedEpoch",
+            self.epoch
+        );
         self.stage = AwaitingSyncMode;
         if current_epoch.is_some() {
             cx.emit(QuorumPeerEvent::EpochPromised { epoch: self.epoch });
@@ -519,9 +525,21 @@ impl Follower {
     }
 
     fn ack_new_leader(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) {
-        if server.config.mechanisms.synchronisation == Synchronisation::DiffAsync {
+        let synchronisation = server.config.mechanisms.synchronisation;
+        if synchronisation == Synchronisation::DiffAsync {
             self.log_pending_txns(server, cx);
         }
+        invariant!(
+            cx,
+            server.db.current_epoch() == self.epoch,
+            "NEWLEADER is acknowledged before epoch {} is in currentEpoch",
+            self.epoch
+        );
+        invariant!(
+            cx,
+            synchronisation != Synchronisation::DiffSync || self.has_logged_all(),
+            "NEWLEADER is acknowledged before the leader's history is logged"
+        );
         self.stage = AwaitingUpToDate;
         cx.emit(QuorumPeerEvent::NewLeaderAcked { leader: self.leader, epoch: self.epoch });
         self.send(&QuorumPacket::Ack { zxid: Zxid::new(self.epoch, 0) }, cx);
@@ -533,6 +551,11 @@ impl Follower {
         self.send(&QuorumPacket::Ack { zxid: Zxid::new(self.epoch, 0) }, cx);
         self.log_pending_txns(server, cx);
         self.commit_packets_committed(server, cx);
+        invariant!(
+            cx,
+            self.has_logged_all() && self.packets_committed.is_empty(),
+            "the follower serves before it has logged and applied its history"
+        );
         self.stage = Serving;
         cx.emit(QuorumPeerEvent::FollowerServing { leader: self.leader, epoch: self.epoch });
         server.cnxn_factory.start_serving();
@@ -558,7 +581,12 @@ impl Follower {
     /// the real server only logs a warning (FollowerZooKeeperServer.commit).
     fn commit(&mut self, zxid: Zxid, server: &mut ZooKeeperServer, cx: &mut Cx) {
         let is_next = |(entry, _): &mut (Arc<TxnLogEntry>, bool)| entry.header.zxid == zxid;
-        if let Some((entry, _)) = self.pending_txns.pop_front_if(is_next) {
+        if let Some((entry, logged)) = self.pending_txns.pop_front_if(is_next) {
+            invariant!(
+                cx,
+                logged || self.has_unsaved_tree(),
+                "{zxid} is applied, but will be neither in the log nor in a snapshot"
+            );
             server.process_txn(&entry, cx);
             defect!(cx, Zookeeper1367 if self.stage == Synchronising => {
                 use crate::txn::Txn;
@@ -574,10 +602,15 @@ impl Follower {
     fn commit_packets_committed(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) {
         while let Some(zxid) = self.packets_committed.pop_front() {
             let next = self.pending_txns.pop_front_if(|(entry, _)| entry.header.zxid == zxid);
-            if let Some((entry, _)) = next {
+            if let Some((entry, logged)) = next {
+                invariant!(cx, logged, "{zxid} is applied before it is logged");
                 server.process_txn(&entry, cx);
             }
         }
+    }
+
+    fn has_logged_all(&self) -> bool {
+        self.pending_txns.iter().all(|(_, logged)| *logged)
     }
 
     /// Logs pending transactions that are not in the log yet.

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{Conn, Duration, Input, Instant, SortedMap, SortedSet, defect};
+use machine::{Conn, Duration, Input, Instant, SortedMap, SortedSet, defect, invariant};
 
 use super::learner_handler::{LearnerHandler, LearnerStage};
 use super::proposal_request_processor::{
@@ -176,6 +176,12 @@ impl Leader {
     // -- discovery
 
     fn enter_stage(&mut self, stage: LeaderStage, server: &ZooKeeperServer, cx: &Cx) {
+        let is_start = stage == self.stage && stage == LeaderStage::AwaitingFollowerInfo;
+        assert!(
+            is_start || stage as u8 == self.stage as u8 + 1,
+            "a leader cannot go from {:?} to {stage:?}",
+            self.stage
+        );
         self.stage = stage;
         self.stage_deadline = match stage {
             LeaderStage::Serving => Instant::NEVER,
@@ -202,6 +208,12 @@ impl Leader {
     }
 
     fn propose_epoch(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) {
+        invariant!(
+            cx,
+            server.db.accepted_epoch() == self.epoch,
+            "epoch {} is proposed before it is in acceptedEpoch",
+            self.epoch
+        );
         self.enter_stage(LeaderStage::AwaitingAckEpoch, server, cx);
         cx.emit(QuorumPeerEvent::EpochPromised { epoch: self.epoch });
         for learner in self.learner_handlers.values_mut() {
@@ -256,7 +268,7 @@ impl Leader {
         cx: &mut Cx,
     ) -> RoleResult {
         use LearnerStage::*;
-        let Some(learner) = self.learner_handlers.get_mut(&conn) else { return Ok(()) };
+        let learner = self.learner_handlers.get_mut(&conn).expect("it has sent the packet");
         let sid = learner.sid().unwrap_or_default();
         match (learner.stage(), packet) {
             (AwaitingFollowerInfo, QuorumPacket::FollowerInfo(info)) => {
@@ -318,7 +330,7 @@ impl Leader {
         if let Some(older) = self.learner(sid).map(LearnerHandler::conn) {
             self.disconnect_learner(older, "it connected again", cx);
         }
-        let Some(learner) = self.learner_handlers.get_mut(&conn) else { return Ok(()) };
+        let learner = self.learner_handlers.get_mut(&conn).expect("it has sent the packet");
         learner.introduce(sid, is_observer, &server.config, cx.now());
         self.max_accepted_epoch = self.max_accepted_epoch.max(info.accepted_epoch);
         if self.stage >= LeaderStage::AwaitingAckEpoch {
@@ -339,7 +351,7 @@ impl Leader {
         server: &mut ZooKeeperServer,
         cx: &mut Cx,
     ) {
-        let Some(learner) = self.learner_handlers.get_mut(&conn) else { return };
+        let learner = self.learner_handlers.get_mut(&conn).expect("it has sent the packet");
         learner.ack_epoch(last_zxid, &server.config, cx.now());
         if self.stage == LeaderStage::AwaitingAckEpoch {
             if let (Some(current_epoch), Some(sid)) = (current_epoch, learner.sid()) {
@@ -373,6 +385,11 @@ impl Leader {
             return;
         }
         let (epoch, last_zxid) = (self.epoch, server.db.last_zxid());
+        invariant!(
+            cx,
+            server.db.current_epoch() == epoch,
+            "the leader serves in epoch {epoch} before that is in currentEpoch"
+        );
         cx.emit(QuorumPeerEvent::LeaderEstablished { epoch, last_zxid });
         self.enter_stage(LeaderStage::Serving, server, cx);
         server.db.begin_epoch(epoch);

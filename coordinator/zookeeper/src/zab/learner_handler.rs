@@ -120,6 +120,11 @@ impl LearnerHandler {
     }
 
     pub fn enter_stage(&mut self, stage: LearnerStage, config: &QuorumPeerConfig, now: Instant) {
+        assert!(
+            stage as u8 == self.stage as u8 + 1,
+            "a learner cannot go from {:?} to {stage:?}",
+            self.stage
+        );
         self.stage = stage;
         self.extend_deadline(config, now);
     }
@@ -184,14 +189,12 @@ impl LearnerHandler {
             SyncMode::Trunc(zxid) => ("TRUNC", QuorumPacket::Trunc { zxid }),
             SyncMode::Snap => ("SNAP", QuorumPacket::Snap { zxid: leader_last }),
         };
-        if let Some(follower) = self.sid {
-            cx.emit(QuorumPeerEvent::FollowerSyncStarted {
-                follower,
-                mode: name,
-                follower_last_zxid: peer_last,
-                leader_last_zxid: leader_last,
-            });
-        }
+        cx.emit(QuorumPeerEvent::FollowerSyncStarted {
+            follower: self.sid.expect("it has sent its id before its epoch"),
+            mode: name,
+            follower_last_zxid: peer_last,
+            leader_last_zxid: leader_last,
+        });
         self.send(&packet, cx);
         if mode == SyncMode::Snap {
             cx.send(self.conn, encode_snapshot(db.tree()));

@@ -35,6 +35,10 @@ impl OutstandingProposals {
         self.0.values().map(|(entry, _)| entry)
     }
 
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+
     pub fn last_zxid(&self) -> Option<Zxid> {
         self.0.keys().next_back().copied()
     }

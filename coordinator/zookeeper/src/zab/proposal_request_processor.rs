@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{Duration, Instant, SortedMap, defect};
+use machine::{Duration, Instant, SortedMap, defect, invariant};
 
 use super::RoleLost;
 use super::outstanding_proposals::OutstandingProposals;
@@ -159,6 +159,11 @@ impl ProposalRequestProcessor {
         };
         self.last_proposed = zxid;
         let entry = Arc::new(TxnLogEntry::new(header, txn));
+        invariant!(
+            cx,
+            self.proposals.last_zxid() < Some(zxid),
+            "{zxid} is not proposed in zxid order"
+        );
         cx.emit(QuorumPeerEvent::Proposed(entry.clone()));
         self.proposals.add_proposal(entry.clone());
         Ok(entry)
@@ -221,6 +226,14 @@ impl ProposalRequestProcessor {
     ) -> Option<(Arc<TxnLogEntry>, Vec<LearnerSyncRequest>)> {
         let entry = self.proposals.try_to_commit(&server.voters)?;
         let zxid = entry.header.zxid;
+        let later = self.last_proposed.counter().wrapping_sub(zxid.counter()) as usize;
+        invariant!(
+            cx,
+            later == self.proposals.count(),
+            "{zxid} is not committed in zxid order: {} proposals wait, up to {}",
+            self.proposals.count(),
+            self.last_proposed
+        );
         cx.emit(QuorumPeerEvent::Committed { zxid });
         if entry.txn == Txn::CloseSession {
             self.session_tracker.remove_session(entry.header.session);

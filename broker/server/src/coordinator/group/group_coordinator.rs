@@ -342,7 +342,9 @@ impl GroupCoordinator {
             |(partition, load): (&i32, &Option<_>)| load.is_some().then_some(*partition);
         let loading: Vec<_> = self.partitions.iter().filter_map(is_loading).collect();
         for partition in loading {
-            let Some(Some((reader, load))) = self.partitions.get_mut(&partition) else { continue };
+            let Some(Some((reader, load))) = self.partitions.get_mut(&partition) else {
+                unreachable!("only its own load ends the loading of a partition")
+            };
             let (name, max_bytes) =
                 (TopicPartition::new(CONSUMER_OFFSETS, partition), self.config.load_buffer_bytes);
             if reader.read(&name, max_bytes, replicas, cx, |it, batch| load.apply_batch(it, batch))

@@ -19,7 +19,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
 use kafka_wire::id::TopicPartition;
 use m::join_group_response::JoinGroupResponseMember;
-use machine::{Duration, Instant, SortedMap, defect};
+use machine::{Duration, Instant, SortedMap, defect, invariant};
 
 use super::group_context::{AfterAppend, GroupContext};
 use super::group_records::{GroupRecord, OffsetAndMetadata, StoredGroup, StoredMember};
@@ -46,6 +46,15 @@ pub enum GroupState {
 }
 
 impl GroupState {
+    /// `GroupState.validPreviousStates`
+    fn can_transition_to(self, next: Self) -> bool {
+        match next {
+            Self::PreparingRebalance => self != Self::PreparingRebalance,
+            Self::Empty | Self::CompletingRebalance => self == Self::PreparingRebalance,
+            Self::Stable => self == Self::CompletingRebalance,
+        }
+    }
+
     pub fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
@@ -164,9 +173,6 @@ impl GroupMetadata {
         let protocol = stored.protocol.clone().unwrap_or_default();
         let duration = |ms: i32| Duration::from_millis(u64::try_from(ms).unwrap_or(0));
         for member in stored.members {
-            if let Some(instance) = &member.instance_id {
-                self.static_members.insert(instance.clone(), member.id.clone());
-            }
             let restored = MemberMetadata {
                 instance_id: member.instance_id,
                 client_id: member.client_id,
@@ -181,6 +187,11 @@ impl GroupMetadata {
                 last_heartbeat: ctx.now(),
             };
             self.members.insert(member.id, restored);
+        }
+        for (id, member) in &self.members {
+            if let Some(instance) = &member.instance_id {
+                self.static_members.insert(instance.clone(), id.clone());
+            }
         }
         self.state = if self.members.is_empty() { GroupState::Empty } else { GroupState::Stable };
         self.state_since = stored.state_since;
@@ -226,7 +237,44 @@ impl GroupMetadata {
     }
 
     fn transition_to(&mut self, state: GroupState, ctx: &GroupContext<'_, '_>) {
+        assert!(
+            self.state.can_transition_to(state),
+            "group {} cannot go from {:?} to {state:?}",
+            self.id,
+            self.state
+        );
         (self.state, self.state_since) = (state, ctx.cx.wall_time().as_millis());
+    }
+
+    /// What holds between two requests. A request that waits in the wrong state is never answered.
+    #[track_caller]
+    fn assert_consistent(&self, ctx: &GroupContext<'_, '_>) {
+        let (id, state) = (&self.id, self.state);
+        let is_preparing = state == GroupState::PreparingRebalance;
+        invariant!(
+            ctx.cx,
+            self.join_deadline.is_some() == is_preparing,
+            "group {id} is {state:?}, and its time to join ends at {:?}",
+            self.join_deadline
+        );
+        invariant!(
+            ctx.cx,
+            is_preparing || self.members.is_empty() == (state == GroupState::Empty),
+            "group {id} is {state:?} with {} members",
+            self.members.len()
+        );
+        for member in self.members.values() {
+            invariant!(
+                ctx.cx,
+                member.awaiting_join.is_none() || is_preparing,
+                "group {id} is {state:?}, and a JoinGroup waits"
+            );
+            invariant!(
+                ctx.cx,
+                member.awaiting_sync.is_none() || state == GroupState::CompletingRebalance,
+                "group {id} is {state:?}, and a SyncGroup waits"
+            );
+        }
     }
 
     // -- joining
@@ -244,6 +292,7 @@ impl GroupMetadata {
             self.join_known_member(join, ctx);
         }
         self.try_complete_join(ctx);
+        self.assert_consistent(ctx);
     }
 
     fn join_new_member(&mut self, mut join: JoinRequest, ctx: &mut GroupContext<'_, '_>) {
@@ -278,7 +327,7 @@ impl GroupMetadata {
             return ctx.fail_join(join.request, &join.member_id, code);
         }
         let is_leader = self.leader.as_ref() == Some(&join.member_id);
-        let Some(member) = self.members.get_mut(&join.member_id) else { return };
+        let member = self.members.get_mut(&join.member_id).expect("it was checked above");
         let has_changed = member.protocols != join.member.protocols;
         let must_rebalance = match self.state {
             GroupState::PreparingRebalance => true,
@@ -360,7 +409,7 @@ impl GroupMetadata {
         join: JoinRequest,
         ctx: &mut GroupContext<'_, '_>,
     ) {
-        let Some(old) = self.members.remove(old_id) else { return };
+        let old = self.members.remove(old_id).expect("static members are members");
         if let Some(request) = old.awaiting_join {
             ctx.fail_join(request, old_id, error::FENCED_INSTANCE_ID);
         }
@@ -500,6 +549,7 @@ impl GroupMetadata {
             let record = self.record(&SortedMap::new());
             ctx.append(self.partition, vec![record], AfterAppend::Nothing);
         } else {
+            assert!(self.protocol_name.is_some(), "the members of {} share no protocol", self.id);
             self.transition_to(GroupState::CompletingRebalance, ctx);
         }
         let members = u32::try_from(self.members.len()).unwrap_or(u32::MAX);
@@ -580,7 +630,7 @@ impl GroupMetadata {
         body: &m::SyncGroupRequest,
         ctx: &mut GroupContext<'_, '_>,
     ) {
-        let Some(member) = self.members.get_mut(&*body.member_id) else { return };
+        let member = self.members.get_mut(&*body.member_id).expect("the caller has checked it");
         if let Some(replaced) = member.awaiting_sync.replace(request) {
             ctx.respond_to_sync(replaced, Err(error::REBALANCE_IN_PROGRESS));
         }
@@ -624,6 +674,7 @@ impl GroupMetadata {
             self.record_heartbeat(&id, ctx);
             ctx.respond_to_sync(request, Ok(self.sync_response(&id)));
         }
+        self.assert_consistent(ctx);
     }
 
     fn fail_syncs(&mut self, code: i16, ctx: &mut GroupContext<'_, '_>) {
@@ -762,6 +813,7 @@ impl GroupMetadata {
                 self.maybe_prepare_rebalance(reason, ctx);
             }
         }
+        self.assert_consistent(ctx);
     }
 
     fn remove_member(&mut self, member_id: &str) -> Option<MemberMetadata> {
@@ -802,6 +854,7 @@ impl GroupMetadata {
         if let Some(deadline) = self.join_deadline.filter(|deadline| deadline.at <= now) {
             self.handle_join_timeout(deadline, ctx);
         }
+        self.assert_consistent(ctx);
     }
 
     /// Those of `topics` to which no member is subscribed. None of them if a subscription is not in

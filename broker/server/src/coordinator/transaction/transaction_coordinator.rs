@@ -16,7 +16,9 @@ use kafka_wire::{Request, Response, error};
 use m::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
 };
-use machine::{Conn, Duration, Input, Instant, SortedMap, SortedSet, Ticket, Timers, defect};
+use machine::{
+    Conn, Duration, Input, Instant, SortedMap, SortedSet, Ticket, Timers, defect, invariant,
+};
 
 use super::transaction_log;
 use super::transaction_marker_channel_manager::TransactionMarkerChannelManager;
@@ -115,7 +117,11 @@ impl TransactionCoordinator {
         cx: &mut BrokerContext<'_>,
     ) -> Vec<TransactionOutput> {
         for id in self.markers.poll(metadata, cx) {
-            let complete = self.partitions.iter().find_map(|(partition, owned)| {
+            // After partitions were added to the topic, an id can be in two of them.
+            let is_ready =
+                |owned: &OwnedPartition| owned.reader.is_none() && !owned.changing.contains(&id);
+            let mut ready = self.partitions.iter().filter(|(_, owned)| is_ready(owned));
+            let complete = ready.find_map(|(partition, owned)| {
                 Some((*partition, owned.transactions.get(&id)?.prepare_complete()?))
             });
             if let Some((partition, to)) = complete {
@@ -264,6 +270,7 @@ impl TransactionCoordinator {
         let mut request = append_request(TRANSACTION_STATE, *partition, batch, timeout);
         defect!(cx, StoresTransactionsWithoutReplicas => request.acks = 1);
         let owned = self.partitions.get_mut(partition).expect("the id was found there");
+        owned.assert_valid_transition(id, to.as_ref(), &self.config);
         owned.changing.insert(id.clone());
         self.last_append += 1;
         let append = RequestId::internal(InternalSender::Transactions, self.last_append);
@@ -302,6 +309,42 @@ impl TransactionCoordinator {
 }
 
 impl OwnedPartition {
+    /// What `TransactionMetadata.prepareTransitionTo` throws an `IllegalStateException` for.
+    fn assert_valid_transition(
+        &self,
+        id: &str,
+        to: Option<&TransactionMetadata>,
+        config: &KafkaConfig,
+    ) {
+        let (from, mechanisms) = (self.transactions.get(id), &config.mechanisms);
+        invariant!(
+            mechanisms,
+            self.reader.is_none(),
+            "{id} changes before its partition is loaded"
+        );
+        invariant!(
+            mechanisms,
+            !self.changing.contains(id),
+            "{id} changes while its last change is being stored"
+        );
+        invariant!(
+            mechanisms,
+            TransactionMetadata::is_valid_transition(from, to),
+            "{id} cannot go from {:?} to {:?}",
+            from.map(|it| it.state),
+            to.map(|it| it.state)
+        );
+        if let (Some(from), Some(to)) = (from, to) {
+            invariant!(
+                mechanisms,
+                from.may_pass_to(to.producer),
+                "{id} cannot pass from {:?} to {:?}",
+                from.producer,
+                to.producer
+            );
+        }
+    }
+
     fn report_state(
         &self,
         id: &Arc<str>,

@@ -122,6 +122,24 @@ impl TransactionMetadata {
         })
     }
 
+    /// `TransactionMetadata.validPreviousStates`. `None` is an id that is unknown or expires.
+    pub fn is_valid_transition(from: Option<&Self>, to: Option<&Self>) -> bool {
+        use TransactionState::{Complete, Empty, Ongoing, Prepare};
+        match (from.map(|it| it.state), to.map(|it| it.state)) {
+            (None, Some(Empty)) => true,
+            (Some(Empty | Complete(_)), None | Some(Empty | Ongoing)) => true,
+            (Some(Ongoing), Some(Ongoing | Prepare(_))) => true,
+            (Some(Prepare(decided)), Some(Complete(result))) => decided == result,
+            _ => false,
+        }
+    }
+
+    /// Whether this producer may come next: epochs never go back, and the id stays until they end.
+    pub fn may_pass_to(&self, next: ProducerIdAndEpoch) -> bool {
+        self.producer.epoch >= EPOCH_MAX
+            || (next.id == self.producer.id && next.epoch >= self.producer.epoch)
+    }
+
     pub fn has_timed_out(&self, now: i64) -> bool {
         self.state == TransactionState::Ongoing
             && now.saturating_sub(self.started_at) > self.timeout_ms.into()
