@@ -133,6 +133,8 @@ pub fn registered_brokers(
     let rack = |id| metadata.brokers.get(&id).and_then(|(_, rack)| rack.clone());
     let mut brokers: Vec<_> = ids.map(|id| BrokerMetadata { id, rack: rack(id) }).collect();
     brokers.sort();
+    // `1` and `01` are two znodes. No assignment would be found with one broker twice.
+    brokers.dedup();
     brokers
 }
 
