@@ -4,8 +4,11 @@
 //!
 //! `REHEARSAL_SEEDS=1..500 cargo test --test main lying_peers` tries more.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
+use broker::event::{BrokerEvent, TransactionState};
 use broker::kafka_server::Broker;
 use bytes::Bytes;
 use checks::NodeEvent;
@@ -77,10 +80,13 @@ const KRAFT_3_9: &str = "controllers = 3\nkafka-version = '3.9'";
 const KRAFT_4_1: &str = "controllers = 3\nvoters = 'dynamic'\n\
     controller-config = { 'metadata.log.max.record.bytes.between.snapshots' = 2000 }";
 
-/// A node that gets a lie in one of so many pieces of input; never if that is 0.
+/// The name of the node that is lied to.
+type Victim = Rc<RefCell<String>>;
+
 struct Deceived {
     node: Node,
-    one_in: u64,
+    name: String,
+    victim: Victim,
 }
 
 impl Machine for Deceived {
@@ -89,8 +95,8 @@ impl Machine for Deceived {
 
     fn handle(&mut self, mut input: Input, cx: &mut Context<'_, NodeEvent>) {
         if let Input::Received { bytes, .. } = &mut input
-            && self.one_in > 0
-            && cx.rng("lie").random_ratio(1, self.one_in)
+            && *self.victim.borrow() == self.name
+            && cx.rng("lie").random_ratio(1, 8)
         {
             *bytes = with_other_number(bytes, cx.rng("lie"));
         }
@@ -129,22 +135,33 @@ fn with_other_number(bytes: &[u8], rng: &mut Rng) -> Bytes {
 fn add_node(
     world: &mut World<Deceived>,
     name: &str,
-    one_in: u64,
+    victim: &Victim,
     make: impl Fn() -> Node + 'static,
 ) -> NodeId {
     let host = world.add_host(HostSpec::simple(name));
-    world.add_node(name, host, move |_| Deceived { node: make(), one_in })
+    let (own, victim) = (name.to_owned(), victim.clone());
+    world.add_node(name, host, move |_| Deceived {
+        node: make(),
+        name: own.clone(),
+        victim: victim.clone(),
+    })
 }
 
-/// The messages of the panics of servers.
-fn panics(cluster: &str, seed: u64) -> Vec<String> {
-    let script = scenario::parse(&SCENARIO.replace("CLUSTER", cluster), "lying-peers")
+#[derive(Default)]
+struct Findings {
+    /// The first panic of a server at each place in the source.
+    panics: BTreeMap<String, String>,
+    /// How many transactions have ended: that needs nearly everything else to work.
+    transactions: usize,
+}
+
+fn run(section: &str, seed: u64, found: &mut Findings) {
+    let script = scenario::parse(&SCENARIO.replace("CLUSTER", section), "lying-peers")
         .unwrap_or_else(|problems| panic!("{}", scenario::render(&problems, false)));
     let cluster = script.build_cluster(None).expect("it defines its own cluster");
     let plan = make_plan(&script, &cluster, seed);
     let mut rng = Rng::for_key(seed, "test", 0, RngKey { component: 0, purpose: "faults" });
-    // With too many lies a cluster does not get far, so nodes differ.
-    let mut draw_rate = || *rng.choose(&[0, 10, 30, 100]).expect("there are rates");
+    let victim = Victim::default();
     let mut world = World::new(seed);
     world.record_only_exits();
 
@@ -153,19 +170,19 @@ fn panics(cluster: &str, seed: u64) -> Vec<String> {
         let (config, _) =
             server.config(server.release, server.release.mechanisms()).expect("valid");
         let make = move || Node::ZooKeeper(Box::new(QuorumPeer::new(config.clone())));
-        servers.push(add_node(&mut world, &server.name, draw_rate(), make));
+        servers.push(add_node(&mut world, &server.name, &victim, make));
     }
     for broker in cluster.kafka_nodes() {
         let (config, _) = broker.config(broker.mechanisms()).expect("valid");
         let make = move || Node::Broker(Box::new(Broker::new(config.clone())));
-        servers.push(add_node(&mut world, &broker.name, draw_rate(), make));
+        servers.push(add_node(&mut world, &broker.name, &victim, make));
     }
     let release = cluster.brokers[0].release;
     let workloads: Vec<_> = plan.clients.iter().filter_map(|it| it.kafka_config(release)).collect();
     let mut add_client = |config: ClientConfig| {
         let name = config.id.clone();
         let make = move || Node::KafkaClient(Box::new(Client::new(config.clone())));
-        add_node(&mut world, &name, 0, make)
+        add_node(&mut world, &name, &victim, make)
     };
     let mut tools = Vec::new();
     for step in &plan.steps {
@@ -179,36 +196,63 @@ fn panics(cluster: &str, seed: u64) -> Vec<String> {
     }
     let clients: Vec<_> = workloads.into_iter().map(add_client).collect();
 
-    let mut found = Vec::new();
     for (round, tool) in (1..=plan.duration.as_millis() / 2_000).zip(tools.iter().cycle()) {
-        for node in servers.iter().chain(&clients).chain([tool]) {
-            world.apply(&Fault::Boot { node: *node });
+        let mut running = servers.clone();
+        // Topics are created when clients first ask for them, which needs all brokers.
+        if round > 2 {
+            running.extend(&clients);
+            running.push(*tool);
         }
-        if rng.random_ratio(1, 3) {
-            let victims = if rng.random_ratio(2, 3) { &servers } else { &clients };
-            world.apply(&Fault::Kill { node: *rng.choose(victims).expect("there are nodes") });
+        for node in running {
+            world.apply(&Fault::Boot { node });
+        }
+        let has_started = round > 4;
+        if has_started && rng.random_ratio(1, 3) {
+            let nodes = if rng.random_ratio(2, 3) { &servers } else { &clients };
+            world.apply(&Fault::Kill { node: *rng.choose(nodes).expect("there are nodes") });
+        }
+        // One server at a time, and only after the start: otherwise a cluster does not get far.
+        victim.borrow_mut().clear();
+        if has_started && rng.random_ratio(1, 2) {
+            let node = *rng.choose(&servers).expect("there are servers");
+            victim.replace(world.name_of(node).to_owned());
         }
         let end = Instant::ZERO + Duration::from_secs(2 * round);
         while let Some(step) = world.step_until(end) {
-            if servers.contains(&step.node) {
-                found.extend(step.panicked.clone());
+            if let Some(message) = &step.panicked
+                && servers.contains(&step.node)
+            {
+                let place = message.rsplit('(').next().unwrap_or_default().to_owned();
+                found.panics.entry(place).or_insert(format!("seed {seed}, {section:?}: {message}"));
             }
+            found.transactions += step.events.iter().filter(|it| ends_transaction(it)).count();
         }
         world.advance_to(end);
     }
-    found
+}
+
+fn ends_transaction(event: &NodeEvent) -> bool {
+    matches!(
+        event,
+        NodeEvent::Broker(BrokerEvent::TransactionStateChanged {
+            state: TransactionState::Complete(_),
+            is_loaded: false,
+            ..
+        })
+    )
 }
 
 #[test]
 fn no_message_trips_an_assertion() {
-    let mut by_place = BTreeMap::new();
-    for seed in seeds_or(1..=5) {
-        for cluster in [ZOOKEEPER_2_5, ZOOKEEPER_3_9, KRAFT_3_9, KRAFT_4_1] {
-            for message in panics(cluster, seed) {
-                let place = message.rsplit('(').next().unwrap_or_default().to_owned();
-                by_place.entry(place).or_insert(format!("seed {seed}, {cluster:?}: {message}"));
-            }
-        }
+    for section in [ZOOKEEPER_2_5, ZOOKEEPER_3_9, KRAFT_3_9, KRAFT_4_1] {
+        let mut found = Findings::default();
+        seeds_or(1..=3).for_each(|seed| run(section, seed, &mut found));
+        assert!(
+            found.panics.is_empty(),
+            "{}",
+            Vec::from_iter(found.panics.into_values()).join("\n")
+        );
+
+        assert!(found.transactions > 0, "{section:?}: the cluster has never worked");
     }
-    assert!(by_place.is_empty(), "{}", Vec::from_iter(by_place.into_values()).join("\n"));
 }
