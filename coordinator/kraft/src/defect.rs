@@ -10,6 +10,8 @@ machine::declare_defects! {
     /// A voter that has voted for one candidate also grants its vote to the next. An epoch can have
     /// two leaders.
     GrantsSecondVote,
+    /// A follower that has lost its leader leads without an election. An assertion stops it.
+    LeadsWithoutVotes,
     /// A voter whose pre-vote times out becomes a candidate.
     StandsWithoutPreVotes,
     /// A follower grants all pre-votes although it fetches from its leader.

@@ -245,6 +245,11 @@ impl QuorumState {
         let (voters, is_voter, has_pre_vote) =
             (log.voters(), self.is_voter(log), self.has_pre_vote());
         let has_expired = !is_shutting_down && self.remaining_time(cx) == Duration::ZERO;
+        defect!(self.config.mechanisms, LeadsWithoutVotes if is_voter && has_expired => {
+            if matches!(self.state, EpochState::Follower(_)) {
+                return Some(RaftTransition::Leader);
+            }
+        });
         defect!(self.config.mechanisms, NeverRepeatsElection => {
             if matches!(&self.state, EpochState::Candidate(votes) if !votes.is_won(voters)) {
                 return None;

@@ -208,6 +208,32 @@ fn a_failure_exits_1_and_is_repeated_by_its_command() {
 }
 
 #[test]
+fn a_failed_assertion_is_a_finding_of_its_run() {
+    const FILE: &str = "scenarios/failing/panic--leads-without-votes.toml";
+    let folder = tempfile::tempdir().expect("a folder");
+    let shrunk = folder.path().join("shrunk.toml").display().to_string();
+    let finding = ["an assertion of controller-", "quorum_state.rs:"];
+    for (args, code, parts) in [
+        (&["run", FILE, "--seed", "2"][..], 1, &finding[..]),
+        (&["run", FILE, "--seed", "2"], 1, &["--seed 2"]),
+        (&["explain", FILE], 0, &finding),
+        (&["sweep", FILE, "--as-written", "--seeds", "1..3"], 1, &["panic", "3 runs"]),
+        (&["shrink", FILE, "--output", &shrunk], 1, &finding),
+        (&["run", &shrunk], 1, &finding),
+    ] {
+        let output = rehearsal(args);
+        let text = output.out + &output.err;
+        assert_eq!(output.code, Some(code), "{args:?}: {text}");
+        assert_has(&text.split_whitespace().collect::<Vec<_>>().join(" "), parts);
+        assert!(!text.contains("panicked"), "{text}");
+    }
+    let shrunk = std::fs::read_to_string(shrunk).expect("it was written");
+    assert_eq!(shrunk.matches("do = ").count(), 1, "{shrunk}");
+    let run = &json_lines(&rehearsal(&["run", FILE, "--json"]).out)[0];
+    assert_eq!(run["violations"].as_array().map(Vec::len), Some(1), "the run ends there");
+}
+
+#[test]
 fn a_mark_that_no_run_reaches_is_inconclusive() {
     let (_folder, file) =
         scenario(&STEADY.replace("[expect]", "[expect]\nsometimes = [\"session-expired\"]"));
