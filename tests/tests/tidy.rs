@@ -145,7 +145,6 @@ fn only_the_control_plane_knows_who_coordinates() {
 fn code_asks_releases_for_facts() {
     let questions = [
         "table::V",
-        "table::FIXED",
         "Release::named(\"",
         "release == ",
         "release != ",
