@@ -216,9 +216,9 @@ fn a_failed_assertion_is_a_finding_of_its_run() {
     for (args, code, parts) in [
         (&["run", FILE, "--seed", "2"][..], 1, &finding[..]),
         (&["run", FILE, "--seed", "2"], 1, &["--seed 2"]),
-        (&["explain", FILE], 1, &finding),
+        (&["explain", FILE], 0, &finding),
         (&["sweep", FILE, "--as-written", "--seeds", "1..3"], 1, &["panic", "3 runs"]),
-        (&["shrink", FILE, "--output", &shrunk], 0, &[]),
+        (&["shrink", FILE, "--output", &shrunk], 1, &finding),
         (&["run", &shrunk], 1, &finding),
     ] {
         let output = rehearsal(args);

@@ -122,7 +122,7 @@ impl TransactionMetadata {
         })
     }
 
-    /// `TransactionMetadata.validPreviousStates`. `None` stands for an id that is unknown or expires.
+    /// `TransactionMetadata.validPreviousStates`. `None` is an id that is unknown or expires.
     pub fn is_valid_transition(from: Option<&Self>, to: Option<&Self>) -> bool {
         use TransactionState::{Complete, Empty, Ongoing, Prepare};
         match (from.map(|it| it.state), to.map(|it| it.state)) {
