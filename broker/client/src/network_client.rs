@@ -506,9 +506,10 @@ impl<T> NetworkClient<T> {
         self.events.push(NetworkEvent::Ready);
     }
 
-    /// Closes a connection. All its requests fail.
+    /// Closes the connection to a node, if there ever was one. All its requests fail.
     pub fn disconnect(&mut self, node: BrokerId, cx: &mut Cx<'_>) {
-        if let Some(conn) = self.connection(node).conn() {
+        let Some(connection) = self.connections.get(&node) else { return };
+        if let Some(conn) = connection.conn() {
             cx.close(conn);
         }
         self.handle_disconnect(node, |_| RequestFailure::Disconnected, cx);

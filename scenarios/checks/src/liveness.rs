@@ -270,7 +270,10 @@ impl Check for BatchCompletion {
         let pairs = pending_batches(cx).filter_map(|(index, client, batch)| {
             let partition = kafka.partition(batch.partition);
             let all = partition.assigned_replicas.iter().all(|id| is_reached(client, id));
-            (all && partition.state.is_some()).then_some((index, batch.partition.index(), 0))
+            // It may ignore the new topic for the higher epochs of the old one (KAFKA-12257).
+            let is_outdated = kafka.has_outlived(client, &partition.name.topic);
+            let is_judged = all && partition.state.is_some() && !is_outdated;
+            is_judged.then_some((index, batch.partition.index(), 0))
         });
         self.healthy_pairs.update(state.now, pairs);
         for (index, client) in kafka.clients.iter().enumerate() {

@@ -58,6 +58,12 @@ impl Operations {
         self.get(id).requested_at
     }
 
+    /// Whether two different operations may have been executed at the same time.
+    pub fn overlap(&self, one: OperationId, other: OperationId) -> bool {
+        let (first, second) = (self.get(one), self.get(other));
+        one != other && first.requested_at <= second.over_at && second.requested_at <= first.over_at
+    }
+
     /// A read that has begun at this time, and ends now.
     pub fn read_at(&self, started_at: Instant) -> Read<'_> {
         Read { operations: self, started_at }

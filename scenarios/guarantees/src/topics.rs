@@ -435,6 +435,15 @@ impl ExpectedTopic<'_> {
         Some(self.finding(format!("{name} is in {} racks instead of {possible}", used.len())))
     }
 
+    /// With ZooKeeper, a change reads all configs of the topic and writes them back, whatever has
+    /// happened in between (`AdminZkClient.changeTopicConfig`).
+    fn may_be_overwritten(&self, changes: &Register<String>) -> bool {
+        let mut all = self.requested.configs.values().flat_map(Register::writes);
+        all.any(|(other, _)| {
+            changes.writes().any(|(own, _)| self.read.operations.overlap(own, other))
+        })
+    }
+
     fn wrong_config(&self, found: &SortedMap<String, String>) -> Option<Finding> {
         let no_changes = Register::default();
         let initial_keys = self.origins.iter().flat_map(|origin| origin.configs.keys());
@@ -447,6 +456,7 @@ impl ExpectedTopic<'_> {
             let initial = self.origins.iter().filter_map(|it| it.configs.get(key).cloned());
             let possible = self.possible(changes, initial);
             if may_be_initial && may_be_default
+                || self.may_be_overwritten(changes)
                 || possible.iter().any(|it| is_same_value(it, value))
             {
                 return None;

@@ -330,7 +330,12 @@ impl Check for TopicDeletion {
                 cx.fail(reappears(*at, "takes over", kafka));
             }
             StateChange::ReplicaOpened(at, opened)
-                if opened.disk_damage == DiskDamage::Undamaged =>
+                if opened.disk_damage == DiskDamage::Undamaged
+                    && was_assigned(
+                        &kafka.partition(at.partition).name,
+                        kafka.broker(at.broker).id,
+                        kafka,
+                    ) =>
             {
                 cx.fail(reappears(*at, "still has", kafka));
             }
@@ -343,14 +348,23 @@ fn deleted_topic<'a>(topic: &str, kafka: &'a KafkaState) -> Option<&'a ObservedT
     kafka.topics.get(topic).filter(|topic| topic.deletions > 0 && !topic.exists)
 }
 
+/// A deletion does not reach a broker that has missed an earlier move of its replica (KIP-550).
+fn was_assigned(name: &TopicPartition, broker: BrokerId, kafka: &KafkaState) -> bool {
+    let replicas =
+        kafka.topics.get(&name.topic).map(|it| it.deleted_assignment.get(&name.partition));
+    replicas.flatten().is_some_and(|replicas| replicas.contains(&broker))
+}
+
 fn leftovers(topic: &Arc<str>, kafka: &KafkaState) -> Option<String> {
     if deleted_topic(topic, kafka)?.config.is_some() {
         return Some(format!("{topic} is deleted, but /config/topics/{topic} still exists"));
     }
     let partitions = kafka.partitions.iter().filter(|one| one.name.topic == *topic);
-    let mut replicas = partitions.flat_map(|one| one.replicas.iter().enumerate());
-    let (broker, _) = replicas.find(|(_, replica)| replica.exists)?;
-    let name = &kafka.brokers[broker].name;
+    let mut replicas = partitions.flat_map(|one| {
+        let existing = kafka.brokers.iter().zip(&one.replicas).filter(|(_, it)| it.exists);
+        existing.filter(|(broker, _)| was_assigned(&one.name, broker.id, kafka))
+    });
+    let name = &replicas.next()?.0.name;
     Some(format!("{topic} is deleted, but {name} still has a replica"))
 }
 

@@ -367,7 +367,8 @@ fn compacted_topic(
         steady = in_transactions(steady, rng);
         section = with_transaction_log(section, rng);
     } else if rng.random_ratio(2, 3) {
-        topic = topic.config("delete.retention.ms", rng.between(2_000, 30_000) as u32);
+        // A follower that is away for longer than this misses tombstones, in Kafka too.
+        topic = topic.config("delete.retention.ms", rng.between(60_000, 80_000) as u32);
     }
     let passing = produce(NAME)
         .rate("5/s")

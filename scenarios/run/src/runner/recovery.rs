@@ -244,6 +244,7 @@ impl RecoveryStatus {
             if client_view(client, view.deployment).is_some_and(|client| client.is_finished) {
                 continue;
             }
+            let (kafka, node) = (&view.deployment.history.kafka, view.deployment.nodes[client]);
             let work = view.plan.clients.iter().find(|one| one.id == client).map(|one| &one.work);
             let topic = work.and_then(|work| work.topic());
             let offsets = work.and_then(|work| work.group()).map(|_| CONSUMER_OFFSETS);
@@ -255,10 +256,13 @@ impl RecoveryStatus {
             let mut needed = written.chain(topic).chain(offsets).chain(transactions);
             if needed.any(|topic| limited_topics.contains(topic)) {
                 self.excused.push(format!("{service} waits for replicas that are lost"));
+            } else if topic.is_some_and(|topic| kafka.has_outlived(node, topic)) {
+                self.excused
+                    .push(format!("{service} keeps positions or epochs of a deleted topic"));
             } else if knows_only_lost_brokers(client, view.deployment, nodes) {
                 self.excused.push(format!("{service} knows only brokers that are lost (KIP-899)"));
             } else {
-                let anomaly = Anomaly::Interrupted(view.deployment.nodes[client]);
+                let anomaly = Anomaly::Interrupted(node);
                 self.broken.push((Some(anomaly), format!("{service} is interrupted")));
             }
         }

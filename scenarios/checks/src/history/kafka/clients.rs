@@ -67,6 +67,8 @@ pub struct ObservedKafkaClient {
     pub assigned_partitions: u64,
     /// By partition: the high watermark when the client started.
     pub committed_at_start: Vec<Offset>,
+    /// When its current or last process started.
+    pub started_at: Instant,
     producing: SortedMap<PartitionKey, ProducerPartition>,
     positions: SortedMap<PartitionKey, Offset>,
     consuming: SortedMap<PartitionKey, ConsumerPartition>,
@@ -205,6 +207,7 @@ impl ObservedKafkaClient {
             last_error: None,
             assigned_partitions: 0,
             committed_at_start: Vec::new(),
+            started_at: Instant::ZERO,
             producing: SortedMap::new(),
             positions: SortedMap::new(),
             consuming: SortedMap::new(),

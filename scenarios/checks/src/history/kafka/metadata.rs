@@ -31,6 +31,9 @@ pub struct ObservedTopic {
     /// Whether brokers are told of this config: by the metadata log, or in `/config/changes`.
     pub is_config_announced: bool,
     pub deletions: u32,
+    /// When it was deleted last, and where its partitions were then.
+    pub deleted_at: Option<Instant>,
+    pub deleted_assignment: Arc<Assignment>,
 }
 
 impl ObservedTopic {
@@ -95,6 +98,8 @@ impl KafkaState {
         let Some(known) = self.topics.get_mut(topic) else { return };
         known.exists = false;
         known.deletions += 1;
+        known.deleted_at = Some(self.now);
+        known.deleted_assignment = known.assignment.clone();
         for number in std::mem::take(&mut known.assignment).keys() {
             let key = self.key_or_insert(&TopicPartition::new(topic, *number));
             self.topology_version += 1;

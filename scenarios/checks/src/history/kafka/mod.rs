@@ -791,10 +791,12 @@ impl KafkaState {
         if lost.is_empty() {
             return;
         }
+        // A sync protects against a power loss, not against a new disk.
+        let is_flushed = self.flushes_every_batch(&self.partition(key).name.topic)
+            && !self.broker(leader).was_wiped;
         let leader = self.broker(leader).id;
         let has_duplicate_id = self.brokers.iter().filter(|one| one.id == leader).count() > 1;
         let external = self.may_have_lost_metadata || has_duplicate_id;
-        let is_flushed = self.flushes_every_batch(&self.partition(key).name.topic);
         let (topic, partition) =
             (&self.partitions[key.index()].name.topic, self.partition(key).name.partition);
         for LostBatch { batch, is_committed, cause } in lost {
@@ -852,6 +854,7 @@ impl KafkaState {
             }
         };
         let index = usize::from(client.0);
+        self.clients[index].started_at = self.now;
         self.clients[index].committed_at_start = self.partitions.iter().map(lowest).collect();
         let mut assigned = Vec::new();
         if let Some(reader) = self.clients[index].reader {

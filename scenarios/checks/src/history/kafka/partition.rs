@@ -576,12 +576,13 @@ impl ObservedPartition {
         if from < to {
             let is_disk_corrupted = how == DiskDamage::Corrupted;
             let now = LostRange { from, to, is_disk_corrupted, still_in_isr: in_isr };
-            let before = replica.lost_range.unwrap_or(now);
+            // An earlier loss is made good once the replica has left the ISR and joined it again.
+            let before = replica.lost_range.filter(|it| it.still_in_isr || !in_isr).unwrap_or(now);
             replica.lost_range = Some(LostRange {
                 from: from.min(before.from),
                 to: to.max(before.to),
                 is_disk_corrupted: is_disk_corrupted || before.is_disk_corrupted,
-                still_in_isr: in_isr && (before.still_in_isr || before.from >= from),
+                still_in_isr: in_isr,
             });
         }
         if from <= replica.log_start {

@@ -225,6 +225,12 @@ impl KafkaState {
 
     // -- logs of confirmed leaders
 
+    /// Whether a topic was deleted while the current process of a client was running.
+    pub fn has_outlived(&self, client: NodeId, topic: &str) -> bool {
+        let deleted_at = self.topics.get(topic).and_then(|topic| topic.deleted_at);
+        self.clients.iter().any(|one| one.node == client && Some(one.started_at) < deleted_at)
+    }
+
     pub fn high_watermark(&self, topic: &str, partition: i32) -> Option<Offset> {
         Some(self.find_partition(topic, partition)?.leader_replica()?.high_watermark)
     }
