@@ -114,7 +114,7 @@ mod tests {
 
     use super::*;
 
-    const VERSIONS: [(&'static KafkaRelease, VersionGroup); 2] =
+    const VERSIONS: [(&KafkaRelease, VersionGroup); 2] =
         [(table::V2_3, VersionGroup::Older), (table::V2_5, VersionGroup::Newer)];
 
     #[test]

@@ -21,11 +21,14 @@ struct CommittedGroup {
     /// A deletion writes `UNKNOWN`.
     offsets: SortedMap<TopicPartition, Register<Offset>>,
     deletions: Vec<OperationId>,
+    has_transactions: bool,
 }
 
 impl Groups {
     pub fn commit_sent(&mut self, commit: &OffsetCommit, operation: OperationId) {
-        let CommittedGroup { offsets, deletions } = self.0.entry(commit.group.clone()).or_default();
+        let CommittedGroup { offsets, deletions, has_transactions } =
+            self.0.entry(commit.group.clone()).or_default();
+        *has_transactions |= commit.is_transactional;
         for (partition, offset) in &commit.offsets {
             let register = offsets.entry(partition.clone()).or_default();
             if register.is_empty() {
@@ -41,6 +44,10 @@ impl Groups {
         for register in group.offsets.values_mut() {
             register.write(operation, Offset::UNKNOWN);
         }
+    }
+
+    pub fn has_transactions(&self, group: &str) -> bool {
+        self.0.get(group).is_some_and(|group| group.has_transactions)
     }
 
     pub fn may_be_deleted(&self, group: &str) -> bool {

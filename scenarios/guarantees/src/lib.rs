@@ -168,7 +168,12 @@ impl KafkaModel {
                 let operation = *process.request.insert(operations.request(now));
                 topics.command_sent(command, operation);
                 if let Command::DeleteGroup { group } = &**command {
-                    groups.deletion_sent(group, operation);
+                    // The marker of a transaction that has ended may bring offsets back, so the
+                    // success of this command promises nothing.
+                    let has_transactions = groups.has_transactions(group);
+                    let deletion =
+                        if has_transactions { operations.request(now) } else { operation };
+                    groups.deletion_sent(group, deletion);
                 }
             }
             AdminCommandFinished { result, .. } if result.exit_code == 0 => {

@@ -291,7 +291,8 @@ fn a_topic_has_the_configs_that_were_set_last() {
 
 #[test]
 fn a_log_has_what_was_acknowledged_and_nothing_that_was_not_sent() {
-    let broken: [(fn(&mut FetchedLog), &str); 6] = [
+    type Change = fn(&mut FetchedLog);
+    let broken: [(Change, &str); 6] = [
         (|log| _ = log.batches.remove(0), "t-0:0 is left out"),
         (|log| log.batches[1].base = Offset::ZERO, "t-0:0 is served twice"),
         (|log| log.batches[0].is_valid = false, "t-0:0 has a wrong checksum"),

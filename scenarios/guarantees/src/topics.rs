@@ -206,6 +206,10 @@ impl Topics {
         let mut findings = Vec::new();
         for name in names {
             let topic = self.expected(name, read);
+            // With ZooKeeper, a broker that has missed a deletion is not told again (KIP-550).
+            if topic.is_deleted() && contents.topics.values().any(|it| !it.contains_key(name)) {
+                continue;
+            }
             let mut of_brokers = contents.topics.iter();
             findings.extend(of_brokers.find_map(|(broker, topics)| {
                 let mut finding = topic.compare(topics.get(name), &contents.racks)?;
@@ -256,6 +260,11 @@ impl ExpectedTopic<'_> {
         all
     }
 
+    fn is_deleted(&self) -> bool {
+        let states = self.requested.creations.possible(self.read);
+        self.may_be_deleted && !self.is_automatic && states.iter().all(|it| it.is_none())
+    }
+
     /// The first difference in one broker's description.
     fn compare(
         &self,
@@ -274,7 +283,7 @@ impl ExpectedTopic<'_> {
         if self.origins.is_empty() {
             return Some(self.finding(format!("{name} exists, although nobody has created it")));
         }
-        if !self.is_automatic && states.iter().all(|it| it.is_none()) {
+        if self.is_deleted() {
             let message = format!("{name} exists, although its deletion has succeeded");
             return Some(self.finding(message).unless_outdated());
         }

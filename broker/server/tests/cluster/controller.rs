@@ -88,7 +88,7 @@ fn the_last_in_sync_replica_stays_in_the_isr_unless_the_topic_allows_unclean_ele
 #[test]
 fn a_restart_is_noticed_although_the_controller_was_not_looking() {
     for (check, is_noticed) in [(BrokerEpochCheck::On, true), (BrokerEpochCheck::Off, false)] {
-        let mut mechanisms = Mechanisms::default();
+        let mut mechanisms = Mechanisms::of(table::FIXED);
         mechanisms.broker_epoch = check;
         let settings = [("controlled.shutdown.enable", "false")];
         let mut cluster = Cluster::start_with(table::FIXED, mechanisms, 2, &settings);

@@ -12,7 +12,7 @@ use kraft::mechanism::Mechanisms;
 use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
 use machine::{Duration, Instant, SortedMap};
 
-const LOGS: [(&'static KafkaRelease, &[u8]); 2] = [
+const LOGS: [(&KafkaRelease, &[u8]); 2] = [
     (table::V3_9, include_bytes!("../recorded/metadata-3.9.0.log")),
     (table::V4_1, include_bytes!("../recorded/metadata-4.1.0.log")),
 ];

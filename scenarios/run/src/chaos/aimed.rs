@@ -1,11 +1,10 @@
-//! Faults that are aimed at moments that matter. A transition that takes milliseconds is hardly ever
-//! hit by a fault at a random time, so these wait for its coverage mark.
+//! Faults that are aimed at moments that matter. A fault at a random time hardly ever hits a
+//! transition that takes milliseconds, so these wait for its coverage mark.
 
 use machine::{Duration, Rng};
 use scenario::ScenarioNames;
 use scenario::chaos::ChaosFault;
 
-use super::faults::DrawnFault;
 use super::{FIRST_FAULT_AT, Swarm};
 use crate::build::{Step, isolate, kill, pause, power_loss, stall_disk, stop};
 
@@ -40,8 +39,10 @@ const GROUPS: [&str; 4] =
 const TRANSACTIONS: [&str; 3] =
     ["transaction-ending", "transaction-prepared", "transaction-loaded"];
 
+type MakeStep = fn(&str) -> Step;
+
 /// The faults that hit at once, each with the function that makes its step.
-const FAULTS: [(ChaosFault, fn(&str) -> Step); 6] = [
+const FAULTS: [(ChaosFault, MakeStep); 6] = [
     (ChaosFault::Kill, kill),
     (ChaosFault::Stop, stop),
     (ChaosFault::PowerLoss, power_loss),
@@ -66,7 +67,8 @@ pub fn marks(swarm: &Swarm, names: &ScenarioNames, is_kraft: bool) -> Vec<&'stat
 }
 
 /// One fault of a kind that the seed uses. It hits the node that reaches one of `marks`, or another
-/// one at that moment, but none that is `lost`, and ends before `healed_at`.
+/// one at that moment, but none that is `lost`, and ends before `healed_at`. The time is
+/// that from which it waits.
 pub fn draw(
     id: &str,
     marks: &[&str],
@@ -74,7 +76,7 @@ pub fn draw(
     lost: &[String],
     healed_at: Duration,
     rng: &mut Rng,
-) -> Option<(Duration, DrawnFault)> {
+) -> Option<(Duration, ChaosFault, Step)> {
     let usable: Vec<_> = FAULTS.iter().filter(|(kind, _)| swarm.faults.contains(kind)).collect();
     let (kind, make_step) = rng.choose(&usable)?;
     let room = healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
@@ -97,6 +99,5 @@ pub fn draw(
     if after > Duration::ZERO {
         step = step.after(after.to_string());
     }
-    let fault = DrawnFault { kind: kind.keyword(), step: step.lasting(lasts.to_string()) };
-    (within > Duration::ZERO).then_some((starting, fault))
+    (within > Duration::ZERO).then(|| (starting, *kind, step.lasting(lasts.to_string())))
 }

@@ -137,7 +137,9 @@ impl<'a> FaultGenerator<'a> {
         let faults = (1..=count).filter_map(|number| {
             let rng = &mut self.rng(number, "aimed");
             let marks = rng.choose(&marks)?;
-            aimed::draw(&format!("aimed-{number}"), marks, self.swarm, lost, self.healed_at, rng)
+            let id = format!("aimed-{number}");
+            let (at, kind, step) = aimed::draw(&id, marks, self.swarm, lost, self.healed_at, rng)?;
+            Some((at, DrawnFault { kind: kind.keyword(), step }))
         });
         faults.collect()
     }
@@ -210,8 +212,8 @@ impl<'a> FaultGenerator<'a> {
         Vec::from_iter(rng.choose(members).map(|member| away(member)))
     }
 
-    /// TCP retransmits after 6.2, 12.6, 25.4 and 51 s. So what was sent into a cut arrives long after
-    /// its end, also if the process has closed the connection and is gone.
+    /// TCP retransmits after 6.2, 12.6, 25.4 and 51 s. So what was sent into a cut arrives long
+    /// after its end, also if the process has closed the connection and is gone.
     fn delay_steps(&self, rng: &mut Rng, node: &str, other: &str, at: Duration) -> Vec<Step> {
         let room = self.healed_at.saturating_sub(at);
         let lasts = [7, 13, 26].map(Duration::from_secs)[rng.below(3) as usize].min(room);

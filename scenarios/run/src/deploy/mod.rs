@@ -214,7 +214,7 @@ impl Deployment {
         let mechanisms = plan.mechanisms(release.mechanisms());
         let config = match startup_failure {
             Some(why) => Err(why.clone()),
-            None => zookeeper.config(*release, mechanisms).map_err(|error| error.to_string()),
+            None => zookeeper.config(release, mechanisms).map_err(|error| error.to_string()),
         };
         let mut config = self.note_warnings(name, config);
         if let Ok(config) = &mut config {

@@ -851,7 +851,7 @@ impl<'w> Runner<'w> {
         let clients = summary::clients(&self.plan, &self.deployment);
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());
-        // After a violation it would only show the consequences. Guests cannot go on without a test.
+        // After a violation it would only show the consequences. Guests need their test to go on.
         if read_back == FinalReadBack::Run
             && !self.deployment.brokers.is_empty()
             && self.log.violations.is_empty()
