@@ -128,7 +128,8 @@ pub fn start_ensemble(live: &mut LiveCluster, folder: &Path) -> String {
             ("server.2", "zk-2:2888:3888"),
             ("server.3", "zk-3:2888:3888"),
         ]);
-        let (id, release) = (id.to_string(), table::FIXED);
+        let id = id.to_string();
+        let release = table::FIXED;
         let (config, _) =
             QuorumPeerConfig::from_properties(&settings, Some(&id), release, release.mechanisms())
                 .expect("a good configuration");

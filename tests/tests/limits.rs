@@ -111,7 +111,8 @@ fn standalone() -> QuorumPeerConfig {
     let settings = [("dataDir", "/data"), ("clientPort", "2181")];
     let settings: Vec<_> =
         settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let (release, mechanisms) = (table::FIXED, Mechanisms::default());
+    let release = table::FIXED;
+    let mechanisms = Mechanisms::default();
     QuorumPeerConfig::from_properties(&settings, None, release, mechanisms)
         .expect("a good configuration")
         .0

@@ -139,7 +139,8 @@ fn add_node(
     make: impl Fn() -> Node + 'static,
 ) -> NodeId {
     let host = world.add_host(HostSpec::simple(name));
-    let (own, victim) = (name.to_owned(), victim.clone());
+    let own = name.to_owned();
+    let victim = victim.clone();
     world.add_node(name, host, move |_| Deceived {
         node: make(),
         name: own.clone(),

@@ -341,7 +341,8 @@ fn protocols_do_not_know_their_environment() {
 /// Separates the `defect!` statements of a file from the rest of its code. A `defect!` that is part
 /// of an expression stays in the rest.
 fn split_defects(text: &str) -> (Vec<String>, String) {
-    let (mut statements, mut rest) = (Vec::new(), String::new());
+    let mut statements = Vec::new();
+    let mut rest = String::new();
     let mut lines = code(text).map(|(_, line)| line.trim());
     while let Some(line) = lines.next() {
         if !line.starts_with("defect!(") || !rest.trim_end().ends_with([';', '{', '}']) {
@@ -388,7 +389,8 @@ fn defects_occur_only_in_defect_statements() {
         word != "defect" && word.to_lowercase().contains("defect")
             || declared.iter().any(|defect| defect.variant == word)
     };
-    let (mut wrong, mut sites) = (Vec::new(), BTreeSet::new());
+    let mut wrong = Vec::new();
+    let mut sites = BTreeSet::new();
     for (folder, table) in [
         ("broker/protocol", "kafka-mechanisms"),
         ("broker/client", "kafka-mechanisms"),

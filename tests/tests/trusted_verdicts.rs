@@ -142,7 +142,8 @@ fn a_group_is_interrupted_until_the_partitions_of_a_lost_member_are_read_again()
 fn what_acks_0_sends_into_the_void_is_told() {
     let reader = "[[clients]]\nid = 'c'\nconsume = { topic = 't' }";
     let run = run_with("rate = '20/s', acks = 0", reader, "do = 'isolate', nodes = 'kafka-1'");
-    let (p, c) = (&run.clients[0], &run.readers[0]);
+    let p = &run.clients[0];
+    let c = &run.readers[0];
     // What was sent in the last second may still arrive.
     let stored = p.acknowledged - p.never_arrived;
     assert!(p.never_arrived > 100 && (c.committed..=c.committed + 20).contains(&stored));

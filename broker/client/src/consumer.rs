@@ -678,7 +678,8 @@ impl Consumer {
                     continue;
                 }
             });
-            let (partition, crc) = (self.partition(partition), header.crc);
+            let partition = self.partition(partition);
+            let crc = header.crc;
             if !is_hidden && let Some(pipeline) = &mut self.pipeline {
                 let records =
                     record_batch::read_records(&data.records.slice_ref(bytes)).unwrap_or_default();

@@ -240,7 +240,7 @@ declare_check! {
     ///
     /// The coordinator answers a deletion before its tombstones are replicated
     /// (`GroupMetadataManager.cleanupGroupMetadata`). So a deletion is not judged if they were not.
-    GroupStartsWhereItCommitted {
+    GroupOffsetsAsCommitted {
         name: "group-offsets-as-committed",
         rule: "A group has the offsets that it has committed last, and none once it is deleted.",
         subscription: Kafka(GroupChanged { .. } | CommandStarted(..) | CommandSucceeded(_)),
@@ -249,7 +249,7 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct GroupStartsWhereItCommitted {
+pub struct GroupOffsetsAsCommitted {
     /// By tool: the group that it deletes.
     deletions: SortedMap<ClientKey, Arc<str>>,
     /// By group: the broker that has last removed offsets.
@@ -258,7 +258,7 @@ pub struct GroupStartsWhereItCommitted {
     tombstones: SortedMap<Arc<str>, BatchInfo>,
 }
 
-impl Check for GroupStartsWhereItCommitted {
+impl Check for GroupOffsetsAsCommitted {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         match change {
             StateChange::CommandStarted(tool, command) => {

@@ -25,7 +25,7 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     outside::LogHasWhatWasWritten::DEFINITION,
     outside::CompactionKeepsLatest::DEFINITION,
     outside::ExactlyOnce::DEFINITION,
-    outside::GroupStartsWhereItCommitted::DEFINITION,
+    outside::GroupOffsetsAsCommitted::DEFINITION,
     outside::HealthyMemberStays::DEFINITION,
     kafka::clients::AckedOffset::DEFINITION,
     kafka::clients::OnceInOrder::DEFINITION,

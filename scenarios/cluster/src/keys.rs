@@ -205,7 +205,8 @@ mod tests {
     #[test]
     fn the_table_says_what_zookeeper_uses() {
         let release = zookeeper::release::table::FIXED;
-        let (syntax, mechanisms) = (ZooCfgSyntax::V3_5, release.mechanisms());
+        let syntax = ZooCfgSyntax::V3_5;
+        let mechanisms = release.mechanisms();
         for key in ZOOKEEPER_KEYS.iter() {
             let value = match key.default_value(VersionGroup::Newer) {
                 DefaultValue::Value(value) if !value.contains('~') => value,

@@ -136,7 +136,8 @@ impl Software {
             _ if key == CLUSTER_ID => fully,
             Self::ZooKeeper(release, syntax) => {
                 let lines = pairs([("dataDir", "/data"), ("clientPort", "2181")]);
-                let (id, mechanisms) = (Some("1"), release.mechanisms());
+                let id = Some("1");
+                let mechanisms = release.mechanisms();
                 let config =
                     QuorumPeerConfig::from_properties_as(syntax, &lines, id, release, mechanisms);
                 let warnings = config.map(|(_, warnings)| warnings).unwrap_or_default();

@@ -60,7 +60,8 @@ impl Operations {
 
     /// Whether two different operations may have been executed at the same time.
     pub fn overlap(&self, one: OperationId, other: OperationId) -> bool {
-        let (first, second) = (self.get(one), self.get(other));
+        let first = self.get(one);
+        let second = self.get(other);
         one != other && first.requested_at <= second.over_at && second.requested_at <= first.over_at
     }
 

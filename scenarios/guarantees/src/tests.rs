@@ -62,7 +62,9 @@ impl Story {
     }
 
     fn request(&mut self, command: Command) {
-        let (id, summary, command) = ("step".into(), "".into(), command.into());
+        let id = "step".into();
+        let summary = "".into();
+        let command = command.into();
         self.observe(TOOL, &KafkaClientEvent::AdminCommandStarted { id, summary, command });
     }
 
@@ -104,10 +106,12 @@ impl Story {
 
     /// Sends one record with timestamp 0. It is appended, but not acknowledged.
     fn send(&mut self, key: Option<&'static str>, value: Option<&'static str>) -> Offset {
-        let (key, value) = (key.map(Bytes::from), value.map(Bytes::from));
+        let key = key.map(Bytes::from);
+        let value = value.map(Bytes::from);
         let bytes = build_batch(&[Record { timestamp: 0, key, value }]);
         let header = RecordBatchHeader::read(&bytes).expect("it is valid");
-        let (base, crc) = (self.log().end, header.crc);
+        let base = self.log().end;
+        let crc = header.crc;
         let mut keyed_records = KeyedRecord::all_of(&header, &bytes);
         keyed_records.iter_mut().for_each(|record| record.offset = base);
         self.log().batches.push(FetchedBatch {
@@ -121,7 +125,8 @@ impl Story {
         });
         self.log().end.0 += 1;
         self.batches_sent += 1;
-        let (partition, batch) = (partition(), self.batches_sent);
+        let partition = partition();
+        let batch = self.batches_sent;
         self.observe(
             CLIENT,
             &KafkaClientEvent::Produced { partition, batch, records: 1, crc, bytes },
@@ -163,12 +168,14 @@ impl Story {
 
     fn fetch_offset(&mut self, offset: Offset) -> String {
         self.observe(CLIENT, &KafkaClientEvent::JoinGroupSent { to: BrokerId(1) });
-        let (group, partition) = ("g".into(), partition());
+        let group = "g".into();
+        let partition = partition();
         self.observe(CLIENT, &KafkaClientEvent::OffsetFetched { group, partition, offset })
     }
 
     fn begin_transactions(&mut self) {
-        let (transactional_id, producer) = ("id".into(), ProducerIdAndEpoch::NONE);
+        let transactional_id = "id".into();
+        let producer = ProducerIdAndEpoch::NONE;
         self.observe(
             CLIENT,
             &KafkaClientEvent::TransactionsInitialized { transactional_id, producer },
@@ -182,7 +189,9 @@ impl Story {
 
     /// Writes the output for one input, and commits the offset after it in the same transaction.
     fn process(&mut self, input: i64, result: TransactionResult) {
-        let (source, to, number) = (partition(), partition(), self.batches_sent + 1);
+        let source = partition();
+        let to = partition();
+        let number = self.batches_sent + 1;
         let offset = Offset(input);
         self.observe(CLIENT, &KafkaClientEvent::Processed { source, offset, to, number });
         self.write(None, Some("output"));
@@ -314,7 +323,8 @@ fn a_log_has_what_was_acknowledged_and_nothing_that_was_not_sent() {
 fn a_batch_may_be_there_once_for_each_attempt_or_not_at_all() {
     let mut story = Story::new(&[]);
     story.send(None, Some("a"));
-    let (partition, reason) = (partition(), RequestFailure::TimedOut);
+    let partition = partition();
+    let reason = RequestFailure::TimedOut;
     story.observe(CLIENT, &KafkaClientEvent::Retrying { partition, batch: 1, reason });
     let copy = FetchedBatch { base: Offset(1), last: Offset(1), ..story.log().batches[0].clone() };
     story.log().batches.push(copy);
@@ -451,7 +461,8 @@ fn a_member_is_only_turned_away_after_its_session() {
         let session_left = Duration::from_secs(10);
         story.observe(CLIENT, &KafkaClientEvent::HeartbeatAccepted { session_left });
         story.now += Duration::from_secs(waits);
-        let (group, code) = ("g".into(), ErrorCode::UNKNOWN_MEMBER_ID);
+        let group = "g".into();
+        let code = ErrorCode::UNKNOWN_MEMBER_ID;
         let rejected = KafkaClientEvent::GroupRequestRejected { group, is_commit: false, code };
         assert_eq!(
             story.observe(CLIENT, &rejected).contains("before the end of its session"),

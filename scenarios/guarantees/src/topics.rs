@@ -300,7 +300,8 @@ impl ExpectedTopic<'_> {
     fn wrong_partition_count(&self, partitions: &[PartitionInfo]) -> Option<Finding> {
         let initial = self.origins.iter().map(|origin| origin.partitions);
         let possible = self.possible(&self.requested.partition_counts, initial);
-        let (name, count) = (self.name, partitions.len());
+        let name = self.name;
+        let count = partitions.len();
         if possible.contains(&count) {
             return None;
         }

@@ -173,7 +173,9 @@ impl<'a, E> Context<'a, E> {
     ) -> R {
         let component = name_hash(self.component, name);
         let event_sink = &mut |event| (self.event_sink)(wrap(event));
-        let (environment, now, defects) = (&mut *self.environment, self.now, self.defects);
+        let environment = &mut *self.environment;
+        let now = self.now;
+        let defects = self.defects;
         run(&mut Context { environment, event_sink, component, now, defects })
     }
 }

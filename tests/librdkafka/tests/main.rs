@@ -49,7 +49,8 @@ impl Cluster {
                 ("log.dirs", "/kafka"),
                 ("offsets.topic.replication.factor", "3"),
             ]);
-            let (release, mechanisms) = (table::FIXED, Mechanisms::of(table::FIXED));
+            let release = table::FIXED;
+            let mechanisms = Mechanisms::of(table::FIXED);
             let (config, _) = BrokerConfig::from_properties(&settings, release, mechanisms)
                 .expect("a good configuration");
             let root = folder.path().join(name);

@@ -86,7 +86,8 @@ type Detections = BTreeMap<String, Detection>;
 
 impl Defect {
     fn all() -> Vec<Self> {
-        let (declared, failing) = (declared_defects(), FailingScenario::all());
+        let declared = declared_defects();
+        let failing = FailingScenario::all();
         let mut all = Vec::new();
         for (table, deviations) in [
             ("kafka-mechanisms", deviations::<broker::mechanism::Mechanisms>()),

@@ -210,7 +210,8 @@ fn assert_valid_election(
     result: &ElectionResult,
     is_unclean_allowed: bool,
 ) {
-    let (context, mechanisms) = (&controller.context, &controller.config.mechanisms);
+    let context = &controller.context;
+    let mechanisms = &controller.config.mechanisms;
     let ElectionResult { leader, isr, reason, .. } = result;
     invariant!(
         mechanisms,

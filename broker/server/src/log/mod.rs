@@ -302,7 +302,8 @@ impl Log {
     #[track_caller]
     fn assert_offsets(&self, cx: &BrokerContext<'_>) {
         self.assert_high_watermark(cx);
-        let (partition, end) = (&self.partition, self.log_end_offset);
+        let partition = &self.partition;
+        let end = self.log_end_offset;
         let last_epoch_start = self.epoch_entries().last().map_or(end, |(_, start)| *start);
         for (what, offset) in [
             ("recovery point", self.recovery_point),

@@ -325,7 +325,8 @@ impl DelayedFetch {
                     partition.set_sent_high_watermark(self.replica_id, result.high_watermark);
                 }
                 defect!(cx, Kafka8400 if result.error != error::NONE => {
-                    let (unknown, never) = (Offset::UNKNOWN, machine::WallTime::default());
+                    let unknown = Offset::UNKNOWN;
+                    let never = machine::WallTime::default();
                     let offsets = (unknown, unknown);
                     let replica = (self.replica_id, self.replica_epoch);
                     partition.update_follower_fetch_state(replica, offsets, never, unknown);

@@ -456,7 +456,8 @@ impl Partition {
             (committed, awaited) = committed_offset(leader, log_end, now, max_lag, |_| false);
         });
         if let Some(follower) = awaited {
-            let (partition, offset) = (self.id.clone(), committed.max(current));
+            let partition = self.id.clone();
+            let offset = committed.max(current);
             cx.emit(BrokerEvent::FollowerOutsideIsrAwaited { partition, follower, offset });
         }
         let mut has_changed = committed > current;
@@ -587,7 +588,8 @@ impl Partition {
 
     /// The current ISR is what a controller has sent, so only the change is judged.
     fn assert_valid_proposal(&self, isr: &[BrokerId]) {
-        let (id, mechanisms) = (&self.id, &self.config.mechanisms);
+        let id = &self.id;
+        let mechanisms = &self.config.mechanisms;
         let leader = self.leader().expect("only leaders propose");
         invariant!(
             mechanisms,

@@ -739,7 +739,8 @@ impl ReplicaManager {
         if let Err(code) = partition.check_append(acks) {
             report_rejection(&partition.id, code, ctx.cx);
             defect!(ctx.cx, AppendsRejectedBatches if code == error::NOT_ENOUGH_REPLICAS => {
-                let (log, origin) = (self.log_manager.log_mut(partition.log), AppendOrigin::Client);
+                let log = self.log_manager.log_mut(partition.log);
+                let origin = AppendOrigin::Client;
                 partition.append_records_to_leader(&status.records, origin, log, ctx.cx)?;
             });
             return Err(code.into());

@@ -422,7 +422,8 @@ fn logs_are_described_by_size_and_searched_by_time() {
         RECORD_BATCH_OVERHEAD, Record, RecordBatchHeader, build_batch, with_records,
     };
     use m::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-    let (mut cluster, topic) = (cluster(table::V2_5), topic_name("my_topic"));
+    let mut cluster = cluster(table::V2_5);
+    let topic = topic_name("my_topic");
     let records =
         build_batch(&[10, 30, 20].map(|timestamp| Record { timestamp, key: None, value: None }));
     // Compressed with gzip, whose code is 1 in the attributes.

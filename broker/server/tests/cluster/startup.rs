@@ -69,7 +69,8 @@ fn the_first_broker_creates_the_znodes_in_the_order_of_kafka() {
 fn a_broker_does_not_start_with_what_belongs_to_another() {
     let mut cluster = start_alone(&[]);
     let registration = cluster.znode("/brokers/ids/1");
-    let (release, endpoint) = (table::V2_5, ("advertised.listeners", "PLAINTEXT://kafka-1:9092"));
+    let release = table::V2_5;
+    let endpoint = ("advertised.listeners", "PLAINTEXT://kafka-1:9092");
     cluster.add_broker(release, Mechanisms::of(release), &properties(2, &[endpoint]));
     cluster.run(10);
     let reason = "Configured end points kafka-1:9092 in advertised listeners are already \

@@ -124,7 +124,8 @@ impl MetadataWriter {
         let are_replicas = |ids: &[BrokerId]| ids.iter().all(|id| replicas.contains(id));
         let are_distinct =
             |ids: &[BrokerId]| (0..ids.len()).all(|at| !ids[..at].contains(&ids[at]));
-        let (adding, removing) = (&partition.adding_replicas, &partition.removing_replicas);
+        let adding = &partition.adding_replicas;
+        let removing = &partition.removing_replicas;
         if !are_distinct(replicas) || !are_distinct(isr) {
             Some("a replica is listed twice")
         } else if !are_replicas(isr) {

@@ -191,7 +191,8 @@ impl MetadataLog {
     }
 
     fn append(&mut self, batch: EncodedBatch, event: RaftEvent, io: &mut IoQueue) {
-        let (end, base_offset) = (self.end(), batch.header.base_offset);
+        let end = self.end();
+        let base_offset = batch.header.base_offset;
         assert!(
             base_offset == end.offset && batch.end().epoch >= end.epoch,
             "a batch from offset {base_offset} to {} does not continue the log at {end}",

@@ -373,7 +373,8 @@ impl QuorumState {
             }
             RaftTransition::Resigned => self.state = self.resigned(log),
         }
-        let (epoch, log_epoch) = (self.epoch(), log.end().epoch);
+        let epoch = self.epoch();
+        let log_epoch = log.end().epoch;
         assert!(
             epoch >= log_epoch,
             "epoch {epoch} is older than the log, which has epoch {log_epoch}"
@@ -390,7 +391,8 @@ impl QuorumState {
 
     /// What the `transitionTo` methods of Kafka throw an `IllegalStateException` for.
     fn assert_legal(&self, to: &RaftTransition, log: &MetadataLog) {
-        let (role, voters) = (self.role(), log.voters());
+        let role = self.role();
+        let voters = log.voters();
         let ElectionState { epoch, leader, voted } = self.election;
         match to {
             RaftTransition::Unattached(next) => assert!(

@@ -84,7 +84,8 @@ fn the_controller_decides_as_the_real_one_did() {
         let records = decode_all(&values);
         let mut done = 0;
         while done < values.len() {
-            let (config, image) = (default_config(release), image_of(&values[..done]));
+            let config = default_config(release);
+            let image = image_of(&values[..done]);
             let mut controller = QuorumController::activate(config, image, Instant::ZERO);
             send_cause_of(&records[done..], &mut controller);
             let (written, _) = controller.take_batch(Instant::ZERO);

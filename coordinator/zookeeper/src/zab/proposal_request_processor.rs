@@ -152,7 +152,8 @@ impl ProposalRequestProcessor {
         });
         let txn = match self.check_and_decode(session, owner, opcode, body, server, cx) {
             Ok(request) => {
-                let (tree, config) = (server.db.tree(), &server.config);
+                let tree = server.db.tree();
+                let config = &server.config;
                 self.prep_processor.prepare(tree, &header, &request, &identities, config)
             }
             Err(code) => Txn::Error { code },

@@ -505,7 +505,8 @@ fn server_config(
         (format!("server.{number}"), format!("{name}:{quorum}:{election}"))
     }));
     let myid = is_ensemble.then(|| (index + 1).to_string());
-    let (release, mechanisms) = (zookeeper::release::ZooKeeperRelease::FIXED, Default::default());
+    let release = zookeeper::release::ZooKeeperRelease::FIXED;
+    let mechanisms = Default::default();
     QuorumPeerConfig::from_properties(&settings, myid.as_deref(), release, mechanisms)
         .map(|(config, _)| QuorumPeerConfig {
             read_only_mode_enabled: true,

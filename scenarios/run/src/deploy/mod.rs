@@ -337,7 +337,8 @@ impl Deployment {
 
     /// Adds a broker, a dedicated controller, or a node that is both.
     fn add_kafka_node(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) {
-        let (name, release) = (&broker.name, broker.release);
+        let name = &broker.name;
+        let release = broker.release;
         let mechanisms = plan.kafka_mechanisms(broker.mechanisms());
         let config = match &broker.startup_failure {
             Some(why) => Err(why.clone()),

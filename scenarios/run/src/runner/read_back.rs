@@ -52,10 +52,12 @@ impl Runner<'_> {
     /// Lets the world go on until a time, or until this client exits.
     fn advance_unobserved(&mut self, until: Instant, client: Option<NodeId>) -> Vec<CheckFailure> {
         let Self { deployment, checks, known, log, .. } = self;
-        let (world, history) = (&mut deployment.world, &mut deployment.history);
+        let world = &mut deployment.world;
+        let history = &mut deployment.history;
         let mut failures = Vec::new();
         while let Some(step) = world.step_until(until) {
-            let (node, at) = (step.node, step.at);
+            let node = step.node;
+            let at = step.at;
             let has_exited = step.outputs.iter().any(|it| matches!(it, Output::Exited { .. }));
             if let Some(message) = step.panicked.clone() {
                 let name = world.name_of(node);

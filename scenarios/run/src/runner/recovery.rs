@@ -244,7 +244,8 @@ impl RecoveryStatus {
             if client_view(client, view.deployment).is_some_and(|client| client.is_finished) {
                 continue;
             }
-            let (kafka, node) = (&view.deployment.history.kafka, view.deployment.nodes[client]);
+            let kafka = &view.deployment.history.kafka;
+            let node = view.deployment.nodes[client];
             let work = view.plan.clients.iter().find(|one| one.id == client).map(|one| &one.work);
             let topic = work.and_then(|work| work.topic());
             let offsets = work.and_then(|work| work.group()).map(|_| CONSUMER_OFFSETS);

@@ -250,7 +250,8 @@ impl GroupMetadata {
     /// What holds between two requests. A request that waits in the wrong state is never answered.
     #[track_caller]
     fn assert_consistent(&self, ctx: &GroupContext<'_, '_>) {
-        let (id, state) = (&self.id, self.state);
+        let id = &self.id;
+        let state = self.state;
         let is_preparing = state == GroupState::PreparingRebalance;
         invariant!(
             ctx.cx,

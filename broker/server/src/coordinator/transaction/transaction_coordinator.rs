@@ -316,7 +316,8 @@ impl OwnedPartition {
         to: Option<&TransactionMetadata>,
         config: &KafkaConfig,
     ) {
-        let (from, mechanisms) = (self.transactions.get(id), &config.mechanisms);
+        let from = self.transactions.get(id);
+        let mechanisms = &config.mechanisms;
         invariant!(
             mechanisms,
             self.reader.is_none(),
