@@ -148,6 +148,7 @@ struct PendingConnect {
 struct Connection {
     connect: PendingConnect,
     sockets: [Socket; 2],
+    is_free: bool,
 }
 
 #[derive(Default)]
@@ -160,10 +161,14 @@ impl Connections {
     /// Returns the socket of the connecting side.
     fn add(&mut self, connect: PendingConnect, from: u32, to: u32) -> SocketId {
         let id = self.free.pop().unwrap_or_else(|| {
-            self.connections.push(Connection { connect, sockets: Default::default() });
+            let sockets = Default::default();
+            self.connections.push(Connection { connect, sockets, is_free: true });
             self.connections.len() as u32 * 2 - 2
         });
-        *self.connect(id) = connect;
+        let slot = &mut self.connections[id as usize / 2];
+        assert!(slot.is_free, "two connections never share a slot");
+        slot.is_free = false;
+        slot.connect = connect;
         let (socket, peer) = self.ends(id);
         (socket.host, peer.host) = (from, to);
         id
@@ -190,15 +195,16 @@ impl Connections {
         if id.is_multiple_of(2) { (first, second) } else { (second, first) }
     }
 
-    /// Frees the slot once neither end needs it.
+    /// Frees the slot once neither end needs it. One packet can end both, and lead here twice.
     fn release(&mut self, id: SocketId) {
-        let sockets = &mut self.connections[id as usize / 2].sockets;
+        let Connection { sockets, is_free, .. } = &mut self.connections[id as usize / 2];
         let is_done = |socket: &Socket| {
             socket.state == TcpState::Closed && !socket.is_owned && socket.send_queue.is_empty()
         };
-        if !sockets.iter().all(is_done) {
+        if *is_free || !sockets.iter().all(is_done) {
             return;
         }
+        *is_free = true;
         for socket in sockets {
             *socket = Socket {
                 send_queue: std::mem::take(&mut socket.send_queue),
@@ -250,6 +256,14 @@ impl Tcp {
     pub(crate) fn socket_of(&self, node: u32, conn: Conn) -> Option<SocketId> {
         let place = usize::try_from(conn.0.wrapping_sub(1)).ok()?;
         self.conns[node as usize].get(place).copied().filter(|id| *id != NO_SOCKET)
+    }
+
+    /// Whether a connection between two processes waits for its retransmission timer.
+    pub(crate) fn is_retransmitting(&self, a: u32, b: u32) -> bool {
+        self.conns[a as usize].iter().filter(|id| **id != NO_SOCKET).any(|id| {
+            let ends = [*id, *id ^ 1].map(|id| self.connections.socket(id));
+            ends[1].node == b && ends.iter().any(|end| end.retransmission.is_some())
+        })
     }
 
     /// Removes the connection from those that the machine knows.

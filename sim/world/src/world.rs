@@ -343,6 +343,11 @@ impl<M: Machine> World<M> {
         self.reachable(a, b) && self.state.tcp.network.is_healthy(a.0, b.0)
     }
 
+    /// Whether a connection between two nodes still waits to retransmit what a cut has lost.
+    pub fn is_retransmitting(&self, a: NodeId, b: NodeId) -> bool {
+        self.state.tcp.is_retransmitting(a.0, b.0)
+    }
+
     /// Whether a node is up, its disk works, and its processor is not slowed down.
     pub fn is_healthy(&self, node: NodeId) -> bool {
         self.node(node).is_healthy()

@@ -54,6 +54,26 @@ fn after_a_cut_a_connection_resumes_at_the_next_retransmission() {
 }
 
 #[test]
+fn connections_stay_apart_after_one_that_both_ends_have_given_up() {
+    // The answer of the killed process reaches a socket that is closing.
+    fn impatient() -> Script {
+        client()
+            .at(1_000, |me, cx| cx.close(me.conn.expect("it has connected")))
+            .at(5_000, |me, cx| me.conn = Some(cx.connect("b:1")))
+            .at(5_000, |_, cx| _ = cx.connect("b:1"))
+            .at(6_000, |me, cx| send(me, cx, "first"))
+    }
+    fn late() -> Script {
+        listener().at(1_000, |me, cx| send(me, cx, "late"))
+    }
+    let mut test = TestWorld::new(1, [impatient, late]);
+    test.run(ms(900)).cut(0, 1).run(ms(1_000)).kill(1).run(secs(2));
+    test.heal(0, 1).restart(1).run(secs(7));
+    assert_eq!(test.node(1).text(), "first");
+    assert_eq!(test.node(0).opened.len(), 3);
+}
+
+#[test]
 fn without_acknowledgements_only_the_first_segments_arrive() {
     fn chatty() -> Script {
         client()
