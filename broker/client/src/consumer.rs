@@ -230,10 +230,9 @@ impl Consumer {
         let known = self.client.metadata.partitions().iter();
         let known = known.filter(|(partition, _)| is_assigned(partition));
         let known: Vec<_> = known.map(|(partition, known)| (*partition, known.epoch)).collect();
-        if let Some(group) = &mut self.group {
-            group.partitions_changed(self.client.metadata.partitions().len());
-        } else if known.is_empty() {
-            // `KafkaConsumer.partitionsFor` until the topic exists.
+        if self.group.is_none() && known.is_empty() || known.len() < self.assigned.len() {
+            // `KafkaConsumer.partitionsFor` until the topic exists. A member may also have got a
+            // partition of which this broker has not heard yet.
             self.client.metadata.request_update();
         }
         for (partition, epoch) in known {
@@ -295,6 +294,7 @@ impl Consumer {
     /// Sends the requests to the coordinator that are due.
     fn poll_group(&mut self, cx: &mut Cx<'_>) {
         let Some(group) = &mut self.group else { return };
+        group.rejoin_for_new_partitions(self.client.metadata.partitions().len());
         if let Some(coordinator) = group.coordinator() {
             if group.is_silent(cx.now()) {
                 self.client.disconnect(coordinator, cx);
@@ -309,7 +309,10 @@ impl Consumer {
             let node = match request {
                 GroupRequest::FindCoordinator => self.client.least_loaded_node(cx),
                 // The leader of the group has to know the partitions.
-                GroupRequest::JoinGroup if self.client.metadata.partitions().is_empty() => None,
+                GroupRequest::JoinGroup if self.client.metadata.partitions().is_empty() => {
+                    self.client.metadata.request_update();
+                    None
+                }
                 GroupRequest::JoinGroup | GroupRequest::OffsetCommit | GroupRequest::LeaveGroup
                     if is_processing =>
                 {

@@ -62,6 +62,16 @@ pub enum KafkaClientEvent {
     TransactionEnding { result: TransactionResult },
     /// That call has returned.
     TransactionEnded { result: TransactionResult },
+    /// The producer sends EndTxn, for the first time or again.
+    EndTxnSent { producer: ProducerIdAndEpoch },
+    /// That request has failed together with its connection. It may still arrive.
+    EndTxnAbandoned { producer: ProducerIdAndEpoch, result: TransactionResult },
+    /// A transactional producer has a fatal error. `ending` is what it was asking for, if anything.
+    TransactionsFailed {
+        producer: ProducerIdAndEpoch,
+        code: ErrorCode,
+        ending: Option<TransactionResult>,
+    },
     /// The consumer continues at `offset`: its starting offset, or the new position after an
     /// out-of-range one (`reset`).
     PositionSet { partition: TopicPartition, offset: Offset, reset: bool },
@@ -90,7 +100,12 @@ pub enum KafkaClientEvent {
     /// The client needs metadata and waits for this attempt, although it could try another broker.
     MetadataAwaitsConnection { to: BrokerId },
     /// The client has new metadata from this broker, with `count` partitions and these leaders.
-    MetadataReceived { from: BrokerId, count: u32, leaders: Arc<[(TopicPartition, BrokerId)]> },
+    MetadataReceived {
+        from: BrokerId,
+        brokers: Arc<[BrokerId]>,
+        count: u32,
+        leaders: Arc<[(TopicPartition, BrokerId)]>,
+    },
     /// Requests that get no response have filled the send buffer of the connection to this broker.
     SendBufferFilled { to: BrokerId },
     /// A member sends JoinGroup to this broker.
@@ -208,6 +223,11 @@ impl fmt::Display for KafkaClientEvent {
             }
             Self::TransactionEnding { result } => write!(f, "ends its transaction: {result:?}"),
             Self::TransactionEnded { result } => write!(f, "has ended its transaction: {result:?}"),
+            Self::EndTxnSent { .. } => write!(f, "sends EndTxn"),
+            Self::EndTxnAbandoned { .. } => write!(f, "gets no answer to EndTxn"),
+            Self::TransactionsFailed { code, .. } => {
+                write!(f, "cannot go on with transactions: {code}")
+            }
             Self::FetchedNothing { partition } => write!(f, "finds nothing new in {partition}"),
             Self::FetchFailed { partition, reason } => {
                 write!(f, "cannot fetch {partition}: {reason}")

@@ -181,6 +181,10 @@ impl<T> NetworkClient<T> {
         }
     }
 
+    pub fn request_timeout(&self) -> Duration {
+        self.config.request_timeout
+    }
+
     /// Whether the connection was lost, and it is too early to open it again.
     pub fn is_unavailable(&self, node: BrokerId, now: Instant) -> bool {
         self.connections.get(&node).is_some_and(|connection| {
@@ -461,7 +465,13 @@ impl<T> NetworkClient<T> {
                         self.metadata_wanted_since = None;
                         let leaders = self.metadata.leaders().collect();
                         let count = self.metadata.partitions().len() as u32;
-                        cx.emit(KafkaClientEvent::MetadataReceived { from: node, count, leaders });
+                        let brokers = self.metadata.brokers().keys().copied().collect();
+                        cx.emit(KafkaClientEvent::MetadataReceived {
+                            from: node,
+                            brokers,
+                            count,
+                            leaders,
+                        });
                         self.events.push(NetworkEvent::MetadataUpdated);
                     }
                 }

@@ -123,7 +123,7 @@ impl Producer {
                     progress = transactions.handle_response(&response, cx)
                 }
                 (NetworkEvent::RequestFailed { tag, .. }, Some(transactions)) if tag.is_empty() => {
-                    transactions.handle_failure(cx.now())
+                    transactions.handle_failure(cx)
                 }
                 (NetworkEvent::ResponseReceived { tag, response, .. }, _) => {
                     self.handle_produce_response(tag, &response, cx);

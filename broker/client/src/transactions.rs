@@ -39,7 +39,11 @@ pub struct Transactions {
     coordinators: [Option<BrokerId>; 2],
     /// The coordinator that the request in flight is for, or looks for.
     in_flight: Option<CoordinatorType>,
+    is_end_in_flight: bool,
     retry_at: Instant,
+    /// When it stops waiting for the connection to a coordinator, and looks that up again
+    /// (`Sender.awaitNodeReady`).
+    connect_deadline: Instant,
     /// The number of transactions that were begun.
     count: u64,
     new_partitions: SortedSet<i32>,
@@ -88,7 +92,9 @@ impl Transactions {
             producer: ProducerIdAndEpoch::NONE,
             coordinators: [None; 2],
             in_flight: None,
+            is_end_in_flight: false,
             retry_at: Instant::ZERO,
+            connect_deadline: Instant::NEVER,
             count: 0,
             new_partitions: SortedSet::new(),
             added_partitions: SortedSet::new(),
@@ -127,11 +133,18 @@ impl Transactions {
         if let State::FatalError(code) = self.state { Some(code) } else { None }
     }
 
+    fn fail(&mut self, code: i16, cx: &mut Cx<'_>) {
+        let ending = if let State::Ending(result) = self.state { Some(result) } else { None };
+        self.state = State::FatalError(code);
+        let code = error::ErrorCode(code);
+        cx.emit(KafkaClientEvent::TransactionsFailed { producer: self.producer, code, ending });
+    }
+
     /// A batch was given up, or refused because the producer `is_fenced`.
     pub fn batch_failed(&mut self, is_fenced: bool, cx: &mut Cx<'_>) {
         self.needs_epoch_bump = true;
         if is_fenced {
-            self.state = State::FatalError(error::INVALID_PRODUCER_EPOCH);
+            self.fail(error::INVALID_PRODUCER_EPOCH, cx);
         }
         self.end(TransactionResult::Abort, cx);
     }
@@ -156,13 +169,14 @@ impl Transactions {
             let aborts = self.config.abort_every.is_some_and(|it| self.count.is_multiple_of(it));
             self.end(TransactionResult::from_committed(!aborts), cx);
         }
+        let connect_deadline = std::mem::replace(&mut self.connect_deadline, Instant::NEVER);
         if self.in_flight.is_none()
             && self.retry_at <= now
             && let Some((to, request)) = self.next_request(is_flushed)
         {
-            self.send(to, request, client, cx);
+            self.send(to, request, connect_deadline, client, cx);
         }
-        let retry_at = if self.retry_at > now { self.retry_at } else { Instant::NEVER };
+        let retry_at = if self.retry_at > now { self.retry_at } else { self.connect_deadline };
         match self.state {
             State::InTransaction { until } => until.min(retry_at),
             _ => retry_at,
@@ -173,12 +187,14 @@ impl Transactions {
         &mut self,
         to: CoordinatorType,
         request: Request,
+        connect_deadline: Instant,
         client: &mut NetworkClient<T>,
         cx: &mut Cx<'_>,
     ) {
         let (node, request) = match self.coordinators[to as usize] {
             Some(node)
                 if client.is_unavailable(node, cx.now())
+                    || connect_deadline <= cx.now()
                     || client.metadata.address(node).is_none() =>
             {
                 client.metadata.request_update();
@@ -197,12 +213,19 @@ impl Transactions {
         match node.filter(|node| client.is_ready(*node, cx)) {
             Some(node) => {
                 self.in_flight = Some(to);
+                self.is_end_in_flight = matches!(request, Request::EndTxn(_));
+                if self.is_end_in_flight {
+                    cx.emit(KafkaClientEvent::EndTxnSent { producer: self.producer });
+                }
                 if let Request::TxnOffsetCommit(commit) = &request {
                     cx.emit(KafkaClientEvent::CommitSent(Box::new(offsets_of(commit))));
                 }
                 client.send(node, &request, Some(T::default()), cx);
             }
             None if node.is_none() => self.retry_at = cx.now() + self.retry_backoff,
+            None if self.coordinators[to as usize].is_some() => {
+                self.connect_deadline = connect_deadline.min(cx.now() + client.request_timeout());
+            }
             None => {}
         }
     }
@@ -266,9 +289,13 @@ impl Transactions {
     }
 
     /// The request has failed together with its connection.
-    pub fn handle_failure(&mut self, now: Instant) {
-        if let Some(to) = self.in_flight.take() {
-            self.forget_coordinator(to, now);
+    pub fn handle_failure(&mut self, cx: &mut Cx<'_>) {
+        let Some(to) = self.in_flight.take() else { return };
+        self.forget_coordinator(to, cx.now());
+        if let State::Ending(result) = self.state
+            && self.is_end_in_flight
+        {
+            cx.emit(KafkaClientEvent::EndTxnAbandoned { producer: self.producer, result });
         }
     }
 
@@ -296,7 +323,7 @@ impl Transactions {
                 self.end(TransactionResult::Abort, cx);
                 return Some(Progress::OffsetsRefused);
             }
-            code => self.state = State::FatalError(code),
+            code => self.fail(code, cx),
         }
         None
     }

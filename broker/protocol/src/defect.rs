@@ -179,6 +179,8 @@ machine::declare_defects! {
     LoadsGroupWithoutMembers,
     /// A group is deleted without tombstones for its offsets. The next coordinator loads them.
     DeletesOffsetsOnlyInMemory,
+    /// Groups keep their offsets when the topic is deleted, and skip records of its successor.
+    KeepsOffsetsOfDeletedTopic,
     /// The offsets of a transaction take effect although it is aborted.
     CommitsOffsetsOfAbortedTransactions,
     /// A new coordinator counts generations from the beginning.
@@ -208,6 +210,8 @@ machine::declare_defects! {
     CommitsTimedOutTransactions,
     /// A transaction coordinator does not compare the epochs of producers.
     AcceptsFencedProducers,
+    /// A transaction coordinator refuses to abort a transaction, which ends its producer.
+    RefusesAborts,
     /// A new transaction coordinator keeps the first record of each id, not the last one.
     LoadsOldestTransactionState,
     /// The transaction log is written with acks=1. The next coordinator may lack epochs, partitions
@@ -235,6 +239,8 @@ machine::declare_defects! {
     ConsumerDropsBatchAfterError,
     /// The leader of a group gives the same partitions to all members.
     AssignsOverlappingRanges,
+    /// The leader of a group does not ask for a rebalance when it learns of new partitions.
+    IgnoresNewPartitions,
 
     // Bugs of released versions (scenarios/failing/HISTORY.md)
     /// Before 0.8.2: a leader does not read its ISR back after BADVERSION. If the reply to a

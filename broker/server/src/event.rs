@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use kafka_wire::id::{
     BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, ProducerIdAndEpoch,
-    TopicPartition, TransactionResult,
+    TopicPartition, TransactionResult, Uuid,
 };
 use kraft::controller::{BrokerIds as Ids, ControllerEvent};
 use machine::{Context, DiskError, Level};
@@ -488,6 +488,8 @@ pub struct LoadedGroup {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RecoveredLog {
     pub partition: TopicPartition,
+    /// `ZERO` before Kafka 2.8, or if its file is lost.
+    pub topic_id: Uuid,
     pub start: Offset,
     pub end: Offset,
     /// The checkpointed value, limited to the offsets of the log.
@@ -615,6 +617,7 @@ impl machine::Event for BrokerEvent {
             Self::IsrUpdated { .. } => "isr-written",
             Self::ReassignmentStarted { .. } => "reassignment-begun",
             Self::GroupsLoaded { .. } => "groups-loaded",
+            Self::Group(_, GroupEvent::JoinReceived { .. }) => "join-received",
             Self::Group(_, GroupEvent::RebalanceStarted { .. }) => "rebalance-begun",
             Self::Group(_, GroupEvent::GenerationStarted { .. }) => "generation-begun",
             Self::Group(_, GroupEvent::CommitAccepted { .. }) => "commit-accepted",
@@ -622,6 +625,7 @@ impl machine::Event for BrokerEvent {
             Self::TransactionStateChanged { state: TransactionState::Prepare(_), .. } => {
                 "transaction-prepared"
             }
+            Self::TransactionalAppend { marker: Some(_), .. } => "marker-written",
             Self::SegmentRolled { .. } => "segment-rolled",
             Self::LogCleaned { .. } => "log-compacted",
             Self::Truncated { .. } => "replica-truncated",

@@ -44,6 +44,10 @@ pub enum Anomaly {
     BatchUnanswered(NodeId, TopicPartition),
     /// A healthy leader does not answer a request.
     LeaderSilent(NodeId, TopicPartition),
+    /// The transaction of this producer id does not end.
+    TransactionOpen(i64),
+    /// Records in this partition have another outcome than their transaction.
+    TransactionSplit(NodeId, TopicPartition),
     Interrupted(NodeId),
 
     // -- of a server
@@ -86,6 +90,7 @@ impl Anomaly {
                 | Self::EpochWithoutHistory(..)
                 | Self::RecordsDiffer(..)
                 | Self::LeaderLacksRecords(..)
+                | Self::TransactionSplit(..)
         )
     }
 }

@@ -272,7 +272,10 @@ impl Check for BatchCompletion {
             let all = partition.assigned_replicas.iter().all(|id| is_reached(client, id));
             // It may ignore the new topic for the higher epochs of the old one (KAFKA-12257).
             let is_outdated = kafka.has_outlived(client, &partition.name.topic);
-            let is_judged = all && partition.state.is_some() && !is_outdated;
+            // Before Kafka 4.0, it does not return to its bootstrap servers (KIP-899).
+            let known = kafka.clients[index].known_brokers.as_ref();
+            let can_ask = known.is_none_or(|ids| ids.iter().any(|id| is_reached(client, id)));
+            let is_judged = all && partition.state.is_some() && !is_outdated && can_ask;
             is_judged.then_some((index, batch.partition.index(), 0))
         });
         self.healthy_pairs.update(state.now, pairs);
@@ -418,6 +421,8 @@ impl Check for IsrMembership {
         let leave_limit = limits.max_failover_time() + limits.socket_timeout;
         let controlled = stability.has_stable_controller(leave_limit, state)
             && stability.cluster_stable_for(state) > leave_limit;
+        let can_write_isr =
+            !limits.does_controller_write_isr || stability.has_stable_controller(join_limit, state);
         let mut lagging = SortedMap::new();
         for (place, partition) in cx.unsettled.iter(kafka) {
             for (index, replica) in partition.replicas.iter().enumerate() {
@@ -450,7 +455,8 @@ impl Check for IsrMembership {
                 if !in_sync && has_caught_up {
                     let stable = stability.stable_for(broker.node, state);
                     let applies = stable.is_some_and(|stable| stable > join_limit)
-                        && stability.stable_leader(partition, join_limit, state).is_some();
+                        && stability.stable_leader(partition, join_limit, state).is_some()
+                        && can_write_isr;
                     let condition = (place, 3 * index);
                     if self.overdue.has_exceeded(condition, join_limit, applies, state.now) {
                         let anomaly = Anomaly::NotInIsr(broker.node, name.clone());
@@ -519,7 +525,8 @@ impl Check for ProduceResponse {
                 && partition.isr.iter().all(is_stable)
                 && !held_up.contains(&(index, leader))
                 && partition.isr.len() >= kafka.effective_min_isr(partition)
-                && world.has_healthy_connection(client, kafka.broker(leader).node);
+                && world.has_healthy_connection(client, kafka.broker(leader).node)
+                && !world.is_retransmitting(client, kafka.broker(leader).node);
             in_order.then_some((index, batch.partition.index(), leader.index()))
         });
         self.healthy_pairs.update(state.now, pairs);

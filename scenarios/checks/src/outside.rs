@@ -36,7 +36,11 @@ fn is_damaged(is_involved: impl Fn(&str, i32) -> bool, cx: &CheckContext<'_>) ->
 
 fn is_log_damaged(finding: &Finding, cx: &CheckContext<'_>) -> bool {
     let Subject::Record(name, _) = &finding.subject else { return false };
-    is_damaged(|topic, number| topic == &*name.topic && number == name.partition, cx)
+    // `acks-one-record-lost` judges what a new leader lacks.
+    let has_changed_leader =
+        cx.state.kafka.leader_epoch(&name.topic, name.partition).is_none_or(|epoch| epoch.0 > 0);
+    finding.is_about_acks_one && has_changed_leader
+        || is_damaged(|topic, number| topic == &*name.topic && number == name.partition, cx)
 }
 
 fn is_transaction_log_damaged(cx: &CheckContext<'_>) -> bool {
@@ -138,8 +142,9 @@ impl Check for TopicsAsRequested {
 
 declare_check! {
     /// A read-back finds every batch that was acknowledged with acks=all at its offset, unless it
-    /// is old enough for retention. It finds no batch that was not sent to the partition, no more
-    /// copies than were sent, and nothing from before the deletion of the topic.
+    /// is old enough, or the log large enough, for retention. It finds no batch that was not sent
+    /// to the partition, no more copies than were sent, and nothing from before the deletion of the
+    /// topic.
     ///
     /// To break it: let a fetch pass over the first batch of a segment.
     LogHasWhatWasWritten {
@@ -164,7 +169,8 @@ impl Check for LogHasWhatWasWritten {
 declare_check! {
     /// In a compacted topic, a read-back finds the latest committed record of each key, at its
     /// offset and with its value. Every record stays for `min.compaction.lag.ms`, and a tombstone
-    /// for `delete.retention.ms`. When a tombstone is gone, so are all values before it.
+    /// for `delete.retention.ms`. When a tombstone is gone, so are all values before it. The marker
+    /// of a transaction stays as long as any of its records.
     ///
     /// Applications restore their state from such topics. To break it: let the cleaner keep the
     /// first record of each key instead of the last.

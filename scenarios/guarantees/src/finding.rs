@@ -42,13 +42,22 @@ pub struct Finding {
     /// Whether a broker that is behind could have answered so. Then it is a violation only if it
     /// lasts in a healthy cluster.
     pub may_be_outdated: bool,
+    /// Whether it is about a record of acks=1, which a change of the leader may lose.
+    pub is_about_acks_one: bool,
     /// If something has happened before its time: by how much clocks would have to be wrong.
     pub early_by: Option<Duration>,
 }
 
 impl Finding {
     pub(crate) fn new(guarantee: Guarantee, subject: Subject, message: String) -> Self {
-        Self { guarantee, subject, message, may_be_outdated: false, early_by: None }
+        Self {
+            guarantee,
+            subject,
+            message,
+            may_be_outdated: false,
+            is_about_acks_one: false,
+            early_by: None,
+        }
     }
 
     pub(crate) fn unless_outdated(self) -> Self {
@@ -58,4 +67,11 @@ impl Finding {
     pub(crate) fn early_by(self, time: Duration) -> Self {
         Self { early_by: Some(time), ..self }
     }
+}
+
+/// For how much longer something with this timestamp has to stay, if it must for `limit_ms`.
+pub(crate) fn time_left(timestamp_ms: i64, limit_ms: i64, now_ms: i64) -> Option<Duration> {
+    // Configs go up to `Long.MAX_VALUE`, which no duration can hold.
+    const CENTURY_MS: i64 = 100 * 365 * 24 * 3_600_000;
+    u64::try_from(timestamp_ms + limit_ms.min(CENTURY_MS) - now_ms).ok().map(Duration::from_millis)
 }

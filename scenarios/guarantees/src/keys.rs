@@ -8,7 +8,7 @@ use kafka_client::cluster_contents::{FetchedLog, KeyedRecord, Visibility};
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::Duration;
 
-use crate::finding::{Finding, Guarantee, Subject};
+use crate::finding::{Finding, Guarantee, Subject, time_left};
 use crate::topics::LogRules;
 
 /// A record as its producer knows it.
@@ -91,8 +91,7 @@ impl KeyComparison<'_> {
 
     /// For how much longer a record has to stay, if it must for `limit_ms`.
     fn time_left(&self, record: &KeyedRecord, limit_ms: i64) -> Option<Duration> {
-        let left_ms = record.timestamp.saturating_add(limit_ms) - self.wall_ms;
-        u64::try_from(left_ms).ok().map(Duration::from_millis)
+        time_left(record.timestamp, limit_ms, self.wall_ms)
     }
 
     fn missing(&self, sent: &SentRecord<'_>) -> Option<Finding> {

@@ -40,7 +40,7 @@ pub struct ClientId(pub u32);
 
 /// An admin command that takes longer may have been sent twice, by the tool or by a broker that
 /// forwards it. The first copy can still be executed after the tool has exited.
-const SINGLE_ATTEMPT_TIME: Duration = Duration::from_secs(1);
+pub const SINGLE_ATTEMPT_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub struct KafkaModel {

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use kafka_client::cluster_contents::{FetchedBatch, FetchedLog, KeyedRecord, Visibility};
 use kafka_wire::id::{Offset, TopicPartition};
 use kafka_wire::record_batch::RecordBatchHeader;
-use machine::{Duration, Instant, SortedMap};
+use machine::{Instant, SortedMap};
 
 use crate::ClientId;
-use crate::finding::{Finding, Guarantee, Subject};
+use crate::finding::{Finding, Guarantee, Subject, time_left};
 use crate::keys::{self, SentRecord};
 use crate::operations::{OperationId, Read};
 use crate::topics::LogRules;
@@ -26,6 +26,7 @@ struct SentBatch {
     client: ClientId,
     number: u64,
     crc: u32,
+    bytes: usize,
     /// Each attempt may have appended a copy.
     attempts: u32,
     /// That of its youngest record, in ms since 1970.
@@ -37,6 +38,8 @@ struct SentBatch {
     base: Offset,
     /// When it was acknowledged with acks=all, if it was.
     committed_at: Instant,
+    /// The same with acks=1.
+    appended_at: Instant,
 }
 
 impl Logs {
@@ -53,12 +56,14 @@ impl Logs {
             client,
             number,
             crc: header.crc,
+            bytes: bytes.len(),
             attempts: 1,
             timestamp: header.max_timestamp,
             transaction,
             keyed_records: KeyedRecord::all_of(&header, bytes).into(),
             base: Offset::UNKNOWN,
             committed_at: Instant::NEVER,
+            appended_at: Instant::NEVER,
         };
         match self.batches.get_mut(partition) {
             Some(batches) => batches.push(batch),
@@ -93,6 +98,8 @@ impl Logs {
         batch.base = base;
         if acks == -1 && base != Offset::UNKNOWN {
             batch.committed_at = now;
+        } else if base != Offset::UNKNOWN {
+            batch.appended_at = now;
         }
     }
 
@@ -111,11 +118,14 @@ impl Logs {
         if rules.may_be_deleted {
             return findings;
         }
-        let owed = sent.iter().filter(|batch| batch.committed_at < read.started_at);
-        findings.extend(owed.clone().find_map(|batch| log.missing_batch(batch)));
-        findings.extend(owed.clone().find_map(|batch| log.wrong_visibility(batch)));
-        if rules.is_compacted {
-            findings.extend(keys::compare(partition, &log.sent_records(), fetched, rules, wall_ms));
+        findings.extend(log.missing_records(&|batch| batch.committed_at < read.started_at));
+        if findings.is_empty() && sent.iter().any(|batch| batch.appended_at < read.started_at) {
+            let is_owed = |batch: &SentBatch| {
+                batch.committed_at.min(batch.appended_at) < read.started_at
+                    && batch.base < fetched.end
+            };
+            let missing = log.missing_records(&is_owed).into_iter();
+            findings.extend(missing.map(|finding| Finding { is_about_acks_one: true, ..finding }));
         }
         findings
     }
@@ -139,6 +149,27 @@ impl LogComparison<'_> {
     fn fetched_at(&self, base: Offset) -> Option<&FetchedBatch> {
         let batches = &self.fetched.batches;
         batches.binary_search_by_key(&base, |batch| batch.base).ok().map(|index| &batches[index])
+    }
+
+    /// What is wrong with the batches that the log owes its producers.
+    fn missing_records(&self, is_owed: &dyn Fn(&SentBatch) -> bool) -> Vec<Finding> {
+        let mut owed = self.sent.iter().filter(|batch| is_owed(batch));
+        let may_be_too_large = self.may_exceed_retention_bytes();
+        let mut kept = owed.clone().filter(|it| it.base >= self.fetched.start || !may_be_too_large);
+        let mut findings = Vec::from_iter(kept.find_map(|batch| self.missing_batch(batch)));
+        findings.extend(owed.find_map(|batch| self.wrong_visibility(batch)));
+        if self.rules.is_compacted {
+            let sent = self.sent_records(is_owed);
+            findings.extend(self.missing_marker());
+            findings.extend(keys::compare(
+                self.partition,
+                &sent,
+                self.fetched,
+                self.rules,
+                self.wall_ms,
+            ));
+        }
+        findings
     }
 
     /// Offsets increase, and only compaction leaves gaps.
@@ -192,20 +223,62 @@ impl LogComparison<'_> {
         None
     }
 
+    /// Whether the log may once have had `retention.bytes` after its present start. It may have had
+    /// every copy of a batch that the reader has not seen, and was perhaps compacted since.
+    fn may_exceed_retention_bytes(&self) -> bool {
+        let Some(limit) = self.rules.retention_bytes else { return false };
+        let unseen = self.sent.iter().map(|batch| {
+            let is_placed = (Offset::ZERO..self.fetched.start).contains(&batch.base)
+                || self.fetched_at(batch.base).is_some_and(|found| found.crc == batch.crc);
+            batch.bytes * (batch.attempts - u32::from(is_placed)) as usize
+        });
+        let bytes: usize = self.fetched.batches.iter().map(|batch| batch.bytes).chain(unseen).sum();
+        self.rules.is_compacted || bytes as i64 >= limit
+    }
+
+    /// The marker of a transaction stays as long as any of its records (KIP-98). Otherwise a new
+    /// replica takes them for a part of the producer's next transaction.
+    fn missing_marker(&self) -> Option<Finding> {
+        let markers = self.fetched.batches.iter().filter(|it| it.visibility == Visibility::Marker);
+        let markers: Vec<_> = markers.filter(|it| it.records > 0).map(|it| it.base).collect();
+        // By client: the last transaction that was committed, and where it has records.
+        let mut committed: SortedMap<ClientId, (OperationId, Offset)> = SortedMap::new();
+        for batch in
+            self.sent.iter().filter(|it| (Offset::ZERO..self.fetched.end).contains(&it.base))
+        {
+            let Some(transaction) = batch.transaction else { continue };
+            if let Some(&(earlier, base)) = committed.get(&batch.client)
+                && earlier != transaction
+            {
+                committed.remove(&batch.client);
+                let next_marker = markers.get(markers.partition_point(|marker| *marker < base));
+                if base < batch.base && next_marker.is_none_or(|marker| *marker > batch.base) {
+                    let what = "is still there, but the marker of its transaction is not";
+                    return Some(self.finding(Guarantee::LatestValues, base, what));
+                }
+            }
+            let is_there = self.fetched_at(batch.base).is_some_and(|found| found.records > 0);
+            if is_there && self.read.must_see(transaction) {
+                committed.insert(batch.client, (transaction, batch.base));
+            }
+        }
+        None
+    }
+
     fn missing_batch(&self, batch: &SentBatch) -> Option<Finding> {
         let finding = |what: &str| {
+            let acks = if batch.committed_at == Instant::NEVER { "1" } else { "all" };
             self.finding(
                 Guarantee::Records,
                 batch.base,
-                &format!("was acknowledged with acks=all, but {what}"),
+                &format!("was acknowledged with acks={acks}, but {what}"),
             )
         };
         if batch.base < self.fetched.start {
             let Some(retention_ms) = self.rules.retention_ms else {
-                return Some(finding("is deleted, although its topic keeps all records"));
+                return Some(finding("is deleted, although no retention applies to it"));
             };
-            let early_ms = batch.timestamp.saturating_add(retention_ms) - self.wall_ms;
-            let early = Duration::from_millis(u64::try_from(early_ms).ok()?);
+            let early = time_left(batch.timestamp, retention_ms, self.wall_ms)?;
             return Some(finding(&format!("is deleted {early} before its time")).early_by(early));
         }
         if batch.base >= self.fetched.end {
@@ -236,12 +309,15 @@ impl LogComparison<'_> {
         Some(self.finding(Guarantee::Transactions, batch.base, what))
     }
 
-    fn sent_records(&self) -> BTreeMap<&Bytes, Vec<SentRecord<'_>>> {
+    fn sent_records(
+        &self,
+        is_owed: &dyn Fn(&SentBatch) -> bool,
+    ) -> BTreeMap<&Bytes, Vec<SentRecord<'_>>> {
         let mut by_key: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for batch in self.sent {
             let is_acknowledged = batch.base != Offset::UNKNOWN;
-            let is_owed = batch.committed_at < self.read.started_at
-                && batch.transaction.is_none_or(|it| self.read.must_see(it));
+            let is_owed =
+                is_owed(batch) && batch.transaction.is_none_or(|it| self.read.must_see(it));
             for record in &batch.keyed_records {
                 by_key.entry(&record.key).or_default().push(SentRecord {
                     record,

@@ -120,6 +120,7 @@ impl Story {
             crc,
             is_valid: true,
             records: 1,
+            bytes: bytes.len(),
             visibility: Visibility::Committed,
             keyed_records,
         });

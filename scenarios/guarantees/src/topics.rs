@@ -48,6 +48,8 @@ struct NewTopic {
 pub struct LogRules {
     /// Records may be deleted at this age, in ms; `None` if they never are.
     pub retention_ms: Option<i64>,
+    /// Or as long as the log keeps this size without them.
+    pub retention_bytes: Option<i64>,
     pub is_compacted: bool,
     pub delete_retention_ms: i64,
     pub compaction_lag_ms: i64,
@@ -180,18 +182,13 @@ impl Topics {
             numbers.filter(|number| *number >= 0).min()
         };
         let has_policy = |policy| values("cleanup.policy").iter().any(|it| it.contains(policy));
-        let retention_ms = if !has_policy("delete") {
-            None
-        } else if smallest("retention.bytes").is_some() {
-            Some(0)
-        } else {
-            smallest("retention.ms")
-        };
+        let limit = |key| smallest(key).filter(|_| has_policy("delete"));
         let mut creations = topic.requested.creations.writes();
         let deletion =
             creations.rfind(|(operation, new)| new.is_none() && read.must_see(*operation));
         LogRules {
-            retention_ms,
+            retention_ms: limit("retention.ms"),
+            retention_bytes: limit("retention.bytes"),
             is_compacted: has_policy("compact"),
             delete_retention_ms: smallest("delete.retention.ms").unwrap_or_default(),
             compaction_lag_ms: smallest("min.compaction.lag.ms").unwrap_or_default(),

@@ -156,7 +156,7 @@ impl LossCause {
 
 /// The coverage marks that `sometimes` and the `on` of a step can name. They are derived from the
 /// events of nodes and clients.
-pub const COVERAGE_MARKS: [&str; 54] = [
+pub const COVERAGE_MARKS: [&str; 56] = [
     "elected",
     "leader-established",
     "truncated",
@@ -189,11 +189,13 @@ pub const COVERAGE_MARKS: [&str; 54] = [
     "isr-written",
     "reassignment-begun",
     "groups-loaded",
+    "join-received",
     "rebalance-begun",
     "generation-begun",
     "commit-accepted",
     "transaction-loaded",
     "transaction-prepared",
+    "marker-written",
     "transaction-ending",
     "segment-rolled",
     "unclean-election",

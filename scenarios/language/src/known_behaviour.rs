@@ -238,6 +238,17 @@ known_behaviours! {
         avoided_by: "Kafka 2.5.1 or later. Before that, a restart of the broker repairs it.",
         seen_on: &[],
     }
+    FollowerMissesTombstone {
+        name: "follower-misses-tombstone",
+        what_happens: "The cleaner removes a tombstone after delete.retention.ms, also if a \
+            follower has not copied it. That follower keeps the deleted value, and serves it when \
+            it leads.",
+        affects: "all releases",
+        source: "Cleaner.cleanSegments, and the documentation of delete.retention.ms",
+        avoided_by: "Empty the disk of a broker that was away for longer than \
+            delete.retention.ms, which is one day by default.",
+        seen_on: &[],
+    }
 
     // -- idempotent producers and transactions
 
@@ -283,12 +294,24 @@ known_behaviours! {
     HangingTransaction {
         name: "hanging-transaction",
         what_happens: "Kafka does not sync its logs. A power loss can take a marker, or the \
-            coordinator's record of a transaction. The transaction then stays open, and consumers \
-            with read_committed do not get beyond it.",
+            coordinator's record of a transaction. So can two quick changes of the \
+            coordinator, since a new one also loads records that are not committed. The \
+            transaction then stays open, and consumers with read_committed do not get beyond it, \
+            or it ends together with the producer's next one.",
         affects: "all releases",
-        source: "KIP-664",
+        source: "KIP-664, TransactionStateManager.loadTransactionMetadata",
         avoided_by: "Replicas that do not lose power together. `kafka-transactions.sh \
             find-hanging` and `abort` repair it.",
+        seen_on: &[],
+    }
+    LateEndOfTransaction {
+        name: "late-end-of-transaction",
+        what_happens: "An EndTxn that its producer has given up and repeated arrives late, and ends \
+            the producer's next transaction. That one can be committed in part, or although the \
+            application aborts it.",
+        affects: "Kafka up to 3.9, and 4.x without transaction.version=2, which is not simulated",
+        source: "KAFKA-17754, KIP-890",
+        avoided_by: "Kafka 4.0 or later with transaction.version=2, and clients of that age.",
         seen_on: &[],
     }
 

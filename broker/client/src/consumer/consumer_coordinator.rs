@@ -162,7 +162,7 @@ impl ConsumerCoordinator {
     }
 
     /// The leader of the group assigns all partitions again if there are more.
-    pub fn partitions_changed(&mut self, count: usize) {
+    pub fn rejoin_for_new_partitions(&mut self, count: usize) {
         if self.phase == Phase::Stable && self.assigned_partitions.is_some_and(|it| it != count) {
             self.rejoin();
         }
@@ -363,6 +363,7 @@ impl ConsumerCoordinator {
             }
             Response::JoinGroup(body) => {
                 self.joined(&body, partitions);
+                defect!(cx, IgnoresNewPartitions => self.assigned_partitions = None);
                 defect!(cx, AssignsOverlappingRanges => {
                     let all = self.encode_assignment(0..partitions);
                     self.computed.iter_mut().for_each(|member| member.assignment = all.clone());

@@ -61,6 +61,8 @@ pub struct ZkServer {
     requests_awaiting_configs: Vec<(RequestId, m::LeaderAndIsrRequest, i16)>,
     /// LeaderAndIsr requests that are being applied, with the time at which each takes effect.
     leader_and_isr_requests: VecDeque<(Instant, RequestId, m::LeaderAndIsrRequest, i16)>,
+    /// UpdateMetadata requests that wait for `replicaStateChangeLock`.
+    blocked_metadata_updates: Vec<(RequestId, m::UpdateMetadataRequest)>,
     /// The continuations of pending ZooKeeper requests, by request number.
     zk_calls: SortedMap<u64, Continuation<ServerTask, Infallible>>,
     last_zk_call: u64,
@@ -139,6 +141,7 @@ impl ControlPlane for ZkServer {
             | self.handle_controller_outputs(cx)
             | self.handle_zk_events(cx)
             | self.handle_config_events(cx)
+            | self.resume_metadata_updates(cx)
             | self.alter_partition_manager.poll(controller, &mut self.broker, cx)
             | self.forwarding_manager.poll(controller, &mut self.broker, cx)
     }
@@ -193,6 +196,7 @@ impl ZkServer {
             registration_session: SessionId::NONE,
             requests_awaiting_configs: Vec::new(),
             leader_and_isr_requests: VecDeque::new(),
+            blocked_metadata_updates: Vec::new(),
             zk_calls: SortedMap::new(),
             last_zk_call: 0,
             zk_client_events: Vec::new(),

@@ -389,6 +389,7 @@ impl LogLoader {
         log.assert_offsets(cx);
         let recovered = RecoveredLog {
             partition: log.partition.clone(),
+            topic_id: log.topic_id,
             start,
             end,
             high_watermark: log.high_watermark,

@@ -228,6 +228,10 @@ impl LogManager {
         has_work.then_some(self.now)
     }
 
+    pub fn is_closing(&self) -> bool {
+        matches!(self.state, LogManagerState::ShuttingDown(_) | LogManagerState::Stopped)
+    }
+
     /// The registration in which the broker has last shut down cleanly, or `UNKNOWN` (KIP-966).
     /// Loading the logs removes it. After `WouldBlock`, repeat the call.
     pub fn read_clean_shutdown_epoch(

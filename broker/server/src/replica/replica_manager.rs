@@ -404,6 +404,11 @@ impl ReplicaManager {
         Ok(())
     }
 
+    /// Whether a control request waits for the disk, and holds `replicaStateChangeLock`.
+    pub fn is_changing_state(&self) -> bool {
+        self.control_request_blocked_on.is_some()
+    }
+
     /// Applies commands that come from the metadata log, in this order.
     pub fn apply_delta(
         &mut self,
@@ -735,6 +740,10 @@ impl ReplicaManager {
         }
         if self.log_dir_offline {
             return Err(error::KAFKA_STORAGE_ERROR.into());
+        }
+        if self.log_manager.is_closing() {
+            // It has waited for the disk until the shutdown. Kafka ends its request handlers first.
+            return Err(error::NOT_LEADER_FOR_PARTITION.into());
         }
         if let Err(code) = partition.check_append(acks) {
             report_rejection(&partition.id, code, ctx.cx);

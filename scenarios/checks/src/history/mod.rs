@@ -51,6 +51,10 @@ pub trait WorldQuery {
     fn has_healthy_connection(&self, a: NodeId, b: NodeId) -> bool {
         self.has_healthy_link(a, b) && self.has_healthy_link(b, a)
     }
+    /// Whether a connection between them still waits to retransmit what a cut has lost.
+    fn is_retransmitting(&self, _a: NodeId, _b: NodeId) -> bool {
+        false
+    }
     /// The number of bytes of a file that would survive a power loss; `None` if the file does not
     /// exist.
     fn durable_len(&self, node: NodeId, path: &str) -> Option<u64>;

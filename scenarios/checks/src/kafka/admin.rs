@@ -126,7 +126,7 @@ impl StartedCommand {
                     .then(|| format!("{topic} has {count} partitions instead of {partitions}"))
             }
             Command::AlterConfig { config, .. } => config.iter().find_map(|(key, value)| {
-                (kafka.topic_config(topic, key) != Some(value.as_str()))
+                (kafka.topic_config(topic, key) != Some(value.trim()))
                     .then(|| format!("{key} of {topic} is not {value}"))
             }),
             Command::ReassignPartitions { replicas, .. } => {

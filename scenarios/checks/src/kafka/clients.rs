@@ -172,7 +172,7 @@ impl Check for RefusedBatches {
 declare_check! {
     /// A leader refuses a batch only for a reason that applies to it. `min.insync.replicas` is
     /// for acks=all (`Partition.appendRecordsToLeader`), and the repetition of one of a producer's
-    /// last five batches is not out of order (KAFKA-5494).
+    /// last five batches is not out of order (KAFKA-5494), nor is the successor of its last one.
     ///
     /// The producer would give up records, or write them twice. To break it: remember only the last
     /// batch. A snapshot has no more than that, so batches from before a restart or a truncation
@@ -199,7 +199,7 @@ impl Check for RefusalReasons {
         if let StateChange::ReplicaOpened(at, _) | StateChange::Truncated { at, .. } = change {
             self.loaded_at.insert((at.partition, at.broker), cx.state.now);
         }
-        let StateChange::BatchRefused { client, by, batch, error, .. } = change else { return };
+        let StateChange::BatchRefused { client, by, batch, error, number } = change else { return };
         let kafka = &cx.state.kafka;
         let (client, Some(replica)) = (kafka.client(*client), kafka.replica(*by)) else { return };
         let is_remembered = || {
@@ -208,6 +208,22 @@ impl Check for RefusalReasons {
             let mut recent = recent.map_while(|index| replica.log.get(index));
             recent.any(|it| it.crc == batch.crc && it.base_offset >= replica.log_start)
                 && self.loaded_at.get(&(by.partition, by.broker)) < batch.closed_at.as_ref()
+        };
+        let is_next = || {
+            let Some((base, crc)) = client.acked_predecessor(by.partition, *number) else {
+                return false;
+            };
+            let index = replica.log.index_of(base);
+            let is_pending =
+                |crc| client.pending_batches_of(by.partition).any(|(_, it)| it.crc == crc);
+            base >= replica.log_start
+                && index < batch.receiver_batches_before
+                && replica.log.get(index).is_some_and(|it| it.crc == crc)
+                && !replica
+                    .log
+                    .from_index(index + 1)
+                    .iter()
+                    .any(|it| it.crc == 0 || it.crc == crc || is_pending(it.crc))
         };
         // Producers expire by the wall clock.
         let clocks = [client.node, kafka.broker(by.broker).node];
@@ -227,6 +243,7 @@ impl Check for RefusalReasons {
             {
                 "it repeats one of its last five batches"
             }
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_next() => "its batch is the next one",
             _ => return,
         };
         let (who, leader) = (&client.name, kafka.describe_replica(*by));

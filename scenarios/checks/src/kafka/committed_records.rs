@@ -269,7 +269,9 @@ impl Check for JoiningReplicas {
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let Some(leader) = partition.replica(at.broker) else { return };
-        if partition.confirmed_leader != Some(at.broker) {
+        if partition.confirmed_leader != Some(at.broker)
+            || kafka.topics_to_be_deleted.contains(&partition.name.topic)
+        {
             return;
         }
         let committed = leader.high_watermark.max(partition.committed.end());
@@ -599,12 +601,15 @@ impl Check for RetentionTime {
                 }
                 let topic = &kafka.partition(at.partition).name.topic;
                 let leads = kafka.replica(at).is_some_and(|it| it.role == ReplicaRole::Leading);
+                // The age of a record is the broker's time minus its producer's.
+                let clocks =
+                    || kafka.clients.iter().map(|it| it.node).chain([kafka.broker(at.broker).node]);
                 if let Some(age) = newest.filter(|_| leads).map(|since| now.duration_since(since))
                     && let Some(retention) = kafka.retention(topic)
                     && age + APPEND_GROUPING + CLOCK_ERROR_MAX < retention
                     && kafka.knows_topic_config(at.broker, topic)
                     && !cx.do_clocks_explain(
-                        &[kafka.broker(at.broker).node],
+                        &clocks().collect::<Vec<_>>(),
                         Instant::ZERO,
                         retention.saturating_sub(age + APPEND_GROUPING),
                     )

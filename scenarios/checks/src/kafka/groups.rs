@@ -6,7 +6,7 @@ use std::sync::Arc;
 use broker::event::GroupEvent;
 use broker::topic_names::CONSUMER_OFFSETS;
 use kafka_wire::id::{Offset, TopicPartition};
-use machine::{Duration, Instant, SortedMap};
+use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
 
 use crate::check::{Check, CheckContext, declare_check};
@@ -250,7 +250,8 @@ impl Check for CoordinatorLeads {
 }
 
 declare_check! {
-    /// The offsets of a group do not expire while it has members (KIP-211). In scenarios, a group
+    /// The offsets of a group do not expire while it has members, nor until
+    /// `offsets.retention.minutes` after the last one has gone (KIP-211). In scenarios, a group
     /// always reads the same topic.
     ///
     /// A consumer that rarely commits would start over after the next rebalance (KAFKA-4682). To
@@ -259,6 +260,7 @@ declare_check! {
         name: "active-offsets-expired",
         rule: "The offsets of a group with members do not expire.",
         subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. }),
+        exemptions: [ClockMoved],
     }
 }
 
@@ -266,19 +268,37 @@ declare_check! {
 pub struct OffsetRetention {
     /// As each coordinator knows them.
     members: SortedMap<(BrokerKey, Arc<str>), u32>,
+    /// When a coordinator has last changed their number, unless it has loaded the group since.
+    changed_at: SortedMap<(BrokerKey, Arc<str>), Instant>,
 }
+
+const TIMESTAMP_PRECISION: Duration = Duration::from_millis(1);
 
 impl Check for OffsetRetention {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         if let StateChange::GroupsLoaded { at, groups } = change {
             self.members.extend(groups.iter().map(|it| ((at.broker, it.id.clone()), it.members)));
+            self.changed_at.retain(|(on, _), _| *on != at.broker);
         }
         let StateChange::GroupChanged { by, group, event } = change else { return };
         let known = self.members.entry((*by, group.clone())).or_default();
         match **event {
-            GroupEvent::GenerationStarted { members, .. } => *known = members,
+            GroupEvent::GenerationStarted { members, .. } => {
+                *known = members;
+                self.changed_at.insert((*by, group.clone()), cx.state.now);
+            }
             GroupEvent::OffsetsRemoved { have_expired: true, .. } if *known > 0 => {
                 cx.fail(format!("offsets of group {group} expire although it has members"));
+            }
+            GroupEvent::OffsetsRemoved { have_expired: true, .. } => {
+                let Some(&since) = self.changed_at.get(&(*by, group.clone())) else { return };
+                let kafka = &cx.state.kafka;
+                let early = (since + kafka.limits.offsets_retention).duration_since(cx.state.now);
+                if early > TIMESTAMP_PRECISION
+                    && !cx.do_clocks_explain(&[kafka.broker(*by).node], since, early)
+                {
+                    cx.fail(format!("offsets of group {group} expire {early} before their time"));
+                }
             }
             _ => {}
         }
@@ -425,5 +445,162 @@ impl Check for JoinResponses {
             }
         }
         self.overdue.end_tick(now);
+    }
+}
+
+declare_check! {
+    /// Every partition that all members of a generation know has a member, or the group rebalances
+    /// (`ConsumerCoordinator.rejoinNeededOrPending`). The time for that ends with the second
+    /// heartbeat of each member.
+    ///
+    /// Otherwise nobody reads a partition that was added. To break it: assign only once.
+    ///
+    /// Static members are not judged: a leader that has restarted does not watch for new partitions
+    /// (KAFKA-13435), and KIP-814, which mends that, is not simulated.
+    AllPartitionsAssigned {
+        name: "group-reads-all-partitions",
+        rule: "A group assigns every partition that its members know.",
+        subscription: Kafka(
+            GroupChanged { .. } | Assigned { .. } | PartitionsFound { .. } | HeartbeatAnswered(_)
+        ),
+    }
+}
+
+#[derive(Default)]
+pub struct AllPartitionsAssigned {
+    /// The number of partitions that each client knows.
+    found: SortedMap<ClientKey, u32>,
+    /// The latest generation of each group.
+    generations: SortedMap<Arc<str>, Generation>,
+}
+
+struct Generation {
+    number: i32,
+    size: usize,
+    members: SortedMap<ClientKey, AssignedMember>,
+}
+
+#[derive(Default)]
+struct AssignedMember {
+    assigned: usize,
+    /// The number of partitions that it knew at its last heartbeat, and at the one before.
+    found_at_last: u32,
+    found_before: u32,
+}
+
+impl Check for AllPartitionsAssigned {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        match change {
+            StateChange::PartitionsFound { client, count } => {
+                _ = self.found.insert(*client, *count)
+            }
+            StateChange::GroupChanged { group, event, .. } => {
+                if let GroupEvent::GenerationStarted { generation: number, members } = **event {
+                    let size = members as usize;
+                    let generation = Generation { number, size, members: SortedMap::new() };
+                    self.generations.insert(group.clone(), generation);
+                }
+            }
+            StateChange::Assigned { client, group, generation, partitions } => {
+                if let Some(latest) = self.generations.get_mut(group)
+                    && latest.number == *generation
+                    && !cx.state.kafka.client(*client).is_static
+                {
+                    let member =
+                        AssignedMember { assigned: partitions.len(), ..Default::default() };
+                    latest.members.insert(*client, member);
+                }
+            }
+            StateChange::HeartbeatAnswered(client) => {
+                let problem = self.heartbeat_answered(*client, &cx.state.kafka);
+                cx.fail(problem);
+            }
+            _ => {}
+        }
+    }
+}
+
+impl AllPartitionsAssigned {
+    fn heartbeat_answered(&mut self, client: ClientKey, kafka: &KafkaState) -> Option<String> {
+        let group = kafka.client(client).group.as_ref()?;
+        let Generation { number, size, members } = self.generations.get_mut(group)?;
+        let member = members.get_mut(&client)?;
+        member.found_before = member.found_at_last;
+        member.found_at_last = *self.found.get(&client)?;
+        let found = members.values().map(|member| member.found_before).min()?;
+        let assigned: usize = members.values().map(|member| member.assigned).sum();
+        if members.len() != *size || assigned >= found as usize {
+            return None;
+        }
+        members.clear();
+        Some(format!(
+            "the members of {group} know {found} partitions, but stay in generation {number} with \
+             {assigned}"
+        ))
+    }
+}
+
+declare_check! {
+    /// A coordinator that learns of the deletion of a topic removes the offsets that it has for it
+    /// (`GroupCoordinator.handleDeletedPartitions`).
+    ///
+    /// Otherwise a group skips the first records of a new topic with that name. To break it: keep
+    /// the offsets. In Kafka they do survive if the group has no coordinator at that moment.
+    OffsetsGoWithTopic {
+        name: "offsets-go-with-topic",
+        rule: "A coordinator does not answer with offsets of a topic that it knows to be deleted.",
+        subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. } | TopicUnlisted(..)),
+    }
+}
+
+#[derive(Default)]
+pub struct OffsetsGoWithTopic {
+    stored: SortedSet<CoordinatedOffset>,
+    /// Those that were stored when their topics were deleted, and not again since.
+    deleted: SortedSet<CoordinatedOffset>,
+}
+
+/// A coordinator, a group and a partition.
+type CoordinatedOffset = (BrokerKey, Arc<str>, TopicPartition);
+
+impl Check for OffsetsGoWithTopic {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        match change {
+            StateChange::GroupsLoaded { at, groups } => {
+                for group in groups.iter() {
+                    for (name, _) in &group.offsets {
+                        self.store((at.broker, group.id.clone(), name.clone()));
+                    }
+                }
+            }
+            StateChange::TopicUnlisted(by, topic) => {
+                let deleted =
+                    self.stored.iter().filter(|(on, _, name)| on == by && name.topic == *topic);
+                self.deleted.extend(deleted.cloned());
+            }
+            StateChange::GroupChanged { by, group, event } => match &**event {
+                GroupEvent::OffsetCommitted(name, _) => {
+                    self.store((*by, group.clone(), name.clone()))
+                }
+                GroupEvent::OffsetFetched(name, offset)
+                    if *offset != Offset::UNKNOWN
+                        && self.deleted.remove(&(*by, group.clone(), name.clone())) =>
+                {
+                    let who = &cx.state.kafka.broker(*by).name;
+                    cx.fail(format!(
+                        "{who} tells group {group} of {name}:{offset}, from before its deletion"
+                    ));
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+}
+
+impl OffsetsGoWithTopic {
+    fn store(&mut self, offset: CoordinatedOffset) {
+        self.deleted.remove(&offset);
+        self.stored.insert(offset);
     }
 }

@@ -290,6 +290,7 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &CheckContext<'_>) -> Opti
     let leader = partition.replica(at.broker)?;
     let (epoch, newest) = (leader.epoch, partition.state.as_ref()?.leader_epoch);
     if epoch >= newest
+        || kafka.topics_to_be_deleted.contains(&partition.name.topic)
         || cx.is_exempt(Exemption::LostRecords, Scope::Partition(at.partition))
         || cx.is_metadata_lost()
     {

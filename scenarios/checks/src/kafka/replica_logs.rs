@@ -9,7 +9,6 @@ use machine::{Instant, SortedMap, SortedSet};
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::exemption::{Exemption, Scope};
-use crate::history::MetadataOwner;
 use crate::history::kafka::{
     BrokerKey, DiskDamage, KafkaState, ObservedReplica, OpenedReplica, PartitionKey, ReplicaKey,
     ReplicaRole, StateChange,
@@ -294,11 +293,9 @@ impl Check for Checkpoints {
             }
             let (name, offset) = entry;
             let partition = kafka.find_partition(&name.topic, name.partition);
-            // A KRaft broker may replace a topic by a new one of the same name in one step, while
-            // a checkpoint of the old one is still being written.
-            let partition = partition.filter(|one| {
-                one.deletions == 0 || kafka.metadata_owner() == MetadataOwner::ZooKeeper
-            });
+            // A topic may be replaced by a new one of the same name while a checkpoint of the old
+            // one is still being written.
+            let partition = partition.filter(|one| one.deletions == 0);
             let Some(replica) = partition.and_then(|one| one.replica(*by)) else { continue };
             let (what, limit) = match kind {
                 CheckpointKind::HighWatermark => ("high watermark", replica.max_high_watermark),

@@ -5,25 +5,24 @@ use std::sync::Arc;
 
 use broker::event::TransactionState;
 use broker::topic_names::TRANSACTION_STATE;
+use kafka_wire::error::ErrorCode;
 use kafka_wire::id::Offset;
 use kafka_wire::id::TransactionResult::Commit;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
 use sim::world::NodeId;
 
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::exemption::{Exemption, Scope};
 use crate::history::kafka::{
-    BatchKey, BatchOutcome, BrokerKey, KafkaState, PartitionKey, StateChange, StoredTransaction,
+    BatchKey, BatchOutcome, BrokerKey, KafkaState, PartitionKey, ReplicaRole, StateChange,
+    StoredTransaction,
 };
 use crate::stability::ConditionTimers;
 
-/// Fails unless one of these partitions or the log of the coordinators may have lost records.
-fn fail_unless_data_was_lost(
-    message: String,
-    partitions: &[PartitionKey],
-    cx: &mut CheckContext<'_>,
-) {
+/// Whether one of these partitions or the log of the coordinators may have lost records.
+fn may_have_lost_data(partitions: &[PartitionKey], cx: &CheckContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
     let mut involved = kafka.partition_keys().filter(|key| {
         partitions.contains(key) || *kafka.partition(*key).name.topic == *TRANSACTION_STATE
@@ -32,7 +31,15 @@ fn fail_unless_data_was_lost(
         cx.is_exempt(Exemption::LostRecords, Scope::Partition(key))
             || cx.is_exempt(Exemption::CorruptDisk, Scope::Partition(key))
     });
-    if !is_damaged && !cx.is_metadata_lost() {
+    is_damaged || cx.is_metadata_lost()
+}
+
+fn fail_unless_data_was_lost(
+    message: String,
+    partitions: &[PartitionKey],
+    cx: &mut CheckContext<'_>,
+) {
+    if !may_have_lost_data(partitions, cx) {
         cx.fail(message);
     }
 }
@@ -126,7 +133,15 @@ impl Check for Atomicity {
         if self.reported.insert(index) {
             let batches = known.committed.into_iter().chain(known.aborted);
             let partitions: Vec<_> = batches.map(|(partition, ..)| partition).collect();
-            fail_unless_data_was_lost(message, &partitions, cx);
+            // Records of a deleted topic have no outcome, and share their offsets with others.
+            let is_deleted = partitions.iter().any(|key| kafka.partition(*key).deletions > 0);
+            if !is_deleted && !may_have_lost_data(&partitions, cx) {
+                let name = kafka.partition(partitions[0]).name.clone();
+                cx.fail_with(
+                    Anomaly::TransactionSplit(kafka.client(known.client).node, name),
+                    message,
+                );
+            }
         }
     }
 }
@@ -266,12 +281,15 @@ impl Check for TransactionCompletion {
             let applies = is_stuck
                 && late > Duration::ZERO
                 && !cx.do_clocks_explain(&all_brokers(kafka), Instant::ZERO, late);
-            if is_stuck && self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
-                fail_unless_data_was_lost(
-                    format!("the transaction of {id} is open {limit} after its timeout"),
-                    &[],
-                    cx,
-                );
+            if is_stuck
+                && self.overdue.has_exceeded((index, 0), limit, applies, state.now)
+                && !may_have_lost_data(&[], cx)
+            {
+                let message = format!("the transaction of {id} is open {limit} after its timeout");
+                match known.producer {
+                    Some(producer) => cx.fail_with(Anomaly::TransactionOpen(producer.id), message),
+                    None => cx.fail(message),
+                }
             }
         }
         self.overdue.end_tick(state.now);
@@ -412,4 +430,66 @@ impl Check for CoordinatorAborts {
             ));
         }
     }
+}
+
+declare_check! {
+    /// A transactional producer gets a fatal error only if it was fenced, if its id has expired, or
+    /// if it asks for another outcome than the coordinator has stored.
+    ///
+    /// The application has to stop, and does not know whether its transaction is committed. To
+    /// break it: refuse a valid EndTxn.
+    ///
+    /// Not judged while a coordinator that was replaced still answers.
+    FatalErrors {
+        name: "producer-fails-for-a-reason",
+        rule: "A transactional producer that is not fenced gets no fatal error.",
+        subscription: Kafka(ProducerFenced { .. } | ProducerFailed { .. }),
+        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct FatalErrors {
+    /// By transactional id: when a coordinator last began to fence its producer.
+    fenced_at: SortedMap<Arc<str>, Instant>,
+}
+
+impl Check for FatalErrors {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::ProducerFenced { id, .. } = change {
+            self.fenced_at.insert(id.clone(), cx.state.now);
+        }
+        let StateChange::ProducerFailed { client, producer, code, ending } = *change else {
+            return;
+        };
+        let kafka = &cx.state.kafka;
+        let client = kafka.client(client);
+        let id = client.transactional_id.as_ref().expect("it has transactions");
+        let Some(stored) = kafka.transactions.ids.get(id) else { return };
+        let is_fenced = stored.producer != Some(producer)
+            || self.fenced_at.get(id).is_some_and(|at| *at >= client.started_at);
+        let has_other_outcome = match stored.state {
+            TransactionState::Ongoing => false,
+            TransactionState::Empty => true,
+            TransactionState::Prepare(result) | TransactionState::Complete(result) => {
+                ending != Some(result)
+            }
+        };
+        let has_reason = is_fenced
+            || code == ErrorCode::INVALID_TXN_STATE && has_other_outcome
+            || has_replaced_coordinator(kafka);
+        if !has_reason {
+            let message =
+                format!("{} gets {code}, although it is the producer of {id}", client.name);
+            fail_unless_data_was_lost(message, &[], cx);
+        }
+    }
+}
+
+fn has_replaced_coordinator(kafka: &KafkaState) -> bool {
+    let mut logs = kafka.active_partitions().filter(|(_, it)| *it.name.topic == *TRANSACTION_STATE);
+    logs.any(|(_, partition)| {
+        let leaders = partition.replicas.iter().filter(|it| it.role == ReplicaRole::Leading);
+        leaders.count() > usize::from(partition.confirmed_leader.is_some())
+    })
 }

@@ -1,8 +1,6 @@
 //! Known behaviours of the Java client: times in which it waits for a broker that is gone, although
 //! others could serve it.
 
-use std::sync::Arc;
-
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
@@ -35,7 +33,7 @@ struct ClientConnections {
     /// The brokers whose send buffers are full, until the client has new metadata.
     full_buffers: SortedSet<BrokerId>,
     /// According to its metadata.
-    leaders: Arc<[(TopicPartition, BrokerId)]>,
+    leaders: Vec<(TopicPartition, BrokerId)>,
     last_metadata: Option<ReceivedMetadata>,
     /// The coordinator that has not answered JoinGroup yet, and its incarnation.
     join: Option<(NodeId, u64)>,
@@ -135,14 +133,17 @@ impl ConnectionCauses {
                 });
                 wait.attempts += 1;
             }
-            KafkaClientEvent::MetadataReceived { from, count: partitions, ref leaders } => {
+            KafkaClientEvent::MetadataReceived { from, count: partitions, ref leaders, .. } => {
                 if let Some(behaviour) = client.explain_metadata_wait(now) {
                     client.last_metadata_wait = Some(EndedWait { behaviour, at: now });
                 }
                 client.metadata_wait = None;
                 client.full_buffers.clear();
                 client.attempts.values_mut().for_each(|it| it.is_awaited_for_metadata = false);
-                client.leaders = leaders.clone();
+                // The consumer and the producer of a pipeline each ask for their own topic.
+                let topic = leaders.first().map(|(name, _)| &name.topic);
+                client.leaders.retain(|(name, _)| topic.is_some_and(|topic| *topic != name.topic));
+                client.leaders.extend_from_slice(leaders);
                 client.last_metadata = Some(ReceivedMetadata { at: now, from, partitions });
             }
             KafkaClientEvent::JoinGroupSent { to } => {
@@ -189,7 +190,19 @@ impl ConnectionCauses {
         {
             return Some(KnownBehaviour::JoinWaitsForDeadCoordinator);
         }
-        client.explain_metadata_wait(now).or_else(|| client.last_metadata_wait?.explain(now))
+        // A member has a connection of its own to its coordinator, with an id that no broker has.
+        let mut attempts = client.attempts.iter();
+        let to_coordinator =
+            attempts.find(|(to, _)| to.0 >= 0 && history.kafka.broker_by_id(**to).is_none());
+        to_coordinator
+            .and_then(|(_, attempt)| attempt.explain(now))
+            .or_else(|| client.explain_metadata_wait(now))
+            .or_else(|| client.last_metadata_wait?.explain(now))
+    }
+
+    /// Whether a client has been opening any connection for long.
+    pub fn explain_attempt(&self, client: NodeId, now: Instant) -> Option<KnownBehaviour> {
+        self.clients.get(&client)?.attempts.values().find_map(|attempt| attempt.explain(now))
     }
 
     /// Whether a partition is beyond those in the client's metadata, which is not too old yet.

@@ -90,6 +90,12 @@ impl KnownCauses {
             }) => {
                 self.producer_ids.insert(node, producer.id);
             }
+            NodeEvent::KafkaClient(KafkaClientEvent::EndTxnAbandoned { producer, result }) => {
+                self.transactions.end_abandoned(*producer, *result);
+            }
+            NodeEvent::KafkaClient(KafkaClientEvent::EndTxnSent { producer }) => {
+                self.transactions.end_sent(*producer);
+            }
             NodeEvent::KafkaClient(event) => self.connections.on_event(node, event, history),
             NodeEvent::Broker(event) if kafka.broker_on(node).is_some() => {
                 self.controller.on_event(event, kafka);
@@ -144,12 +150,19 @@ impl Inquiry<'_> {
     fn explain(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
         let (Self { causes, history, world }, kafka) = (*self, &self.history.kafka);
         match anomaly {
-            Anomaly::Interrupted(client) => {
-                self.stopped_client(*client).or_else(|| self.every_wait(*client))
-            }
+            Anomaly::Interrupted(client) => self
+                .stopped_client(*client)
+                .or_else(|| self.every_wait(*client))
+                .or_else(|| self.blocked_pipeline(*client)),
             Anomaly::BatchUnanswered(client, name) => {
                 self.wait(*client, name).or_else(|| self.stopped_client(*client))
             }
+            Anomaly::TransactionOpen(producer) => self.blocked_transaction(*producer),
+            Anomaly::TransactionSplit(client, partition) => causes.transactions.explain_split(
+                *causes.producer_ids.get(client)?,
+                partition,
+                kafka,
+            ),
             Anomaly::LeaderSilent(client, name) => self.silent_leader(*client, name),
             _ => causes
                 .eligible_replicas
@@ -174,6 +187,14 @@ impl Inquiry<'_> {
             .or_else(|| self.blocked_transaction(*causes.producer_ids.get(&client)?))
     }
 
+    /// A member reads nothing while a batch of its output is not acknowledged.
+    fn blocked_pipeline(&self, client: NodeId) -> Option<KnownBehaviour> {
+        self.causes.groups.get(&client)?;
+        let kafka = &self.history.kafka;
+        let mut pending = kafka.client_on(client)?.pending_batches();
+        pending.find_map(|batch| self.wait(client, &kafka.partition(batch.partition).name))
+    }
+
     /// The first cause, if there is one for every partition for which a client waits.
     fn every_wait(&self, client: NodeId) -> Option<KnownBehaviour> {
         let (kafka, mut first) = (&self.history.kafka, None);
@@ -193,7 +214,8 @@ impl Inquiry<'_> {
                 (None, _) => return None,
             }
         }
-        first
+        // Without a batch, a transactional producer waits for its coordinator.
+        first.or_else(|| self.causes.connections.explain_attempt(client, self.history.now))
     }
 
     /// Why a client waits for a partition.

@@ -84,21 +84,30 @@ impl ProducerCauses {
     }
 
     /// Notes if a leader refuses the retry of a batch that it has, but only before its snapshot.
-    /// The producer then gives new sequence numbers to all batches that it has sent.
+    /// Or one that was overtaken. The producer then gives new sequence numbers to all batches that
+    /// it has sent.
     pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) {
-        if let StateChange::BatchRefused { client, by, batch, error, .. } = change
-            && *error == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
-            && let Some(snapshot) =
-                self.snapshots.get(&(by.partition, kafka.broker(by.broker).node))
+        let StateChange::BatchRefused { client, by, batch, error, .. } = change else { return };
+        if *error != ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
+            return;
+        }
+        let pending = || kafka.client(*client).pending_batches_of(by.partition);
+        let id = |number| (*client, by.partition, number);
+        let behaviour = if let Some(snapshot) =
+            self.snapshots.get(&(by.partition, kafka.broker(by.broker).node))
             && let Some(leader) = kafka.replica(*by)
             && offset_of(batch.crc, &leader.log).is_some_and(|offset| offset < *snapshot)
         {
-            for (number, batch) in kafka.client(*client).pending_batches_of(by.partition) {
-                if batch.first_sent_at.is_some() {
-                    let id = (*client, by.partition, number);
-                    self.forgotten.insert(id, KnownBehaviour::SnapshotHasOnlyLastBatch);
-                }
-            }
+            KnownBehaviour::SnapshotHasOnlyLastBatch
+        } else if pending()
+            .any(|(number, it)| it.crc == batch.crc && self.overtaken.contains(&id(number)))
+        {
+            KnownBehaviour::FirstBatchOvertaken
+        } else {
+            return;
+        };
+        for (number, _) in pending().filter(|(_, batch)| batch.first_sent_at.is_some()) {
+            self.forgotten.insert(id(number), behaviour);
         }
     }
 

@@ -36,6 +36,8 @@ pub(super) struct ReplicaCauses {
     /// The leader epoch of each partition when a broker rejected a request for its own
     /// registration, and the incarnation of that broker.
     rejected: SortedMap<Replica, (LeaderEpoch, u64)>,
+    /// The offsets that a broker has compacted before another replica had them.
+    compacted_unseen: SortedMap<(TopicPartition, Offset), Offset>,
 }
 
 impl ReplicaCauses {
@@ -66,6 +68,17 @@ impl ReplicaCauses {
                     && let Some(follower) = kafka.node_of(*follower)
                 {
                     self.outdated_fetches.insert((partition.clone(), follower), leader.epoch);
+                }
+            }
+            BrokerEvent::LogCleaned { partition, end, .. } => {
+                let found = kafka.find_partition(&partition.topic, partition.partition);
+                let replicas = found.into_iter().flat_map(|found| &found.replicas);
+                for replica in replicas.filter(|it| it.exists && it.log.end() < *end) {
+                    let to = self
+                        .compacted_unseen
+                        .entry((partition.clone(), replica.log.end()))
+                        .or_default();
+                    *to = (*end).max(*to);
                 }
             }
             BrokerEvent::EmptyEpochKept { partition } => {
@@ -123,6 +136,7 @@ impl ReplicaCauses {
         self.outdated_fetches.retain(|(name, _), _| is_other(name));
         self.empty_epochs.retain(|(name, _), _| is_other(name));
         self.rejected.retain(|(name, _), _| is_other(name));
+        self.compacted_unseen.retain(|(name, _), _| is_other(name));
     }
 
     pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
@@ -130,6 +144,12 @@ impl ReplicaCauses {
             Anomaly::RecordsDiffer(name, offset) => self
                 .is_in_reused_epoch(name, *offset, kafka)
                 .then_some(KnownBehaviour::EpochReusedAfterPowerLoss),
+            Anomaly::TombstoneMissing(name, offset) => {
+                let mut unseen = self.compacted_unseen.iter();
+                let is_cause =
+                    unseen.any(|((of, from), to)| of == name && (from..to).contains(&offset));
+                is_cause.then_some(KnownBehaviour::FollowerMissesTombstone)
+            }
             // In its old epoch, the follower has not truncated what the leader does not have.
             Anomaly::JoinsInOldEpoch(node, name) | Anomaly::ElectableWithoutRecords(node, name) => {
                 let at = (name.clone(), *node);

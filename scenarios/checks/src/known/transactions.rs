@@ -1,11 +1,11 @@
-//! Transactions that hang because a disk has lost a marker or the coordinator's record of them, and
-//! the partitions that an open transaction needs in order to end.
+//! Transactions that hang because a log has lost a marker or the coordinator's record of them,
+//! those that a late request ends, and the partitions that an open transaction needs to end.
 
 use std::sync::Arc;
 
 use broker::event::TransactionState;
 use broker::topic_names::{TRANSACTION_STATE, partition_for};
-use kafka_wire::id::{Offset, TopicPartition};
+use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use machine::{SortedMap, SortedSet};
 use scenario::known_behaviour::KnownBehaviour;
 use sim::world::NodeId;
@@ -20,26 +20,67 @@ type Participant = (i64, PartitionKey);
 pub(super) struct TransactionCauses {
     /// What coordinators have stored and not completed.
     unfinished: SortedSet<Participant>,
-    /// What was unfinished when `__transaction_state` lost records, until a coordinator has it
-    /// again.
+    /// What of that they have only loaded, from the end of a log that may not be committed.
+    only_loaded: SortedSet<Participant>,
+    /// What was unfinished when `__transaction_state` lost records, or what was only loaded and
+    /// then not found by the next coordinator. It stays until a coordinator has it again.
     forgotten: SortedSet<Participant>,
+    /// What a coordinator has ended without a marker, since it was forgotten.
+    left_open: SortedSet<Participant>,
+    /// The EndTxn requests that producers have given up, and that may still be on their way.
+    abandoned_ends: Vec<(ProducerIdAndEpoch, TransactionResult)>,
+    /// The producers that have sent EndTxn since they last added to a transaction.
+    ending: SortedSet<i64>,
+    /// The producers of which a transaction was ended by an abandoned request.
+    ended_by_copy: SortedSet<i64>,
     /// The transactional id of each producer id.
     ids: SortedMap<i64, Arc<str>>,
 }
 
 impl TransactionCauses {
+    pub fn end_sent(&mut self, producer: ProducerIdAndEpoch) {
+        self.ending.insert(producer.id);
+    }
+
+    pub fn end_abandoned(&mut self, producer: ProducerIdAndEpoch, result: TransactionResult) {
+        self.abandoned_ends.push((producer, result));
+    }
+
     pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) {
         match change {
             StateChange::TransactionStored(stored) => {
                 let producer = stored.producer.id;
                 self.ids.insert(producer, stored.id.clone());
-                self.unfinished.retain(|(id, _)| *id != producer);
+                match stored.state {
+                    _ if stored.is_loaded => {}
+                    TransactionState::Ongoing => _ = self.ending.remove(&producer),
+                    TransactionState::Prepare(result)
+                        if !self.ending.contains(&producer)
+                            && self.abandoned_ends.contains(&(stored.producer, result)) =>
+                    {
+                        self.ended_by_copy.insert(producer);
+                    }
+                    _ => {}
+                }
+                let is_own = |(id, _): &Participant| *id == producer;
+                if stored.is_loaded {
+                    self.forgotten.extend(self.only_loaded.iter().copied().filter(is_own));
+                    let loaded = stored.partitions.iter().map(|partition| (producer, *partition));
+                    self.only_loaded.extend(loaded.filter(|it| !self.unfinished.contains(it)));
+                } else {
+                    self.only_loaded.retain(|it| !is_own(it));
+                }
+                self.unfinished.retain(|it| !is_own(it));
                 if matches!(stored.state, TransactionState::Ongoing | TransactionState::Prepare(_))
                 {
                     for partition in &stored.partitions {
                         self.unfinished.insert((producer, *partition));
-                        self.forgotten.remove(&(producer, *partition));
+                        if stored.state == TransactionState::Ongoing {
+                            self.forgotten.remove(&(producer, *partition));
+                        }
                     }
+                } else {
+                    self.left_open.extend(self.forgotten.iter().copied().filter(is_own));
                 }
             }
             StateChange::RecordsLost { index, .. } => {
@@ -62,6 +103,22 @@ impl TransactionCauses {
         let is_cause = reached_transactions(client, name, kafka).any(|(participant, first)| {
             self.forgotten.contains(&participant) || has_lost_marker(participant, first, kafka)
         });
+        is_cause.then_some(KnownBehaviour::HangingTransaction)
+    }
+
+    /// Whether a transaction was ended in its middle, or records that were left open in a partition
+    /// have ended with the next one.
+    pub fn explain_split(
+        &self,
+        producer: i64,
+        name: &TopicPartition,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        if self.ended_by_copy.contains(&producer) {
+            return Some(KnownBehaviour::LateEndOfTransaction);
+        }
+        let partition = kafka.find_partition_key(&name.topic, name.partition)?;
+        let is_cause = self.left_open.contains(&(producer, partition));
         is_cause.then_some(KnownBehaviour::HangingTransaction)
     }
 

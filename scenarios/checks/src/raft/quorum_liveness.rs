@@ -1,6 +1,7 @@
 //! Checks that the quorum makes progress within time limits that follow from its settings. None
 //! applies to a controller whose timer stands still because its clock was set back.
 
+use kraft::raft::RaftRole;
 use machine::Duration;
 
 use crate::check::{Check, CheckContext, declare_check};
@@ -106,7 +107,7 @@ impl Check for QuorumProgress {
 
 declare_check! {
     /// A healthy voter that is connected to the leader gets the committed records
-    /// (NotStuckInProspective).
+    /// (NotStuckInProspective). With the leader's log, it has the leader's voters (KIP-853).
     ///
     /// To break it: let a voter stay prospective when it has lost its pre-vote.
     ///
@@ -134,7 +135,16 @@ impl Check for VoterCatchUp {
             && is_fast(leader, cx)
             && !cx.is_metadata_lost()
         {
+            let leading = raft.replica(leader).expect("it leads");
             for (node, voter) in raft.controllers() {
+                if voter.state == Some(RaftRole::Follower)
+                    && voter.config.quorum.voters.is_empty()
+                    && voter.end() == leading.end()
+                    && voter.voters != leading.voters
+                {
+                    cx.fail(format!("node {} has the leader's log, but other voters", voter.id));
+                    return;
+                }
                 let lags = (1..raft.high_watermark().0).contains(&voter.log_end.0)
                     && voter.state.is_some()
                     && !voter.is_timer_stalled

@@ -385,6 +385,7 @@ impl CheckHarness {
         let epochs = epochs.unwrap_or_default().into_iter().filter(|(_, start)| start.0 < end);
         let recovered = RecoveredLog {
             partition: orders(),
+            topic_id: Default::default(),
             start: Offset::ZERO,
             end: Offset(end),
             high_watermark: self.offsets(id).1.min(Offset(end)),

@@ -6,7 +6,7 @@ use scenario::ScenarioNames;
 use scenario::chaos::ChaosFault;
 
 use super::{FIRST_FAULT_AT, Swarm};
-use crate::build::{Step, isolate, kill, pause, power_loss, stall_disk, stop};
+use crate::build::{Step, cut, isolate, kill, pause, power_loss, stall_disk, stop};
 
 /// The marks that any Kafka cluster reaches while brokers fail and return.
 const REPLICATION: [&str; 13] = [
@@ -34,10 +34,10 @@ const ZOOKEEPER: [&str; 6] = [
 ];
 const KRAFT: [&str; 4] =
     ["vote-granted", "metadata-truncated", "metadata-snapshot-taken", "metadata-snapshot-fetched"];
-const GROUPS: [&str; 4] =
-    ["groups-loaded", "rebalance-begun", "generation-begun", "commit-accepted"];
-const TRANSACTIONS: [&str; 3] =
-    ["transaction-ending", "transaction-prepared", "transaction-loaded"];
+const GROUPS: [&str; 5] =
+    ["groups-loaded", "join-received", "rebalance-begun", "generation-begun", "commit-accepted"];
+const TRANSACTIONS: [&str; 4] =
+    ["transaction-ending", "transaction-prepared", "marker-written", "transaction-loaded"];
 
 type MakeStep = fn(&str) -> Step;
 
@@ -66,9 +66,9 @@ pub fn marks(swarm: &Swarm, names: &ScenarioNames, is_kraft: bool) -> Vec<&'stat
     marks
 }
 
-/// One fault of a kind that the seed uses. It hits the node that reaches one of `marks`, or another
-/// one at that moment, but none that is `lost`, and ends before `healed_at`. The time is
-/// that from which it waits.
+/// One fault at one of `marks`. It hits the node that reaches the mark, another one, or the clients
+/// of coordinators, but no node that is `lost`, and ends before `healed_at`. The time is that from
+/// which it waits.
 pub fn draw(
     id: &str,
     marks: &[&str],
@@ -89,15 +89,30 @@ pub fn draw(
     let starting = FIRST_FAULT_AT + Duration::from_millis(rng.below((room / 2).max(1)));
     let within = healed_at.saturating_sub(starting + after + lasts);
     let others: Vec<_> = swarm.nodes.iter().filter(|node| !lost.contains(node)).collect();
-    let nodes = if rng.random_ratio(1, 3) {
-        (*rng.choose(&others)?).clone()
+    let marked =
+        lost.iter().fold(format!("marked({id})"), |nodes, node| format!("{nodes} - {node}"));
+    let hits_clients = swarm.may_fail_clients && [&GROUPS[..], &TRANSACTIONS].contains(&marks);
+    let (kind, step) = if hits_clients && rng.random_ratio(1, 2) {
+        (ChaosFault::ClientFailure, client_fault(&marked, swarm, rng)?)
+    } else if rng.random_ratio(1, 3) {
+        (*kind, make_step(rng.choose(&others)?))
     } else {
-        lost.iter().fold(format!("marked({id})"), |nodes, node| format!("{nodes} - {node}"))
+        (*kind, make_step(&marked))
     };
-    let step = make_step(&nodes).id(id).on(*rng.choose(marks)?);
+    let step = step.id(id).on(*rng.choose(marks)?);
     let mut step = step.starting(starting.to_string()).within(within.to_string());
     if after > Duration::ZERO {
         step = step.after(after.to_string());
     }
-    (within > Duration::ZERO).then(|| (starting, *kind, step.lasting(lasts.to_string())))
+    (within > Duration::ZERO).then(|| (starting, kind, step.lasting(lasts.to_string())))
+}
+
+/// A client fails before it has its coordinator's response, or does not get it.
+fn client_fault(marked: &str, swarm: &Swarm, rng: &mut Rng) -> Option<Step> {
+    let client = rng.choose(&swarm.coordinated_clients)?;
+    Some(match rng.below(4) {
+        0 => pause(client),
+        1 => kill(client),
+        _ => cut(marked, &swarm.coordinated_clients.join(", ")).one_way(true),
+    })
 }

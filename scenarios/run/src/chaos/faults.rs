@@ -98,6 +98,7 @@ impl<'a> FaultGenerator<'a> {
                 continue;
             }
             let mut steps = self.steps(number, kind, &node, lost, (at, lasts));
+            steps.splice(..0, self.uncommitted_operation(number, kind, lost, at));
             for peer in self.draw_peers(number, kind, &node, lost) {
                 steps.extend(self.steps(number, kind, peer, lost, (at, lasts)));
             }
@@ -126,6 +127,7 @@ impl<'a> FaultGenerator<'a> {
         if let (Some((topic, clients)), []) = (&self.swarm.deleted_topic, lost) {
             drawn.extend(self.topic_deletion(topic, clients));
         }
+        drawn.extend(self.retirement());
         drawn.extend(self.quiet_read_back(&broken));
         drawn.sort_by_key(|(at, _)| *at);
         drawn.into_iter().map(|(_, fault)| fault).collect()
@@ -144,6 +146,15 @@ impl<'a> FaultGenerator<'a> {
         faults.collect()
     }
 
+    /// Stops all members of a group for good, if the run is long enough for its offsets to expire.
+    fn retirement(&self) -> Option<(Duration, DrawnFault)> {
+        let mut rng = self.rng(0, "retirement");
+        let groups: Vec<_> = self.swarm.groups.values().collect();
+        let step = stop(&rng.choose(&groups)?.join(", ")).at(self.healed_at.to_string());
+        let is_drawn = self.swarm.goes_on && self.swarm.may_fail_clients && rng.random_ratio(1, 2);
+        is_drawn.then_some((self.healed_at, DrawnFault { kind: "client-failure", step }))
+    }
+
     /// Reads everything back at the end of the longest time without a fault, if there is one.
     fn quiet_read_back(&self, broken: &[BrokenNode]) -> Option<(Duration, DrawnFault)> {
         let quiet_time = |at: Duration| {
@@ -157,9 +168,9 @@ impl<'a> FaultGenerator<'a> {
         (!self.names.brokers.is_empty()).then_some((at, fault))
     }
 
-    /// Deletes a topic under its clients and creates it again, in half of the seeds while a broker
-    /// is away. In the end its clients are restarted: they would go on with the epochs, sequence
-    /// numbers and positions of the old topic (KAFKA-12257).
+    /// Deletes a topic and creates it again, in half of the seeds while a broker is away. Its
+    /// clients are stopped meanwhile, or restarted in the end: they would go on with the epochs,
+    /// sequence numbers and positions of the old topic (KAFKA-12257).
     fn topic_deletion(
         &self,
         topic: &cluster::Topic,
@@ -168,6 +179,7 @@ impl<'a> FaultGenerator<'a> {
         let mut rng = self.rng(0, "topic-deletion");
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
         let is_missed = rng.random_ratio(1, 2);
+        let are_clients_stopped = rng.random_ratio(1, 3);
         let mut percent = |min: u64, max: u64| {
             Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
         };
@@ -181,7 +193,11 @@ impl<'a> FaultGenerator<'a> {
             let away = kill("any 1 of brokers").lasting(percent(40, 90).to_string());
             steps.push((FIRST_FAULT_AT, away));
         }
-        if !clients.is_empty() {
+        if !clients.is_empty() && are_clients_stopped {
+            let stopped_at = deleted_at.saturating_sub(percent(2, 8));
+            let lasts = self.healed_at.saturating_sub(stopped_at);
+            steps.push((stopped_at, stop(&clients.join(", ")).lasting(lasts.to_string())));
+        } else if !clients.is_empty() {
             let restarted = kill(&clients.join(", ")).lasting("10ms");
             steps.push((self.healed_at.saturating_sub(Duration::from_millis(20)), restarted));
         }
@@ -204,7 +220,13 @@ impl<'a> FaultGenerator<'a> {
         let away = |members: &str| stop(members).at(at.to_string()).lasting(lasts.to_string());
         if kind == ChaosFault::DeleteGroup {
             let deleted_at = at + Duration::from_millis(rng.between(0, lasts.as_millis() / 2));
-            return vec![away(&members.join(", ")), delete_group(group).at(deleted_at.to_string())];
+            let delete = delete_group(group).at(deleted_at.to_string());
+            // With members, the deletion must be refused.
+            return if rng.random_ratio(1, 4) {
+                vec![delete]
+            } else {
+                vec![away(&members.join(", ")), delete]
+            };
         }
         if rng.random_ratio(1, 3) {
             return vec![add_members(group).at(at.to_string())];
@@ -344,6 +366,31 @@ impl<'a> FaultGenerator<'a> {
         faults
     }
 
+    /// Now and then, the active controller of KRaft loses its quorum just before an operation. It
+    /// writes the records, and has to take them back.
+    fn uncommitted_operation(
+        &self,
+        number: usize,
+        kind: ChaosFault,
+        lost: &[String],
+        at: Duration,
+    ) -> Option<Step> {
+        use ChaosFault::*;
+        let mut rng = self.rng(number, "uncommitted");
+        let is_drawn = matches!(
+            kind,
+            ChangeVoters | CreateTopic | AddPartitions | AlterConfig | ReassignPartitions
+        ) && self.cluster.is_kraft()
+            && self.swarm.faults.contains(&Cut)
+            && self.swarm.is_aimed
+            && lost.is_empty()
+            && rng.random_ratio(1, 2);
+        let lasts =
+            Duration::from_millis(rng.between(3_000, 8_000)).min(self.healed_at.saturating_sub(at));
+        let step = cut("controller.leader", "controller.followers");
+        is_drawn.then(|| step.at(at.to_string()).lasting(lasts.to_string()))
+    }
+
     /// The other nodes of the same sort that a correlated fault hits.
     fn draw_peers(
         &self,
@@ -466,7 +513,9 @@ impl<'a> FaultGenerator<'a> {
                 let controllers = remaining(servers).map(String::as_str).collect::<Vec<_>>();
                 let one = rng.choose(&controllers).copied().unwrap_or(node);
                 let add = || add_voter("any 1 of controller.observers");
-                let (first, second) = match rng.below(4) {
+                // After a removal, the voters that are lost could be half of the quorum.
+                let may_remove = controllers.len() == servers.len();
+                let (first, second) = match rng.below(if may_remove { 4 } else { 1 }) {
                     0 => (add(), add()),
                     1 => (add(), remove_voter(one)),
                     2 => (remove_voter("controller.leader"), add()),
@@ -580,7 +629,13 @@ impl<'a> FaultGenerator<'a> {
         lost: &[String],
         (at, lasts): (Duration, Duration),
     ) -> Vec<Step> {
-        let Some(topic) = rng.choose(&self.cluster.topics) else { return Vec::new() };
+        // With ZooKeeper, a broker that misses its removal keeps the log, and takes that for one
+        // of the next topic with this name (KIP-550).
+        let deleted = self.swarm.deleted_topic.as_ref().filter(|_| !self.cluster.is_kraft());
+        let topics = self.cluster.topics.iter();
+        let topics: Vec<_> =
+            topics.filter(|topic| deleted.is_none_or(|(it, _)| it.name != topic.name)).collect();
+        let Some(topic) = rng.choose(&topics) else { return Vec::new() };
         let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
         let brokers = brokers.filter(|broker| broker.release.has_reassignment_api());
         let mut ids: Vec<i32> = brokers.filter_map(cluster::Broker::id).collect();

@@ -99,7 +99,10 @@ fn draw_text(
     if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
         section.faults.retain(|fault| *fault != ChaosFault::ChangeVoters);
     }
-    let names = ScenarioNames::new(base, cluster);
+    // The topics that steps create are gone with the timeline.
+    let mut without_steps = base.clone();
+    without_steps.steps.clear();
+    let names = ScenarioNames::new(&without_steps, cluster);
     let healed_at = FIRST_FAULT_AT + section.lasts;
     let swarm = Swarm::new(base, &section, &names, seed);
     let voters = match base.cluster_section.source {
@@ -186,6 +189,7 @@ struct Swarm {
     /// The consumer groups, each with the members that run from the start.
     groups: SortedMap<String, Vec<String>>,
     has_transactions: bool,
+    may_fail_clients: bool,
     /// The topic that is deleted, if one is, and the clients that use it.
     deleted_topic: Option<(cluster::Topic, Vec<String>)>,
     /// Whether faults are also aimed at moments that matter.
@@ -243,7 +247,7 @@ impl Swarm {
         };
         let may_split_successors = may_combine(&[ChaosFault::Cut, ChaosFault::Stop], &faults);
         let may_hit_controller = may_combine(&[ChaosFault::Cut, ChaosFault::CreateTopic], &faults);
-        let goes_on = rng("goes-on").random_ratio(1, 12);
+        let goes_on = goes_on(seed);
         let is_transactional = |client: &&ClientEntry| {
             client.work.producer().is_some_and(|it| it.transactions.is_some())
         };
@@ -276,6 +280,7 @@ impl Swarm {
             goes_on,
             groups,
             has_transactions: coordinated.iter().any(is_transactional),
+            may_fail_clients: COORDINATOR_FAULTS.iter().all(|it| section.faults.contains(it)),
             deleted_topic,
             is_aimed: section.nodes.is_none()
                 && section.at_once.is_none()
@@ -352,6 +357,11 @@ fn deleted_topic(
         client.start.is_some() && used.any(|name| name == topic.name)
     });
     Some((topic.clone(), users.map(|client| client.id.value.clone()).collect()))
+}
+
+/// Whether the run of this seed goes on after the recovery.
+fn goes_on(seed: u64) -> bool {
+    stream(seed, "goes-on").random_ratio(1, 12)
 }
 
 /// The random stream for one kind of decision.

@@ -4,7 +4,7 @@ use cluster::Cluster;
 use machine::Rng;
 use scenario::chaos::ChaosFault;
 
-use super::stream;
+use super::{goes_on, stream};
 use crate::Platform;
 use crate::build::{
     self, Builder, Client, WorkloadEntry, client, cluster, consume, lock, multi, produce, read,
@@ -14,6 +14,9 @@ use crate::build::{
 /// Adds the settings and topics of some clients to a cluster, and returns these clients. They may
 /// use the given topic.
 type AddWorkload = fn(build::Cluster, &str, &mut Rng) -> (build::Cluster, Vec<Client>);
+
+/// Settings that go together, each with its smallest and its largest value.
+type SettingRanges = &'static [(&'static str, u64, u64)];
 
 /// The workloads that some seeds have beside plain producers and consumers: their random stream,
 /// and one in how many seeds has them.
@@ -37,7 +40,7 @@ pub fn destructive_operations(seed: u64) -> Vec<ChaosFault> {
 }
 
 /// A scenario for random faults, with clients that `seed` draws: on the cluster of these files, or
-/// on three brokers with three ZooKeeper servers or with KRaft controllers.
+/// mostly on three brokers with three ZooKeeper servers or with KRaft controllers.
 ///
 /// `imported` is the cluster that the files describe.
 pub fn default_scenario(
@@ -69,12 +72,17 @@ pub fn default_scenario(
         section = if is_kraft {
             with_controllers(section, broker_count, &mut stream(seed, "quorum"))
         } else {
-            section.zookeepers(3u32).brokers(broker_count)
+            let servers: u32 = [1, 5, 3, 3, 3, 3, 3, 3][stream(seed, "quorum").below(8) as usize];
+            section.zookeepers(servers).brokers(broker_count)
         };
         if let Some(platform) = platform {
             section = section.kafka_version(platform.version.name());
         }
         section = with_settings(section, is_kraft, &mut rng);
+        section = with_unusual_settings(section, &mut stream(seed, "unusual-settings"));
+        if goes_on(seed) {
+            section = with_some_of(section, &EXPIRATIONS, 2, &mut stream(seed, "expirations"));
+        }
     }
     let brokers = imported.map_or(broker_count as usize, |cluster| cluster.brokers.len());
     if topics.is_empty() && brokers > 0 {
@@ -90,6 +98,8 @@ pub fn default_scenario(
                 topic = topic.config("segment.bytes", rng.between(2_000, 10_000) as u32);
                 if rng.random_ratio(1, 2) {
                     topic = topic.config("retention.ms", rng.between(3_000, 30_000) as u32);
+                } else if rng.random_ratio(1, 4) {
+                    topic = topic.config("retention.bytes", rng.between(4_000, 20_000) as u32);
                 }
             }
             section = section.topic(topic);
@@ -100,7 +110,8 @@ pub fn default_scenario(
     if let (None, Some(topic)) = (imported, topics.first()) {
         for (purpose, one_in, add) in WORKLOADS {
             let rng = &mut stream(seed, purpose);
-            if rng.random_ratio(1, one_in) {
+            // Long runs are rare, and have more to show with these.
+            if rng.random_ratio(1, if goes_on(seed) { 2 } else { one_in }) {
                 let clients;
                 (section, clients) = add(section, topic, rng);
                 scenario = clients.into_iter().fold(scenario, Builder::client);
@@ -144,8 +155,7 @@ fn with_controllers(mut section: build::Cluster, brokers: u32, rng: &mut Rng) ->
     } else {
         section.brokers(brokers)
     };
-    // Settings that go together, each with its smallest and its largest value.
-    let groups: [&[(&str, u64, u64)]; 4] = [
+    let groups: [SettingRanges; 4] = [
         &[
             ("broker.heartbeat.interval.ms", 500, 1_000),
             ("broker.session.timeout.ms", 2_500, 6_000),
@@ -161,14 +171,7 @@ fn with_controllers(mut section: build::Cluster, brokers: u32, rng: &mut Rng) ->
             ("metadata.max.retention.bytes", 1, 3_000),
         ],
     ];
-    for group in groups {
-        if rng.random_ratio(1, 2) {
-            for (key, min, max) in group {
-                section = section.kafka_config(key, rng.between(*min, *max) as u32);
-            }
-        }
-    }
-    section
+    with_some_of(section, &groups, 2, rng)
 }
 
 /// Settings that let more happen in half a minute: short timeouts, frequent checkpoints, checks of
@@ -206,6 +209,62 @@ fn with_settings(mut section: build::Cluster, is_kraft: bool, rng: &mut Rng) -> 
     section
 }
 
+/// Settings that few operators change, but that lead into other code: small buffers and responses,
+/// short timeouts. Half of the seeds have some.
+fn with_unusual_settings(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+    let groups: [SettingRanges; 10] = [
+        &[
+            ("replica.fetch.max.bytes", 100, 3_000),
+            ("replica.fetch.response.max.bytes", 100, 6_000),
+        ],
+        &[("fetch.max.bytes", 1_024, 4_000)],
+        &[("log.index.interval.bytes", 100, 1_000)],
+        &[("log.roll.ms", 2_000, 20_000), ("log.segment.delete.delay.ms", 0, 5_000)],
+        &[("log.flush.interval.ms", 500, 5_000), ("log.flush.scheduler.interval.ms", 500, 5_000)],
+        &[("log.flush.start.offset.checkpoint.interval.ms", 1_000, 10_000)],
+        &[
+            ("offsets.load.buffer.size", 100, 1_000),
+            ("transaction.state.log.load.buffer.size", 100, 1_000),
+        ],
+        &[("offsets.commit.timeout.ms", 500, 3_000)],
+        &[("group.initial.rebalance.delay.ms", 0, 500)],
+        &[
+            ("controlled.shutdown.max.retries", 1, 2),
+            ("controlled.shutdown.retry.backoff.ms", 100, 2_000),
+        ],
+    ];
+    if rng.random_ratio(1, 2) {
+        section = with_some_of(section, &groups, 4, rng);
+    }
+    section
+}
+
+/// Offsets and transactional ids that expire within a long run.
+const EXPIRATIONS: [SettingRanges; 2] = [
+    &[("offsets.retention.minutes", 1, 1), ("offsets.retention.check.interval.ms", 1_000, 10_000)],
+    &[
+        ("transactional.id.expiration.ms", 35_000, 45_000),
+        ("transaction.remove.expired.transaction.cleanup.interval.ms", 1_000, 5_000),
+    ],
+];
+
+/// Draws values for one in so many of these groups of settings.
+fn with_some_of(
+    mut section: build::Cluster,
+    groups: &[SettingRanges],
+    one_in: u64,
+    rng: &mut Rng,
+) -> build::Cluster {
+    for group in groups {
+        if rng.random_ratio(1, one_in) {
+            for (key, min, max) in *group {
+                section = section.kafka_config(key, rng.between(*min, *max) as u32);
+            }
+        }
+    }
+    section
+}
+
 /// For each topic a producer that waits for all replicas, another one with drawn settings in some
 /// runs, and a consumer.
 fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
@@ -225,6 +284,11 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
         }
         if rng.random_ratio(1, 3) {
             strict = strict.with("idempotent", true);
+        }
+        if rng.random_ratio(1, 6) {
+            // Batches expire, and an idempotent producer has to begin a new epoch.
+            strict =
+                strict.request_timeout("2s").delivery_timeout(format!("{}s", rng.between(3, 10)));
         }
         clients.push(client(&format!("producer-{number}")).does(strict));
         if rng.random_ratio(1, 3) {
@@ -291,10 +355,10 @@ fn members(group: &str, topic: &str, rng: &mut Rng) -> WorkloadEntry {
 
 fn in_transactions(producer: WorkloadEntry, rng: &mut Rng) -> WorkloadEntry {
     producer
-        .transactional(true)
         .commit_after(format!("{}ms", rng.between(100, 600)))
         .transaction_timeout(format!("{}s", rng.between(4, 20)))
         .abort_every(rng.between(2, 10) as u32)
+        .request_timeout(format!("{}s", [3, 8, 30][rng.below(3) as usize]))
 }
 
 fn replicated_topic(name: &str, rng: &mut Rng) -> build::Topic {
@@ -319,13 +383,17 @@ fn transactional_clients(
     topic: &str,
     rng: &mut Rng,
 ) -> (build::Cluster, Vec<Client>) {
-    let producer = in_transactions(produce(topic).rate("3/s"), rng);
+    let producer = in_transactions(produce(topic).rate("3/s").transactional_id("shop"), rng);
     let consumer = consume(topic).isolation_level("read_committed");
-    let clients = vec![
-        client("transactional-producer").does(producer),
+    let mut clients = vec![
+        client("transactional-producer").does(producer.clone()),
         client("committed-consumer").does(consumer.clone()),
         client("final-committed-consumer").does(consumer).start("41s"),
     ];
+    if rng.random_ratio(1, 4) {
+        // It fences the first one, wherever that is.
+        clients.push(client("successor").does(producer).start(format!("{}s", rng.between(12, 38))));
+    }
     (with_transaction_log(section, rng), clients)
 }
 
@@ -339,7 +407,7 @@ fn pipeline(
     section = with_offsets_topic(section, rng).topic(replicated_topic(OUTPUT, rng));
     let mut output = produce(OUTPUT).acks("all");
     if rng.random_ratio(5, 6) {
-        output = in_transactions(output, rng);
+        output = in_transactions(output.transactional(true), rng);
         section = with_transaction_log(section, rng);
     }
     let members = members("billing", topic, rng).isolation_level("read_committed").output(output);
@@ -355,28 +423,29 @@ fn compacted_topic(
     const NAME: &str = "accounts";
     let mut topic = replicated_topic(NAME, rng)
         .config("cleanup.policy", "compact")
-        .config("segment.bytes", rng.between(1_000, 4_000) as u32)
+        .config("segment.ms", rng.between(1_000, 5_000) as u32)
         .config("min.cleanable.dirty.ratio", format!("0.{}", rng.between(1, 5)));
     if rng.random_ratio(1, 4) {
         topic = topic.config("min.compaction.lag.ms", rng.between(1_000, 20_000) as u32);
     }
     let mut section = with_busy_cleaner(section, rng);
     let mut steady = produce(NAME).rate("4/s").acks("all").keys(rng.between(2, 7) as u32);
-    // A replica that misses a marker as well as a tombstone could show anything.
-    if rng.random_ratio(1, 4) {
-        steady = in_transactions(steady, rng);
-        section = with_transaction_log(section, rng);
-    } else if rng.random_ratio(2, 3) {
-        // A follower that is away for longer than this misses tombstones, in Kafka too.
-        topic = topic.config("delete.retention.ms", rng.between(60_000, 80_000) as u32);
-    }
-    let passing = produce(NAME)
+    let mut passing = produce(NAME)
         .rate("5/s")
         .acks("all")
         .records(rng.between(1, 3) as u32)
         .keys(rng.between(10, 30) as u32)
         .tombstone_every(rng.between(2, 7) as u32)
         .batches(rng.between(30, 120) as u32);
+    if rng.random_ratio(1, 3) {
+        let producer = if rng.random_ratio(1, 2) { &mut steady } else { &mut passing };
+        *producer = in_transactions(producer.clone().transactional(true), rng);
+        section = with_transaction_log(section, rng);
+        // Longer than any absence: a replica that misses a marker could show anything.
+        topic = topic.config("delete.retention.ms", rng.between(50_000, 60_000) as u32);
+    } else if rng.random_ratio(2, 3) {
+        topic = topic.config("delete.retention.ms", rng.between(2_000, 30_000) as u32);
+    }
     let clients = vec![
         client("account-producer").does(steady),
         client("deleting-producer").does(passing),
@@ -388,14 +457,22 @@ fn compacted_topic(
 /// The topic that `delete-topic` deletes. If the operator is late, its clients create it again.
 fn short_lived_topic(section: build::Cluster, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
     const NAME: &str = "sessions";
-    let section = section
-        .topic(replicated_topic(NAME, rng))
+    let mut section = section
         .kafka_config("num.partitions", 2u32)
         .kafka_config("default.replication.factor", rng.between(2, 3) as u32);
-    let clients = vec![
-        client("session-producer").does(produce(NAME).rate("3/s").acks("all")),
-        client("session-consumer").does(consume(NAME)),
-    ];
+    let mut producer = produce(NAME).rate("3/s").acks("all");
+    let mut consumer = consume(NAME);
+    if rng.random_ratio(1, 2) {
+        section = with_offsets_topic(section, rng);
+        consumer = members("visitors", NAME, rng).commit_interval("1s");
+    }
+    if rng.random_ratio(1, 4) {
+        section = with_transaction_log(section, rng);
+        producer = in_transactions(producer.transactional(true), rng);
+    }
+    section = section.topic(replicated_topic(NAME, rng));
+    let clients =
+        vec![client("session-producer").does(producer), client("session-consumer").does(consumer)];
     (section, clients)
 }
 
@@ -403,12 +480,13 @@ fn short_lived_topic(section: build::Cluster, rng: &mut Rng) -> (build::Cluster,
 fn zookeeper_clients(seed: u64) -> Vec<Client> {
     let rng = &mut stream(seed, "zookeeper-clients");
     let interval = format!("{}ms", [40, 200, 200, 500, 500, 500][rng.below(6) as usize]);
+    let is_queued = rng.random_ratio(1, 2);
     let mut all = vec![
         client("writer").does(write("/chaos").every(interval)),
         client("checked-writer").does(write("/chaos").every("500ms").checked(true)),
         client("reader").does(read("/chaos").every("400ms").sync(rng.random_ratio(1, 2))),
-        client("lock-1").does(lock("/chaos-lock")),
-        client("lock-2").does(lock("/chaos-lock")),
+        client("lock-1").does(lock("/chaos-lock").queued(is_queued)),
+        client("lock-2").does(lock("/chaos-lock").queued(is_queued)),
         client("watcher").does(watch("/chaos").children(true)),
         client("sequence").does(sequence("/chaos-sequence").every("700ms")),
         client("multi").does(multi("/chaos-multi").every("700ms")),

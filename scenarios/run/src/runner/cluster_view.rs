@@ -60,6 +60,9 @@ impl WorldQuery for SimWorldQuery<'_> {
     fn has_healthy_link(&self, from: NodeId, to: NodeId) -> bool {
         self.0.has_good_link(self.0.host_of(from), self.0.host_of(to))
     }
+    fn is_retransmitting(&self, a: NodeId, b: NodeId) -> bool {
+        self.0.is_retransmitting(a, b)
+    }
     fn durable_len(&self, node: NodeId, path: &str) -> Option<u64> {
         self.0.durable_len(node, path)
     }

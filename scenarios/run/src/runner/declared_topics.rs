@@ -77,6 +77,6 @@ fn difference(topic: &Topic, kafka: &KafkaState) -> Option<String> {
     }
     let mut config = topic.config.iter();
     let (key, value) =
-        config.find(|(key, value)| kafka.topic_config(&topic.name, key) != Some(value.as_str()))?;
+        config.find(|(key, value)| kafka.topic_config(&topic.name, key) != Some(value.trim()))?;
     Some(format!("lacks {key}={value}"))
 }

@@ -152,7 +152,9 @@ impl RecoveryStatus {
                 return status;
             }
             status.broken.extend(why.map(|why| (None, format!("no active controller: {why}"))));
-        } else if view.leader().is_none() && view.plan.servers.len() > 1 {
+        } else if view.leader().is_none()
+            && (view.plan.servers.len() > 1 || view.plan.servers.iter().any(|it| !is_back(it)))
+        {
             let back = view.plan.servers.iter().filter(|server| is_back(server)).count();
             if 2 * back <= view.plan.servers.len() {
                 let all = view.plan.servers.len();
@@ -257,6 +259,8 @@ impl RecoveryStatus {
             let mut needed = written.chain(topic).chain(offsets).chain(transactions);
             if needed.any(|topic| limited_topics.contains(topic)) {
                 self.excused.push(format!("{service} waits for replicas that are lost"));
+            } else if topic.is_some_and(|topic| view.is_being_deleted(topic)) {
+                self.excused.push(format!("{service} uses a topic that is being deleted"));
             } else if topic.is_some_and(|topic| kafka.has_outlived(node, topic)) {
                 self.excused
                     .push(format!("{service} keeps positions or epochs of a deleted topic"));

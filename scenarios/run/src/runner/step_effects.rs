@@ -337,7 +337,7 @@ fn already_done(command: &AdminToolCommand, kafka: &KafkaState) -> Option<&'stat
     match command {
         AdminToolCommand::AlterConfig { topic, config } => {
             let is_set = |(key, value): (&String, &String)| {
-                kafka.topic_config(topic, key) == Some(value.as_str())
+                kafka.topic_config(topic, key) == Some(value.trim())
             };
             config.iter().all(is_set).then_some("the topic already has these settings")
         }

@@ -39,6 +39,9 @@ impl ZkServer {
                     self.requests_awaiting_configs.push((id, body, version));
                 }
             }
+            Request::UpdateMetadata(body) if self.broker.replica_manager.is_changing_state() => {
+                self.blocked_metadata_updates.push((id, body));
+            }
             Request::UpdateMetadata(body) => self.handle_update_metadata(id, &body, cx),
             Request::ControlledShutdown(body) => {
                 self.pass_to_controller(id, ControllerEvent::ControlledShutdown(id, body), cx);
@@ -153,6 +156,18 @@ impl ZkServer {
                 self.requests_awaiting_configs.push((id, body, version));
             }
         }
+    }
+
+    pub(super) fn resume_metadata_updates(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        if self.blocked_metadata_updates.is_empty()
+            || self.broker.replica_manager.is_changing_state()
+        {
+            return false;
+        }
+        for (id, body) in take(&mut self.blocked_metadata_updates) {
+            self.handle_update_metadata(id, &body, cx);
+        }
+        true
     }
 
     fn handle_update_metadata(

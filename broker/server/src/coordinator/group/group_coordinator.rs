@@ -413,6 +413,7 @@ impl GroupCoordinator {
     /// A new topic with the same name must not be read from the old offsets
     /// (`handleDeletedPartitions`).
     pub fn topic_deleted(&mut self, topic: &str, cx: &mut BrokerContext<'_>) {
+        defect!(cx, KeepsOffsetsOfDeletedTopic => return);
         for append in self.appends.values_mut() {
             if let AfterAppend::CommitOffsets { offsets, .. } = append {
                 offsets.retain(|name, _| *name.topic != *topic);

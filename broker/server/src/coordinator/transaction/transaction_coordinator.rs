@@ -501,7 +501,11 @@ impl TransactionCoordinator {
                 let result = TransactionResult::from_committed(body.committed);
                 let (id, producer) =
                     (body.transactional_id, (body.producer_id, body.producer_epoch));
-                let decision = self.decide(&id, producer, metadata, |it| it.prepare_end(result));
+                let mut decision =
+                    self.decide(&id, producer, metadata, |it| it.prepare_end(result));
+                defect!(cx, RefusesAborts => {
+                if !body.committed { decision = Err(error::INVALID_TXN_STATE); }
+                });
                 (id, decision, m::EndTxnResponse::default().into())
             }
             other => unreachable!("{} is answered elsewhere", other.api().name()),

@@ -50,8 +50,6 @@ pub struct ObservedBroker {
     pub disk_damage: DiskDamage,
     /// Whether its present disk has corrupted data, which any later recovery may find.
     pub was_disk_corrupted: bool,
-    /// Whether its disk was ever emptied.
-    pub was_wiped: bool,
 }
 
 impl ObservedBroker {
@@ -81,7 +79,6 @@ impl ObservedBroker {
             log_dir: String::new(),
             disk_damage: DiskDamage::Undamaged,
             was_disk_corrupted: false,
-            was_wiped: false,
         }
     }
 
@@ -100,7 +97,6 @@ impl ObservedBroker {
 
     pub(super) fn disk_damaged(&mut self, how: DiskDamage) {
         self.disk_damage = self.disk_damage.max(how);
-        self.was_wiped |= how == DiskDamage::Wiped;
         if how >= DiskDamage::Corrupted {
             self.was_disk_corrupted = how == DiskDamage::Corrupted;
         }

@@ -38,6 +38,10 @@ pub struct ObservedKafkaClient {
     transactions: Option<(Arc<str>, Duration)>,
     /// The `session.timeout.ms` of a member of a group.
     pub session_timeout: Duration,
+    /// Whether it has a `group.instance.id`.
+    pub is_static: bool,
+    /// The brokers in its last metadata.
+    pub known_brokers: Option<Arc<[BrokerId]>>,
     /// The generation of its last assignment.
     generation: i32,
     /// Partitions of its group that no running member reads, each since its first new record.
@@ -187,6 +191,8 @@ impl ObservedKafkaClient {
             topic: consumer.map(|it| &it.topic).or(producer.map(|it| &it.topic)).cloned(),
             group: group.map(|it| it.id.clone()),
             session_timeout: group.map(|it| it.session_timeout).unwrap_or_default(),
+            is_static: group.is_some_and(|it| it.is_static),
+            known_brokers: None,
             generation: 0,
             orphans: SortedMap::new(),
             crash: None,
@@ -439,6 +445,17 @@ impl ObservedKafkaClient {
         batch.crc = crc;
         batch.first_sent_at = None;
         batch.last_sent = None;
+    }
+
+    /// The offset and checksum of the batch that was acknowledged last, if batch `number` is its
+    /// direct successor: none between them is pending or was given up.
+    pub fn acked_predecessor(&self, partition: PartitionKey, number: u64) -> Option<(Offset, u32)> {
+        let known = self.producing.get(&partition)?;
+        let (acked, base, crc) = known.last_acked?;
+        let is_next = acked < number
+            && known.pending.keys().next() == Some(&number)
+            && self.counts.refused + self.counts.given_up == 0;
+        is_next.then_some((base, crc))
     }
 
     pub(super) fn last_acked(&self, partition: PartitionKey) -> Option<(u64, Offset, u32)> {

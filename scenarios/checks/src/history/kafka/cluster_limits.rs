@@ -1,7 +1,7 @@
 //! Time limits and permissions, derived from the configurations of the brokers.
 
 use broker::config::KafkaConfig;
-use broker::mechanism::HighWatermarkUnderMinIsr;
+use broker::mechanism::{HighWatermarkUnderMinIsr, IsrWrite};
 use machine::Duration;
 
 /// The largest values of all brokers, and the `tickTime` of their ZooKeeper.
@@ -22,6 +22,8 @@ pub struct ClusterLimits {
     pub min_insync_replicas: u32,
     /// Since 3.7, a partition with fewer replicas than that needs only all of them.
     pub is_min_isr_capped: bool,
+    /// Since 2.7, a leader needs the controller to change its ISR (KIP-497).
+    pub does_controller_write_isr: bool,
     pub unclean_leader_election: bool,
     /// `log.flush.interval.messages=1` on all brokers: acknowledged records survive a power loss.
     pub flushes_every_batch: bool,
@@ -31,6 +33,8 @@ pub struct ClusterLimits {
     pub replicates_commits: bool,
     /// The shortest time for which a log remembers an idle producer.
     pub producer_expiration: Duration,
+    /// The shortest `offsets.retention.minutes`.
+    pub offsets_retention: Duration,
     has_broker_config: bool,
     has_controller_config: bool,
 }
@@ -49,12 +53,14 @@ impl Default for ClusterLimits {
             imbalance_percentage: 10,
             min_insync_replicas: 1,
             is_min_isr_capped: false,
+            does_controller_write_isr: false,
             unclean_leader_election: false,
             flushes_every_batch: false,
             retention: None,
 
             replicates_commits: true,
             producer_expiration: Duration::from_secs(7 * 24 * 3600),
+            offsets_retention: Duration::from_secs(7 * 24 * 3600),
             has_broker_config: false,
             has_controller_config: false,
         }
@@ -89,6 +95,7 @@ impl ClusterLimits {
     }
 
     fn add_broker_role(&mut self, config: &KafkaConfig) {
+        self.does_controller_write_isr |= config.mechanisms.isr_write == IsrWrite::AlterPartition;
         self.is_min_isr_capped |=
             config.mechanisms.high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays;
         let new = Self {
@@ -105,6 +112,7 @@ impl ClusterLimits {
 
             replicates_commits: self.replicates_commits && config.group.offsets_commit_acks == -1,
             producer_expiration: self.producer_expiration.min(config.producer_expiration),
+            offsets_retention: self.offsets_retention.min(config.group.offsets_retention),
             has_broker_config: true,
             ..self.clone()
         };

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use broker::config::KafkaConfig;
-use broker::event::Reassignment;
+use broker::event::{Reassignment, RecoveredLog};
 use broker::zk::znode::TopicPartitionState;
-use kafka_wire::id::{BrokerId, ControllerEpoch, Offset, TopicPartition};
+use kafka_wire::id::{BrokerId, ControllerEpoch, Offset, TopicPartition, Uuid};
 use kraft::controller::ControllerEvent;
 use kraft::metadata::{MetadataDelta, MetadataRecord, PartitionRegistration};
 use kraft::raft::Batch;
@@ -181,6 +181,22 @@ impl KafkaState {
             self.retired_replicas.insert((BrokerKey(broker), key), retired_key);
         }
         self.partitions.push(retired);
+    }
+
+    /// A power loss can undo the deletion of a replica. The topic id tells that its log is not one
+    /// of the present topic. A log that has lost its id is adopted by that topic.
+    pub(super) fn match_topic_id(&mut self, broker: BrokerKey, log: &RecoveredLog) {
+        let Some(topic) = self.metadata.topics.get(&log.partition.topic) else { return };
+        let is_present = log.topic_id == Uuid::ZERO || log.topic_id == topic.id;
+        let key = self.key_or_insert(&log.partition);
+        if is_present {
+            self.retired_replicas.remove(&(broker, key));
+            return;
+        }
+        let retired = self.partition_keys().filter(|it| self.partition(*it).name == log.partition);
+        if let Some(retired) = retired.last().filter(|retired| *retired != key) {
+            self.retired_replicas.entry((broker, key)).or_insert(retired);
+        }
     }
 
     fn registration_changed(&mut self, name: &TopicPartition, now: &PartitionRegistration) {

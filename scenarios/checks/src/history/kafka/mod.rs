@@ -706,7 +706,10 @@ impl KafkaState {
             }
         }
         let partition = &mut self.partitions[at.partition.index()];
-        if let Some(from) = partition.new_divergence(at.broker, to) {
+        // A truncation lowers it, and may be the first of several.
+        if to > was
+            && let Some(from) = partition.new_divergence(at.broker, to)
+        {
             self.changes.push(StateChange::Diverged { at, from });
         }
     }
@@ -739,6 +742,9 @@ impl KafkaState {
             DiskDamage::PowerLoss if broker.was_disk_corrupted => DiskDamage::Corrupted,
             damage => damage,
         };
+        if disk_damage != DiskDamage::Undamaged {
+            recovered.iter().for_each(|log| self.match_topic_id(by, log));
+        }
         let recovered: SortedMap<PartitionKey, &RecoveredLog> = recovered
             .iter()
             .map(|one| (self.replica_key(by, &one.partition).partition, one))
@@ -793,7 +799,7 @@ impl KafkaState {
         }
         // A sync protects against a power loss, not against a new disk.
         let is_flushed = self.flushes_every_batch(&self.partition(key).name.topic)
-            && !self.broker(leader).was_wiped;
+            && !self.partition(key).loss_events.iter().any(|it| it.is_disk_replaced);
         let leader = self.broker(leader).id;
         let has_duplicate_id = self.brokers.iter().filter(|one| one.id == leader).count() > 1;
         let external = self.may_have_lost_metadata || has_duplicate_id;
@@ -1062,6 +1068,10 @@ impl KafkaState {
                 self.changes
                     .extend(self.transactions.ended(client).map(StateChange::TransactionEnded));
             }
+            KafkaClientEvent::TransactionsFailed { producer, code, ending } => {
+                let (producer, code, ending) = (*producer, *code, *ending);
+                self.changes.push(StateChange::ProducerFailed { client, producer, code, ending });
+            }
             KafkaClientEvent::CorruptBatch { partition, base } => {
                 let (partition, base) = (self.key_or_insert(partition), *base);
                 self.changes.push(StateChange::CorruptBatch { client, partition, base });
@@ -1074,10 +1084,13 @@ impl KafkaState {
                 self.changes.push(StateChange::CommandStarted(client, command.clone()));
             }
             KafkaClientEvent::AdminCommandFinished { id, result } => {
+                // A tool that takes longer may have repeated its request. A copy can still arrive.
+                let is_single_attempt =
+                    now.at <= self.clients[index].started_at + guarantees::SINGLE_ATTEMPT_TIME;
                 self.clients[index].call_ended(now);
                 self.clients[index].admin_results.insert(id.clone(), result.clone());
                 if result.exit_code == 0 {
-                    self.unclean_requests.retain(|(by, _)| *by != client);
+                    self.unclean_requests.retain(|(by, _)| *by != client || !is_single_attempt);
                     self.changes.push(StateChange::CommandSucceeded(client));
                 }
             }
@@ -1093,17 +1106,29 @@ impl KafkaState {
                 self.clients[index].fetched_nothing(partition, now);
                 self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
             }
+            KafkaClientEvent::MetadataReceived { brokers, count, leaders, .. } => {
+                self.clients[index].known_brokers = Some(brokers.clone());
+                let ObservedKafkaClient { group, topic, .. } = &self.clients[index];
+                if group.is_some()
+                    && leaders.iter().any(|(name, _)| Some(&name.topic) == topic.as_ref())
+                {
+                    self.changes.push(StateChange::PartitionsFound { client, count: *count });
+                }
+            }
+            KafkaClientEvent::HeartbeatAccepted { .. } => {
+                self.changes.push(StateChange::HeartbeatAnswered(client));
+            }
             KafkaClientEvent::ConnectionAttemptBegan { .. }
             | KafkaClientEvent::ConnectionAttemptEnded { .. }
             | KafkaClientEvent::MetadataAwaitsConnection { .. }
-            | KafkaClientEvent::MetadataReceived { .. }
             | KafkaClientEvent::SendBufferFilled { .. }
             | KafkaClientEvent::JoinGroupSent { .. }
+            | KafkaClientEvent::EndTxnSent { .. }
+            | KafkaClientEvent::EndTxnAbandoned { .. }
             | KafkaClientEvent::JoinGroupEnded
             | KafkaClientEvent::CommitSent(_)
             | KafkaClientEvent::CommitAcknowledged
             | KafkaClientEvent::OffsetFetched { .. }
-            | KafkaClientEvent::HeartbeatAccepted { .. }
             | KafkaClientEvent::ReadBack(_) => {}
         }
     }

@@ -65,6 +65,7 @@ pub struct LossEvent {
     pub cause: LossCause,
     pub before_epoch: LeaderEpoch,
     pub from_offset: Offset,
+    pub is_disk_replaced: bool,
 }
 
 /// An acknowledged batch that is missing on a confirmed leader.
@@ -96,6 +97,8 @@ pub struct ObservedReplica {
     pub isr_update_pending: bool,
     /// The range that was lost with the disk's content, until the replica has caught up again.
     pub lost_range: Option<LostRange>,
+    /// What the last truncation in this incarnation has removed.
+    truncated: Vec<BatchInfo>,
     /// The number of committed batches that were compared with its log, and the log index reached.
     compared: (usize, usize),
     is_divergence_reported: bool,
@@ -107,6 +110,7 @@ pub struct LostRange {
     pub from: Offset,
     pub to: Offset,
     pub is_disk_corrupted: bool,
+    pub is_disk_replaced: bool,
     /// Whether the replica has been in the ISR, or otherwise electable, ever since.
     pub still_in_isr: bool,
 }
@@ -231,6 +235,7 @@ impl ObservedPartition {
                     cause: LossCause::UncleanElection,
                     before_epoch: now.leader_epoch,
                     from_offset: Offset::ZERO,
+                    is_disk_replaced: false,
                 });
             }
         }
@@ -254,7 +259,8 @@ impl ObservedPartition {
             true => LossCause::ExternalDamage,
             false => LossCause::LostDiskData,
         };
-        let event = LossEvent { cause, before_epoch, from_offset: lost.from };
+        let LostRange { from: from_offset, is_disk_replaced, .. } = lost;
+        let event = LossEvent { cause, before_epoch, from_offset, is_disk_replaced };
         if !self.loss_events.contains(&event) {
             self.loss_events.push(event);
         }
@@ -498,7 +504,9 @@ impl ObservedPartition {
     pub(super) fn truncated(&mut self, broker: BrokerKey, to: Offset) -> Offset {
         let replica = self.replica_mut(broker);
         let was = replica.log.end();
-        replica.log.truncate(to);
+        if to < was {
+            replica.truncated = replica.log.truncate(to);
+        }
         replica.segments.retain(|base| *base <= to);
         replica.log.extend_to(to);
         replica.high_watermark = replica.high_watermark.min(to);
@@ -535,6 +543,7 @@ impl ObservedPartition {
         recovered: &RecoveredLog,
     ) -> OpenedReplica {
         let was_known = self.replica(broker).is_some();
+        self.undo_lost_truncation(broker, disk_damage, recovered);
         let replica = self.replica_mut(broker);
         let (previous_log_end, max_log_end) = (replica.log.end(), replica.max_log_end);
         let (start, end) = (recovered.start, recovered.end);
@@ -568,6 +577,25 @@ impl ObservedPartition {
         }
     }
 
+    /// Kafka does not sync a truncation, so a power loss can bring back the batches that it has
+    /// removed. Unless the log is compacted, their epoch tells them from their successors.
+    fn undo_lost_truncation(&mut self, broker: BrokerKey, how: DiskDamage, found: &RecoveredLog) {
+        let cleaned_before = self.cleaned_before;
+        let replica = self.replica_mut(broker);
+        let truncated = std::mem::take(&mut replica.truncated);
+        let Some(&BatchInfo { base_offset, epoch, .. }) = truncated.first() else { return };
+        let found_epoch = found.epochs.iter().rfind(|(_, start)| *start <= base_offset);
+        if how == DiskDamage::PowerLoss
+            && (cleaned_before..found.end).contains(&base_offset)
+            && found_epoch.is_some_and(|(found, _)| *found == epoch)
+            && replica.log.containing(base_offset).is_some_and(|batch| batch.epoch != epoch)
+        {
+            self.mark_lost_from(broker, how, base_offset);
+            let log = &mut self.replica_mut(broker).log;
+            truncated.into_iter().for_each(|batch| log.push(batch));
+        }
+    }
+
     /// Called when a replica has lost all records from this offset on.
     pub(super) fn mark_lost_from(&mut self, broker: BrokerKey, how: DiskDamage, from: Offset) {
         let in_isr = self.is_electable(broker);
@@ -575,13 +603,16 @@ impl ObservedPartition {
         let to = replica.log.end();
         if from < to {
             let is_disk_corrupted = how == DiskDamage::Corrupted;
-            let now = LostRange { from, to, is_disk_corrupted, still_in_isr: in_isr };
+            let is_disk_replaced = how == DiskDamage::Wiped;
+            let now =
+                LostRange { from, to, is_disk_corrupted, is_disk_replaced, still_in_isr: in_isr };
             // An earlier loss is made good once the replica has left the ISR and joined it again.
             let before = replica.lost_range.filter(|it| it.still_in_isr || !in_isr).unwrap_or(now);
             replica.lost_range = Some(LostRange {
                 from: from.min(before.from),
                 to: to.max(before.to),
                 is_disk_corrupted: is_disk_corrupted || before.is_disk_corrupted,
+                is_disk_replaced: is_disk_replaced || before.is_disk_replaced,
                 still_in_isr: in_isr,
             });
         }

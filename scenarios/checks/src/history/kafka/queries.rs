@@ -200,7 +200,7 @@ impl KafkaState {
     }
 
     pub fn topic_config(&self, topic: &str, key: &str) -> Option<&str> {
-        self.topics.get(topic)?.config.as_ref()?.get(key).map(String::as_str)
+        self.topics.get(topic)?.config.as_ref()?.get(key).map(|value| value.trim())
     }
 
     pub fn describe_topics(&self) -> Vec<TopicSummary> {

@@ -10,7 +10,8 @@ use broker::zk::znode::TopicPartitionState;
 use kafka_client::Command;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{
-    BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, ProducerIdAndEpoch, TopicPartition,
+    BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, ProducerIdAndEpoch,
+    TopicPartition, TransactionResult,
 };
 use kraft::controller::ControllerEvent;
 use kraft::metadata::MetadataRecord;
@@ -104,6 +105,12 @@ pub enum StateChange {
         group: Arc<str>,
         event: Box<GroupEvent>,
     },
+    // A member of a group has metadata with so many partitions of its topic.
+    PartitionsFound {
+        client: ClientKey,
+        count: u32,
+    },
+    HeartbeatAnswered(ClientKey),
     JoinAnswered {
         by: BrokerKey,
         request: u64,
@@ -195,6 +202,13 @@ pub enum StateChange {
     },
     // A marker of the transaction with this index was appended, or its producer was told the end.
     TransactionEnded(usize),
+    // A transactional producer has got a fatal error, perhaps while it was ending a transaction.
+    ProducerFailed {
+        client: ClientKey,
+        producer: ProducerIdAndEpoch,
+        code: ErrorCode,
+        ending: Option<TransactionResult>,
+    },
     // A coordinator has stored or loaded another producer than the one that was stored last.
     ProducerReplaced {
         id: Arc<str>,
