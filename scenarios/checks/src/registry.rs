@@ -46,7 +46,7 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     kafka::transactions::UniqueProducerIds::DEFINITION,
     kafka::transactions::MarkersBeforeCompletion::DEFINITION,
     kafka::transactions::CoordinatorAborts::DEFINITION,
-    kafka::transactions::FatalErrors::DEFINITION,
+    kafka::transactions::FatalProducerErrors::DEFINITION,
     kafka::groups::GroupProgress::DEFINITION,
     kafka::groups::GenerationFencing::DEFINITION,
     kafka::groups::CoordinatorLeads::DEFINITION,

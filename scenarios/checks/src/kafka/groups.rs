@@ -555,13 +555,13 @@ declare_check! {
 
 #[derive(Default)]
 pub struct OffsetsGoWithTopic {
-    stored: SortedSet<CoordinatedOffset>,
+    stored: SortedSet<StoredOffsetKey>,
     /// Those that were stored when their topics were deleted, and not again since.
-    deleted: SortedSet<CoordinatedOffset>,
+    deleted: SortedSet<StoredOffsetKey>,
 }
 
 /// A coordinator, a group and a partition.
-type CoordinatedOffset = (BrokerKey, Arc<str>, TopicPartition);
+type StoredOffsetKey = (BrokerKey, Arc<str>, TopicPartition);
 
 impl Check for OffsetsGoWithTopic {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
@@ -599,7 +599,7 @@ impl Check for OffsetsGoWithTopic {
 }
 
 impl OffsetsGoWithTopic {
-    fn store(&mut self, offset: CoordinatedOffset) {
+    fn store(&mut self, offset: StoredOffsetKey) {
         self.deleted.remove(&offset);
         self.stored.insert(offset);
     }

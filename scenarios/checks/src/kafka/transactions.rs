@@ -440,7 +440,7 @@ declare_check! {
     /// break it: refuse a valid EndTxn.
     ///
     /// Not judged while a coordinator that was replaced still answers.
-    FatalErrors {
+    FatalProducerErrors {
         name: "producer-fails-for-a-reason",
         rule: "A transactional producer that is not fenced gets no fatal error.",
         subscription: Kafka(ProducerFenced { .. } | ProducerFailed { .. }),
@@ -449,12 +449,12 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct FatalErrors {
+pub struct FatalProducerErrors {
     /// By transactional id: when a coordinator last began to fence its producer.
     fenced_at: SortedMap<Arc<str>, Instant>,
 }
 
-impl Check for FatalErrors {
+impl Check for FatalProducerErrors {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         if let StateChange::ProducerFenced { id, .. } = change {
             self.fenced_at.insert(id.clone(), cx.state.now);
