@@ -16,6 +16,8 @@ pub enum NotSimulated {
     ReplicationThrottles { settings: Vec<String> },
     /// These settings limit the throughput of clients (KIP-13).
     ClientQuotas { settings: Vec<String> },
+    /// These settings let brokers set the timestamps of records (KIP-32).
+    LogAppendTime { settings: Vec<String> },
     /// These producers send records without keys while a broker is slow (KIP-794).
     AdaptivePartitioning { producers: Vec<String> },
 }
@@ -37,6 +39,12 @@ impl fmt::Display for NotSimulated {
             Self::ClientQuotas { settings } => {
                 write!(f, "quotas ({}): here no client is throttled", first_names(settings, 3))
             }
+            Self::LogAppendTime { settings } => write!(
+                f,
+                "`LogAppendTime` ({}): here records keep the time of their producer, and \
+                 retention and compaction count from that",
+                first_names(settings, 3)
+            ),
             Self::AdaptivePartitioning { producers } => write!(
                 f,
                 "adaptive partitioning ({}): here records without keys go to all partitions in \

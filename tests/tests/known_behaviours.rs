@@ -24,6 +24,7 @@ fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
         CancellationRemovesLastReplica => CANCELLATION,
         ReassignmentNotResumed => "admin-operation-completes--reassigned-before-its-first-leader",
         StrayLeader => "recovery--stray-leader",
+        IsrExpansionUnnoticed => "isr-has-committed-records--isr-reply-lost-with-the-session",
         RepeatedIsrWrite => "leader-answers-producer--controller-repeats-an-isr-write",
         ConcurrentPartitionIncrease => "partitions-keep-replicas--two-requests-at-once",
         MinIsrLoweredTooLate => "leader-answers-producer--min-isr-lowered-too-late",

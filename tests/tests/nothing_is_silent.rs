@@ -128,7 +128,7 @@ fn what_matters_and_is_not_simulated_stands_beside_the_verdict() {
         format!("{KAFKA}\nkafka-version = '{version}'\nkafka-config = {{ 'log.dirs' = '/a,/b' }}")
     };
     let steps = "{ at = '6s', do = 'service-time', nodes = 'kafka-1', per-input = '1ms' },
-        { at = '6s', do = 'alter-config', topic = 'orders', config = { 'leader.replication.throttled.replicas' = '*' } }";
+        { at = '6s', do = 'alter-config', topic = 'orders', config = { 'leader.replication.throttled.replicas' = '*', 'message.timestamp.type' = 'LogAppendTime' } }";
     let clients = "[[clients]]\nid = 'plain'\nproduce = { topic = 'orders' }\n\
                    [[clients]]\nid = 'keyed'\nproduce = { topic = 'orders', keys = 5 }";
     let names = |names: &[&str]| names.iter().map(ToString::to_string).collect();
@@ -137,15 +137,43 @@ fn what_matters_and_is_not_simulated_stands_beside_the_verdict() {
         NotSimulated::ReplicationThrottles {
             settings: names(&["leader.replication.throttled.replicas of orders"]),
         },
+        NotSimulated::LogAppendTime { settings: names(&["message.timestamp.type of orders"]) },
         NotSimulated::AdaptivePartitioning { producers: names(&["plain"]) },
     ];
     let recent = run(8, &cluster("3.9"), steps, clients);
     assert_eq!(recent.not_simulated, expected);
-    assert_eq!(run(8, &cluster("2.8"), steps, clients).not_simulated, expected[..2]);
+    assert_eq!(run(8, &cluster("2.8"), steps, clients).not_simulated, expected[..3]);
     assert_eq!(run(8, &cluster("3.9"), "", clients).not_simulated, expected[..1]);
     let report = reports::text::answer(&recent, &Style { colour: false, width: 200 });
     assert!(report.lines().nth(2).is_some_and(|line| line.contains("`log.dirs`")), "{report}");
     assert!(recent.to_json().contains("\"kind\":\"several-log-dirs\""));
+}
+
+#[test]
+fn the_read_back_waits_for_a_new_leader_and_names_what_it_cannot_read() {
+    let unread = |brokers: &str| {
+        let steps = format!("{{ at = '8s', do = 'kill', nodes = '{brokers}' }}");
+        let suspensions = run(9, KAFKA, &steps, "").suspensions.into_iter();
+        let unread = suspensions.filter(|it| it.exemption == "not-read-back");
+        unread.map(|it| it.subject).collect::<Vec<_>>()
+    };
+    assert_eq!(unread("kafka-1"), []);
+    assert_eq!(unread("kafka-1, kafka-2"), [None]);
+
+    let single =
+        "zookeeper = 1\nbrokers = 2\ntopics = [{ name = 'orders', replicas = [[1], [2]] }]";
+    let lost = run(9, single, "{ at = '8s', do = 'kill', nodes = 'kafka-2' }", "");
+    let report = reports::text::answer(&lost, &Style { colour: false, width: 200 });
+    assert!(report.contains("for orders-1, between 9.000 s and the end: it could not"), "{report}");
+}
+
+#[test]
+fn a_client_that_has_worked_before_its_restart_is_only_interrupted() {
+    let steps = "{ at = '8s', do = 'kill', nodes = 'p, kafka-1, kafka-2' },
+        { at = '9s', do = 'restart', nodes = 'p' }";
+    let restarted = run(40, KAFKA, steps, "[[clients]]\nid = 'p'\nproduce = { topic = 'orders' }");
+    assert_verdict(&restarted, Verdict::Pass, "");
+    assert!(restarted.outages.iter().any(|outage| outage.to.is_none()));
 }
 
 #[test]

@@ -171,6 +171,7 @@ impl AdminTool {
         self.client.metadata.request_update();
         let Some(call) = &self.call else { return };
         let (_, correlation_id) = call.in_flight.unwrap_or((node, 0));
+        cx.emit(KafkaClientEvent::AdminRequestAbandoned);
         let name = self.command.call_name(call.call);
         self.fail_attempt(CommandError::disconnected(name, correlation_id, node), cx);
     }

@@ -114,6 +114,8 @@ pub enum KafkaClientEvent {
     JoinGroupEnded,
     /// An admin tool starts; `id` is the step of the scenario, `summary` its command.
     AdminCommandStarted { id: Arc<str>, summary: Arc<str>, command: Arc<Command> },
+    /// The tool has lost the connection of a request. That may still be executed, at any time.
+    AdminRequestAbandoned,
     /// What [`Command::ReadBack`] has found.
     ReadBack(#[serde(skip)] Arc<ClusterContents>),
     /// The tool has exited.
@@ -247,6 +249,7 @@ impl fmt::Display for KafkaClientEvent {
             Self::JoinGroupSent { to } => write!(f, "sends JoinGroup to broker {to}"),
             Self::JoinGroupEnded => f.write_str("no longer waits for JoinGroup"),
             Self::AdminCommandStarted { summary, .. } => write!(f, "runs: {summary}"),
+            Self::AdminRequestAbandoned => write!(f, "gets no answer to its request"),
             Self::AdminCommandFinished { result, .. } => {
                 let first = result.output.lines().next().unwrap_or("done");
                 write!(f, "exits {}: {first}", result.exit_code)

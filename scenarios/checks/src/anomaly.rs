@@ -46,8 +46,8 @@ pub enum Anomaly {
     LeaderSilent(NodeId, TopicPartition),
     /// The transaction of this producer id does not end.
     TransactionOpen(i64),
-    /// Records in this partition have another outcome than their transaction.
-    TransactionSplit(NodeId, TopicPartition),
+    /// Some records have another outcome than the transaction with this index.
+    TransactionSplit(usize),
     Interrupted(NodeId),
 
     // -- of a server

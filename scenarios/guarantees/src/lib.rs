@@ -38,8 +38,9 @@ use topics::Topics;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClientId(pub u32);
 
-/// An admin command that takes longer may have been sent twice, by the tool or by a broker that
-/// forwards it. The first copy can still be executed after the tool has exited.
+/// An admin command that takes longer may have been sent twice by a broker that forwards it, and
+/// so may one whose tool has lost a connection. The first copy can still be executed after the tool
+/// has exited.
 pub const SINGLE_ATTEMPT_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -57,6 +58,7 @@ pub struct KafkaModel {
 struct ClientProcess {
     /// The command of an admin tool, or the last OffsetCommit of a member.
     request: Option<OperationId>,
+    has_abandoned_request: bool,
     /// The current or next transaction of a transactional producer.
     transaction: Option<OperationId>,
     join_sent_at: Instant,
@@ -176,10 +178,13 @@ impl KafkaModel {
                     groups.deletion_sent(group, deletion);
                 }
             }
+            AdminRequestAbandoned => process.has_abandoned_request = true,
             AdminCommandFinished { result, .. } if result.exit_code == 0 => {
                 let operation = process.request.take().expect("the command has started");
                 operations.succeeded(operation, now);
-                if now > operations.requested_at(operation) + SINGLE_ATTEMPT_TIME {
+                if process.has_abandoned_request
+                    || now > operations.requested_at(operation) + SINGLE_ATTEMPT_TIME
+                {
                     operations.may_repeat(operation);
                 }
             }

@@ -188,6 +188,21 @@ impl Story {
         self.observe(CLIENT, &KafkaClientEvent::TransactionEnded { result });
     }
 
+    fn append_marker(&mut self) {
+        let base = self.log().end;
+        self.log().batches.push(FetchedBatch {
+            base,
+            last: base,
+            crc: 0,
+            is_valid: true,
+            records: 1,
+            bytes: 0,
+            visibility: Visibility::Marker,
+            keyed_records: Vec::new(),
+        });
+        self.log().end.0 += 1;
+    }
+
     /// Writes the output for one input, and commits the offset after it in the same transaction.
     fn process(&mut self, input: i64, result: TransactionResult) {
         let source = partition();
@@ -386,6 +401,20 @@ fn a_tombstone_stays_for_its_time_and_goes_after_the_values() {
     story.assert_finds("is a tombstone that is gone, but the value at offset 0 is not");
     story.remove(0);
     story.assert_accepted();
+}
+
+#[test]
+fn the_marker_of_a_transaction_stays_as_long_as_its_records() {
+    let mut story = Story::new(&[("cleanup.policy", "compact")]);
+    story.begin_transactions();
+    for key in ["k", "other"] {
+        story.write(Some(key), Some("value"));
+        story.end_transaction(TransactionResult::Commit);
+        story.append_marker();
+    }
+    story.assert_accepted();
+    story.remove(1);
+    story.assert_finds("t-0:0 is still there, but the marker of its transaction is not");
 }
 
 #[test]

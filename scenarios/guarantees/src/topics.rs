@@ -383,10 +383,14 @@ impl ExpectedTopic<'_> {
             return None;
         }
         let name = self.partition(*number);
-        let Some(targets) = possible.into_iter().map(Option::as_ref).collect::<Option<Vec<_>>>()
-        else {
-            return self.wrong_cancellation(partition, requests);
-        };
+        let targets: Vec<_> = possible.iter().copied().flatten().collect();
+        if targets.len() < possible.len() {
+            let finding = self.wrong_cancellation(partition, requests)?;
+            // The cancellation may also have come first, and then the reassignment is at fault.
+            if !targets.iter().any(|target| target.iter().all(|id| replicas.contains(id))) {
+                return Some(finding);
+            }
+        }
         let message = format!(
             "{name} is on {}, although it was reassigned to {}",
             list(replicas),

@@ -167,6 +167,16 @@ known_behaviours! {
             leader after metadata.max.age.ms, five minutes by default.",
         seen_on: &[],
     }
+    IsrExpansionUnnoticed {
+        name: "isr-expansion-unnoticed",
+        what_happens: "A leader adds a follower to the ISR in ZooKeeper, and loses its session before \
+            the reply. It goes on committing without that follower, which can now be elected.",
+        affects: "Kafka 2.3 and 2.5",
+        source: "KIP-497, ReplicationUtils.updateLeaderAndIsr",
+        avoided_by: "Kafka 2.7 or later, whose leaders also wait for the replicas that they have \
+            proposed.",
+        seen_on: &[],
+    }
     RepeatedIsrWrite {
         name: "repeated-isr-write",
         what_happens: "The controller writes the ISR that a leader has proposed, and ZooKeeper's \
@@ -340,10 +350,11 @@ known_behaviours! {
         name: "new-partitions-unnoticed",
         what_happens: "A consumer gets its metadata from a broker that has not heard of the new \
             partitions of its topic yet. It does not ask again while no request fails, and reads \
-            nothing of them for up to five minutes.",
+            nothing of them for up to five minutes. Static members that restart get their old \
+            assignment, and leave new partitions unread until the next rebalance.",
         affects: "the Java client",
-        source: "Metadata.timeToNextUpdate",
-        avoided_by: "A shorter metadata.max.age.ms.",
+        source: "Metadata.timeToNextUpdate, KAFKA-13435",
+        avoided_by: "A shorter metadata.max.age.ms. For static members, a rebalance.",
         seen_on: &[],
     }
     AcksZeroMissesNewLeader {

@@ -4,6 +4,7 @@ use broker::config;
 use broker::mechanism::Mechanisms;
 use cluster::{Broker, Cluster};
 use kafka_wire::id::TopicPartition;
+use kafka_wire::topic_names;
 use machine::{SortedMap, SortedSet};
 
 use crate::ScenarioFile;
@@ -662,6 +663,15 @@ impl NameChecker<'_> {
                             &step.span,
                         );
                     }
+                }
+                AdminToolCommand::AddPartitions { topic, .. }
+                    if topic_names::is_internal(topic) =>
+                {
+                    let message = format!("adding partitions to `{topic}` is not simulated");
+                    self.cx.error("E0109", &step.span, message).help(
+                        "Kafka does not support it: brokers keep the old number until they \
+                         restart, and then look for groups and transactions in other partitions",
+                    );
                 }
                 AdminToolCommand::DescribeTopic { topic: None }
                 | AdminToolCommand::ListTopics

@@ -229,6 +229,9 @@ impl Selector {
 
 /// Whether `name` matches `pattern`, in which `*` matches any characters and `?` a single one.
 pub fn matches_pattern(pattern: &str, name: &str) -> bool {
+    if !is_pattern(pattern) {
+        return pattern == name;
+    }
     let (pattern, name): (Vec<char>, Vec<char>) =
         (pattern.chars().collect(), name.chars().collect());
     let (mut p, mut n, mut star) = (0, 0, None);

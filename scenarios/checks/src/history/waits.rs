@@ -91,6 +91,8 @@ pub struct WaitLog {
     running_since: Option<Instant>,
     /// The first success of the process.
     worked_at: Option<Instant>,
+    /// Whether this process or an earlier one has succeeded.
+    has_ever_worked: bool,
     ended: Vec<Wait>,
     /// `linger.ms` of a producer.
     pub(super) linger: Duration,
@@ -120,6 +122,7 @@ impl WaitLog {
 
     pub(super) fn succeeded(&mut self, now: Instant) {
         self.worked_at.get_or_insert(now);
+        self.has_ever_worked = true;
     }
 
     pub fn is_running(&self) -> bool {
@@ -133,6 +136,10 @@ impl WaitLog {
 
     pub fn has_worked(&self) -> bool {
         self.worked_at.is_some()
+    }
+
+    pub fn has_ever_worked(&self) -> bool {
+        self.has_ever_worked
     }
 
     /// A wait that has not ended; `None` while the process does not run.

@@ -277,6 +277,11 @@ const TIMESTAMP_PRECISION: Duration = Duration::from_millis(1);
 impl Check for OffsetRetention {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         if let StateChange::GroupsLoaded { at, groups } = change {
+            let loaded = &cx.state.kafka.partition(at.partition).name;
+            self.members.retain(|(on, group), _| {
+                let stored_in = cx.state.kafka.offsets_partition(group);
+                *on != at.broker || stored_in.is_some_and(|partition| partition.name != *loaded)
+            });
             self.members.extend(groups.iter().map(|it| ((at.broker, it.id.clone()), it.members)));
             self.changed_at.retain(|(on, _), _| *on != at.broker);
         }

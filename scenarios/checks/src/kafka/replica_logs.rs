@@ -267,6 +267,18 @@ pub struct Checkpoints {
 struct CheckedCheckpoint {
     offsets: Arc<[(TopicPartition, Offset)]>,
     topology_version: u64,
+    /// The replicas of recreated topics that the broker had then, with the number of deletions.
+    recreated: SortedMap<TopicPartition, u32>,
+}
+
+fn recreated_replicas(broker: BrokerKey, kafka: &KafkaState) -> SortedMap<TopicPartition, u32> {
+    let mut recreated = SortedMap::new();
+    for (_, partition) in kafka.active_partitions() {
+        if partition.deletions > 0 && partition.replica(broker).is_some_and(|it| it.exists) {
+            recreated.insert(partition.name.clone(), partition.deletions);
+        }
+    }
+    recreated
 }
 
 impl Check for Checkpoints {
@@ -281,7 +293,8 @@ impl Check for Checkpoints {
         let truncated = self.truncated.extract_if(.., covers);
         let truncated: Vec<_> = truncated.map(|at| &kafka.partition(at.partition).name).collect();
         let topology_version = kafka.topology_version();
-        let now = CheckedCheckpoint { offsets: offsets.clone(), topology_version };
+        let recreated = recreated_replicas(*by, kafka);
+        let now = CheckedCheckpoint { offsets: offsets.clone(), topology_version, recreated };
         let before = self.last.insert((*by, *kind), now).unwrap_or_default();
         // While the set of replicas is unchanged, the limits only increase, so an earlier result
         // remains valid.
@@ -294,8 +307,9 @@ impl Check for Checkpoints {
             let (name, offset) = entry;
             let partition = kafka.find_partition(&name.topic, name.partition);
             // A topic may be replaced by a new one of the same name while a checkpoint of the old
-            // one is still being written.
-            let partition = partition.filter(|one| one.deletions == 0);
+            // one is still being written. The checkpoint after that is of the new one.
+            let partition = partition
+                .filter(|one| one.deletions == before.recreated.get(name).copied().unwrap_or(0));
             let Some(replica) = partition.and_then(|one| one.replica(*by)) else { continue };
             let (what, limit) = match kind {
                 CheckpointKind::HighWatermark => ("high watermark", replica.max_high_watermark),

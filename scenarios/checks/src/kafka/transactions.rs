@@ -7,6 +7,7 @@ use broker::event::TransactionState;
 use broker::topic_names::TRANSACTION_STATE;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::Offset;
+use kafka_wire::id::ProducerIdAndEpoch;
 use kafka_wire::id::TransactionResult::Commit;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
@@ -131,16 +132,16 @@ impl Check for Atomicity {
             _ => return,
         };
         if self.reported.insert(index) {
-            let batches = known.committed.into_iter().chain(known.aborted);
-            let partitions: Vec<_> = batches.map(|(partition, ..)| partition).collect();
+            let mut batches = known.committed.into_iter().chain(known.aborted);
+            let partitions: Vec<_> = batches.clone().map(|(partition, ..)| partition).collect();
             // Records of a deleted topic have no outcome, and share their offsets with others.
-            let is_deleted = partitions.iter().any(|key| kafka.partition(*key).deletions > 0);
+            let is_deleted = batches.any(|(key, base, crc)| {
+                let partition = kafka.partition(key);
+                partition.deletions > 0
+                    && partition.committed.containing(base).is_none_or(|batch| batch.crc != crc)
+            });
             if !is_deleted && !may_have_lost_data(&partitions, cx) {
-                let name = kafka.partition(partitions[0]).name.clone();
-                cx.fail_with(
-                    Anomaly::TransactionSplit(kafka.client(known.client).node, name),
-                    message,
-                );
+                cx.fail_with(Anomaly::TransactionSplit(index), message);
             }
         }
     }
@@ -443,7 +444,7 @@ declare_check! {
     FatalProducerErrors {
         name: "producer-fails-for-a-reason",
         rule: "A transactional producer that is not fenced gets no fatal error.",
-        subscription: Kafka(ProducerFenced { .. } | ProducerFailed { .. }),
+        subscription: Kafka(ProducerFenced { .. } | TransactionStored(_) | ProducerFailed { .. }),
         exemptions: [CorruptDisk, LostRecords, LostMetadata],
     }
 }
@@ -452,12 +453,20 @@ declare_check! {
 pub struct FatalProducerErrors {
     /// By transactional id: when a coordinator last began to fence its producer.
     fenced_at: SortedMap<Arc<str>, Instant>,
+    /// By transactional id: the producer that a coordinator has loaded last. It holds even if its
+    /// record is not committed.
+    loaded: SortedMap<Arc<str>, ProducerIdAndEpoch>,
 }
 
 impl Check for FatalProducerErrors {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         if let StateChange::ProducerFenced { id, .. } = change {
             self.fenced_at.insert(id.clone(), cx.state.now);
+        }
+        if let StateChange::TransactionStored(stored) = change
+            && stored.is_loaded
+        {
+            self.loaded.insert(stored.id.clone(), stored.producer);
         }
         let StateChange::ProducerFailed { client, producer, code, ending } = *change else {
             return;
@@ -466,7 +475,10 @@ impl Check for FatalProducerErrors {
         let client = kafka.client(client);
         let id = client.transactional_id.as_ref().expect("it has transactions");
         let Some(stored) = kafka.transactions.ids.get(id) else { return };
+        let is_later =
+            |other: &ProducerIdAndEpoch| other.id == producer.id && other.epoch > producer.epoch;
         let is_fenced = stored.producer != Some(producer)
+            || self.loaded.get(id).is_some_and(is_later)
             || self.fenced_at.get(id).is_some_and(|at| *at >= client.started_at);
         let has_other_outcome = match stored.state {
             TransactionState::Ongoing => false,

@@ -27,6 +27,8 @@ struct ClientConnections {
     attempts: SortedMap<BrokerId, Attempt>,
     /// For each node, the last attempt without a timeout that took longer than one would allow.
     long_attempts: SortedMap<BrokerId, EndedWait>,
+    /// The brokers that have not answered the last attempt within the shortest timeout.
+    silent_brokers: SortedSet<BrokerId>,
     metadata_wait: Option<MetadataWait>,
     /// The last wait for metadata that a known behaviour has caused.
     last_metadata_wait: Option<EndedWait>,
@@ -51,6 +53,8 @@ struct Attempt {
     began: Instant,
     has_timeout: bool,
     is_awaited_for_metadata: bool,
+    /// Stays when the other one of a consumer and a producer in one process gets its metadata.
+    was_awaited_for_metadata: bool,
 }
 
 /// The time in which a client has chosen connections that were not open yet for its metadata.
@@ -59,6 +63,8 @@ struct MetadataWait {
     since: Instant,
     has_timeout: bool,
     attempts: u32,
+    /// Whether its first attempt is to a broker that has let an earlier one time out.
+    follows_failed_attempt: bool,
     last_attempt_ended: Instant,
 }
 
@@ -86,7 +92,8 @@ impl MetadataWait {
         if now <= self.since + SETUP_TIMEOUT {
             None
         } else if self.has_timeout {
-            (self.attempts > 1).then_some(KnownBehaviour::SilentBrokersBlockMetadata)
+            (self.attempts > 1 || self.follows_failed_attempt)
+                .then_some(KnownBehaviour::SilentBrokersBlockMetadata)
         } else {
             Some(KnownBehaviour::NoConnectionTimeout)
         }
@@ -107,12 +114,22 @@ impl ConnectionCauses {
         let (client, now) = (self.clients.entry(node).or_default(), history.now);
         match *event {
             KafkaClientEvent::ConnectionAttemptBegan { to, has_timeout } => {
-                let attempt = Attempt { began: now, has_timeout, is_awaited_for_metadata: false };
+                let attempt = Attempt {
+                    began: now,
+                    has_timeout,
+                    is_awaited_for_metadata: false,
+                    was_awaited_for_metadata: false,
+                };
                 client.attempts.insert(to, attempt);
             }
             KafkaClientEvent::ConnectionAttemptEnded { to } => {
                 // The consumer and the producer of a pipeline may both have connected to it.
                 let Some(attempt) = client.attempts.remove(&to) else { return };
+                if now > attempt.began + SETUP_TIMEOUT {
+                    client.silent_brokers.insert(to);
+                } else {
+                    client.silent_brokers.remove(&to);
+                }
                 if let Some(behaviour) = attempt.explain(now) {
                     client.long_attempts.insert(to, EndedWait { behaviour, at: now });
                 }
@@ -125,10 +142,12 @@ impl ConnectionCauses {
             KafkaClientEvent::MetadataAwaitsConnection { to } => {
                 let Some(attempt) = client.attempts.get_mut(&to) else { return };
                 attempt.is_awaited_for_metadata = true;
+                attempt.was_awaited_for_metadata = true;
                 let wait = client.metadata_wait.get_or_insert(MetadataWait {
                     since: now,
                     has_timeout: attempt.has_timeout,
                     attempts: 0,
+                    follows_failed_attempt: client.silent_brokers.contains(&to),
                     last_attempt_ended: now,
                 });
                 wait.attempts += 1;
@@ -203,6 +222,12 @@ impl ConnectionCauses {
     /// Whether a client has been opening any connection for long.
     pub fn explain_attempt(&self, client: NodeId, now: Instant) -> Option<KnownBehaviour> {
         self.clients.get(&client)?.attempts.values().find_map(|attempt| attempt.explain(now))
+    }
+
+    /// Whether a client has been opening a connection for long, on which it wanted metadata.
+    pub fn explain_metadata_attempt(&self, client: NodeId, now: Instant) -> Option<KnownBehaviour> {
+        let attempts = self.clients.get(&client)?.attempts.values();
+        attempts.filter(|it| it.was_awaited_for_metadata).find_map(|attempt| attempt.explain(now))
     }
 
     /// Whether a partition is beyond those in the client's metadata, which is not too old yet.

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use broker::event::BrokerEvent;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
-use machine::SortedMap;
+use machine::{SortedMap, SortedSet};
 use reports::run::Symptom;
 use scenario::known_behaviour::KnownBehaviour;
 use sim::world::NodeId;
@@ -52,6 +52,8 @@ pub struct KnownCauses {
     /// The group and the transactional producer id of each client that has one.
     groups: SortedMap<NodeId, Arc<str>>,
     producer_ids: SortedMap<NodeId, i64>,
+    /// The partitions that were added to existing topics.
+    added_partitions: SortedSet<TopicPartition>,
 }
 
 impl KnownCauses {
@@ -114,8 +116,17 @@ impl KnownCauses {
             self.eligible_replicas.on_change(change, kafka);
             self.producers.on_change(change, kafka);
             self.transactions.on_change(change, kafka);
-            if let StateChange::TopicRemoved(topic) = change {
-                self.replicas.topic_removed(topic);
+            match change {
+                StateChange::TopicRemoved(topic) => {
+                    self.replicas.topic_removed(topic);
+                    self.added_partitions.retain(|name| name.topic != *topic);
+                }
+                StateChange::AssignmentChanged { topic, was, now } if !was.is_empty() => {
+                    for number in now.keys().filter(|number| !was.contains_key(*number)) {
+                        self.added_partitions.insert(TopicPartition::new(topic.clone(), *number));
+                    }
+                }
+                _ => {}
             }
         }
     }
@@ -158,11 +169,11 @@ impl Inquiry<'_> {
                 self.wait(*client, name).or_else(|| self.stopped_client(*client))
             }
             Anomaly::TransactionOpen(producer) => self.blocked_transaction(*producer),
-            Anomaly::TransactionSplit(client, partition) => causes.transactions.explain_split(
-                *causes.producer_ids.get(client)?,
-                partition,
-                kafka,
-            ),
+            Anomaly::TransactionSplit(transaction) => {
+                let client = kafka.client(kafka.transactions.transactions[*transaction].client);
+                let producer = *causes.producer_ids.get(&client.node)?;
+                causes.transactions.explain_split(*transaction, producer, kafka)
+            }
             Anomaly::LeaderSilent(client, name) => self.silent_leader(*client, name),
             _ => causes
                 .eligible_replicas
@@ -187,12 +198,17 @@ impl Inquiry<'_> {
             .or_else(|| self.blocked_transaction(*causes.producer_ids.get(&client)?))
     }
 
-    /// A member reads nothing while a batch of its output is not acknowledged.
+    /// A member reads nothing while a batch of its output is not acknowledged. Its producer may
+    /// wait for metadata although its consumer gets some.
     fn blocked_pipeline(&self, client: NodeId) -> Option<KnownBehaviour> {
         self.causes.groups.get(&client)?;
         let kafka = &self.history.kafka;
         let mut pending = kafka.client_on(client)?.pending_batches();
-        pending.find_map(|batch| self.wait(client, &kafka.partition(batch.partition).name))
+        pending.find_map(|batch| {
+            self.wait(client, &kafka.partition(batch.partition).name).or_else(|| {
+                self.causes.connections.explain_metadata_attempt(client, self.history.now)
+            })
+        })
     }
 
     /// The first cause, if there is one for every partition for which a client waits.
@@ -201,6 +217,11 @@ impl Inquiry<'_> {
         let waits = self.history.open_waits(client, Service::Operations);
         for wait in waits.iter().filter(|wait| wait.is_overdue(self.history.now)) {
             match (wait.partition, wait.symptom) {
+                (Some(index), Symptom::NoMemberReads)
+                    if self.is_left_out(client, &kafka.partitions[index].name) =>
+                {
+                    first.get_or_insert(KnownBehaviour::NewPartitionsUnnoticed);
+                }
                 (Some(index), _) => {
                     first.get_or_insert(self.wait(client, &kafka.partitions[index].name)?);
                 }
@@ -218,6 +239,12 @@ impl Inquiry<'_> {
         first.or_else(|| self.causes.connections.explain_attempt(client, self.history.now))
     }
 
+    /// Whether a static member may have been given an assignment from before a partition was added.
+    fn is_left_out(&self, client: NodeId, name: &TopicPartition) -> bool {
+        self.causes.added_partitions.contains(name)
+            && self.history.kafka.client_on(client).is_some_and(|client| client.is_static)
+    }
+
     /// Why a client waits for a partition.
     fn wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
         let (Self { causes, history, .. }, kafka) = (*self, &self.history.kafka);
@@ -232,6 +259,9 @@ impl Inquiry<'_> {
             })
             .or_else(|| causes.connections.explain_partition_wait(client, name, history))
             .or_else(|| causes.controller.explain_stray_leader(believed_leader?, name, kafka))
+            .or_else(|| {
+                self.explain(&Anomaly::TakesNoPart(kafka.node_of(believed_leader?)?, name.clone()))
+            })
             .or_else(|| self.outdated_leader(client, name))
             .or_else(|| causes.connections.explain_unknown_partition(client, name, history.now))
     }
@@ -261,7 +291,10 @@ impl Inquiry<'_> {
 
     fn blocked_transaction(&self, producer: i64) -> Option<KnownBehaviour> {
         let needed = self.causes.transactions.needed_partitions(producer, &self.history.kafka);
-        needed.iter().find_map(|name| self.unavailable(name))
+        let unavailable = needed.iter().find_map(|name| self.unavailable(name));
+        unavailable.or_else(|| {
+            self.causes.transactions.explain_refused_marker(producer, &self.history.kafka)
+        })
     }
 
     /// Why a partition does not work for any client.

@@ -1,7 +1,7 @@
 //! Known behaviours of leaders and followers.
 
 use broker::event::{BrokerEvent, ControlRejection};
-use kafka_wire::id::{ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::SortedMap;
 use scenario::known_behaviour::KnownBehaviour;
 use sim::world::NodeId;
@@ -36,8 +36,18 @@ pub(super) struct ReplicaCauses {
     /// The leader epoch of each partition when a broker rejected a request for its own
     /// registration, and the incarnation of that broker.
     rejected: SortedMap<Replica, (LeaderEpoch, u64)>,
+    /// The ISRs that leaders have asked for and not used since.
+    proposed_isrs: SortedMap<Replica, ProposedIsr>,
     /// The offsets that a broker has compacted before another replica had them.
     compacted_unseen: SortedMap<(TopicPartition, Offset), Offset>,
+}
+
+#[derive(Debug)]
+struct ProposedIsr {
+    epoch: LeaderEpoch,
+    isr: Vec<BrokerId>,
+    /// Whether the leader has stopped waiting for ZooKeeper's reply.
+    is_given_up: bool,
 }
 
 impl ReplicaCauses {
@@ -69,6 +79,21 @@ impl ReplicaCauses {
                 {
                     self.outdated_fetches.insert((partition.clone(), follower), leader.epoch);
                 }
+            }
+            BrokerEvent::IsrUpdateRequested { partition, isr, .. } => {
+                if let Some(leader) = find(&here(partition), kafka) {
+                    let proposed =
+                        ProposedIsr { epoch: leader.epoch, isr: isr.to_vec(), is_given_up: false };
+                    self.proposed_isrs.insert(here(partition), proposed);
+                }
+            }
+            BrokerEvent::IsrUpdateDone { partition } => {
+                if let Some(proposed) = self.proposed_isrs.get_mut(&here(partition)) {
+                    proposed.is_given_up = true;
+                }
+            }
+            BrokerEvent::IsrUpdated { partition, .. } => {
+                _ = self.proposed_isrs.remove(&here(partition))
             }
             BrokerEvent::LogCleaned { partition, end, .. } => {
                 let found = kafka.find_partition(&partition.topic, partition.partition);
@@ -136,6 +161,7 @@ impl ReplicaCauses {
         self.outdated_fetches.retain(|(name, _), _| is_other(name));
         self.empty_epochs.retain(|(name, _), _| is_other(name));
         self.rejected.retain(|(name, _), _| is_other(name));
+        self.proposed_isrs.retain(|(name, _), _| is_other(name));
         self.compacted_unseen.retain(|(name, _), _| is_other(name));
     }
 
@@ -149,6 +175,11 @@ impl ReplicaCauses {
                 let is_cause =
                     unseen.any(|((of, from), to)| of == name && (from..to).contains(&offset));
                 is_cause.then_some(KnownBehaviour::FollowerMissesTombstone)
+            }
+            Anomaly::ElectableWithoutRecords(node, name)
+                if self.has_joined_unnoticed(*node, name, kafka) =>
+            {
+                Some(KnownBehaviour::IsrExpansionUnnoticed)
             }
             // In its old epoch, the follower has not truncated what the leader does not have.
             Anomaly::JoinsInOldEpoch(node, name) | Anomaly::ElectableWithoutRecords(node, name) => {
@@ -195,6 +226,23 @@ impl ReplicaCauses {
     /// The `min.insync.replicas` that a broker uses for a partition.
     pub fn min_isr(&self, name: &TopicPartition, node: NodeId) -> Option<usize> {
         self.min_isrs.get(&(name.clone(), node)).copied()
+    }
+
+    /// Whether a follower is in the stored ISR only by a write that its leader has given up.
+    fn has_joined_unnoticed(
+        &self,
+        follower: NodeId,
+        name: &TopicPartition,
+        kafka: &KafkaState,
+    ) -> bool {
+        let Some(at) = leader_of(name, kafka) else { return false };
+        let (Some(leader), Some(proposed)) = (find(&at, kafka), self.proposed_isrs.get(&at)) else {
+            return false;
+        };
+        proposed.is_given_up
+            && proposed.epoch == leader.epoch
+            && proposed.isr.iter().any(|id| kafka.node_of(*id) == Some(follower))
+            && leader.isr_keys.iter().all(|key| kafka.broker(*key).node != follower)
     }
 
     /// Whether some replica has a batch at this offset whose epoch was written twice there.

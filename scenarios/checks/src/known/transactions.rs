@@ -31,8 +31,8 @@ pub(super) struct TransactionCauses {
     abandoned_ends: Vec<(ProducerIdAndEpoch, TransactionResult)>,
     /// The producers that have sent EndTxn since they last added to a transaction.
     ending: SortedSet<i64>,
-    /// The producers of which a transaction was ended by an abandoned request.
-    ended_by_copy: SortedSet<i64>,
+    /// The indices of the transactions that an abandoned request has ended.
+    ended_by_copy: SortedSet<usize>,
     /// The transactional id of each producer id.
     ids: SortedMap<i64, Arc<str>>,
 }
@@ -58,7 +58,7 @@ impl TransactionCauses {
                         if !self.ending.contains(&producer)
                             && self.abandoned_ends.contains(&(stored.producer, result)) =>
                     {
-                        self.ended_by_copy.insert(producer);
+                        self.ended_by_copy.extend(kafka.transactions.current(stored.producer));
                     }
                     _ => {}
                 }
@@ -110,15 +110,38 @@ impl TransactionCauses {
     /// have ended with the next one.
     pub fn explain_split(
         &self,
+        transaction: usize,
         producer: i64,
-        name: &TopicPartition,
         kafka: &KafkaState,
     ) -> Option<KnownBehaviour> {
-        if self.ended_by_copy.contains(&producer) {
+        if self.ended_by_copy.contains(&transaction) {
             return Some(KnownBehaviour::LateEndOfTransaction);
         }
-        let partition = kafka.find_partition_key(&name.topic, name.partition)?;
-        let is_cause = self.left_open.contains(&(producer, partition));
+        let split = &kafka.transactions.transactions[transaction];
+        let mut batches = split.committed.into_iter().chain(split.aborted);
+        let is_cause =
+            batches.any(|(partition, ..)| self.left_open.contains(&(producer, partition)));
+        is_cause.then_some(KnownBehaviour::HangingTransaction)
+    }
+
+    /// Whether the coordinator has lost the epoch with which it has fenced a producer. Partitions
+    /// then refuse its markers, and it gives them up
+    /// (`TransactionMarkerRequestCompletionHandler`).
+    pub fn explain_refused_marker(
+        &self,
+        producer: i64,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        let stored = kafka.transactions.ids.get(self.ids.get(&producer)?)?.producer?;
+        let state_log = self.state_partition(producer, kafka)?;
+        let state_log = kafka.find_partition(&state_log.topic, state_log.partition)?;
+        let is_refused = self.unfinished.iter().any(|&(id, key)| {
+            let log = kafka.partition(key).leader_replica().map(|leader| &leader.log);
+            id == producer
+                && log
+                    .is_some_and(|it| kafka.transactions.fencing_marker(stored, key, it).is_some())
+        });
+        let is_cause = is_refused && !state_log.loss_events.is_empty();
         is_cause.then_some(KnownBehaviour::HangingTransaction)
     }
 
@@ -126,13 +149,15 @@ impl TransactionCauses {
     pub fn needed_partitions(&self, producer: i64, kafka: &KafkaState) -> Vec<TopicPartition> {
         let own = self.unfinished.iter().filter(|(id, _)| *id == producer);
         let mut needed: Vec<_> = own.map(|(_, key)| kafka.partition(*key).name.clone()).collect();
-        if let Some(id) = self.ids.get(&producer)
-            && let Some(topic) = kafka.topics.get(TRANSACTION_STATE)
-            && let Ok(count @ 1..) = i32::try_from(topic.assignment.len())
-        {
-            needed.push(TopicPartition::new(TRANSACTION_STATE, partition_for(id, count)));
-        }
+        needed.extend(self.state_partition(producer, kafka));
         needed
+    }
+
+    fn state_partition(&self, producer: i64, kafka: &KafkaState) -> Option<TopicPartition> {
+        let id = self.ids.get(&producer)?;
+        let count = kafka.topics.get(TRANSACTION_STATE)?.assignment.len();
+        let count = i32::try_from(count).ok().filter(|count| *count > 0)?;
+        Some(TopicPartition::new(TRANSACTION_STATE, partition_for(id, count)))
     }
 }
 

@@ -1,13 +1,16 @@
 //! Checks of leaders, committed records, the controller and clients.
 
-use broker::event::BrokerEvent;
+use broker::event::{BrokerEvent, GroupEvent};
 use broker::zk::znode;
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
+use machine::Duration;
 use scenario::expect::LossCause;
 
 use super::{CheckHarness, KAFKA_CLIENT, broker, orders};
+use crate::check_set::CheckSet;
 use crate::history::DiskDamage;
+use crate::registry::ALL_CHECKS;
 
 #[test]
 fn a_clean_failover_loses_nothing() {
@@ -377,4 +380,21 @@ fn an_unclean_election_may_change_consumed_records() {
         ("consumed-record-changed", cause, 1),
         ("committed-record-lost", cause, 1),
     ]);
+}
+
+#[test]
+fn offsets_stay_for_their_retention_after_the_last_member() {
+    for (seconds, failures) in [(59, &["active-offsets-expired"][..]), (60, &[])] {
+        let mut kafka = CheckHarness::kafka();
+        let only = ALL_CHECKS.iter().filter(|it| it.description.name == "active-offsets-expired");
+        kafka.checks = CheckSet::new(only);
+        kafka.state.kafka.limits.offsets_retention = Duration::from_secs(60);
+        let emptied = GroupEvent::GenerationStarted { generation: 2, members: 0 };
+        kafka.broker_event(1, BrokerEvent::Group("g".into(), emptied));
+        kafka.advance_seconds(seconds);
+        let expired =
+            GroupEvent::OffsetsRemoved { partitions: [orders()].into(), have_expired: true };
+        kafka.broker_event(1, BrokerEvent::Group("g".into(), expired));
+        kafka.expect(failures);
+    }
 }

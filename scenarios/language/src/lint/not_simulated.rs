@@ -19,7 +19,13 @@ const THROTTLED_REPLICAS: [&str; 2] =
 const DEFAULT_QUOTAS: [&str; 2] = ["quota.producer.default", "quota.consumer.default"];
 
 pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
-    let found = [log_dirs(lint), throttles(lint), quotas(lint), adaptive_partitioning(lint)];
+    let found = [
+        log_dirs(lint),
+        throttles(lint),
+        quotas(lint),
+        log_append_time(lint),
+        adaptive_partitioning(lint),
+    ];
     found.into_iter().flatten().collect()
 }
 
@@ -44,17 +50,29 @@ fn log_dirs(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     Some(Located { value: NotSimulated::SeveralLogDirs { brokers }, span })
 }
 
-fn throttles(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+/// The settings of brokers and topics with these keys whose values matter, and where the first
+/// one is written.
+fn find_settings(
+    broker_keys: &[&str],
+    topic_keys: &[&str],
+    matters: fn(&str) -> bool,
+    lint: &LintContext<'_>,
+) -> Option<Located<Vec<String>>> {
     let mut found: Vec<(String, Span)> = Vec::new();
-    for key in THROTTLED_RATES {
-        if lint.cluster.brokers.iter().any(|broker| broker.property(key).is_some()) {
-            found.push((key.to_owned(), span_of(key, lint)));
+    for key in broker_keys {
+        if lint
+            .cluster
+            .brokers
+            .iter()
+            .any(|broker| broker.property(key).is_some_and(|it| matters(&it.value)))
+        {
+            found.push(((*key).to_owned(), span_of(key, lint)));
         }
     }
     let mut add_topic = |topic: &str, config: &SortedMap<String, String>, span: &Span| {
-        for key in THROTTLED_REPLICAS {
+        for key in topic_keys {
             let setting = format!("{key} of {topic}");
-            let is_set = config.get(key).is_some_and(|replicas| !replicas.trim().is_empty());
+            let is_set = config.get(*key).is_some_and(|value| matters(value));
             if is_set && found.iter().all(|(known, _)| *known != setting) {
                 found.push((setting, span.clone()));
             }
@@ -76,8 +94,25 @@ fn throttles(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
         }
     }
     let span = found.first()?.1.clone();
-    let settings = found.into_iter().map(|(setting, _)| setting).collect();
+    Some(Located { value: found.into_iter().map(|(setting, _)| setting).collect(), span })
+}
+
+fn throttles(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let is_given = |value: &str| !value.trim().is_empty();
+    let Located { value: settings, span } =
+        find_settings(&THROTTLED_RATES, &THROTTLED_REPLICAS, is_given, lint)?;
     Some(Located { value: NotSimulated::ReplicationThrottles { settings }, span })
+}
+
+fn log_append_time(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let is_chosen = |value: &str| value.trim() == "LogAppendTime";
+    let Located { value: settings, span } = find_settings(
+        &["log.message.timestamp.type"],
+        &["message.timestamp.type"],
+        is_chosen,
+        lint,
+    )?;
+    Some(Located { value: NotSimulated::LogAppendTime { settings }, span })
 }
 
 fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {

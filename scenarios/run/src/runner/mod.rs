@@ -851,6 +851,7 @@ impl<'w> Runner<'w> {
         let clients = summary::clients(&self.plan, &self.deployment);
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());
+        let mut unread = Vec::new();
         // After a violation it would only show the consequences. Guests need their test to go on.
         if read_back == FinalReadBack::Run
             && !self.deployment.brokers.is_empty()
@@ -858,7 +859,7 @@ impl<'w> Runner<'w> {
             && !self.is_cut_short
             && self.deployment.guests.is_empty()
         {
-            self.read_back();
+            unread = self.read_back();
         }
         let verdict = match (self.log.violations.is_empty(), undecided.is_empty()) {
             (false, _) => Verdict::Fail,
@@ -885,7 +886,7 @@ impl<'w> Runner<'w> {
             clients,
             readers: summary::readers(&self.deployment.history.kafka),
             diagnoses: Vec::new(),
-            suspensions: summary::suspensions(&self.checks, &self.deployment),
+            suspensions: [summary::suspensions(&self.checks, &self.deployment), unread].concat(),
             steps: self.log.steps,
             expectations: results.expectations,
             marks: self.log.marks.iter().map(|mark| (*mark).to_owned()).collect(),

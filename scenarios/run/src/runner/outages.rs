@@ -111,7 +111,8 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
     let mut matched = vec![Vec::new(); expected.len()];
     for service in services(plan, &deployment.clients) {
         let ClientService { name, node, .. } = &service;
-        let has_worked = history.wait_log(*node, service.service).is_some_and(|it| it.has_worked());
+        let has_worked =
+            history.wait_log(*node, service.service).is_some_and(|it| it.has_ever_worked());
         for interruption in history.interruptions(*node, service.service) {
             let from = interruption.from;
             let to = interruption.to.map(|to| to.at);

@@ -6,25 +6,34 @@
 
 use checks::{CheckFailure, NodeEvent, OutdatedAnswer};
 use kafka_client::event::KafkaClientEvent;
+use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant};
+use reports::run::Suspension;
 use sim::world::{Fault, NodeId, Output};
 
 use super::{Runner, SimWorldQuery};
 use crate::check_list;
+use crate::deploy::Deployment;
 
-/// The pause before everything is read again, if a broker seems to be behind.
+/// The pause before everything is read again, if a broker seems to be behind or has not answered.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Runner<'_> {
-    /// Adds the violations that a read-back shows. Afterwards the world is later than the history.
-    pub(super) fn read_back(&mut self) {
+    /// Adds the violations that a read-back shows, and returns what it could not judge. Afterwards
+    /// the world is later than the history.
+    pub(super) fn read_back(&mut self) -> Vec<Suspension> {
         let end = self.now();
         let history_at_end = self.deployment.history.clone();
         let client = self.deployment.add_final_read_back();
         let mut failures = self.read_once(client);
-        let mut outdated = self.checks.take_outdated_answers();
         let limits = &self.deployment.history.kafka.limits;
-        let limit = limits.max_failover_time() + limits.socket_timeout;
+        let failover_time = limits.max_failover_time();
+        let limit = failover_time + limits.socket_timeout;
+        while failures.is_empty() && self.may_read_more() && self.now() <= end + failover_time {
+            self.checks.take_outdated_answers();
+            failures = self.read_again(client);
+        }
+        let mut outdated = self.checks.take_outdated_answers();
         while failures.is_empty() && !outdated.is_empty() {
             let history = &self.deployment.history;
             let world = SimWorldQuery(&self.deployment.world);
@@ -35,13 +44,29 @@ impl Runner<'_> {
                 }
                 break;
             }
-            failures = self.advance_unobserved(self.now() + RETRY_INTERVAL, None);
-            failures.extend(self.read_once(client));
+            failures = self.read_again(client);
             let earlier = std::mem::replace(&mut outdated, self.checks.take_outdated_answers());
             outdated.retain(|answer: &OutdatedAnswer| earlier.iter().any(|it| it.is_like(answer)));
         }
         self.add_failures(failures, end, false);
         self.deployment.history = history_at_end;
+        match &self.log.unread {
+            Some(partitions) => partitions.iter().map(|it| not_read(Some(it), end)).collect(),
+            None => vec![not_read(None, end)],
+        }
+    }
+
+    /// Whether something was not read, and a broker runs that could take it over.
+    fn may_read_more(&self) -> bool {
+        let Deployment { world, brokers, .. } = &self.deployment;
+        self.log.unread.as_ref().is_none_or(|partitions| !partitions.is_empty())
+            && brokers.iter().any(|broker| world.is_up(*broker))
+    }
+
+    fn read_again(&mut self, client: NodeId) -> Vec<CheckFailure> {
+        let mut failures = self.advance_unobserved(self.now() + RETRY_INTERVAL, None);
+        failures.extend(self.read_once(client));
+        failures
     }
 
     fn read_once(&mut self, client: NodeId) -> Vec<CheckFailure> {
@@ -75,6 +100,10 @@ impl Runner<'_> {
                 if let KafkaClientEvent::ReadBack(contents) = event {
                     failures.extend(found);
                     log.read_back = Some(contents.to_string());
+                    if !contents.is_empty() {
+                        let unread = log.unread.get_or_insert_with(|| contents.unread_partitions());
+                        unread.retain(|partition| !contents.logs.contains_key(partition));
+                    }
                 }
             }
             world.recycle_events(events);
@@ -87,5 +116,18 @@ impl Runner<'_> {
         }
         world.advance_to(until);
         failures
+    }
+}
+
+/// Says that the log of a partition, or of all partitions, was not judged from outside.
+fn not_read(partition: Option<&TopicPartition>, end: Instant) -> Suspension {
+    Suspension {
+        exemption: "not-read-back",
+        subject: partition.map(ToString::to_string),
+        reason: "it could not be read back after the run",
+        from: end.as_micros(),
+        to: None,
+        checks: vec!["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"],
+        is_routine: false,
     }
 }

@@ -2,6 +2,7 @@
 //! marks.
 
 use checks::{Anomaly, CheckFailure};
+use kafka_wire::id::TopicPartition;
 use machine::{Instant, SortedSet};
 use reports::known::ViolationKind;
 use reports::run::{ExecutedStep, Violation};
@@ -37,6 +38,8 @@ pub(super) struct RunLog {
     pub marks: SortedSet<&'static str>,
     /// What the read-back at the end has found.
     pub read_back: Option<String>,
+    /// The partitions that it could not read in any attempt; `None` if no broker has answered.
+    pub unread: Option<Vec<TopicPartition>>,
 }
 
 impl RunLog {

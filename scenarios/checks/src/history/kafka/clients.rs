@@ -73,6 +73,8 @@ pub struct ObservedKafkaClient {
     pub committed_at_start: Vec<Offset>,
     /// When its current or last process started.
     pub started_at: Instant,
+    /// Whether the current command of a tool has lost the connection of a request.
+    pub(super) has_abandoned_request: bool,
     producing: SortedMap<PartitionKey, ProducerPartition>,
     positions: SortedMap<PartitionKey, Offset>,
     consuming: SortedMap<PartitionKey, ConsumerPartition>,
@@ -214,6 +216,7 @@ impl ObservedKafkaClient {
             assigned_partitions: 0,
             committed_at_start: Vec::new(),
             started_at: Instant::ZERO,
+            has_abandoned_request: false,
             producing: SortedMap::new(),
             positions: SortedMap::new(),
             consuming: SortedMap::new(),

@@ -1081,12 +1081,16 @@ impl KafkaState {
                     self.unclean_requests.push((client, command.clone()));
                 }
                 self.clients[index].call_began(now.at);
+                self.clients[index].has_abandoned_request = false;
                 self.changes.push(StateChange::CommandStarted(client, command.clone()));
+            }
+            KafkaClientEvent::AdminRequestAbandoned => {
+                self.clients[index].has_abandoned_request = true;
             }
             KafkaClientEvent::AdminCommandFinished { id, result } => {
                 // A tool that takes longer may have repeated its request. A copy can still arrive.
-                let is_single_attempt =
-                    now.at <= self.clients[index].started_at + guarantees::SINGLE_ATTEMPT_TIME;
+                let is_single_attempt = !self.clients[index].has_abandoned_request
+                    && now.at <= self.clients[index].started_at + guarantees::SINGLE_ATTEMPT_TIME;
                 self.clients[index].call_ended(now);
                 self.clients[index].admin_results.insert(id.clone(), result.clone());
                 if result.exit_code == 0 {

@@ -107,6 +107,12 @@ impl ObservedTransactions {
         }
     }
 
+    /// The index of the transaction to which a producer sends.
+    pub fn current(&self, producer: ProducerIdAndEpoch) -> Option<usize> {
+        let mut sessions = self.producers.values().filter_map(|it| it.session.as_ref());
+        sessions.find(|(_, of, _)| *of == producer).map(|(.., index)| *index)
+    }
+
     /// The producers whose transactions are open in this log, each with its first offset.
     pub fn open_in(&self, partition: PartitionKey, log: &Batches) -> SortedMap<i64, Offset> {
         let has = |base, crc| log.containing(base).is_some_and(|it| it.crc == crc);
