@@ -252,7 +252,7 @@ pub fn matches_pattern(pattern: &str, name: &str) -> bool {
 }
 
 pub fn is_pattern(name: &str) -> bool {
-    name.contains(['*', '?'])
+    name.bytes().any(|byte| byte == b'*' || byte == b'?')
 }
 
 /// The error code for invalid selectors.

@@ -58,9 +58,17 @@ impl Runner<'_> {
 
     /// Whether something was not read, and a broker runs that could take it over.
     fn may_read_more(&self) -> bool {
-        let Deployment { world, brokers, .. } = &self.deployment;
-        self.log.unread.as_ref().is_none_or(|partitions| !partitions.is_empty())
-            && brokers.iter().any(|broker| world.is_up(*broker))
+        let Deployment { world, brokers, history, .. } = &self.deployment;
+        let Some(unread) = &self.log.unread else {
+            return brokers.iter().any(|broker| world.is_up(*broker));
+        };
+        let kafka = &history.kafka;
+        let mut partitions =
+            unread.iter().filter_map(|it| kafka.find_partition(&it.topic, it.partition));
+        partitions.any(|partition| {
+            let mut electable = partition.isr.iter().chain(&partition.elr);
+            electable.any(|broker| world.is_up(kafka.broker(*broker).node))
+        })
     }
 
     fn read_again(&mut self, client: NodeId) -> Vec<CheckFailure> {
