@@ -10,13 +10,15 @@ const CONTEXT: usize = 3;
 /// Describes the first difference; `None` if the runs are the same.
 pub fn first_difference(one: &Run, other: &Run, style: &Style) -> Option<String> {
     let lines = |run: &Run| run.timeline.iter().map(line).collect::<Vec<_>>();
-    let (one_lines, other_lines) = (lines(one), lines(other));
+    let one_lines = lines(one);
+    let other_lines = lines(other);
     let same = one_lines.iter().zip(&other_lines).take_while(|(a, b)| a == b).count();
     if same == one_lines.len() && same == other_lines.len() {
         if one.fingerprint == other.fingerprint {
             return None;
         }
-        let (a, b) = (&one.fingerprint, &other.fingerprint);
+        let a = &one.fingerprint;
+        let b = &other.fingerprint;
         return Some(format!(
             "The runs differ only in messages that no timeline shows: fingerprints {a} and {b}.\n"
         ));

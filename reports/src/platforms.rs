@@ -195,7 +195,8 @@ fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
 
 /// The time in which no running controller had a quorum to write to, after the first one had.
 fn without_controller(story: &Story) -> Option<u64> {
-    let (end, quorum) = (story.end, &story.ensembles.iter().max_by_key(|one| one.voters)?.state);
+    let end = story.end;
+    let quorum = &story.ensembles.iter().max_by_key(|one| one.voters)?.state;
     let mut moments = vec![end];
     moments.extend(story.controller.intervals(end).map(|(from, ..)| from));
     moments.extend(quorum.intervals(end).map(|(from, ..)| from));

@@ -90,9 +90,8 @@ pub(crate) fn wrap_words(text: &str, room: usize) -> Vec<String> {
 /// Escapes control characters in `text`, so that names from users' files cannot send control
 /// sequences to the terminal.
 pub fn escape_control_chars(text: &str) -> String {
-    let escape = |letter: char| match letter.is_control() {
-        true => letter.escape_default().to_string(),
-        false => letter.to_string(),
+    let escape = |letter: char| {
+        if letter.is_control() { letter.escape_default().to_string() } else { letter.to_string() }
     };
     text.chars().map(escape).collect()
 }

@@ -71,7 +71,8 @@ impl Tally {
     pub fn add(&mut self, run: &Run, sometimes: &[String]) {
         let known = self.scenarios.iter().position(|one| one.name == run.title());
         let place = known.unwrap_or_else(|| {
-            let (name, seeds) = (run.title(), (run.seed, run.seed));
+            let name = run.title();
+            let seeds = (run.seed, run.seed);
             self.scenarios.push(ScenarioTally { name, seeds, ..ScenarioTally::default() });
             self.scenarios.len() - 1
         });
@@ -146,7 +147,8 @@ impl Tally {
         failures.sort_by_key(|(_, failure)| Reverse(failure.verdict));
         for (scenario, failure) in failures.iter().take(FAILURES_SHOWN_MAX) {
             let verdict = verdict_text(failure.verdict, style);
-            let (name, seeds) = (escape_control_chars(&scenario.name), failure.seeds_text());
+            let name = escape_control_chars(&scenario.name);
+            let seeds = failure.seeds_text();
             text.push_str(&format!("{verdict}  {name}  {seeds}\n"));
             text.push_str(&style.wrap_after("  ", &failure.first_reason));
             text.push_str(&format!("  {}\n\n", style.paint(Paint::Dim, &failure.reproduce)));
@@ -304,14 +306,16 @@ impl ScenarioTally {
     }
 
     fn line(&self, style: &Style) -> String {
-        let (verdict, name) =
-            (verdict_text(self.verdict(), style), escape_control_chars(&self.name));
-        let ((first, last), counts) = (self.seeds, verdict_counts(|verdict| self.count(verdict)));
+        let verdict = verdict_text(self.verdict(), style);
+        let name = escape_control_chars(&self.name);
+        let (first, last) = self.seeds;
+        let counts = verdict_counts(|verdict| self.count(verdict));
         let mut line = format!("{verdict}  {name}  seeds {first}..{last}  {counts}");
         if let Some(worst) = self.worst_failure() {
-            let reason = match worst.checks.is_empty() {
-                true => escape_control_chars(&worst.first_reason),
-                false => worst.checks_text(),
+            let reason = if worst.checks.is_empty() {
+                escape_control_chars(&worst.first_reason)
+            } else {
+                worst.checks_text()
             };
             line.push_str(&format!("  first seed {}: {reason}", worst.seeds[0]));
         }

@@ -159,7 +159,8 @@ impl SweepSummary {
 
     /// What the runs say about all others: for example, that under 0.1 % of them fail.
     pub fn bound(&self) -> String {
-        let (runs, failed) = (self.runs, self.failed_runs());
+        let runs = self.runs;
+        let failed = self.failed_runs();
         if runs == 0 {
             return "no runs".to_owned();
         }
@@ -217,7 +218,8 @@ impl SweepSummary {
             for group in self.groups() {
                 let (check, message) = group.failure();
                 let message = escape_control_chars(&message).replace('|', "\\|");
-                let (runs, command) = (group.runs, &group.simplest.reproduce);
+                let runs = group.runs;
+                let command = &group.simplest.reproduce;
                 text.push_str(&format!("| {check} | {runs} | {message} | `{command}` |\n"));
             }
             text.push('\n');
@@ -230,7 +232,9 @@ impl SweepSummary {
         }
         text.extend(self.accepted_text().map(|accepted| format!("{accepted}\n\n")));
         for (behaviour, group) in self.known.sorted() {
-            let (name, runs, about) = (&behaviour.name, group.runs_text(), behaviour.paragraph());
+            let name = &behaviour.name;
+            let runs = group.runs_text();
+            let about = behaviour.paragraph();
             let command = &group.simplest.reproduce;
             text.push_str(&format!("- Known behaviour **{name}**, {runs}: {about} `{command}`\n"));
         }
@@ -256,7 +260,8 @@ impl SweepSummary {
         accepted.retain(|(behaviour, _)| !self.failures.contains_key(&behaviour.name));
         let skipped = accepted.len();
         let tests = self.failures.len() + skipped + usize::from(passed > 0);
-        let (failures, time) = (self.failures.len(), self.cpu_seconds);
+        let failures = self.failures.len();
+        let time = self.cpu_seconds;
         let mut text = format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite \
              name=\"rehearsal sweep\" tests=\"{tests}\" failures=\"{failures}\" \
@@ -264,9 +269,10 @@ impl SweepSummary {
         );
         for group in self.groups() {
             let (check, message) = group.simplest.failure.clone().unwrap_or_default();
-            let (scenario, story) =
-                (escape_xml(&group.simplest.scenario), escape_xml(&group.simplest.story));
-            let (check, message) = (escape_xml(&check), escape_xml(&message));
+            let scenario = escape_xml(&group.simplest.scenario);
+            let story = escape_xml(&group.simplest.story);
+            let check = escape_xml(&check);
+            let message = escape_xml(&message);
             let mut details = vec![format!("seeds {}", group.seeds_text())];
             details.push(group.simplest.reproduce.clone());
             let known = self.known.0.get(&group.simplest.story);
@@ -282,8 +288,10 @@ impl SweepSummary {
             ));
         }
         for (behaviour, group) in accepted {
-            let (name, about) = (escape_xml(&behaviour.name), escape_xml(&behaviour.paragraph()));
-            let (seeds, command) = (group.seeds_text(), escape_xml(&group.simplest.reproduce));
+            let name = escape_xml(&behaviour.name);
+            let about = escape_xml(&behaviour.paragraph());
+            let seeds = group.seeds_text();
+            let command = escape_xml(&group.simplest.reproduce);
             text.push_str(&format!(
                 "    <testcase classname=\"known behaviour\" name=\"{name}\">\n      <skipped \
                  message=\"{about}\">seeds {seeds}\n{command}</skipped>\n    </testcase>\n"

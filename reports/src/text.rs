@@ -94,7 +94,8 @@ pub fn failure(run: &Run, commands: &[String], style: &Style) -> String {
 
 /// Formats a run as one line: verdict, scenario, seed, fingerprint and the first failure.
 pub fn one_line(run: &Run, style: &Style) -> String {
-    let (verdict, name) = (verdict_text(run.verdict, style), escape_control_chars(&run.title()));
+    let verdict = verdict_text(run.verdict, style);
+    let name = escape_control_chars(&run.title());
     let reason = first_reason(run).map(|reason| format!("  {}", escape_control_chars(&reason)));
     let mut reason = reason.unwrap_or_default();
     for behaviour in run.known_behaviours() {
@@ -471,9 +472,10 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
     let mut parts = Vec::new();
     if *offered > 0 || *read == 0 {
         let all = group_digits(*offered);
-        parts.push(match offered == acknowledged {
-            true => format!("{all} acknowledged"),
-            false => format!("{} acknowledged of {all}", group_digits(*acknowledged)),
+        parts.push(if offered == acknowledged {
+            format!("{all} acknowledged")
+        } else {
+            format!("{} acknowledged of {all}", group_digits(*acknowledged))
         });
     }
     let counts = [
@@ -519,7 +521,8 @@ pub(crate) fn suspensions(run: &Run, is_complete: bool) -> Vec<String> {
             if subjects.is_empty() { "the cluster".to_owned() } else { first_names(&subjects, 3) };
         let to = group.iter().map(|one| one.to.unwrap_or(u64::MAX)).max().unwrap_or(u64::MAX);
         let to = if to == u64::MAX { "the end".to_owned() } else { format_seconds(to) };
-        let (from, checks) = (format_seconds(*from), first_names(checks, 3));
+        let from = format_seconds(*from);
+        let checks = first_names(checks, 3);
         format!("for {subjects}, between {from} and {to}: {reason} ({checks})")
     };
     groups.iter().map(sentence).collect()
@@ -544,7 +547,8 @@ pub(crate) fn reader_summary(reader: &ReaderSummary) -> String {
     let [committed, read, skipped, unread] =
         [reader.committed, reader.read, reader.skipped, reader.unread].map(group_digits);
     let share = if read == committed { "all".to_owned() } else { format!("{read} of") };
-    let (name, topic) = (reader_name(reader), &reader.topic);
+    let name = reader_name(reader);
+    let topic = &reader.topic;
     let mut text = format!("{name} has read {share} {committed} committed records of {topic}");
     if reader.unread > 0 {
         text += &format!(", {unread} still to read");
@@ -661,7 +665,8 @@ fn timeline_line(line: &TimelineEntry, time: usize, node: usize, style: &Style) 
         TimelineKind::Outage => Paint::Bold,
         TimelineKind::Violation => Paint::Failure,
     };
-    let (at, mark) = (format!("{:>time$}", format_seconds(line.at)), line.kind.mark());
+    let at = format!("{:>time$}", format_seconds(line.at));
+    let mark = line.kind.mark();
     let name = pad_to(&escape_control_chars(&line.node), node);
     let before = format!("  {at} {mark} {name}  ");
     let text = style.wrap_after(&before, &line.message);
@@ -670,6 +675,7 @@ fn timeline_line(line: &TimelineEntry, time: usize, node: usize, style: &Style) 
     }
     // Add colours last, because escape sequences would count as characters.
     let rest = text.get(before.len()..).unwrap_or_default().trim_end_matches('\n');
-    let (at, mark) = (style.paint(Paint::Dim, &at), style.paint(paint, &mark.to_string()));
+    let at = style.paint(Paint::Dim, &at);
+    let mark = style.paint(paint, &mark.to_string());
     format!("  {at} {mark} {name}  {}\n", style.paint(paint, rest))
 }

@@ -224,7 +224,8 @@ impl Timeline {
 
     /// The last `max` of these steps on the way back from a step.
     fn steps_behind(&self, from: u32, max: usize, wanted: &BTreeSet<u32>) -> BTreeSet<u32> {
-        let (mut found, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        let mut found = BTreeSet::new();
+        let mut seen = BTreeSet::new();
         let mut open = BinaryHeap::from([from]);
         while let Some(step) = open.pop() {
             let links = self.steps.get((step as usize).wrapping_sub(1));

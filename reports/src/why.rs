@@ -42,7 +42,8 @@ impl Diagnosis {
             Subject::Violation(index) => format!("Why {} failed", run.violations[index].check),
             Subject::Outage(index) => {
                 let outage = &run.outages[index];
-                let (name, from) = (&outage.operation, format_length(outage.from));
+                let name = &outage.operation;
+                let from = format_length(outage.from);
                 match outage.to {
                     None => format!("Why {name} is interrupted from {from} to the end"),
                     Some(to) => {

@@ -13,7 +13,8 @@ use reports::timeline::{Timeline, TimelineEntry, TimelineKind};
 use serde_json::json;
 
 fn line(at: u64, kind: TimelineKind, node: &str, message: &str) -> TimelineEntry {
-    let (node, message) = (node.to_owned(), message.to_owned());
+    let node = node.to_owned();
+    let message = message.to_owned();
     TimelineEntry::new(at, kind, &node, message)
 }
 
@@ -114,7 +115,8 @@ fn passed() -> Run {
 /// A server returns to an old epoch, and there is an unexpected interruption.
 fn failed() -> Run {
     let mut run = passed();
-    (run.verdict, run.seed) = (Verdict::Fail, 8);
+    run.verdict = Verdict::Fail;
+    run.seed = 8;
     run.violations = vec![Violation {
         check: "zookeeper-epoch-order".to_owned(),
         property: "A server never goes back to an older epoch.".to_owned(),
@@ -130,7 +132,8 @@ fn failed() -> Run {
 
 fn undecided() -> Run {
     let mut run = passed();
-    (run.verdict, run.seed) = (Verdict::Inconclusive, 9);
+    run.verdict = Verdict::Inconclusive;
+    run.seed = 9;
     run.inconclusive_reasons = vec!["step `down` never fired".to_owned()];
     run.outages = Vec::new();
     run.reproduce = "rehearsal run lose-the-leader --seed 9".to_owned();

@@ -53,7 +53,8 @@ fn different_seeds_give_different_runs() {
 fn fingerprints(paths: Vec<PathBuf>, seeds: RangeInclusive<u64>) -> String {
     let mut table = String::new();
     for path in paths {
-        let (name, mut prints) = (stem(&path), Vec::new());
+        let name = stem(&path);
+        let mut prints = Vec::new();
         for seed in seeds.clone() {
             let run = run_scenario(&path, seed);
             assert_eq!(run.verdict, Verdict::Pass, "{name} seed {seed}: {}", problems(&run));

@@ -16,7 +16,8 @@ use tests::{check_named, problems, root, run_scenario, scenarios, stem};
 fn every_failing_scenario_fails_the_check_it_is_named_after() {
     let mut wrong = Vec::new();
     for path in scenarios("failing") {
-        let (name, check) = (stem(&path), check_named(stem(&path)));
+        let name = stem(&path);
+        let check = check_named(stem(&path));
         let run = run_scenario(&path, 1);
         // A planted defect must not pass for a known behaviour of Kafka.
         let is_planted = fs::read_to_string(&path).is_ok_and(|it| it.contains("injected-defects"));
@@ -54,7 +55,8 @@ fn every_check_has_a_failing_scenario() {
 #[test]
 fn a_slow_reassignment_fails_no_check() {
     let each = |replicas: &str| format!("[{}]", [replicas; 12].join(", "));
-    let (before, after) = (each("[1, 2, 3]"), each("[1, 2, 4]"));
+    let before = each("[1, 2, 3]");
+    let after = each("[1, 2, 4]");
     let source = format!(
         r#"
         name = "slow-reassignment"

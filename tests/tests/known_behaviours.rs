@@ -69,7 +69,8 @@ fn run_accepting(source: &str, known: &str) -> Run {
 fn each_behaviour_is_recognised_in_its_scenario_and_can_be_accepted() {
     let mut wrong = Vec::new();
     for behaviour in KnownBehaviour::ALL {
-        let (name, scenario) = (behaviour.name(), scenario_of(*behaviour));
+        let name = behaviour.name();
+        let scenario = scenario_of(*behaviour);
         let run = run_accepting(&source_of(scenario), name);
         let names: Vec<_> = run.known_behaviours().iter().map(|it| it.name.as_str()).collect();
         let mut rest = run.violations.iter();
@@ -184,7 +185,8 @@ fn the_page_lists_every_behaviour() {
     let style = Style { colour: false, width: 100 };
     let mut page = INTRODUCTION.to_owned();
     for behaviour in KnownBehaviour::ALL {
-        let (known, scenario) = (describe_known(*behaviour), scenario_of(*behaviour));
+        let known = describe_known(*behaviour);
+        let scenario = scenario_of(*behaviour);
         page += &format!("\n## {}\n\n{}\n", known.name, style.wrap_after("", &known.what_happens));
         for (label, fact) in known.facts() {
             page += &style.wrap_after("- ", &format!("**{label}**: {fact}"));

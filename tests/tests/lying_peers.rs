@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use broker::event::{BrokerEvent, TransactionState};
-use broker::kafka_server::Broker;
+use broker::kafka_process::KafkaProcess;
 use bytes::Bytes;
 use checks::NodeEvent;
 use kafka_client::{AdminConfig, Client, ClientConfig, ClientKind};
@@ -175,7 +175,7 @@ fn run(section: &str, seed: u64, found: &mut Findings) {
     }
     for broker in cluster.kafka_nodes() {
         let (config, _) = broker.config(broker.mechanisms()).expect("valid");
-        let make = move || Node::Broker(Box::new(Broker::new(config.clone())));
+        let make = move || Node::Broker(Box::new(KafkaProcess::new(config.clone())));
         servers.push(add_node(&mut world, &broker.name, &victim, make));
     }
     let release = cluster.brokers[0].release;

@@ -142,7 +142,8 @@ fn seventeen_failures_end_as_the_rules_of_each_platform_say() {
 }
 
 fn section(path: &Path, table: &PlatformTable) -> String {
-    let (name, scenario) = (stem(path), Scenario::open(path).expect("it is valid"));
+    let name = stem(path);
+    let scenario = Scenario::open(path).expect("it is valid");
     let (number, words) = name.trim_start_matches('0').split_once('-').unwrap_or_default();
     let title =
         words[..1].to_uppercase() + &words[1..].replace('-', " ").replace("in sync", "in-sync");

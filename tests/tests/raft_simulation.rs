@@ -26,7 +26,8 @@ fn run_all(adapt: fn(String) -> String) {
     let paths = scenarios("raft-simulation");
     assert_eq!(paths.len(), 9);
     for path in paths {
-        let (name, text) = (stem(&path), std::fs::read_to_string(&path).expect("it is text"));
+        let name = stem(&path);
+        let text = std::fs::read_to_string(&path).expect("it is text");
         for seed in seeds_or(1..=2) {
             // Leadership is only stable with pre-vote.
             let is_old = seed % 2 == 0 && !name.starts_with("leadership");

@@ -61,7 +61,8 @@ fn verify(plan: &Plan, cluster: &Cluster) -> usize {
         let diagnosis = run.diagnosis(Subject::Outage(index)).expect("each has a diagnosis");
         let context = format!("{context}: {outage:?} {diagnosis:?}");
         let left = |change: &dyn Fn(&mut Plan, &mut Cluster)| {
-            let (mut plan, mut cluster) = (plan.clone(), cluster.clone());
+            let mut plan = plan.clone();
+            let mut cluster = cluster.clone();
             change(&mut plan, &mut cluster);
             overlap(outage, &run, &runner::run(&plan, &cluster, &mut RunObserver::default()))
         };

@@ -137,7 +137,7 @@ fn only_the_control_plane_knows_who_coordinates() {
     );
     found.retain(|place| !place.contains("/control_plane/") && !place.contains("/config/"));
     let shared =
-        ["kafka_broker", "kafka_server", "metadata_cache", "replica", "log", "coordinator"];
+        ["kafka_broker", "kafka_process", "metadata_cache", "replica", "log", "coordinator"];
     let sides =
         mentions("broker/server/src", &["kraft", "Raft", "zookeeper::", "zk::", "ZkServer"]);
     let is_shared = |place: &String| shared.iter().any(|it| place.contains(&format!("/src/{it}")));
@@ -257,7 +257,8 @@ fn circles(modules: &Modules) -> Vec<BTreeSet<Vec<String>>> {
             let Some(there) = target(modules, here, &path) else { continue };
             let shared = here.iter().zip(&there).take_while(|(one, other)| one == other).count();
             if shared < here.len() && shared < there.len() {
-                let (from, to) = (here[..=shared].to_vec(), there[..=shared].to_vec());
+                let from = here[..=shared].to_vec();
+                let to = there[..=shared].to_vec();
                 imports.entry(from).or_default().insert(to);
             }
         }

@@ -199,8 +199,10 @@ impl AdminTool {
                 last.in_call(self.command.call_name(call.call))
             }
             _ => {
-                let (name, deadline) = (self.command.call_name(call.call), call.deadline_ms);
-                let (now, attempts) = (cx.wall_time().as_millis(), call.attempts);
+                let name = self.command.call_name(call.call);
+                let deadline = call.deadline_ms;
+                let now = cx.wall_time().as_millis();
+                let attempts = call.attempts;
                 let message = format!(
                     "Call(callName={name}, deadlineMs={deadline}) timed out at {now} after \
                      {attempts} attempt(s)"
@@ -262,7 +264,8 @@ impl AdminTool {
     }
 
     fn fail(&mut self, error: &CommandError, cx: &mut Cx<'_>) {
-        let (command, wall) = (&self.config.command, cx.wall_time());
+        let command = &self.config.command;
+        let wall = cx.wall_time();
         let output = output::failure_output(command, error, &self.bootstrap, self.release, wall);
         self.finish(1, &output, cx);
     }

@@ -32,7 +32,8 @@ impl BatchGenerator {
         let len = (bytes as usize).saturating_sub(DIGITS + 2);
         places.zip(origin.bytes().take(len)).for_each(|(place, byte)| *place = byte);
         let records = records.max(1);
-        let (mut batch, mut value_positions) = (BatchBuilder::with_capacity(0), Vec::new());
+        let mut batch = BatchBuilder::with_capacity(0);
+        let mut value_positions = Vec::new();
         for _ in 0..records {
             batch.push(0, keys.and(Some(&[0; DIGITS])), Some(&value_template));
             // The value is followed by one byte for no headers.

@@ -360,8 +360,8 @@ impl Consumer {
         if let Response::FindCoordinator(body) = &response
             && body.error_code == error::NONE
         {
-            let (node, address) =
-                (BrokerId(body.node_id.0), format!("{}:{}", &*body.host, body.port));
+            let node = BrokerId(body.node_id.0);
+            let address = format!("{}:{}", &*body.host, body.port);
             self.client.metadata.set_coordinator(coordinator_connection(node), address);
         }
         let partitions = self.client.metadata.partitions().len();
@@ -401,7 +401,8 @@ impl Consumer {
                 });
             }
             let partitions = assignment.iter().map(|(partition, _)| self.partition(*partition));
-            let (group, partitions) = (group.id.clone(), partitions.collect());
+            let group = group.id.clone();
+            let partitions = partitions.collect();
             cx.emit(KafkaClientEvent::PartitionsAssigned { group, generation, partitions });
         }
         for (partition, committed) in assignment {
@@ -592,7 +593,8 @@ impl Consumer {
 
     /// Reports the partitions for which a successful response had no records.
     fn fetch_succeeded(&mut self, node: BrokerId, cx: &mut Cx<'_>) {
-        let (topic, session) = (&self.config.topic, self.sessions.get(&node));
+        let topic = &self.config.topic;
+        let session = self.sessions.get(&node);
         for (partition, assigned) in &mut self.assigned {
             let now = cx.now();
             let is_due = assigned.has_failed || assigned.fetched_at + EMPTY_FETCH_INTERVAL <= now;
@@ -657,7 +659,8 @@ impl Consumer {
             return;
         }
         let before = position.offset;
-        let (mut rest, mut corrupt) = (&data.records[..], None);
+        let mut rest = &data.records[..];
+        let mut corrupt = None;
         let mut aborted = AbortedTransactions::of(data);
         while rest.len() >= record_batch::RECORD_BATCH_OVERHEAD {
             let Ok(header) = record_batch::RecordBatchHeader::read(rest) else {
@@ -666,7 +669,8 @@ impl Consumer {
             };
             // The last batch of a response may be incomplete.
             let Some(bytes) = rest.split_off(..header.size) else { break };
-            let (base, last) = (header.base_offset, header.last_offset());
+            let base = header.base_offset;
+            let last = header.last_offset();
             if last < before {
                 continue;
             }

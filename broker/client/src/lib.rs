@@ -254,7 +254,8 @@ impl Client {
     }
 
     fn stop(&mut self, cx: &mut Cx<'_>) {
-        (self.role, self.wake_at) = (ClientRole::Stopped, Instant::NEVER);
+        self.role = ClientRole::Stopped;
+        self.wake_at = Instant::NEVER;
         cx.exit(0, "stopped");
     }
 

@@ -207,7 +207,8 @@ impl Metadata {
                 continue;
             }
             if epoch > known {
-                (self.fruitless_requests, self.backoff_until) = (0, now + self.refresh_backoff);
+                self.fruitless_requests = 0;
+                self.backoff_until = now + self.refresh_backoff;
             }
             let leader = BrokerId(partition.leader_id.0);
             let leader = self.brokers.contains_key(&leader).then_some(leader);

@@ -208,7 +208,8 @@ impl<T> NetworkClient<T> {
         kind: Option<InFlightKind<T>>,
         cx: &mut Cx<'_>,
     ) -> i32 {
-        let (correlation_id, api) = (self.next_correlation_id, body.api());
+        let correlation_id = self.next_correlation_id;
+        let api = body.api();
         let Some(connection) = self.connections.get_mut(&node) else { return correlation_id };
         let Some(conn) = connection.conn() else { return correlation_id };
         self.next_correlation_id = correlation_id.wrapping_add(1);
@@ -349,7 +350,8 @@ impl<T> NetworkClient<T> {
             return;
         }
         self.metadata.rebootstrap();
-        (self.metadata_wanted_since, self.retry_at) = (Some(now), now);
+        self.metadata_wanted_since = Some(now);
+        self.retry_at = now;
         self.events.push(NetworkEvent::MetadataUpdated);
     }
 
@@ -590,9 +592,12 @@ impl<T> NetworkClient<T> {
             if let Some(conn) = connection.conn() {
                 cx.close(conn);
             }
-            let reason = |request: &InFlightRequest<T>| match request.deadline <= now {
-                true => RequestFailure::TimedOut,
-                false => RequestFailure::Disconnected,
+            let reason = |request: &InFlightRequest<T>| {
+                if request.deadline <= now {
+                    RequestFailure::TimedOut
+                } else {
+                    RequestFailure::Disconnected
+                }
             };
             self.handle_disconnect(node, reason, cx);
         }

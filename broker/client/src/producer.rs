@@ -409,7 +409,8 @@ impl Producer {
                     None => requests.push((leader, bytes, [partition].into())),
                 }
             }
-            let (mut sent, mut has_more) = (false, is_request_full);
+            let mut sent = false;
+            let mut has_more = is_request_full;
             for &(leader, _, ref partitions) in &requests {
                 if self.client.is_ready(leader, cx) {
                     self.send(leader, partitions, cx);
@@ -544,7 +545,8 @@ impl Producer {
             self.accumulator.complete(&batch);
             return;
         }
-        let (partition, number) = (self.partition(batch.partition), batch.number);
+        let partition = self.partition(batch.partition);
+        let number = batch.number;
         let is_in_time = batch.created + self.config.delivery_timeout > cx.now();
         if is_retriable && is_in_time && batch.attempts < self.config.retries {
             cx.emit(KafkaClientEvent::Retrying { partition, batch: number, reason });

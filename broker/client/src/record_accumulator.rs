@@ -133,7 +133,8 @@ impl RecordAccumulator {
 
     /// Adds a new batch of one group.
     pub fn append_new_batch(&mut self, batch: ProducerBatch) {
-        let (partition, created) = (batch.partition, batch.created);
+        let partition = batch.partition;
+        let created = batch.created;
         self.incomplete.insert(batch.number, IncompleteBatch { partition, created, groups: 1 });
         self.incomplete_groups += 1;
         let new_queue = || std::mem::take(&mut self.spare_queue);

@@ -44,7 +44,8 @@ impl TransactionManager {
     }
 
     pub fn set_producer_id(&mut self, id: i64, epoch: i16) {
-        (self.producer_id, self.epoch) = (Some(id), epoch);
+        self.producer_id = Some(id);
+        self.epoch = epoch;
     }
 
     /// With a new epoch from a transaction coordinator.

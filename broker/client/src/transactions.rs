@@ -235,7 +235,8 @@ impl Transactions {
     }
 
     fn next_request(&self, is_flushed: bool) -> Option<(CoordinatorType, Request)> {
-        let (id, epoch) = (m::ProducerId(self.producer.id), self.producer.epoch);
+        let id = m::ProducerId(self.producer.id);
+        let epoch = self.producer.epoch;
         let request = match (self.state, &self.offsets) {
             (State::FatalError(_), _) => return None,
             (State::Initializing, _) => {
@@ -341,8 +342,9 @@ impl Transactions {
             (Response::InitProducerId(body), State::Initializing) => {
                 let producer =
                     ProducerIdAndEpoch { id: body.producer_id.0, epoch: body.producer_epoch };
-                (self.producer, self.state, self.needs_epoch_bump) =
-                    (producer, State::Ready, false);
+                self.producer = producer;
+                self.state = State::Ready;
+                self.needs_epoch_bump = false;
                 cx.emit(KafkaClientEvent::TransactionsInitialized {
                     transactional_id: self.id.clone(),
                     producer,
@@ -360,7 +362,8 @@ impl Transactions {
             (Response::TxnOffsetCommit(_), _) => self.offsets = None,
             (Response::EndTxn(_), State::Ending(result)) => {
                 self.state = if self.needs_epoch_bump { State::Initializing } else { State::Ready };
-                (self.offsets, self.is_group_added) = (None, false);
+                self.offsets = None;
+                self.is_group_added = false;
                 self.added_partitions.clear();
                 cx.emit(KafkaClientEvent::TransactionEnded { result });
                 return Some(Progress::Ended(result));

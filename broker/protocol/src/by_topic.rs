@@ -86,7 +86,8 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
     pub(crate) fn tagged_field(&mut self, wanted: u8) -> Option<Option<Self>> {
         let mut found = None;
         for _ in 0..if FLEXIBLE { self.varint()? } else { 0 } {
-            let (tag, size) = (self.varint()?, self.varint()? as usize);
+            let tag = self.varint()?;
+            let size = self.varint()? as usize;
             if tag == i32::from(wanted) {
                 found = Some(Self { message: self.message, rest: self.rest.get(..size)? });
             }
@@ -209,7 +210,8 @@ macro_rules! put_numbers {
         let mut rest = &mut $frame[start..][..32];
         $(if true $(&& $exists)? {
             let (here, after) = rest.split_first_chunk_mut().expect("32 bytes are enough");
-            (*here, rest) = ($number.to_be_bytes(), after);
+            *here = $number.to_be_bytes();
+            rest = after;
         })*
         let unused = rest.len();
         $frame.truncate(start + (32 - unused));

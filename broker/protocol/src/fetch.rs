@@ -134,7 +134,8 @@ impl FetchRequest {
         version: i16,
     ) -> Option<()> {
         self.replica_id = BrokerId(reader.i32()?);
-        (self.max_wait_ms, self.min_bytes) = (reader.i32()?, reader.i32()?);
+        self.max_wait_ms = reader.i32()?;
+        self.min_bytes = reader.i32()?;
         self.max_bytes = if version >= 3 { reader.i32()? } else { i32::MAX };
         self.isolation_level = if version >= 4 { reader.i8()? } else { 0 };
         (self.session_id, self.session_epoch) =
@@ -269,7 +270,8 @@ impl FetchResponse {
             |one| &mut one.topic,
             #[inline(always)]
             |reader, one| {
-                (one.partition, one.error_code) = (reader.i32()?, reader.i16()?);
+                one.partition = reader.i32()?;
+                one.error_code = reader.i16()?;
                 one.high_watermark = Offset(reader.i64()?);
                 one.last_stable_offset = Offset(if version >= 4 { reader.i64()? } else { -1 });
                 one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });

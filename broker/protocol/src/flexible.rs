@@ -51,7 +51,8 @@ impl FlexibleReader {
         read: &mut dyn FnMut(u32, &mut Self) -> Option<()>,
     ) -> Option<()> {
         for _ in 0..self.unsigned_varint()? {
-            let (tag, size) = (self.unsigned_varint()?, self.unsigned_varint()?);
+            let tag = self.unsigned_varint()?;
+            let size = self.unsigned_varint()?;
             let after = self.bytes.len().checked_sub(size as usize)?;
             read(tag, self)?;
             self.bytes.advance(self.bytes.len().checked_sub(after)?);

@@ -21,7 +21,9 @@ pub fn decode_request(
         return Err(RequestError::Malformed(truncated_header()));
     }
     let mut head = &frame[..8];
-    let (key, version, correlation_id) = (head.get_i16(), head.get_i16(), head.get_i32());
+    let key = head.get_i16();
+    let version = head.get_i16();
+    let correlation_id = head.get_i32();
     let api = match Api::of(key) {
         Some(api) if supported.supports(api, version) => api,
         Some(Api::ApiVersions) => return Err(RequestError::ApiVersions { correlation_id }),
@@ -45,7 +47,9 @@ pub fn read_request(
     earlier: &mut Request,
 ) -> Option<(i16, i32)> {
     let mut head = &frame.first_chunk::<8>()?[..];
-    let (key, version, correlation_id) = (head.get_i16(), head.get_i16(), head.get_i32());
+    let key = head.get_i16();
+    let version = head.get_i16();
+    let correlation_id = head.get_i32();
     let api = earlier.api();
     if key != api.key() || !supported.supports(api, version) {
         return None;

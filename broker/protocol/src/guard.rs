@@ -105,9 +105,10 @@ impl SchemaWalker<'_> {
         match field_type {
             FieldType::Fixed(size) => self.skip(*size),
             FieldType::Text => {
-                let length = match self.flexible {
-                    true => self.compact_length()?,
-                    false => i16::from_be_bytes(self.take()?).max(0) as usize,
+                let length = if self.flexible {
+                    self.compact_length()?
+                } else {
+                    i16::from_be_bytes(self.take()?).max(0) as usize
                 };
                 self.skip(length)
             }

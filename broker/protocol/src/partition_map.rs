@@ -85,7 +85,8 @@ mod tests {
         fn it_behaves_like_a_map_by_partition(
             changes in prop::collection::vec((any::<bool>(), "[ab]{1,2}", 0..4), 0..40),
         ) {
-            let (mut map, mut plain) = (PartitionMap::default(), SortedMap::new());
+            let mut map = PartitionMap::default();
+            let mut plain = SortedMap::new();
             for (value, (adds, topic, number)) in changes.into_iter().enumerate() {
                 let partition = TopicPartition::new(topic, number);
                 if adds {

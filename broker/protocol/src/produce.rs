@@ -46,13 +46,15 @@ impl ProduceRequest {
             // The transactional id.
             reader.skip_text()?;
         }
-        (self.acks, self.timeout_ms) = (reader.i16()?, reader.i32()?);
+        self.acks = reader.i16()?;
+        self.timeout_ms = reader.i32()?;
         reader.by_topic(
             &mut self.partitions,
             8,
             |one| &mut one.topic,
             |reader, one| {
-                (one.partition, one.records) = (reader.i32()?, reader.bytes()?);
+                one.partition = reader.i32()?;
+                one.records = reader.bytes()?;
                 Some(())
             },
         )
@@ -92,7 +94,8 @@ impl ProduceResponse {
             14,
             |one| &mut one.topic,
             |reader, one| {
-                (one.partition, one.error_code) = (reader.i32()?, reader.i16()?);
+                one.partition = reader.i32()?;
+                one.error_code = reader.i16()?;
                 one.base_offset = Offset(reader.i64()?);
                 if version >= 2 {
                     // The time of the append.

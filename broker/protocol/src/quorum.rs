@@ -95,9 +95,10 @@ impl<P: Flexible, const BY_ID: bool> Flexible for MetadataPartition<P, BY_ID> {
         if topics == 0 {
             return Some(Self(None));
         }
-        let is_metadata = match BY_ID {
-            true => Uuid::read(reader)? == METADATA_TOPIC_ID,
-            false => Bytes::read(reader)? == METADATA_TOPIC,
+        let is_metadata = if BY_ID {
+            Uuid::read(reader)? == METADATA_TOPIC_ID
+        } else {
+            Bytes::read(reader)? == METADATA_TOPIC
         };
         if topics != 1 || !is_metadata || reader.take(5)? != ONLY_PARTITION_0 {
             return None;
@@ -110,9 +111,10 @@ impl<P: Flexible, const BY_ID: bool> Flexible for MetadataPartition<P, BY_ID> {
     fn write(&self, out: &mut Vec<u8>, version: i16) {
         let Some(partition) = &self.0 else { return out.push(1) };
         out.push(2);
-        match BY_ID {
-            true => METADATA_TOPIC_ID.write(out, version),
-            false => Bytes::from(METADATA_TOPIC).write(out, version),
+        if BY_ID {
+            METADATA_TOPIC_ID.write(out, version)
+        } else {
+            Bytes::from(METADATA_TOPIC).write(out, version)
         }
         out.put_slice(ONLY_PARTITION_0);
         partition.write(out, version);

@@ -125,10 +125,12 @@ fn own_messages_have_the_fields_that_are_not_simulated() {
         .with_responses(vec![of_topic.with_partitions(vec![one])]);
     assert_same_bytes(&fetched, &generated, 11);
 
-    let (mut fetched, mut generated) = (fetched, generated);
+    let mut fetched = fetched;
+    let mut generated = generated;
     fetched.partitions[0].diverging_epoch = Some(Box::new((LeaderEpoch(4), Offset(6))));
     let diverging = &mut generated.responses[0].partitions[0].diverging_epoch;
-    (diverging.epoch, diverging.end_offset) = (4, 6);
+    diverging.epoch = 4;
+    diverging.end_offset = 6;
     assert_same_bytes(&fetched, &generated, 12);
 }
 
@@ -141,7 +143,9 @@ fn recorded_frames_are_decoded_and_encoded_to_the_same_bytes() {
     };
     for line in include_str!("../tests/recorded-frames.txt").lines() {
         let words: Vec<_> = line.split(' ').collect();
-        let (name, request, response) = (words[0], from_hex(words[1]), from_hex(words[2]));
+        let name = words[0];
+        let request = from_hex(words[1]);
+        let response = from_hex(words[2]);
         let super::DecodedRequest { version, correlation_id, body, .. } =
             super::decode_request(request.clone(), &supported()).expect(name);
         let client_id = String::from_utf8_lossy(&request[10..][..request[9].into()]);
@@ -154,7 +158,8 @@ fn recorded_frames_are_decoded_and_encoded_to_the_same_bytes() {
 }
 
 fn assert_same_bytes(own: &impl Message, generated: &impl Message, version: i16) {
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    let mut ours = Vec::new();
+    let mut theirs = Vec::new();
     own.encode(&mut ours, version).expect("it has all fields");
     generated.encode(&mut theirs, version).expect("it has all fields");
     assert_eq!(ours, theirs);
@@ -259,11 +264,14 @@ proptest::proptest! {
         ),
     ) {
         let supported = ApiVersionRanges::for_release(table::V3_9);
-        let (mut request, mut response) = (FetchRequest::default().into(), Response::default());
+        let mut request = FetchRequest::default().into();
+        let mut response = Response::default();
         for (version, partitions) in messages {
-            let (mut asked, mut answered) = (FetchRequest::default(), FetchResponse::default());
+            let mut asked = FetchRequest::default();
+            let mut answered = FetchResponse::default();
             for (name, number) in partitions {
-                let (topic, offset) = (m::TopicName(name.into()), Offset(number));
+                let topic = m::TopicName(name.into());
+                let offset = Offset(number);
                 asked.forgotten_topics.push((topic.clone(), vec![1]));
                 asked.partitions.push(FetchPartition {
                     topic: topic.clone(),

@@ -132,7 +132,8 @@ impl ChannelManager {
 
     /// Adds a channel. It connects when there is a request to send.
     pub fn add_broker(&mut self, broker: BrokerId, address: String) {
-        let (queue, state) = (VecDeque::new(), ChannelState::Disconnected);
+        let queue = VecDeque::new();
+        let state = ChannelState::Disconnected;
         self.channels.insert(broker, BrokerChannel { address, queue, state, correlation_id: 0 });
     }
 
@@ -213,9 +214,10 @@ impl ChannelManager {
         if !self.repeats_requests {
             channel.queue.pop_front();
         }
-        channel.state = match channel.queue.is_empty() {
-            true => ChannelState::Disconnected,
-            false => ChannelState::Backoff { until: cx.now() + BACKOFF },
+        channel.state = if channel.queue.is_empty() {
+            ChannelState::Disconnected
+        } else {
+            ChannelState::Backoff { until: cx.now() + BACKOFF }
         };
     }
 
@@ -231,13 +233,15 @@ impl ChannelManager {
                 channel.state = ChannelState::Connecting { conn, until };
             }
             ChannelState::Connected { conn, in_flight: in_flight @ None, .. } => {
-                let (api, correlation_id) = (request.api(), channel.correlation_id);
+                let api = request.api();
+                let correlation_id = channel.correlation_id;
                 channel.correlation_id = correlation_id.wrapping_add(1);
                 let version = self.versions.latest(api);
                 let frame =
                     kafka_wire::encode_request(request, version, correlation_id, &self.client_id);
                 if let Some(controller_epoch) = self.epoch {
-                    let (to, api) = (broker, api.name());
+                    let to = broker;
+                    let api = api.name();
                     cx.emit(BrokerEvent::ControlRequestSent { to, controller_epoch, api });
                 }
                 cx.send(*conn, frame);

@@ -268,8 +268,8 @@ impl ControllerServer {
         }
         match decode_request(frame, &ApiVersionRanges::for_controller(self.config.release)) {
             Ok(inner) if inner.body.api().is_forwarded() => {
-                let (body, forwarded) =
-                    (inner.body.into(), Some((inner.version, inner.correlation_id)));
+                let body = inner.body.into();
+                let forwarded = Some((inner.version, inner.correlation_id));
                 let request = ControllerRequest { id, body, forwarded, last_offset: None };
                 self.handle_request(request, raft, cx);
             }
@@ -287,7 +287,8 @@ impl ControllerServer {
         cx: &mut BrokerContext<'_>,
     ) {
         let Some(leadership) = &mut self.leadership else { return self.refuse(&request, cx) };
-        let (config, controller) = (&self.config, Some(&mut leadership.controller));
+        let config = &self.config;
+        let controller = Some(&mut leadership.controller);
         let apis = ControllerApis { config, controller, next_offset: raft.next_append_offset() };
         let Some(response) = apis.handle(&request.body, cx) else {
             return self.socket_server.close_connection(request.id, cx);
@@ -329,7 +330,8 @@ impl ControllerServer {
         if request.forwarded.is_some() {
             return self.send_envelope(request.id, Err(error::NOT_CONTROLLER), cx);
         }
-        let (config, next_offset) = (&self.config, Offset::UNKNOWN);
+        let config = &self.config;
+        let next_offset = Offset::UNKNOWN;
         let standby = ControllerApis { config, controller: None, next_offset };
         match standby.handle(&request.body, cx) {
             Some(response) => self.socket_server.send_response(request.id, &response, cx),
@@ -374,7 +376,8 @@ fn report(change: MetadataChange, controller_epoch: ControllerEpoch, cx: &mut Br
         MetadataChange::Event(event) => return cx.emit(BrokerEvent::Controller(event)),
         MetadataChange::Partition { name, was, now, reason } => (name, was, now, reason),
     };
-    let (adding, removing) = (now.adding_replicas.clone(), now.removing_replicas.clone());
+    let adding = now.adding_replicas.clone();
+    let removing = now.removing_replicas.clone();
     if now.is_reassigning() && (adding != was.adding_replicas || removing != was.removing_replicas)
     {
         let is_kept = |id: &BrokerId| !removing.contains(id);
@@ -393,7 +396,8 @@ fn report(change: MetadataChange, controller_epoch: ControllerEpoch, cx: &mut Br
         });
     }
     if was.elr != now.elr {
-        let (partition, elr) = (name.clone(), now.elr[..].into());
+        let partition = name.clone();
+        let elr = now.elr[..].into();
         cx.emit(BrokerEvent::Controller(ControllerEvent::ElrChanged { partition, elr }));
     }
     let has_moved = !was.replicas.is_empty() && was.replicas != now.replicas;

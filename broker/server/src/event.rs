@@ -160,7 +160,7 @@ pub enum BrokerEvent {
         controller_epoch: ControllerEpoch,
         isr: Arc<[BrokerId]>,
         /// The version of the state znode, as known to this leader.
-        zk_version: i32,
+        partition_epoch: i32,
         /// The start offset of its epoch.
         log_end: Offset,
         high_watermark: Offset,
@@ -210,23 +210,23 @@ pub enum BrokerEvent {
         partition: TopicPartition,
         offset: Offset,
     },
-    /// `zk_version` is the expected partition epoch: with ZooKeeper, the state znode's version.
+    /// `partition_epoch` is the expected one: with ZooKeeper, the state znode's version.
     IsrUpdateRequested {
         partition: TopicPartition,
         isr: Arc<[BrokerId]>,
-        zk_version: i32,
+        partition_epoch: i32,
     },
     /// The leader uses the new ISR from now on.
     IsrUpdated {
         partition: TopicPartition,
         epoch: LeaderEpoch,
         isr: Arc<[BrokerId]>,
-        zk_version: i32,
+        partition_epoch: i32,
     },
     /// The state znode has a different version than the leader expects: the ISR does not change.
     IsrUpdateRejected {
         partition: TopicPartition,
-        zk_version: i32,
+        partition_epoch: i32,
     },
     /// The partition is blocked until ZooKeeper replies to an ISR update (Kafka up to 2.6).
     IsrUpdatePending {
@@ -786,10 +786,10 @@ impl fmt::Display for BrokerEvent {
             Self::IsrUpdated { partition, isr, .. } => {
                 write!(f, "sets the ISR of {partition} to {}", Ids(isr))
             }
-            Self::IsrUpdateRejected { partition, zk_version } => write!(
+            Self::IsrUpdateRejected { partition, partition_epoch } => write!(
                 f,
                 "cannot change the ISR of {partition}: its state has another version than \
-                 {zk_version}"
+                 {partition_epoch}"
             ),
             Self::IsrUpdatePending { partition } => {
                 write!(f, "blocks {partition} until ZooKeeper has its new ISR")
@@ -824,9 +824,10 @@ impl fmt::Display for BrokerEvent {
                 write!(f, "forgets the unused transactional id {transactional_id}")
             }
             Self::ProducerFenced { transactional_id, has_timed_out, .. } => {
-                let reason = match has_timed_out {
-                    true => "transaction.timeout.ms has passed",
-                    false => "another producer has this transactional.id",
+                let reason = if *has_timed_out {
+                    "transaction.timeout.ms has passed"
+                } else {
+                    "another producer has this transactional.id"
                 };
                 write!(f, "aborts the transaction of {transactional_id}: {reason}")
             }

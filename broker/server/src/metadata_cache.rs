@@ -18,7 +18,7 @@ pub struct PartitionMetadata {
     pub replicas: Vec<BrokerId>,
     pub offline_replicas: Vec<BrokerId>,
     /// The version of the state znode.
-    pub zk_version: i32,
+    pub partition_epoch: i32,
     pub controller_epoch: ControllerEpoch,
 }
 
@@ -126,7 +126,7 @@ impl MetadataCache {
             isr: ids(&new.isr),
             replicas: ids(&new.replicas),
             offline_replicas: ids(&new.offline_replicas),
-            zk_version: new.zk_version,
+            partition_epoch: new.zk_version,
             controller_epoch: ControllerEpoch(new.controller_epoch),
         };
         match self.topics.get_mut(topic) {

@@ -375,9 +375,10 @@ impl SocketServer {
         let is_exhausted = self.free_handlers == 0;
         if is_exhausted != self.handlers_exhausted {
             self.handlers_exhausted = is_exhausted;
-            cx.emit(match is_exhausted {
-                true => BrokerEvent::HandlersExhausted { handlers: self.request_handlers },
-                false => BrokerEvent::HandlersAvailable,
+            cx.emit(if is_exhausted {
+                BrokerEvent::HandlersExhausted { handlers: self.request_handlers }
+            } else {
+                BrokerEvent::HandlersAvailable
             });
         }
     }
@@ -451,7 +452,8 @@ impl SocketServer {
                 kafka_wire::read_request(&frame, &self.api_versions, earlier)
         {
             *state = ConnectionState::Muted;
-            let (client_id, body) = (None, spare.take());
+            let client_id = None;
+            let body = spare.take();
             let request = QueuedRequest { conn, version, correlation_id, client_id, body };
             return self.request_queue.push_back(request);
         }

@@ -73,9 +73,10 @@ impl FaultyDisk {
     }
 
     fn check_read(&mut self) -> Result<(), DiskError> {
-        match self.rng.below(100) < self.blocking_percent {
-            true => Err(DiskError::WouldBlock(self.request(Response::Ready))),
-            false => Ok(()),
+        if self.rng.below(100) < self.blocking_percent {
+            Err(DiskError::WouldBlock(self.request(Response::Ready)))
+        } else {
+            Ok(())
         }
     }
 

@@ -163,8 +163,10 @@ impl RunningPeer {
             cx.with_component("election", |event| event, |cx| election.open_port(cx))
         };
         let port = election.as_mut().map_or(Ok(()), open_port);
-        let (role, next_role) = (Role::Recovering, None);
-        let (announced_epoch, client_port_open) = (None, false);
+        let role = Role::Recovering;
+        let next_role = None;
+        let announced_epoch = None;
+        let client_port_open = false;
         let mut peer = Self {
             server,
             election,
@@ -392,7 +394,8 @@ impl RunningPeer {
         // Most elections end within this time (QuorumPeer.run).
         let grace = self.server.config.tick_time.max(Duration::from_secs(2));
         self.read_only_at = self.server.config.read_only_mode_enabled.then(|| cx.now() + grace);
-        let (last_zxid, epoch) = (self.server.db.last_zxid(), self.server.db.current_epoch());
+        let last_zxid = self.server.db.last_zxid();
+        let epoch = self.server.db.current_epoch();
         if let Some(election) = &mut self.election {
             let look = |cx: &mut Cx| election.look_for_leader(last_zxid, epoch, cx);
             cx.with_component("election", |event| event, look);
@@ -489,7 +492,8 @@ impl RunningPeer {
 
     fn exit_process(&mut self, code: i32, why: &str, cx: &mut Cx) {
         self.leave_role(cx);
-        (self.role, self.next_role) = (Role::Exited, None);
+        self.role = Role::Exited;
+        self.next_role = None;
         self.server.db.storage.clear_events();
         cx.exit(code, why);
     }

@@ -174,7 +174,9 @@ impl TxnLogEntry {
     /// closeSession are ignored: 3.6 and later list the paths to delete there.
     pub fn decode(bytes: Bytes) -> Result<Self, Malformed> {
         let r = &mut InputArchive::new(&bytes);
-        let (session, cxid, zxid) = (SessionId(r.long()?), r.int()?, r.zxid()?);
+        let session = SessionId(r.long()?);
+        let cxid = r.int()?;
+        let zxid = r.zxid()?;
         let header = TxnHeader { session, cxid, zxid, time_ms: r.long()? };
         let txn = match r.int()? {
             opcode::MULTI => Txn::Multi(r.vector(Txn::read_multi_part)?),
@@ -272,7 +274,8 @@ impl Txn {
 
     /// Only what clients can request in a multi is accepted, so multis cannot be nested.
     fn read_multi_part(r: &mut InputArchive) -> Result<Self, ReadError> {
-        let (code, body) = (r.int()?, r.buffer()?.unwrap_or_default());
+        let code = r.int()?;
+        let body = r.buffer()?.unwrap_or_default();
         let body = &mut InputArchive::new(&body);
         let part = Self::read(code, body)?;
         if body.remaining() > 0 {

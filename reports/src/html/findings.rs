@@ -24,7 +24,8 @@ pub fn findings(run: &Run) -> Findings {
     let skipping = run.readers.iter().filter(|reader| reader.skipped > 0);
     answers.extend(skipping.take(1).map(|it| ("What was skipped", text::reader_summary(it) + ".")));
     for loss in run.losses.iter().filter(|loss| loss.records > 0) {
-        let (topic, records) = (&loss.topic, group_digits(loss.records));
+        let topic = &loss.topic;
+        let records = group_digits(loss.records);
         let rule = &loss.allowed_by;
         answers.push(("What was lost", format!("{records} records of {topic}, as {rule} allows.")));
     }

@@ -153,7 +153,8 @@ fn steps(story: &Story) -> Vec<Lane> {
 
 /// When only some nodes of a step are started again, the rest of its bar names the others.
 fn split_at_repairs(mut bar: Bar, step: &Step, story: &Story) -> Vec<Bar> {
-    let (mut bars, mut left) = (Vec::new(), step.nodes.clone());
+    let mut bars = Vec::new();
+    let mut left = step.nodes.clone();
     let later = story.steps.iter().filter(|other| step.at < other.at && other.at < step.until);
     for restart in later.filter(|other| other.participle == Some("restarted")) {
         let before = left.len();
@@ -178,7 +179,8 @@ fn clients(run: &Run, story: &Story) -> Vec<Lane> {
             Some(topic) if names_topics => format!("{topic}: {}", row.operation),
             _ => row.operation.to_owned(),
         };
-        let (operation, is_folded) = (Some(row.operation.to_owned()), !groups.is_empty());
+        let operation = Some(row.operation.to_owned());
+        let is_folded = !groups.is_empty();
         lanes.push(Lane { operation, is_folded, ..lane("Clients", name, client(row, run, story)) });
     }
     lanes

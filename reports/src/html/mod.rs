@@ -66,10 +66,12 @@ pub fn served_page(title: &str, data: &serde_json::Value) -> String {
 fn fill(connect: &str, title: &str, body: &str, data: &impl Serialize) -> String {
     let data = serde_json::to_string(data).expect("text, numbers and lists are always JSON");
     // Neither `</script>` nor `<!--` may appear in a script.
-    let (title, data) = (escape(title), data.replace('<', "\\u003c"));
+    let title = escape(title);
+    let data = data.replace('<', "\\u003c");
     let parts =
         [("{connect}", connect), ("{title}", &title), ("{report}", body), ("{data}", &data)];
-    let (mut page, mut rest) = (String::new(), PAGE);
+    let mut page = String::new();
+    let mut rest = PAGE;
     for (mark, text) in parts {
         let (before, after) = rest.split_once(mark).expect("the page has all marks, in this order");
         page.push_str(before);
@@ -137,8 +139,10 @@ impl Writer<'_> {
     }
 
     fn verdict(&mut self) {
-        let (run, findings) = (self.run, findings::findings(self.run));
-        let (word, name) = (word(run.verdict), escape(&run.title()));
+        let run = self.run;
+        let findings = findings::findings(self.run);
+        let word = word(run.verdict);
+        let name = escape(&run.title());
         // "Passed" alone is puzzling above a sentence about an outage.
         let meaning = match run.outages.first().filter(|_| run.verdict == Verdict::Pass) {
             _ if run.verdict == Verdict::Pass && !run.accepted.is_empty() => {
@@ -230,8 +234,8 @@ impl Writer<'_> {
                     Impact::Lasting => "still stopped at the end",
                     _ => "working again",
                 };
-                let (seconds, length) =
-                    (longest.from as f64 / 1e6, format_length(length(&longest)));
+                let seconds = longest.from as f64 / 1e6;
+                let length = format_length(length(&longest));
                 format!(
                     "<a class=\"{class}\" href=\"#t={seconds}\">{how}</a>, after up to {length}"
                 )
@@ -242,20 +246,23 @@ impl Writer<'_> {
             [one, other] => format!("{}, {}", one.operation, other.operation),
             ref many => pluralize(many.len() as u64, "client", "clients"),
         };
-        let (name, clients) = (escape(&group.name()), escape(&clients));
+        let name = escape(&group.name());
+        let clients = escape(&clients);
         format!("<tr><th scope=\"row\">{name}</th><td>{what}</td><td>{clients}</td></tr>")
     }
 
     fn outage(&self, outage: &Outage) -> String {
-        let (from, to) = (outage.from, outage.to.unwrap_or(self.story.end));
+        let from = outage.from;
+        let to = outage.to.unwrap_or(self.story.end);
         let (class, expected) = match &outage.expected {
             Some(_) => ("stopped", ", as the scenario expects"),
             None if self.run.is_failure(outage) => ("unexpected", ", not expected"),
             None => ("stopped", ""),
         };
         let end = outage.to.map_or("the end".to_owned(), format_length);
-        let (seconds, length, from) =
-            (from as f64 / 1e6, format_length(to - from), format_length(from));
+        let seconds = from as f64 / 1e6;
+        let length = format_length(to - from);
+        let from = format_length(from);
         format!(
             "<a class=\"{class}\" href=\"#t={seconds}\">stopped for {length}</a>, from {from} to \
              {end}{expected}"
@@ -265,14 +272,14 @@ impl Writer<'_> {
     /// Each broken rule with what was observed.
     fn failures(&mut self) {
         for one in self.run.violations.iter().take(VIOLATIONS_MAX) {
-            let (at, message) = (format_seconds(one.at), escape(&one.message));
+            let at = format_seconds(one.at);
+            let message = escape(&one.message);
             let at = format!("<a href=\"#t={}\">{at}</a>", one.at as f64 / 1e6);
-            let (title, text) = match findings::is_expectation(&one.check) {
-                true => ("Not as expected".to_owned(), format!("At {at}: {message}.")),
-                false => {
-                    let rule = escape(&one.property);
-                    (format!("{} failed", one.check), format!("{rule} But at {at}: {message}."))
-                }
+            let (title, text) = if findings::is_expectation(&one.check) {
+                ("Not as expected".to_owned(), format!("At {at}: {message}."))
+            } else {
+                let rule = escape(&one.property);
+                (format!("{} failed", one.check), format!("{rule} But at {at}: {message}."))
             };
             let title = escape(&title);
             self.html.push_str(&format!("<dt class=\"failure\">{title}</dt><dd>{text}</dd>"));
@@ -295,12 +302,14 @@ impl Writer<'_> {
         for behaviour in run.known_behaviours() {
             let mut all = run.violations.iter().chain(&run.accepted);
             let first = all.find(|one| one.kind.known() == Some(behaviour)).expect("it is of one");
-            let (at, message) = (format_seconds(first.at), &first.message);
+            let at = format_seconds(first.at);
+            let message = &first.message;
             let mut text = format!("At {at}: {message}. {}", behaviour.paragraph());
             if !run.accepts(behaviour) {
                 text = format!("{text} {}", behaviour.how_to_accept());
             }
-            let (name, text) = (escape(&behaviour.name), escape(&text));
+            let name = escape(&behaviour.name);
+            let text = escape(&text);
             self.html
                 .push_str(&format!("<dt>Known behaviour</dt><dd><code>{name}</code>. {text}</dd>"));
         }
@@ -314,7 +323,8 @@ impl Writer<'_> {
         };
         self.html.push_str("<ol class=\"events\">");
         for line in run.timeline.iter().filter(is_decisive).take(EVENTS_MAX) {
-            let (at, message) = (format_seconds(line.at), escape(&line.message));
+            let at = format_seconds(line.at);
+            let message = escape(&line.message);
             let what = match line.kind {
                 TimelineKind::Fault => format!("<b>{message}</b>"),
                 _ => format!("<b>{}</b> {message}", escape(&line.node)),

@@ -25,7 +25,9 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
     let longest = lanes.iter().map(|lane| lane.name.chars().count()).max().unwrap_or(0);
     let names = (longest as f64 * LETTER + 16.0).clamp(NAMES.0, NAMES.1);
     let scale = |at: u64| names + (WIDTH - names) * at as f64 / end.max(1) as f64;
-    let (mut y, mut group, mut content) = (0.0, "", String::new());
+    let mut y = 0.0;
+    let mut group = "";
+    let mut content = String::new();
     for lane in lanes {
         let is_first = lane.group != group;
         y += if is_first && !group.is_empty() { GROUP_GAP } else { 0.0 };
@@ -69,7 +71,8 @@ pub fn svg(lanes: &[Lane], end: u64) -> String {
 
 /// Draws a bar with its text inside. What has no length has it beside, if it ends before `end`.
 fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> String {
-    let (x, width) = (scale(bar.from), (scale(bar.to) - scale(bar.from)).max(2.0));
+    let x = scale(bar.from);
+    let width = (scale(bar.to) - scale(bar.from)).max(2.0);
     let full = if bar.height.is_some() { lane - 8.0 } else { BAR };
     let height = full * bar.height.unwrap_or(1.0);
     let (top, height) = match bar.look {
@@ -93,6 +96,7 @@ fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> 
         _ => return shape,
     };
     let middle = if bar.height.is_some() { lane - 7.0 } else { lane / 2.0 + 4.0 };
-    let (text, y) = (escape(&bar.label()), y + middle);
+    let text = escape(&bar.label());
+    let y = y + middle;
     format!("{shape}<text class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\">{text}</text>")
 }

@@ -49,7 +49,8 @@ pub fn render(inspection: &Inspection, detail: SettingsDetail, style: &Style) ->
 /// Formats a finding: severity, rule and location, then the problem and its solution.
 pub fn render_finding(finding: &Finding, style: &Style) -> String {
     let severity = finding.severity.as_str();
-    let (rule, location) = (finding.rule, finding.location.to_string());
+    let rule = finding.rule;
+    let location = finding.location.to_string();
     let is_long = severity.len() + rule.len() + location.chars().count() + 5 > style.width;
     let gap = if is_long { "\n    " } else { "  " };
     let severity = style.paint(finding.severity.paint(), severity);
@@ -144,9 +145,10 @@ impl InspectionReport<'_> {
         let start = format!("{} {rule}  {place}", severity.as_str());
         let coloured = self.style.paint(severity.paint(), severity.as_str());
         let line = |text: String| text.replacen(severity.as_str(), &coloured, 1);
-        match start.chars().count() + message.chars().count() + 4 <= self.style.width {
-            true => line(format!("  {start}  {message}\n")),
-            false => line(format!("  {start}\n")) + &self.style.wrap_after("    ", &message),
+        if start.chars().count() + message.chars().count() + 4 <= self.style.width {
+            line(format!("  {start}  {message}\n"))
+        } else {
+            line(format!("  {start}\n")) + &self.style.wrap_after("    ", &message)
         }
     }
 
@@ -289,10 +291,8 @@ impl InspectionReport<'_> {
             return self.text.push_str(&self.style.wrap_after("  ", &text));
         }
         let rows = routes.iter().filter(|route| shows_all || !route.is_reachable).map(|route| {
-            let result = match route.is_reachable {
-                true => "yes".to_owned(),
-                false => format!("NO: {}", route.found),
-            };
+            let result =
+                if route.is_reachable { "yes".to_owned() } else { format!("NO: {}", route.found) };
             let to = if route.from == route.to { "itself" } else { &route.to };
             [route.from.clone(), to.to_owned(), route.address.clone(), result]
         });
@@ -347,8 +347,8 @@ impl InspectionReport<'_> {
         }
         let rows = rows.into_iter().map(|cells| {
             let [key, value, origin, modelled] = cells.map(|cell| escape_control_chars(&cell));
-            let (key, value) =
-                (break_after(&key, '.', KEY_MAX), break_after(&value, ',', VALUE_MAX));
+            let key = break_after(&key, '.', KEY_MAX);
+            let value = break_after(&value, ',', VALUE_MAX);
             vec![key, value, origin, modelled]
         });
         let columns = ["setting", "value", "from", "modelled"].map(str::to_owned).to_vec();

@@ -350,7 +350,8 @@ impl CheckSet {
         world: &dyn WorldQuery,
         call: impl Fn(&mut dyn Check, &mut CheckContext<'_>),
     ) -> Vec<CheckFailure> {
-        let (stability, unsettled) = (&self.stability, &self.unsettled);
+        let stability = &self.stability;
+        let unsettled = &self.unsettled;
         let mut cx = CheckContext {
             state,
             model: &self.model,

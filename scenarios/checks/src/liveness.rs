@@ -53,7 +53,8 @@ const VOTING_TIME: Duration = Duration::from_secs(10);
 
 impl Check for EnsembleLeader {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, world) = (cx.state, cx.world);
+        let state = cx.state;
+        let world = cx.world;
         self.ensembles.resize(state.ensembles.len(), LeaderlessEnsemble::default());
         for (ensemble, wait) in self.ensembles.iter_mut().enumerate() {
             let quorum = healthy_quorum(ensemble, state, world);
@@ -144,7 +145,10 @@ pub struct PartitionLeader {
 
 impl Check for PartitionLeader {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka, stability, world) = (cx.state, &cx.state.kafka, cx.stability, cx.world);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
+        let world = cx.world;
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let is_stable = |key: BrokerKey| {
             stability.broker_stable_for(key, state).is_some_and(|stable| stable > limit)
@@ -219,7 +223,8 @@ impl HealthyPairs {
 
 /// The pending batches of healthy producers, with the index of the client.
 fn pending_batches(cx: &CheckContext<'_>) -> impl Iterator<Item = (usize, NodeId, PendingBatch)> {
-    let (kafka, world) = (&cx.state.kafka, cx.world);
+    let kafka = &cx.state.kafka;
+    let world = cx.world;
     let healthy =
         kafka.clients.iter().enumerate().filter(|(_, client)| world.is_healthy(client.node));
     healthy.flat_map(|(index, client)| {
@@ -255,10 +260,12 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
 
 impl Check for BatchCompletion {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
         let limits = &kafka.limits;
         let limit = limits.max_failover_time() + limits.socket_timeout + REQUEST_TIMEOUT;
-        let (stability, world) = (cx.stability, cx.world);
+        let stability = cx.stability;
+        let world = cx.world;
         let stable_for = |id: &BrokerId| {
             let key = kafka.broker_by_id(*id);
             key.and_then(|key| stability.broker_stable_for(key, state))
@@ -291,7 +298,8 @@ impl Check for BatchCompletion {
             for batch in stuck {
                 let condition = (index, batch.partition.index());
                 if self.overdue.has_exceeded(condition, Duration::ZERO, true, state.now) {
-                    let (who, name) = (&client.name, &kafka.partition(batch.partition).name);
+                    let who = &client.name;
+                    let name = &kafka.partition(batch.partition).name;
                     cx.fail_with(
                         Anomaly::BatchUnanswered(client.node, name.clone()),
                         format!("{who} has had no answer for a batch of {name} for {limit}"),
@@ -330,7 +338,9 @@ const LOG_LOADING_TIME: Duration = Duration::from_secs(10);
 
 impl Check for BrokerRejoin {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka, stability) = (cx.state, &cx.state.kafka, cx.stability);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
         let limits = &kafka.limits;
         let limit = limits.max_failover_time() + limits.socket_timeout + LOG_LOADING_TIME;
         for (index, broker) in kafka.brokers.iter().enumerate() {
@@ -413,7 +423,9 @@ const CATCH_UP_SLACK: Duration = Duration::from_secs(10);
 
 impl Check for IsrMembership {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka, stability) = (cx.state, &cx.state.kafka, cx.stability);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
         let limits = &kafka.limits;
         let join_limit = limits.socket_timeout
             + limits.replica_fetch_wait_max.saturating_mul(2)
@@ -427,7 +439,8 @@ impl Check for IsrMembership {
         for (place, partition) in cx.unsettled.iter(kafka) {
             for (index, replica) in partition.replicas.iter().enumerate() {
                 let broker = &kafka.brokers[index];
-                let (who, name) = (&broker.name, &partition.name);
+                let who = &broker.name;
+                let name = &partition.name;
                 let in_sync = partition.isr.iter().any(|member| member.index() == index);
                 let end = replica.log.end();
                 let leader = partition.leader_replica().filter(|leader| {
@@ -510,8 +523,10 @@ const RESPONSE_SLACK: Duration = Duration::from_secs(5);
 
 impl Check for ProduceResponse {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka) = (cx.state, &cx.state.kafka);
-        let (stability, world) = (cx.stability, cx.world);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
+        let world = cx.world;
         let limit = kafka.limits.replica_fetch_wait_max + RESPONSE_SLACK;
         let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let held_up = producers_behind_backlogs(cx);
@@ -542,7 +557,8 @@ impl Check for ProduceResponse {
             for batch in stuck {
                 let condition = (index, batch.partition.index());
                 if self.overdue.has_exceeded(condition, Duration::ZERO, true, state.now) {
-                    let (who, name) = (&client.name, &kafka.partition(batch.partition).name);
+                    let who = &client.name;
+                    let name = &kafka.partition(batch.partition).name;
                     cx.fail_with(
                         Anomaly::LeaderSilent(client.node, name.clone()),
                         format!("{who} gets no answer from the healthy leader of {name}"),
@@ -620,7 +636,9 @@ const REBALANCE_SLACK: Duration = Duration::from_secs(15);
 
 impl Check for PreferredLeader {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka, stability) = (cx.state, &cx.state.kafka, cx.stability);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
         let Some(interval) = kafka.limits.rebalance_interval else { return };
         let limit = interval + REBALANCE_SLACK;
         let controlled = stability.has_stable_controller(limit, state);
@@ -645,7 +663,8 @@ impl Check for PreferredLeader {
             let stable = stability.stable_for(broker.node, state).is_some_and(|one| one > limit);
             let applies = controlled && stable;
             if unbalanced && self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
-                let (name, leads) = (&broker.name, all - elsewhere.len());
+                let name = &broker.name;
+                let leads = all - elsewhere.len();
                 cx.fail(format!(
                     "{name} is the preferred leader of {all} partitions but leads only {leads} of \
                      them after {limit}"
@@ -679,7 +698,8 @@ pub struct IsolatedServer {
 
 impl Check for IsolatedServer {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, world) = (cx.state, cx.world);
+        let state = cx.state;
+        let world = cx.world;
         for (node, server) in &state.servers {
             let hears = |other: NodeId| world.is_up(other) && world.can_reach(other, *node);
             let (is_supported, role, support) = match server.state {

@@ -88,7 +88,8 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
         std::fs::write(file, text).map_err(|error| failed("write", error))?;
     }
     let verb = if args.dry_run { "would pass" } else { "passes" };
-    let (first, last) = (args.seeds.start(), args.seeds.end());
+    let first = args.seeds.start();
+    let last = args.seeds.end();
     terminal::print(&format!("{file} {verb} with seeds {first} to {last}\n"));
     Ok(Exit::Pass)
 }

@@ -61,8 +61,10 @@ pub fn check(args: &CheckArgs) -> Exit {
             1 => format!("1 {what}"),
             many => format!("{many} {what}s"),
         };
-        let (files, warnings) = (count(args.files.len(), "file"), found.len() - errors);
-        let (errors, warnings) = (count(errors, "error"), count(warnings, "warning"));
+        let files = count(args.files.len(), "file");
+        let warnings = found.len() - errors;
+        let errors = count(errors, "error");
+        let warnings = count(warnings, "warning");
         terminal::print_to_stderr(&format!("{files}: {errors}, {warnings}\n"));
         let codes: SortedSet<_> = found.iter().map(|one| one.code).collect();
         if !codes.is_empty() {

@@ -79,9 +79,10 @@ pub fn cluster(args: &ClusterArgs) -> Exit {
         (false, true) => SettingsDetail::Relevant,
         (false, false) => SettingsDetail::Hidden,
     };
-    let text = match args.json {
-        true => format!("{}\n", json(&inspection)),
-        false => render(&inspection, detail, &terminal::stdout_style()),
+    let text = if args.json {
+        format!("{}\n", json(&inspection))
+    } else {
+        render(&inspection, detail, &terminal::stdout_style())
     };
     terminal::print(&text);
     if inspection.has_error() { Exit::Fail } else { Exit::Pass }

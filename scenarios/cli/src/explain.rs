@@ -101,7 +101,8 @@ fn render_check(check: &CheckDescription, style: &Style) -> String {
 fn render_known(behaviour: KnownBehaviour, style: &Style) -> String {
     let known = check_list::describe_known(behaviour);
     let heading = style.paint(Paint::Bold, &format!("{} (known behaviour)", known.name));
-    let (about, accept) = (known.render("", style), style.wrap_after("", &known.how_to_accept()));
+    let about = known.render("", style);
+    let accept = style.wrap_after("", &known.how_to_accept());
     format!("{heading}\n{about}\n{accept}")
 }
 

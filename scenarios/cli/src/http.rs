@@ -100,7 +100,8 @@ impl HttpServer {
                 tokio::time::sleep(ACCEPT_BACKOFF).await;
                 continue;
             };
-            let (token, handler) = (self.token.clone(), handler.clone());
+            let token = self.token.clone();
+            let handler = handler.clone();
             let service = service_fn(move |request| {
                 let response = handle(request, token.clone(), handler.clone());
                 async { encode(response.await) }
@@ -172,7 +173,8 @@ mod tests {
     #[test]
     fn only_local_requests_with_the_token_are_handled() {
         let server = HttpServer::bind(0).expect("a port is free");
-        let (address, token) = (server.address, server.token.clone());
+        let address = server.address;
+        let token = server.token.clone();
         assert_eq!(server.url(), format!("http://127.0.0.1:{}/{token}/", address.port()));
         server.spawn(|request| Response::json(&(&request.method, &request.path, &request.body)));
         let handled = r#"["POST","a/b",[120]]"#;

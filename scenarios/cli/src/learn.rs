@@ -47,11 +47,11 @@ pub struct LearnArgs {
 pub fn learn(args: &LearnArgs) -> Exit {
     let seed = args.seed;
     exit_of(load(&args.paths).and_then(|lessons| {
-        match args.check {
-            true => check(&lessons, seed),
-            false => args.server.serve(move |request| {
-                handle(&lessons, seed, request).unwrap_or_else(ui::not_found)
-            }),
+        if args.check {
+            check(&lessons, seed)
+        } else {
+            args.server
+                .serve(move |request| handle(&lessons, seed, request).unwrap_or_else(ui::not_found))
         }
     }))
 }

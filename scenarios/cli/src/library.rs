@@ -128,7 +128,8 @@ pub fn list(args: &ListArgs) -> Exit {
     let style = terminal::stdout_style();
     let width = found.iter().map(|scenario| scenario.name.len()).max().unwrap_or(0);
     let line = |scenario: &&LibraryScenario| {
-        let (name, summary) = (scenario.name, scenario.summary());
+        let name = scenario.name;
+        let summary = scenario.summary();
         if args.json {
             let about = scenario.about();
             let json = serde_json::json!({ "name": name, "summary": summary, "about": about });

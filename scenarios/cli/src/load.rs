@@ -44,8 +44,10 @@ impl LoadedScenario {
     /// The scenario of this seed alone.
     pub fn fixed_at(&self, seed: u64) -> Self {
         let (script, cluster) = self.at_seed(seed);
-        let (script, cluster) = (script.into_owned(), cluster.into_owned());
-        let (path, platform) = (self.path.clone(), self.platform);
+        let script = script.into_owned();
+        let cluster = cluster.into_owned();
+        let path = self.path.clone();
+        let platform = self.platform;
         Self { path, script, cluster, chaos: None, platform, denies_known: false }
     }
 
@@ -183,7 +185,8 @@ impl TargetArgs {
         };
         let (script, cluster) = source.draw(1)?;
         let path = name.unwrap_or_default().to_owned();
-        let (chaos, denies_known) = (Some(source), self.denies_known);
+        let chaos = Some(source);
+        let denies_known = self.denies_known;
         Ok(LoadedScenario { path, script, cluster, chaos, platform, denies_known })
     }
 
@@ -214,10 +217,12 @@ impl TargetArgs {
         if rules.is_empty() {
             return;
         }
-        let (mut words, style) = (self.import.words(), terminal::stderr_style());
+        let mut words = self.import.words();
+        let style = terminal::stderr_style();
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));
         words.extend(self.cluster.is_empty().then(|| quote(scenario)));
-        let (rules, words) = (rules.into_iter().collect::<Vec<_>>().join(", "), words.join(" "));
+        let rules = rules.into_iter().collect::<Vec<_>>().join(", ");
+        let words = words.join(" ");
         let text = format!("the cluster's files have errors ({rules}): no run on them passes\n");
         terminal::print_to_stderr(&format!(
             "{} {text}help: rehearsal cluster {words}\n",
@@ -301,7 +306,8 @@ fn read_start(path: &Path) -> std::io::Result<String> {
 
 /// Reads a file, or a scenario of the library.
 pub fn read_text(name: &str) -> Result<String, ScenarioError> {
-    let (path, is_bare) = (Path::new(name), !name.contains(['/', '\\']));
+    let path = Path::new(name);
+    let is_bare = !name.contains(['/', '\\']);
     let ending = path.extension().and_then(|ending| ending.to_str());
     let (message, help) = match read_start(path) {
         Ok(text) if text.len() > SCENARIO_BYTES_MAX => {

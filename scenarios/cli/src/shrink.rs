@@ -40,13 +40,15 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
         let mut on_progress = |now: ShrinkProgress| {
             progress.set_message(format!("{} runs, {} steps are left", now.runs, now.steps));
         };
-        let (script, origin) = (&loaded.script, args.run.target.origin());
+        let script = &loaded.script;
+        let origin = args.run.target.origin();
         let shrunk = shrink::shrink_on(script, &loaded.cluster, &origin, seed, &mut on_progress);
         progress.finish_and_clear();
         let shrunk = shrunk?;
-        let text = match args.rust {
-            true => record::rust_test(&loaded.script.name, &shrunk.text),
-            false => shrunk.text,
+        let text = if args.rust {
+            record::rust_test(&loaded.script.name, &shrunk.text)
+        } else {
+            shrunk.text
         };
         match &args.output {
             None => {
@@ -57,7 +59,8 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
                 ScenarioError::new(&name, format!("cannot write `{name}`: {error}"), "")
             })?,
         }
-        let ((before, after), runs) = (shrunk.steps, shrunk.runs);
+        let (before, after) = shrunk.steps;
+        let runs = shrunk.runs;
         terminal::print_to_stderr(&format!(
             "{} still fails with {after} of {before} steps, after {runs} runs: {}\n",
             shrunk.violation.check, shrunk.violation.message

@@ -36,7 +36,8 @@ impl RunSelection {
     /// The scenario and the seed.
     pub fn load(&self) -> Result<(LoadedScenario, u64), ScenarioError> {
         let imported = self.target.import_cluster()?;
-        let (file, imported) = (self.file.as_deref(), imported.as_ref());
+        let file = self.file.as_deref();
+        let imported = imported.as_ref();
         if self.chaos {
             let seed = self.seed.unwrap_or(1);
             let loaded = self.target.load_chaos(file, imported)?;
@@ -184,7 +185,8 @@ pub fn diff(args: &DiffArgs) -> Exit {
     let first = load(&args.first, args.seed);
     let second = load(args.second.as_ref().unwrap_or(&args.first), args.with_seed.or(args.seed));
     exit_of(first.and_then(|first| {
-        let (one, other) = (run_once(&first.0, first.1), run_once_of(second?));
+        let one = run_once(&first.0, first.1);
+        let other = run_once_of(second?);
         let style = terminal::stdout_style();
         let difference = compare::first_difference(&one, &other, &style);
         terminal::print(difference.as_deref().unwrap_or("the two runs are the same\n"));

@@ -127,7 +127,8 @@ impl Diagnostic {
     /// The affected lines, with one line of context before and after.
     fn shown_lines(&self) -> Range<usize> {
         let Range { start, end } = self.clamp(&self.span);
-        let (before, after) = (&self.source[..start], &self.source[end..]);
+        let before = &self.source[..start];
+        let after = &self.source[end..];
         let first = before.rmatch_indices('\n').nth(1).map_or(0, |(at, _)| at + 1);
         let last = after.match_indices('\n').nth(1).map_or(after.len(), |(at, _)| at);
         first..end + last

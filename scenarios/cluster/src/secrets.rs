@@ -69,10 +69,7 @@ pub fn is_secret(name: &str) -> bool {
 
 /// The value of a setting or variable as reports show it.
 pub fn mask_value(name: &str, value: &str) -> String {
-    match is_secret(name) && !value.is_empty() {
-        true => MASK.to_owned(),
-        false => mask_text(value),
-    }
+    if is_secret(name) && !value.is_empty() { MASK.to_owned() } else { mask_text(value) }
 }
 
 /// Masks passwords in URLs, and the values of `NAME=VALUE` if the name is that of a secret.
@@ -172,7 +169,8 @@ impl LineScanner<'_> {
 
     /// The value that follows a name, if it is a secret.
     fn value_of(&self, name: &Range<usize>) -> Option<Range<usize>> {
-        let (before, after) = (&self.line[..name.start], &self.line[name.end..]);
+        let before = &self.line[..name.start];
+        let after = &self.line[name.end..];
         let word = &self.line[name.clone()];
         let is_jaas_user = word.starts_with("user_") && after.starts_with("=\"");
         if !is_secret(word) && !is_jaas_user {

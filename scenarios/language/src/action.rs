@@ -88,7 +88,7 @@ pub enum ActionKind {
         per_million: u32,
     },
     /// Flips one bit in the next bytes sent from one side to the other.
-    Tamper,
+    CorruptPacket,
     Disk(DiskAction),
     /// Makes the wall clock jump.
     ClockJump {
@@ -132,7 +132,7 @@ pub enum DiskAction {
     FailWrites,
     FailSyncs,
     /// Makes writes and fsyncs succeed again.
-    Mend,
+    Repair,
     /// Flips a bit in a file whose path contains this string.
     BitRot {
         path: String,
@@ -178,7 +178,7 @@ impl ActionKind {
                     DiskAction::SyncLatency { bounds: None }
                         | DiskAction::Resume
                         | DiskAction::Freed
-                        | DiskAction::Mend
+                        | DiskAction::Repair
                         | DiskAction::LyingSync { on: false }
                         | DiskAction::LoseRenames { on: false }
                         | DiskAction::TornTail { on: false },
@@ -205,13 +205,13 @@ impl ActionKind {
                 DiskAction::SyncLatency { .. } => DiskAction::SyncLatency { bounds: None },
                 DiskAction::Stall => DiskAction::Resume,
                 DiskAction::Full { .. } => DiskAction::Freed,
-                DiskAction::FailWrites | DiskAction::FailSyncs => DiskAction::Mend,
+                DiskAction::FailWrites | DiskAction::FailSyncs => DiskAction::Repair,
                 DiskAction::LyingSync { .. } => DiskAction::LyingSync { on: false },
                 DiskAction::LoseRenames { .. } => DiskAction::LoseRenames { on: false },
                 DiskAction::TornTail { .. } => DiskAction::TornTail { on: false },
                 DiskAction::Resume
                 | DiskAction::Freed
-                | DiskAction::Mend
+                | DiskAction::Repair
                 | DiskAction::BitRot { .. } => {
                     return None;
                 }
@@ -223,7 +223,7 @@ impl ActionKind {
             | Self::Heal
             | Self::HealAll
             | Self::Rejoin
-            | Self::Tamper
+            | Self::CorruptPacket
             | Self::Admin(_) => return None,
         })
     }
@@ -263,13 +263,13 @@ impl fmt::Display for ActionKind {
             Self::Heal => f.write_str("heal between"),
             Self::HealAll => f.write_str("heal all"),
             Self::Isolate => f.write_str("isolate"),
-            Self::Rejoin => f.write_str("connect again"),
+            Self::Rejoin => f.write_str("reconnect"),
             Self::Latency { bounds: Some((min, max)) } => {
                 write!(f, "latency {min}..{max} between")
             }
-            Self::Latency { bounds: None } => f.write_str("usual latency between"),
+            Self::Latency { bounds: None } => f.write_str("restore the latency between"),
             Self::Loss { per_million } => write!(f, "loss of {per_million} in a million between"),
-            Self::Tamper => f.write_str("flip a bit on the way from"),
+            Self::CorruptPacket => f.write_str("flip a bit on the way from"),
             Self::Disk(disk) => write!(f, "{disk}"),
             Self::ClockJump { by } => {
                 let span = Duration::from_micros(by.unsigned_abs());
@@ -290,14 +290,14 @@ impl fmt::Display for DiskAction {
         };
         match self {
             Self::SyncLatency { bounds: Some((min, max)) } => write!(f, "fsync of {min}..{max} on"),
-            Self::SyncLatency { bounds: None } => f.write_str("usual fsync on"),
+            Self::SyncLatency { bounds: None } => f.write_str("restore the fsync time of"),
             Self::Stall => f.write_str("stall the disk of"),
             Self::Resume => f.write_str("resume the disk of"),
             Self::Full { free } => write!(f, "disk full but for {free} bytes on"),
-            Self::Freed => f.write_str("room again on the disk of"),
+            Self::Freed => f.write_str("free space on the disk of"),
             Self::FailWrites => f.write_str("writes fail on"),
             Self::FailSyncs => f.write_str("syncs fail on"),
-            Self::Mend => f.write_str("mend the disk of"),
+            Self::Repair => f.write_str("repair the disk of"),
             Self::BitRot { path } => write!(f, "flip a bit in `{path}` on"),
             Self::LyingSync { on } => lasting(f, on, "fsync that lies"),
             Self::LoseRenames { on } => lasting(f, on, "lost renames"),
@@ -416,7 +416,7 @@ fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
         "heal" => ActionKind::HealAll,
         "latency" => ActionKind::Latency { bounds: Some(read_latency_bounds(fields)?) },
         "loss" => ActionKind::Loss { per_million: read_loss(fields)? },
-        "corrupt-packet" => ActionKind::Tamper,
+        "corrupt-packet" => ActionKind::CorruptPacket,
         "clock-jump" => {
             let by = fields.required_text("by", "A duration with a sign: +40s, -40s")?;
             ActionKind::ClockJump { by: time::parse_signed_duration(&by, fields.cx)? }
@@ -442,7 +442,7 @@ fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
                 let words = [("writes", DiskAction::FailWrites), ("syncs", DiskAction::FailSyncs)];
                 fields.word("operations", "What fails", &words).unwrap_or(DiskAction::FailWrites)
             }
-            "repair-disk" => DiskAction::Mend,
+            "repair-disk" => DiskAction::Repair,
             "bit-rot" => {
                 let path = fields.required_text("path", "A part of the file's path");
                 DiskAction::BitRot { path: path.unwrap_or_default().value }
@@ -458,7 +458,8 @@ fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
 /// Reads `latency`, or `min` and `max`.
 fn read_latency_bounds(fields: &mut TableReader<'_>) -> Option<(Duration, Duration)> {
     let latency = fields.duration("latency", "Always this long");
-    let (min, max) = (fields.duration("min", "At least"), fields.duration("max", "At most"));
+    let min = fields.duration("min", "At least");
+    let max = fields.duration("max", "At most");
     if let Some(latency) = latency {
         return Some((latency.value, latency.value));
     }

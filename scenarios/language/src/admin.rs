@@ -157,7 +157,8 @@ impl fmt::Display for AdminToolCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::CreateTopic(topic) => {
-                let (partitions, replicas) = (topic.partitions, topic.replication_factor);
+                let partitions = topic.partitions;
+                let replicas = topic.replication_factor;
                 write!(f, "create topic {} ({partitions} × {replicas})", topic.name)
             }
             Self::ListTopics => f.write_str("list topics"),
@@ -314,9 +315,10 @@ fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<Admi
             .report_missing("replicas")
             .help("as in `replicas = [[2, 3, 4]]`, or give `cancel = true`");
     }
-    let replicas: SortedMap<_, _> = match cancels {
-        true => first.map(|number| (number, None)).into_iter().collect(),
-        false => (first.unwrap_or(0)..).zip(targets.into_values().map(Some)).collect(),
+    let replicas: SortedMap<_, _> = if cancels {
+        first.map(|number| (number, None)).into_iter().collect()
+    } else {
+        (first.unwrap_or(0)..).zip(targets.into_values().map(Some)).collect()
     };
     if let Some(last) = replicas.keys().next_back() {
         fields.cx.mention(ReferenceKind::PartitionNumber, &format!("{topic}-{last}"), &fields.span);

@@ -128,7 +128,8 @@ impl ClusterSection {
 
     /// Applies the version and the settings of the scenario to brokers and controllers.
     fn configure_kafka(&self, cluster: &mut Cluster) {
-        let (version, is_kraft) = (self.version_on(cluster), cluster.is_kraft());
+        let version = self.version_on(cluster);
+        let is_kraft = cluster.is_kraft();
         let brokers = cluster.brokers.len();
         for (index, node) in cluster.brokers.iter_mut().chain(&mut cluster.controllers).enumerate()
         {
@@ -311,9 +312,10 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let broker_start_time = start_time("broker-start-time", about);
     let about = "How long the process of a dedicated controller takes to start";
     let controller_start_time = start_time("controller-start-time", about);
-    let kafka_keys: &[&str] = match fields.has("controllers") {
-        true => &["topics"],
-        false => &["kafka-version", "kafka-config", "kafka-mechanisms", "topics"],
+    let kafka_keys: &[&str] = if fields.has("controllers") {
+        &["topics"]
+    } else {
+        &["kafka-version", "kafka-config", "kafka-mechanisms", "topics"]
     };
     if brokers == 0
         && !fields.has("from")

@@ -448,7 +448,8 @@ fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
     let negated = parse_is(lexer)?;
     if lexer.take_if("nobody") {
         let operator = if negated { ComparisonOperator::More } else { ComparisonOperator::Equal };
-        let (left, right) = (NumericExpr::Size(selector), NumericExpr::Literal(0));
+        let left = NumericExpr::Size(selector);
+        let right = NumericExpr::Literal(0);
         return Ok(Condition::Compare { left, operator, right });
     }
     Ok(Condition::Is { selector, negated, predicate: parse_predicate(lexer)? })
@@ -462,9 +463,10 @@ fn parse_is(lexer: &mut Lexer<'_>) -> Parse<bool> {
 
 fn parse_predicate(lexer: &mut Lexer<'_>) -> Parse<Predicate> {
     if let Some((word, state)) = NodeState::ALL.iter().find(|(word, _)| *word == lexer.peek()) {
-        match state.is_only_on_kraft() {
-            true => lexer.take_kraft_word(word),
-            false => lexer.take_if(word),
+        if state.is_only_on_kraft() {
+            lexer.take_kraft_word(word)
+        } else {
+            lexer.take_if(word)
         };
         return Ok(Predicate::Role(*state));
     }

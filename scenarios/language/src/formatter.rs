@@ -53,7 +53,8 @@ const COMMA: TomlToken<'_> =
 
 /// Splits the text into tokens, without whitespace.
 fn tokenize(text: &str) -> Vec<TomlToken<'_>> {
-    let (mut tokens, mut has_space_before) = (Vec::new(), false);
+    let mut tokens = Vec::new();
+    let mut has_space_before = false;
     for token in Source::new(text).lex() {
         let kind = match token.kind() {
             TokenKind::Whitespace => {
@@ -231,7 +232,8 @@ fn render_lines(lines: &[Line<'_>]) -> String {
         text.push_str(&"  ".repeat(line.level));
         write_line(line, width, &mut text);
         text.push('\n');
-        (before, is_parted) = (Some(line), false);
+        before = Some(line);
+        is_parted = false;
     }
     text
 }

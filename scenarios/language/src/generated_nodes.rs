@@ -169,7 +169,8 @@ fn add_controllers(
     for (index, broker) in cluster.brokers.iter_mut().enumerate() {
         let id = broker.id().unwrap_or(-1).to_string();
         broker.properties.retain(|line| !is_only_for_zookeeper(&line.key));
-        (broker.has_generated_id, broker.zookeeper_wait_ms) = (false, None);
+        broker.has_generated_id = false;
+        broker.zookeeper_wait_ms = None;
         broker.release = Platform::KRAFT.version;
         set(broker, "node.id", &id);
         set(broker, "process.roles", if index < combined { "broker,controller" } else { "broker" });

@@ -48,7 +48,8 @@ pub fn parse_text<T>(
 impl<'t> Lexer<'t> {
     /// Splits the text into tokens. Reports invalid characters.
     pub fn new(text: &'t Located<String>, cx: &'t FileContext) -> Parse<Self> {
-        let (mut tokens, mut at) = (Vec::new(), 0);
+        let mut tokens = Vec::new();
+        let mut at = 0;
         let is_verbatim = cx.source().get(text.span.clone()) == Some(&text.value);
         let lexer = |tokens| Self {
             cx,

@@ -134,7 +134,8 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
     pub fn read(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Self {
         let mut overrides = Self::default();
         let Some(value) = fields.value(key, about, Self::schema) else { return overrides };
-        let (cx, known) = (fields.cx, Self::known());
+        let cx = fields.cx;
+        let known = Self::known();
         let keys = known.iter().map(|(key, ..)| key);
         for (key, value) in entries(value, &format!("`{key}`"), cx) {
             let name = find_word(&key, keys.clone(), cx);

@@ -264,9 +264,8 @@ const RESERVED: [&str; 11] = [
 /// begins with a letter, because `10s` is a time.
 pub fn check_id(what: &str, id: &str, span: &Span, cx: &FileContext) {
     let is_step = what == "step";
-    let is_first = |letter: char| match is_step {
-        true => letter.is_ascii_alphabetic(),
-        false => letter.is_ascii_alphanumeric(),
+    let is_first = |letter: char| {
+        if is_step { letter.is_ascii_alphabetic() } else { letter.is_ascii_alphanumeric() }
     };
     let good = id.starts_with(is_first)
         && id.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_'));
@@ -332,7 +331,9 @@ struct NameChecker<'s> {
 
 impl NameChecker<'_> {
     fn check(&self, reference: &NameReference) {
-        let (name, span, names) = (reference.name.as_str(), &reference.span, self.names);
+        let name = reference.name.as_str();
+        let span = &reference.span;
+        let names = self.names;
         if self.check_in_script(reference) {
             return;
         }
@@ -357,9 +358,10 @@ impl NameChecker<'_> {
             ReferenceKind::Host if name.starts_with("zone(") && names.hosts(name).is_empty() => {
                 let report = self.cx.error("E0304", span, format!("there is no `{name}`"));
                 let report = report.label("unknown zone");
-                match names.zones.is_empty() {
-                    true => report.help("a zone is the `broker.rack` of brokers, and none has one"),
-                    false => report.suggest(name, names.zones.keys().map(String::as_str)),
+                if names.zones.is_empty() {
+                    report.help("a zone is the `broker.rack` of brokers, and none has one")
+                } else {
+                    report.suggest(name, names.zones.keys().map(String::as_str))
                 };
             }
             ReferenceKind::Host if names.hosts(name).is_empty() => {
@@ -398,7 +400,9 @@ impl NameChecker<'_> {
     }
 
     fn check_step(&self, reference: &NameReference) {
-        let (name, span, steps) = (reference.name.as_str(), &reference.span, &self.script.steps);
+        let name = reference.name.as_str();
+        let span = &reference.span;
+        let steps = &self.script.steps;
         let Some(step) = steps.iter().find(|step| *step.id == name) else {
             let report = self.cx.error("E0302", span, format!("no step `{name}` in this scenario"));
             report.label("unknown step").suggest(name, steps.iter().map(|step| step.id.as_str()));
@@ -433,8 +437,9 @@ impl NameChecker<'_> {
     }
 
     fn check_client(&self, reference: &NameReference) {
-        let (name, span, clients) =
-            (reference.name.as_str(), &reference.span, &self.script.clients);
+        let name = reference.name.as_str();
+        let span = &reference.span;
+        let clients = &self.script.clients;
         let mut fit: Vec<_> =
             clients.iter().filter(|client| matches_pattern(name, &client.id)).collect();
         if fit.is_empty() {
@@ -452,7 +457,8 @@ impl NameChecker<'_> {
             return;
         };
         let any = |does: &dyn Fn(&ClientWorkload) -> bool| fit.iter().any(|one| does(&one.work));
-        let (id, does) = (&first.id, first.work.keyword());
+        let id = &first.id;
+        let does = first.work.keyword();
         let (code, message, help) = match reference.kind {
             ReferenceKind::ClientWithWorkload(work) if !any(&|one| one.keyword() == work) => {
                 ("E0314", format!("client `{}` does not `{work}`", id.value), "")
@@ -471,9 +477,10 @@ impl NameChecker<'_> {
 
     fn check_node(&self, name: &str, span: &Span) {
         if self.names.nodes(name).is_empty() {
-            let message = match is_pattern(name) {
-                true => format!("no node fits `{name}`"),
-                false => format!("no node `{name}` in this scenario"),
+            let message = if is_pattern(name) {
+                format!("no node fits `{name}`")
+            } else {
+                format!("no node `{name}` in this scenario")
             };
             let report = self.cx.error("E0301", span, message).label("unknown node");
             report.suggest(name, self.names.all().iter().map(String::as_str));
@@ -618,7 +625,8 @@ impl NameChecker<'_> {
                 continue;
             }
             self.check_replicas(&topic.name, topic.assignment.values(), cluster, &topic.span);
-            let (wanted, brokers) = (topic.replication_factor, cluster.brokers.len());
+            let wanted = topic.replication_factor;
+            let brokers = cluster.brokers.len();
             if usize::try_from(wanted).is_ok_and(|wanted| wanted > brokers) {
                 let message =
                     format!("topic `{}` wants {wanted} replicas of {brokers} brokers", topic.name);

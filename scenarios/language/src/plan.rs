@@ -92,8 +92,10 @@ impl Client {
             ClientWorkload::Consume(consume) => ClientKind::Consumer(consume.config(release)),
             _ => return None,
         };
-        let (id, bootstrap) = (self.id.clone(), self.bootstrap.clone());
-        let (start_delay, injected_defects) = (Duration::ZERO, Default::default());
+        let id = self.id.clone();
+        let bootstrap = self.bootstrap.clone();
+        let start_delay = Duration::ZERO;
+        let injected_defects = Default::default();
         Some(ClientConfig { id, bootstrap, release, start_delay, kind, injected_defects })
     }
 }
@@ -269,7 +271,8 @@ impl<'n> Planner<'n> {
     }
 
     fn client(&self, client: &ClientEntry, cluster: &Cluster) -> Client {
-        let (mut connect, mut bootstrap) = (String::new(), Vec::new());
+        let mut connect = String::new();
+        let mut bootstrap = Vec::new();
         match &client.servers {
             KnownServers::BootstrapServers(addresses) => bootstrap.clone_from(addresses),
             KnownServers::All if client.work.topic().is_some() => {
@@ -325,7 +328,8 @@ impl<'n> Planner<'n> {
     fn first_time(&self, step: &StepEntry) -> Option<u64> {
         match &step.when {
             StepTime::At(window) => {
-                let (from, to) = (self.time_of(&window.from)?, self.time_of(&window.to)?);
+                let from = self.time_of(&window.from)?;
+                let to = self.time_of(&window.to)?;
                 Some(self.rng(&step.id, "when").between(from, to.max(from)))
             }
             StepTime::Every { first, .. } => self.time_of(first),

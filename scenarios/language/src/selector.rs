@@ -170,7 +170,8 @@ impl Selector {
                 parts.iter().flat_map(|part| part.resolve_in(cluster)).collect()
             }
             (Self::Difference(these, without), _) => {
-                let (mut these, without) = (these.resolve_in(cluster), without.resolve_in(cluster));
+                let mut these = these.resolve_in(cluster);
+                let without = without.resolve_in(cluster);
                 these.retain(|node| !without.contains(node));
                 these
             }
@@ -234,16 +235,20 @@ pub fn matches_pattern(pattern: &str, name: &str) -> bool {
     }
     let (pattern, name): (Vec<char>, Vec<char>) =
         (pattern.chars().collect(), name.chars().collect());
-    let (mut p, mut n, mut star) = (0, 0, None);
+    let mut p = 0;
+    let mut n = 0;
+    let mut star = None;
     while n < name.len() {
         if p < pattern.len() && pattern[p] == '*' {
             star = Some((p, n));
             p += 1;
         } else if p < pattern.len() && (pattern[p] == '?' || pattern[p] == name[n]) {
-            (p, n) = (p + 1, n + 1);
+            p += 1;
+            n += 1;
         } else if let Some((at, taken)) = star {
             star = Some((at, taken + 1));
-            (p, n) = (at + 1, taken + 1);
+            p = at + 1;
+            n = taken + 1;
         } else {
             return false;
         }
@@ -437,7 +442,8 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
         }
         "elr" | "last-known-elr" => {
             lexer.cx.mention(ReferenceKind::KRaftWord, name, &name.span);
-            let (partition, last_known) = (parse_partition(lexer)?, name.value != "elr");
+            let partition = parse_partition(lexer)?;
+            let last_known = name.value != "elr";
             Selector::Role { role: Role::Elr { partition, last_known }, seen_by: None }
         }
         "replicas" => Selector::Replicas { partition: parse_partition(lexer)? },

@@ -279,7 +279,8 @@ impl<'a> TableReader<'a> {
         about: &str,
         range: RangeInclusive<u64>,
     ) -> Option<T> {
-        let (min, max) = (*range.start(), *range.end());
+        let min = *range.start();
+        let max = *range.end();
         let value = self.value(key, about, || match max {
             u64::MAX => json!({ "type": "integer", "minimum": min }),
             max => json!({ "type": "integer", "minimum": min, "maximum": max }),
@@ -333,7 +334,8 @@ impl<'a> TableReader<'a> {
         about: &str,
         read: impl Fn(&mut TableReader<'_>) -> Option<T>,
     ) -> Vec<Option<T>> {
-        let (cx, name) = (self.cx, format!("each of `{key}`"));
+        let cx = self.cx;
+        let name = format!("each of `{key}`");
         let each = |value| TableReader::read(value, &name, cx, &read);
         self.list(key, about, || describe("", &read), each)
     }

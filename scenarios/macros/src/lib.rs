@@ -73,7 +73,8 @@ impl MacroInput {
             if names.contains(&test) {
                 return Err(format!("two files of `{}` make a test `{test}`", self.folder));
             }
-            let (relative, absolute) = (format!("{}/{name}", self.folder), file.display());
+            let relative = format!("{}/{name}", self.folder);
+            let absolute = file.display();
             text.push_str(&format!(
                 "#[test] fn {test}() {{
                     const _: &str = include_str!({absolute:?});
@@ -86,7 +87,8 @@ impl MacroInput {
             ));
             names.push(test);
         }
-        let (folder, count) = (&self.folder, files.len());
+        let folder = &self.folder;
+        let count = files.len();
         text.push_str(&format!(
             "#[test] fn every_scenario_file_has_its_test() {{
                 let found = ::rehearsal::testing::files({folder:?});

@@ -153,7 +153,8 @@ impl Lesson {
         if let Some(text) = file.texts().iter().find(|text| text.keys().ne(file.title.keys())) {
             return Err(error(format!("`{}` has other languages than the title", quoted(text))));
         }
-        let (mut variants, mut moments) = (Vec::<Playground>::new(), Vec::new());
+        let mut variants = Vec::<Playground>::new();
+        let mut moments = Vec::new();
         for (claim, change) in file.all_claims() {
             let variant = claim.variant.as_ref().map(|name| {
                 file.variants.get(name).ok_or_else(|| error(format!("no [variants.{name}]")))
@@ -178,7 +179,8 @@ impl Lesson {
     /// # Errors
     /// So many checks failed that a run ended before a claim could be decided.
     pub fn run(&self, seed: u64) -> Result<(Vec<Run>, Vec<Outcome>), ScenarioError> {
-        let (mut runs, mut outcomes) = (Vec::new(), vec![Outcome::default(); self.moments.len()]);
+        let mut runs = Vec::new();
+        let mut outcomes = vec![Outcome::default(); self.moments.len()];
         for (index, variant) in self.variants.iter().enumerate() {
             let claims = self.file.all_claims().zip(&self.moments).zip(&mut outcomes);
             let claims = claims.filter(|((_, (of, _)), _)| *of == index);
@@ -261,7 +263,8 @@ impl LessonClaim {
             }
         }
         if outcome.at > story.end {
-            let (claim, end) = (quoted(&self.text), Instant::from_micros(story.end));
+            let claim = quoted(&self.text);
+            let end = Instant::from_micros(story.end);
             let message = format!("`{claim}` cannot be decided: the run has ended at {end}");
             return Err(ScenarioError::new("", message, "choose an earlier `at`"));
         }

@@ -213,9 +213,10 @@ impl Playground {
             self.cluster.controllers.iter().chain(brokers).find(|node| node.is_controller())
         {
             let timeout = controller.config(Mechanisms::default()).ok()?.0.broker_session_timeout;
-            let step = match self.cluster.controllers.iter().any(|node| node.host == broker.host) {
-                true => build::pause(name),
-                false => build::cut(name, "controllers"),
+            let step = if self.cluster.controllers.iter().any(|node| node.host == broker.host) {
+                build::pause(name)
+            } else {
+                build::cut(name, "controllers")
             };
             // A combined node may have to be replaced as the active controller first.
             return Some(step.lasting((timeout + Duration::from_secs(6)).to_string()));
@@ -224,9 +225,10 @@ impl Playground {
         let configs =
             zookeepers.iter().flat_map(|it| it.config(it.release, it.release.mechanisms()));
         let two_ticks = configs.map(|(config, _)| config.tick_time).max()?.saturating_mul(2);
-        let step = match zookeepers.iter().any(|server| server.host == broker.host) {
-            true => build::pause(name),
-            false => build::cut(name, "zk.servers"),
+        let step = if zookeepers.iter().any(|server| server.host == broker.host) {
+            build::pause(name)
+        } else {
+            build::cut(name, "zk.servers")
         };
         // A session lasts at least two ticks, and the leader looks for expired ones once per tick.
         Some(step.lasting((timeout.max(two_ticks) + two_ticks).to_string()))

@@ -74,10 +74,7 @@ pub(crate) fn portable(script: &ScenarioFile, imported: &[PathBuf]) -> Builder {
 pub fn rust_test(name: &str, text: &str) -> String {
     let name: String =
         name.chars().map(|one| if one.is_ascii_alphanumeric() { one } else { '_' }).collect();
-    let quoted = match text.contains("\"#") {
-        true => toml_string(text),
-        false => format!("r#\"\n{text}\"#"),
-    };
+    let quoted = if text.contains("\"#") { toml_string(text) } else { format!("r#\"\n{text}\"#") };
     format!(
         "#[test]\nfn {}() {{\n    let scenario = rehearsal::Scenario::parse({quoted});\n    \
          scenario.expect(\"the scenario is valid\").assert_holds();\n}}\n",

@@ -30,9 +30,12 @@ impl ScenarioError {
 
 /// Formats diagnostics as text. Those about a whole file are shown without a source excerpt.
 pub fn render_diagnostics(diagnostics: &[Diagnostic], style: &Style) -> String {
-    let render = |one: &Diagnostic| match one.source.is_empty() {
-        true => style.error(&one.message, one.help.as_deref()),
-        false => scenario::render(std::slice::from_ref(one), style.colour),
+    let render = |one: &Diagnostic| {
+        if one.source.is_empty() {
+            style.error(&one.message, one.help.as_deref())
+        } else {
+            scenario::render(std::slice::from_ref(one), style.colour)
+        }
     };
     diagnostics.iter().map(render).collect()
 }

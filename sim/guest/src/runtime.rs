@@ -202,7 +202,8 @@ impl Guest {
 
     fn start(&mut self, incarnation: u64) {
         let task_node = Handle::current().create_node().build();
-        let (program, endpoint) = (Arc::clone(&self.program), self.endpoint.clone());
+        let program = Arc::clone(&self.program);
+        let endpoint = self.endpoint.clone();
         task_node.spawn(async move {
             let network = GuestNetwork(endpoint.clone());
             let mut process = pin!(async move { program(network).await });

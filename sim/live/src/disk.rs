@@ -49,8 +49,9 @@ impl LiveDisk {
 
     /// Sends the machine an input when it is ready, and later if the disk is slow.
     fn spawn_answer(&self, answer: impl Future<Output = Input> + 'static) {
-        let (inbox, faults, delay) =
-            (self.inbox.clone(), self.faults.clone(), self.faults.get().disk_delay);
+        let inbox = self.inbox.clone();
+        let faults = self.faults.clone();
+        let delay = self.faults.get().disk_delay;
         spawn_local(async move {
             let input = answer.await;
             if !delay.is_zero() {

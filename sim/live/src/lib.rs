@@ -331,7 +331,8 @@ impl LiveCluster {
         let run_process = node.run_process.clone();
         let events = self.event_sender.clone();
         let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
-            let (node, incarnation) = (config.name.to_string(), config.incarnation);
+            let node = config.name.to_string();
+            let incarnation = config.incarnation;
             let cause = catch_unwind(AssertUnwindSafe(|| run_process(config)))
                 .unwrap_or_else(|panic| ExitCause::Panicked(panic_message(&*panic).to_owned()));
             tracing::info!(node, incarnation, "process ended: {cause}");

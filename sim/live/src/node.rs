@@ -86,9 +86,10 @@ pub(super) async fn run_process<M: Machine>(
         let wake_at = wake_at.map(|at| epoch + time::Duration::from_micros(at.as_micros()));
         // An overdue wake is delivered after at most one other input, however many are waiting.
         let is_overdue = !woke && wake_at.is_some_and(|at| at <= time::Instant::now());
-        let next = match is_overdue {
-            true => LoopEvent::Input(Input::Woke),
-            false => environment.next_event(&mut inbox, wake_at).await,
+        let next = if is_overdue {
+            LoopEvent::Input(Input::Woke)
+        } else {
+            environment.next_event(&mut inbox, wake_at).await
         };
         if environment.process.faults.get().is_paused
             && !matches!(next, LoopEvent::Signal(ProcessSignal::Kill))
@@ -231,7 +232,8 @@ impl LiveEnvironment {
             return None;
         };
         let conn = self.next_conn();
-        let (inbox, faults) = (self.inbox.clone(), self.process.faults.clone());
+        let inbox = self.inbox.clone();
+        let faults = self.process.faults.clone();
         self.streams.insert(conn, Stream::accepted(conn, inbox, faults, socket, permit));
         let from = from.ip().to_canonical().to_string().into();
         Some(Input::Opened { conn, peer: Peer::Accepted { listener, from } })
@@ -301,13 +303,15 @@ impl Environment for LiveEnvironment {
 
     fn connect(&mut self, address: &str) -> Conn {
         let conn = self.next_conn();
-        let (names, hosts) = (self.process.addresses.clone(), self.process.hosts.clone());
+        let names = self.process.addresses.clone();
+        let hosts = self.process.hosts.clone();
         let address = address.to_owned();
         let connecting = async move {
             let addresses = names.resolve(&hosts, &address).await?;
             TcpStream::connect(&addresses[..]).await.map_err(|error| close_reason(&error))
         };
-        let (inbox, faults) = (self.inbox.clone(), self.process.faults.clone());
+        let inbox = self.inbox.clone();
+        let faults = self.process.faults.clone();
         self.streams.insert(conn, Stream::connect(conn, inbox, faults, connecting));
         conn
     }

@@ -94,7 +94,8 @@ impl AtomicFileWrite {
     /// Replaces the content of `path` by `bytes`. With `sync_directory`, the rename itself is
     /// durable before the write is done.
     pub fn new(path: impl Into<String>, bytes: impl Into<Bytes>, sync_directory: bool) -> Self {
-        let (path, bytes) = (path.into(), bytes.into());
+        let path = path.into();
+        let bytes = bytes.into();
         Self { path, bytes, sync_directory, state: AtomicWriteState::Write }
     }
 
@@ -142,9 +143,10 @@ impl AtomicFileWrite {
             return Ok(AtomicWriteState::Syncing(disk.sync(&temporary)));
         }
         disk.rename(&temporary, &self.path)?;
-        Ok(match self.sync_directory {
-            true => AtomicWriteState::SyncingDirectory(disk.sync_dir(parent_dir(&self.path))),
-            false => AtomicWriteState::Done,
+        Ok(if self.sync_directory {
+            AtomicWriteState::SyncingDirectory(disk.sync_dir(parent_dir(&self.path)))
+        } else {
+            AtomicWriteState::Done
         })
     }
 }

@@ -100,8 +100,10 @@ mod tests {
                 stream.extend_from_slice(&u32::try_from(frame.len()).expect("short").to_be_bytes());
                 stream.extend_from_slice(frame);
             }
-            let (mut reader, mut read) = (FrameDecoder::new(64), Vec::new());
-            let (mut stream, mut cuts) = (Bytes::from(stream), cuts.into_iter().cycle());
+            let mut reader = FrameDecoder::new(64);
+            let mut read = Vec::new();
+            let mut stream = Bytes::from(stream);
+            let mut cuts = cuts.into_iter().cycle();
             while !stream.is_empty() {
                 let cut = cuts.next().expect("it goes round").min(stream.len());
                 reader.push(&stream.split_to(cut));

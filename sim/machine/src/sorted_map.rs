@@ -643,8 +643,10 @@ mod tests {
         /// The same operations give the same results as with the standard library's collections.
         #[test]
         fn they_behave_like_btrees(operations in prop::collection::vec((0..8, 0..12_u8), 0..60)) {
-            let (mut map, mut tree) = (SortedMap::new(), BTreeMap::new());
-            let (mut set, mut tree_set) = (SortedSet::new(), BTreeSet::new());
+            let mut map = SortedMap::new();
+            let mut tree = BTreeMap::new();
+            let mut set = SortedSet::new();
+            let mut tree_set = BTreeSet::new();
             for (number, (operation, key)) in operations.into_iter().enumerate() {
                 match operation {
                     0..=2 => {

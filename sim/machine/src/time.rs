@@ -60,7 +60,8 @@ impl Add for Duration {
 impl fmt::Display for Duration {
     /// Seconds with the necessary decimals: `12s`, `1.5s`, `0.000250s`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (secs, micros) = (self.0 / 1_000_000, self.0 % 1_000_000);
+        let secs = self.0 / 1_000_000;
+        let micros = self.0 % 1_000_000;
         match micros {
             0 => write!(f, "{secs}s"),
             m if m % 1_000 == 0 => {

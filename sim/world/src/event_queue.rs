@@ -148,7 +148,8 @@ mod tests {
         fn events_are_in_the_order_of_time_and_then_of_insertion(
             changes in prop::collection::vec((0..3, 0..200_u64), 1..400),
         ) {
-            let (mut queue, mut plain) = (Queue::default(), BTreeMap::new());
+            let mut queue = Queue::default();
+            let mut plain = BTreeMap::new();
             for (number, (kind, delay)) in (0..).zip(changes) {
                 if kind > 0 {
                     let event = QueuedEvent::WakeDue { node: number, token: 0 };

@@ -253,7 +253,8 @@ impl Network {
     }
 
     pub(crate) fn share_network(&self, a: u32, b: u32) -> bool {
-        let (ours, theirs) = (&self.hosts[a as usize].networks, &self.hosts[b as usize].networks);
+        let ours = &self.hosts[a as usize].networks;
+        let theirs = &self.hosts[b as usize].networks;
         a == b || ours.iter().any(|(ours, _)| theirs.iter().any(|(theirs, _)| ours == theirs))
     }
 
@@ -298,9 +299,11 @@ impl Network {
                 .flat_map(|host| &mut host.links)
                 .for_each(|link| link.is_cut = false),
             Fault::Latency { from, to, low, high } => {
-                let (low, high) = (low.as_micros(), high.as_micros());
+                let low = low.as_micros();
+                let high = high.as_micros();
                 let link = self.link(from.0, to.0);
-                (link.latency_min, link.latency_max) = (low, high.max(low).min(u64::MAX - 1));
+                link.latency_min = low;
+                link.latency_max = high.max(low).min(u64::MAX - 1);
             }
             Fault::Loss { from, to, per_million } => {
                 self.link(from.0, to.0).loss_per_million = (*per_million).min(1_000_000);

@@ -114,7 +114,8 @@ impl Socket {
 
     #[inline(always)]
     fn push_segment(&mut self, bytes: Bytes, queue: &Queue) {
-        let (sent_at, cause) = (queue.now(), queue.step);
+        let sent_at = queue.now();
+        let cause = queue.step;
         self.send_queue.push_back(TcpSegment { bytes, sent_at, cause });
     }
 
@@ -170,7 +171,8 @@ impl Connections {
         slot.is_free = false;
         slot.connect = connect;
         let (socket, peer) = self.ends(id);
-        (socket.host, peer.host) = (from, to);
+        socket.host = from;
+        peer.host = to;
         id
     }
 
@@ -243,7 +245,8 @@ pub(crate) struct Tcp {
 /// Calls of machines.
 impl Tcp {
     pub(crate) fn new(seed: u64) -> Self {
-        let (network, connections) = (Network::new(seed), Connections::default());
+        let network = Network::new(seed);
+        let connections = Connections::default();
         Self { network, connections, conns: Vec::new() }
     }
 
@@ -278,7 +281,9 @@ impl Tcp {
         conns.push(id);
         let conn = conns.len() as u64;
         let socket = self.connections.socket_mut(id);
-        (socket.node, socket.conn, socket.is_owned) = (node, conn, true);
+        socket.node = node;
+        socket.conn = conn;
+        socket.is_owned = true;
         Conn(conn)
     }
 
@@ -291,7 +296,8 @@ impl Tcp {
     ) -> Conn {
         let found = self.network.resolve(host, address);
         let (to, interface, port) = found.unwrap_or((host, Interface::Loopback, 0));
-        let (started_at, cause) = (queue.now(), queue.step);
+        let started_at = queue.now();
+        let cause = queue.step;
         let connect = PendingConnect { port, interface, started_at, retries: 0, cause };
         let id = self.connections.add(connect, host, to);
         let conn = self.assign_conn(node, id);
@@ -487,7 +493,8 @@ impl Tcp {
         let conn = self.assign_conn(node, id ^ 1);
         let accepted = NodeInput { node, input: Input::Opened { conn, peer }, cause };
         let (socket, acceptor) = self.connections.ends(id);
-        (socket.state, acceptor.state) = (TcpState::Established, TcpState::Established);
+        socket.state = TcpState::Established;
+        acceptor.state = TcpState::Established;
         let input = Input::Opened { conn: Conn(socket.conn), peer: Peer::Connected };
         Ok([accepted, NodeInput { node: socket.node, input, cause }])
     }
@@ -567,7 +574,9 @@ impl Tcp {
         if socket.flight != flight {
             return None;
         }
-        let (from, to, state) = (socket.host, peer.host, socket.state);
+        let from = socket.host;
+        let to = peer.host;
+        let state = socket.state;
         if !self.network.can_deliver(from, to) {
             self.segments_lost(id, queue);
             return None;

@@ -73,7 +73,8 @@ impl WorldState {
 
     /// Returns an input that its node can handle now.
     fn handle_event(&mut self, event: QueuedEvent) -> Option<NodeInput> {
-        let (tcp, queue) = (&mut self.tcp, &mut self.queue);
+        let tcp = &mut self.tcp;
+        let queue = &mut self.queue;
         let input = match event {
             QueuedEvent::SegmentArrived { socket, flight } => {
                 tcp.segment_arrived(socket, flight, queue)

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use broker::config::KafkaConfig as BrokerConfig;
-use broker::kafka_server::Broker;
+use broker::kafka_process::KafkaProcess;
 use broker::mechanism::Mechanisms;
 use kafka_wire::release::table;
 use live::{LiveCluster, NodeSpec, Options};
@@ -55,7 +55,7 @@ impl Cluster {
                 .expect("a good configuration");
             let root = folder.path().join(name);
             let spec = NodeSpec { name: name.to_owned(), aliases: Vec::new(), root };
-            live.start(spec, move |_| Broker::new(config.clone())).expect("a node starts");
+            live.start(spec, move |_| KafkaProcess::new(config.clone())).expect("a node starts");
         }
         let bootstrap = addresses.map(|address| address.to_string()).join(",");
         Self { live, bootstrap, _folder: folder }

@@ -309,10 +309,13 @@ fn search(defects: &[&Defect], known: &Detections, seeds: RangeInclusive<u64>) -
 
 /// Prints the scenario that the failing run of a defect shrinks to.
 fn print_shrunk(defect: &Defect, seed: u64) {
-    let ((scenario, cluster), began) = (draw(seed, &[defect]), Instant::now());
+    let (scenario, cluster) = draw(seed, &[defect]);
+    let began = Instant::now();
     match rehearsal::shrink::shrink(&scenario, &cluster, seed, &mut |_| {}) {
         Ok(shrunk) => {
-            let ((before, after), name, time) = (shrunk.steps, defect.name(), began.elapsed());
+            let (before, after) = shrunk.steps;
+            let name = defect.name();
+            let time = began.elapsed();
             println!("# {name}: from {before} steps to {after} in {time:.1?}\n{}", shrunk.text);
         }
         Err(error) => eprintln!("{}: {error}", defect.name()),
@@ -400,8 +403,8 @@ fn main() -> ExitCode {
     let seeds = option("--seeds").unwrap_or_else(|| "1..2000".to_owned());
     let seeds = parse_seeds(&seeds).expect("seeds are written as 1..100");
     let only = option("--only").unwrap_or_default();
-    let (data, report) =
-        (root().join("tests/defects.json"), root().join("scenarios/failing/DEFECTS.md"));
+    let data = root().join("tests/defects.json");
+    let report = root().join("scenarios/failing/DEFECTS.md");
     let known = fs::read_to_string(&data).unwrap_or_else(|_| "{}".to_owned());
     let mut table: Detections = serde_json::from_str(&known).expect("written by this program");
     let all = Defect::all();

@@ -80,7 +80,8 @@ fn assert_like(values: &[u64], [least_ms, median_ms, most_ms]: [u64; 3]) {
 #[test]
 fn a_killed_leader_is_fenced_when_its_session_ends() {
     let [fenced, learned, all, one] = measure(("controllers", 34, ""), r#"do = "kill""#, |run| {
-        let (fenced, leads) = (fenced_after(run), time_of!(run, BrokerEvent::BecameLeader { .. }));
+        let fenced = fenced_after(run);
+        let leads = time_of!(run, BrokerEvent::BecameLeader { .. });
         [fenced, leads - fenced, silence(run, "safe"), silence(run, "fast")]
     });
     assert_like(&fenced, [7_440, 7_850, 8_950]);

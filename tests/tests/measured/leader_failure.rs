@@ -68,13 +68,16 @@ fn expired_at(run: &MeasuredRun, victim: u32) -> u64 {
 }
 
 fn check_times(run: &MeasuredRun, victim: u32) {
-    let (down, back, description) = (run.step("down"), run.step("back"), run.describe());
+    let down = run.step("down");
+    let back = run.step("back");
+    let description = run.describe();
     let (from, to) = run.longest_gap(down - 1_000_000);
     assert!(from < down + 150_000, "acknowledgements stop with the leader\n{description}");
     assert!(to > expired_at(run, victim), "and come again after its session\n{description}");
     // In the measured setup, sessions of 6 s expired 4 to 8 s after the last heartbeat of the
     // broker.
-    let (min, max) = (GAPS_MS.0 * 800 - 1_000_000, GAPS_MS.1 * 1_200);
+    let min = GAPS_MS.0 * 800 - 1_000_000;
+    let max = GAPS_MS.1 * 1_200;
     assert!((min..=max).contains(&(to - from)), "a gap of {} µs\n{description}", to - from);
     let mut registrations = run.values(&format!("/brokers/ids/{victim}")).into_iter();
     let registered = registrations.find(|(at, value)| *at > back && value.is_some());
@@ -122,7 +125,8 @@ fn check_epoch_cache(run: &MeasuredRun, leader: &str, epoch: i32) {
 /// The controller detects the failure, elects a leader and informs the brokers. Only then does it
 /// process partitions that merely lost a follower.
 fn check_order(run: &MeasuredRun) {
-    let (down, t) = (run.step("down"), TopicPartition::new("t", 0));
+    let down = run.step("down");
+    let t = TopicPartition::new("t", 0);
     let first = |broker: &str, is_it: &dyn Fn(&BrokerEvent) -> bool| {
         let at = run.brokers.first(broker, down, is_it);
         at.unwrap_or_else(|| panic!("an event is missing\n{}", run.describe()))

@@ -49,7 +49,8 @@ fn a_planned_move_of_leadership_is_noticed() {
     let mut after_sigterm = Vec::new();
     for seed in seeds() {
         let run = MeasuredRun::of(&scenario_stopping_the_leader(), seed);
-        let (leave, back) = (run.step("leave"), run.step("back"));
+        let leave = run.step("leave");
+        let back = run.step("back");
         after_sigterm.push(longest_gap(&run, leave - 500_000, back));
         let returned = longest_gap(&run, back, u64::MAX);
         assert!(is_near(returned, RETURN_GAP_MS), "{returned} µs\n{}", run.describe());

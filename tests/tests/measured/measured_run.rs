@@ -62,10 +62,13 @@ impl MeasuredRun {
         });
         let cluster = scenario.build_cluster(None).expect("it defines its own cluster");
         let plan = plan::make_plan(&scenario, &cluster, seed);
-        let (mut brokers, mut clients, mut servers) = (Vec::new(), Vec::new(), Vec::new());
+        let mut brokers = Vec::new();
+        let mut clients = Vec::new();
+        let mut servers = Vec::new();
         let mut committed_at = BTreeMap::new();
         let mut on_event = |at: Instant, node: &str, event: &NodeEvent| {
-            let (at, node) = (at.as_micros(), node.to_owned());
+            let at = at.as_micros();
+            let node = node.to_owned();
             match event {
                 NodeEvent::Broker(
                     BrokerEvent::Appended { .. }
@@ -85,7 +88,9 @@ impl MeasuredRun {
         };
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
         let (run, deployment) = runner::run_for_final_state(&plan, &cluster, &mut observer);
-        let (brokers, clients, servers) = (Events(brokers), Events(clients), Events(servers));
+        let brokers = Events(brokers);
+        let clients = Events(clients);
+        let servers = Events(servers);
         let run = Self { run, deployment, brokers, clients, servers, committed_at };
         assert!(run.run.violations.is_empty(), "seed {seed}\n{}", run.describe());
         run

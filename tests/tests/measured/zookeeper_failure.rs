@@ -37,7 +37,8 @@ steps = [
 "#
     );
     let run = MeasuredRun::of(&scenario(3, 42, topics, &rest), seed);
-    let (down, description) = (run.step("down"), run.describe());
+    let down = run.step("down");
+    let description = run.describe();
     let open = run.committed().sessions.values().filter(|(_, closed)| closed.is_none());
     assert_eq!(open.count(), 3, "{description}");
     let changed = run.transactions().into_iter().any(|(at, _, what)| {

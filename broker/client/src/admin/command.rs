@@ -407,9 +407,10 @@ impl CommandExecution {
             }
             Command::DescribeTopic { topic } => {
                 self.topics = topic.as_ref().map_or(names, |topic| vec![topic.clone()]);
-                match self.topics.is_empty() {
-                    true => NextAction::Done(String::new()),
-                    false => NextAction::Call(Call::DescribeConfigs),
+                if self.topics.is_empty() {
+                    NextAction::Done(String::new())
+                } else {
+                    NextAction::Call(Call::DescribeConfigs)
                 }
             }
             _ => NextAction::Call(Call::Execute),
@@ -422,9 +423,12 @@ impl CommandExecution {
             if resource.error_code != error::NONE {
                 return error_action(resource.error_code, resource.error_message.as_ref());
             }
-            let configs = resource.configs.iter().filter(|config| match is_alter {
-                true => config.config_source == TOPIC_CONFIG,
-                false => config.config_source != DEFAULT_CONFIG,
+            let configs = resource.configs.iter().filter(|config| {
+                if is_alter {
+                    config.config_source == TOPIC_CONFIG
+                } else {
+                    config.config_source != DEFAULT_CONFIG
+                }
             });
             let configs = configs.map(|config| {
                 let value = config.value.as_ref().map_or("null".into(), ToString::to_string);
@@ -490,7 +494,8 @@ impl CommandExecution {
 
     fn add_description(&mut self, name: &str, id: Uuid, partitions: Vec<PartitionDescription>) {
         let topic = self.described.entry(name.to_owned()).or_default();
-        (topic.topic, topic.id) = (name.to_owned(), id);
+        topic.topic = name.to_owned();
+        topic.id = id;
         topic.configs.extend(self.configs.remove(name).unwrap_or_default());
         topic.partitions.extend(partitions);
         topic.partitions.sort_by_key(|partition| partition.partition);
@@ -535,9 +540,10 @@ impl CommandExecution {
         results.sort();
         let is_unclean = matches!(self.command, Command::ElectLeaders { unclean: true, .. });
         let (printed, failed) = output::elections_output(&results, is_unclean, self.release);
-        match failed.is_empty() {
-            true => NextAction::Done(printed),
-            false => NextAction::Failed(CommandError::elections(printed, failed, self.release)),
+        if failed.is_empty() {
+            NextAction::Done(printed)
+        } else {
+            NextAction::Failed(CommandError::elections(printed, failed, self.release))
         }
     }
 }

@@ -41,7 +41,8 @@ pub struct MetadataQuorumCommand {
 
 impl MetadataQuorumCommand {
     pub fn new(client: &ClientConfig, config: AdminConfig, cx: &mut Cx<'_>) -> Self {
-        let (id, summary) = (config.step_id.clone(), command::summary(&config.command).into());
+        let id = config.step_id.clone();
+        let summary = command::summary(&config.command).into();
         let command = config.command.clone().into();
         cx.emit(KafkaClientEvent::AdminCommandStarted { id, summary, command });
         Self {
@@ -63,7 +64,8 @@ impl MetadataQuorumCommand {
         } else if self.handle_connection(input, cx).is_none() {
             self.retry_at = now + RETRY_BACKOFF;
         } else if self.retry_at <= now {
-            (self.change, self.retry_at) = (None, now + CONNECT_TIMEOUT);
+            self.change = None;
+            self.retry_at = now + CONNECT_TIMEOUT;
             if let Some((conn, _)) = self.connection.take() {
                 cx.close(conn);
             }
@@ -149,10 +151,12 @@ impl MetadataQuorumCommand {
     fn finish(&mut self, result: Result<String, CommandError>, cx: &mut Cx<'_>) {
         let exit_code = i32::from(result.is_err());
         let output = result.unwrap_or_else(|error| error.exception() + "\n").into();
-        let (id, result) = (self.config.step_id.clone(), AdminCommandResult { exit_code, output });
+        let id = self.config.step_id.clone();
+        let result = AdminCommandResult { exit_code, output };
         cx.emit(KafkaClientEvent::AdminCommandFinished { id, result });
         cx.exit(exit_code, "the command has ended");
-        (self.deadline, self.retry_at) = (Instant::NEVER, Instant::NEVER);
+        self.deadline = Instant::NEVER;
+        self.retry_at = Instant::NEVER;
     }
 }
 

@@ -32,8 +32,10 @@ enum ThrownBy {
 
 impl CommandError {
     fn new(class: impl Into<String>, message: impl Into<String>, thrown_by: ThrownBy) -> Self {
-        let (class, message) = (class.into(), message.into());
-        let (cause, suppressed) = (None, Vec::new());
+        let class = class.into();
+        let message = message.into();
+        let cause = None;
+        let suppressed = Vec::new();
         Self { printed: String::new(), class, message, cause, suppressed, thrown_by }
     }
 
@@ -120,14 +122,12 @@ pub fn success_output(command: &Command, release: &'static KafkaRelease) -> Stri
         }
         (Command::ReassignPartitions { topic, replicas }, _) => {
             let names: Vec<_> = replicas.keys().map(|number| format!("{topic}-{number}")).collect();
-            let (plural, names) = (if names.len() == 1 { "" } else { "s" }, names.join(","));
-            match replicas.values().any(Option::is_some) {
-                true => {
-                    format!("Successfully started partition reassignment{plural} for {names}\n")
-                }
-                false => {
-                    format!("Successfully cancelled partition reassignment{plural} for: {names}\n")
-                }
+            let plural = if names.len() == 1 { "" } else { "s" };
+            let names = names.join(",");
+            if replicas.values().any(Option::is_some) {
+                format!("Successfully started partition reassignment{plural} for {names}\n")
+            } else {
+                format!("Successfully cancelled partition reassignment{plural} for: {names}\n")
             }
         }
         (Command::AlterConfig { topic, .. }, ToolWording::Terse) => {
@@ -294,7 +294,8 @@ fn elections_failure_output(
 /// `yyyy-MM-dd HH:mm:ss,SSS`, in UTC.
 fn timestamp(wall: WallTime) -> String {
     let ms = wall.as_micros() / 1_000;
-    let (days, of_day) = (ms / 86_400_000, ms % 86_400_000);
+    let days = ms / 86_400_000;
+    let of_day = ms % 86_400_000;
     let (year, month, day) = civil_date(days);
     format!(
         "{year:04}-{month:02}-{day:02} {:02}:{:02}:{:02},{:03}",
@@ -309,7 +310,8 @@ fn timestamp(wall: WallTime) -> String {
 /// begin in March here).
 fn civil_date(days: u64) -> (u64, u64, u64) {
     let days = days + 719_468;
-    let (era, of_era) = (days / 146_097, days % 146_097);
+    let era = days / 146_097;
+    let of_era = days % 146_097;
     let year_of_era = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
     let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     let from_march = (5 * of_year + 2) / 153;

@@ -225,7 +225,8 @@ impl ConsumerCoordinator {
     ) -> Request {
         self.in_flight.push(request);
         let group = || m::GroupId(StrBytes::from_string(self.config.id.to_string()));
-        let (topic, member_id) = (m::TopicName(self.topic.clone()), self.member_id.clone());
+        let topic = m::TopicName(self.topic.clone());
+        let member_id = self.member_id.clone();
         let ms = |duration: Duration| i32::try_from(duration.as_millis()).unwrap_or(i32::MAX);
         match request {
             GroupRequest::FindCoordinator => {
@@ -334,8 +335,8 @@ impl ConsumerCoordinator {
             _ => error::NONE,
         };
         if ![error::NONE, error::MEMBER_ID_REQUIRED].contains(&code) {
-            let (group, is_commit) =
-                (self.config.id.clone(), request == GroupRequest::OffsetCommit);
+            let group = self.config.id.clone();
+            let is_commit = request == GroupRequest::OffsetCommit;
             cx.emit(KafkaClientEvent::GroupRequestRejected {
                 group,
                 is_commit,
@@ -407,7 +408,8 @@ impl ConsumerCoordinator {
             error::REBALANCE_IN_PROGRESS => return self.rejoin(),
             error::UNKNOWN_MEMBER_ID | error::ILLEGAL_GENERATION => {
                 // The partitions belong to others now, so it is too late for a commit.
-                (self.member_id, self.generation) = (StrBytes::default(), -1);
+                self.member_id = StrBytes::default();
+                self.generation = -1;
                 if !matches!(self.phase, Phase::LastCommit | Phase::Leave | Phase::Left) {
                     self.phase = Phase::Join;
                 }
@@ -464,7 +466,8 @@ impl ConsumerCoordinator {
         partitions: usize,
     ) -> Vec<SyncGroupRequestAssignment> {
         members.sort();
-        let (each, rest) = (partitions / members.len().max(1), partitions % members.len().max(1));
+        let each = partitions / members.len().max(1);
+        let rest = partitions % members.len().max(1);
         let mut next = 0;
         let assignments = members.into_iter().enumerate().map(|(index, member)| {
             let count = each + usize::from(index < rest);

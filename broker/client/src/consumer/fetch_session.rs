@@ -112,7 +112,8 @@ impl FetchSessionHandler {
             self.epoch = 0;
         } else if id == 0 {
             // The broker did not create a session: continue with full requests.
-            (self.id, self.epoch) = (0, 0);
+            self.id = 0;
+            self.epoch = 0;
         } else {
             self.id = id;
             self.epoch = self.epoch.checked_add(1).unwrap_or(1);

@@ -245,7 +245,8 @@ fn the_reconnect_backoff_doubles_up_to_a_second() {
     let mut test = client(producer());
     let mut gaps = Vec::new();
     for _ in 0..8 {
-        let (conn, before) = (test.last_conn(), test.harness.now());
+        let conn = test.last_conn();
+        let before = test.harness.now();
         test.harness.closed(conn, CloseReason::Refused);
         while test.last_conn() == conn {
             test.harness.advance(Duration::from_millis(1));

@@ -28,7 +28,8 @@ pub(super) fn schema_of(direction: Direction, api: Api) -> &'static Schema {
 
 /// Parses the fields of a structure up to its end, and the versions of the structure.
 fn parse<'a>(tokens: &mut SplitWhitespace<'a>) -> (Schema, &'a str) {
-    let (mut schema, mut tag) = (Schema { fields: Vec::new(), tags: Vec::new() }, None);
+    let mut schema = Schema { fields: Vec::new(), tags: Vec::new() };
+    let mut tag = None;
     while let Some(token) = tokens.next() {
         let (name, mut versions) = token.split_once(':').unwrap_or((token, "0+"));
         let number = |text: &str| text.parse::<i16>().expect("a version or a tag is a number");

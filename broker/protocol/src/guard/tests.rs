@@ -203,7 +203,8 @@ proptest! {
                     records: one.records.unwrap_or_default(),
                 })
             });
-            let (acks, timeout_ms) = (read.acks, read.timeout_ms);
+            let acks = read.acks;
+            let timeout_ms = read.timeout_ms;
             ProduceRequest { acks, timeout_ms, partitions: partitions.collect() }
         });
         agrees((Direction::Response, Api::Produce), rng, |read: m::ProduceResponse, _| {
@@ -269,7 +270,8 @@ proptest! {
                     records: one.records.unwrap_or_default(),
                 })
             });
-            let (error_code, session_id) = (read.error_code, read.session_id);
+            let error_code = read.error_code;
+            let session_id = read.session_id;
             FetchResponse { error_code, session_id, partitions: partitions.collect() }
         });
     }

@@ -112,7 +112,8 @@ pub fn set_or_create_config(
     config: &TopicConfigOverrides,
     then: impl FnOnce() -> Operation + Send + 'static,
 ) -> Operation {
-    let (path, json) = (znode::config_path(topic), znode::config_json(config));
+    let path = znode::config_path(topic);
+    let json = znode::config_json(config);
     write_znode(set_data(path.clone(), json.clone(), -1), move |reply| match reply {
         Ok(()) => then(),
         Err(ErrorCode(NO_NODE)) => write_znode(create(path, Some(json)), |reply| match reply {

@@ -51,7 +51,8 @@ pub fn describe_configs(
     body: &m::DescribeConfigsRequest,
     context: &RequestContext<'_, '_>,
 ) -> AdminRequest {
-    let (version, with_synonyms) = (context.version, body.include_synonyms);
+    let version = context.version;
+    let with_synonyms = body.include_synonyms;
     let resources = body.resources.iter();
     let operations =
         resources.clone().map(|one| (one.resource_name.to_string(), describe(one, context)));
@@ -91,7 +92,8 @@ pub fn describe_configs(
 }
 
 fn describe(resource: &DescribeConfigsResource, context: &RequestContext<'_, '_>) -> Operation {
-    let (name, id) = (resource.resource_name.as_str(), context.config.id);
+    let name = resource.resource_name.as_str();
+    let id = context.config.id;
     let message = match resource.resource_type {
         TOPIC => {
             if let Some(message) = topic_names::topic_name_error(name) {
@@ -145,7 +147,8 @@ impl ConfigEntry {
         if let Some(value) = defaults.get(self.name) {
             let place = usize::from(self.source == TOPIC_CONFIG);
             self.synonyms.insert(place, (self.name, value.clone(), DYNAMIC_DEFAULT_BROKER_CONFIG));
-            (self.value, self.source) = (Some(self.synonyms[0].1.clone()), self.synonyms[0].2);
+            self.value = Some(self.synonyms[0].1.clone());
+            self.source = self.synonyms[0].2;
         }
     }
 
@@ -279,10 +282,13 @@ pub fn incremental_alter_configs(
     context: &RequestContext<'_, '_>,
 ) -> AdminRequest {
     let validate_only = body.validate_only;
-    let (mut operations, mut responses) = (Vec::new(), Vec::new());
+    let mut operations = Vec::new();
+    let mut responses = Vec::new();
     for resource in body.resources {
-        let (kind, name) = (resource.resource_type, resource.resource_name);
-        let (topic, broker) = (name.clone(), context.config.clone());
+        let kind = resource.resource_type;
+        let name = resource.resource_name;
+        let topic = name.clone();
+        let broker = context.config.clone();
         let refusal = refuse_resource(kind, &name, resource.configs.len(), context);
         let operation = refusal.unwrap_or_else(|| {
             read_topic_config(&name, move |own| {

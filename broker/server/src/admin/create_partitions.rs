@@ -146,7 +146,8 @@ impl NewPartitions {
         brokers: &[BrokerMetadata],
         existing: &ReplicaAssignment,
     ) -> Result<ReplicaAssignment, ApiError> {
-        let (count, wanted) = (existing.len() as i64, i64::from(self.total_count));
+        let count = existing.len() as i64;
+        let wanted = i64::from(self.total_count);
         if wanted <= count {
             let message = if wanted < count {
                 format!(
@@ -197,7 +198,8 @@ impl NewPartitions {
             let unknown = format_broker_ids(&unknown);
             return invalid(format!("Unknown broker(s) in replica assignment: {unknown}."));
         }
-        let (increment, provided) = (self.total_count - next, assignments.len());
+        let increment = self.total_count - next;
+        let provided = assignments.len();
         if provided as i64 != i64::from(increment) {
             return invalid(format!(
                 "Increasing the number of partitions by {increment} but {provided} assignments \
@@ -236,8 +238,8 @@ impl NewPartitions {
     ) -> Operation {
         let mut all = existing;
         all.extend(new);
-        let (id, ongoing) =
-            (znode::topic_id_from_json(old_json), znode::reassignments_from_json(old_json));
+        let id = znode::topic_id_from_json(old_json);
+        let ongoing = znode::reassignments_from_json(old_json);
         let json = znode::reassigning_topic_json(id, &all, &ongoing, self.release);
         if self.validate_only {
             return done(OperationResult::Partitions(all, SortedMap::new()));

@@ -34,7 +34,8 @@ pub fn create_topics(
     body: &m::CreateTopicsRequest,
     context: &mut RequestContext<'_, '_>,
 ) -> AdminRequest {
-    let (version, validate_only) = (context.version, body.validate_only);
+    let version = context.version;
+    let validate_only = body.validate_only;
     let operations = controller_operations(
         &body.topics,
         |topic| topic.name.as_str(),
@@ -83,7 +84,8 @@ fn requested_assignment(
     topic: &CreatableTopic,
     context: &mut RequestContext<'_, '_>,
 ) -> Result<ReplicaAssignment, ApiError> {
-    let (partitions, factor) = (topic.num_partitions, i32::from(topic.replication_factor));
+    let partitions = topic.num_partitions;
+    let factor = i32::from(topic.replication_factor);
     if topic.assignments.is_empty() {
         let config = context.config;
         // Since 2.4 (KIP-464), -1 means the broker's default.
@@ -133,8 +135,8 @@ fn assign_new_topic(
 
 /// Creates a topic with the broker's defaults.
 pub fn auto_create_topic(name: String, context: &mut RequestContext<'_, '_>) -> Operation {
-    let (partitions, factor) =
-        (context.config.num_partitions, context.config.replication_factor.into());
+    let partitions = context.config.num_partitions;
+    let factor = context.config.replication_factor.into();
     let overrides = SortedMap::new();
     context.store.create_topic(AutoCreatedTopic { name, partitions, factor, overrides })
 }
@@ -180,7 +182,8 @@ pub fn create_internal_topic(name: &str, context: &mut RequestContext<'_, '_>) -
         }
         return ZkCall::Done(Err(error::COORDINATOR_NOT_AVAILABLE.into()));
     }
-    let (name, factor) = (name.to_owned(), required);
+    let name = name.to_owned();
+    let factor = required;
     context.store.create_topic(AutoCreatedTopic { name, partitions, factor, overrides })
 }
 
@@ -246,7 +249,8 @@ impl NewTopic {
             if colliding.is_empty() {
                 return self.write();
             }
-            let (name, others) = (&self.name, colliding.join(", "));
+            let name = &self.name;
+            let others = colliding.join(", ");
             let message = format!("Topic '{name}' collides with existing topics: {others}");
             failed(error::INVALID_TOPIC_EXCEPTION, message)
         })

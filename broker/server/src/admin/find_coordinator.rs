@@ -15,7 +15,8 @@ pub fn find_coordinator(
     listener: &str,
     context: &mut RequestContext<'_, '_>,
 ) -> AdminRequest {
-    let (key, listener) = (body.key.to_string(), listener.to_owned());
+    let key = body.key.to_string();
+    let listener = listener.to_owned();
     let mut operations = Vec::new();
     let topic = if body.key_type == 0 { CONSUMER_OFFSETS } else { TRANSACTION_STATE };
     if !matches!(body.key_type, 0 | 1) {

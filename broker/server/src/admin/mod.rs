@@ -112,7 +112,9 @@ impl AdminManager {
         };
         let AdminRequest { operations, timeout_ms, respond } =
             begin_request(request, listener, context);
-        let (current, operations, results) = (String::new(), operations.into_iter(), Vec::new());
+        let current = String::new();
+        let operations = operations.into_iter();
+        let results = Vec::new();
         let pending = PendingRequest { id, timeout_ms, respond, current, operations, results };
         self.advance(pending, None, dependencies, cx);
     }
@@ -155,7 +157,8 @@ impl AdminManager {
                 None => {}
             }
             let Some((name, next)) = request.operations.next() else { break };
-            (request.current, operation) = (name, Some(next));
+            request.current = name;
+            operation = Some(next);
         }
         match request.timeout_ms {
             Some(timeout_ms) if timeout_ms > 0 && !request.is_visible(dependencies) => {

@@ -62,9 +62,10 @@ pub fn assign_replicas_to_brokers(
         let message = "Not all brokers have rack information for replica rack aware assignment.";
         (error::UNKNOWN_SERVER_ERROR, message.to_owned())
     } else {
-        let brokers = match with_rack == available {
-            true => rack_alternated_brokers(brokers),
-            false => brokers.iter().map(|broker| (broker.id, None)).collect(),
+        let brokers = if with_rack == available {
+            rack_alternated_brokers(brokers)
+        } else {
+            brokers.iter().map(|broker| (broker.id, None)).collect()
         };
         return Ok(assign(&brokers, partitions, replication_factor as usize, start));
     };
@@ -92,7 +93,8 @@ fn assign(
         }
         let leader = (number + u64::from(start.start_index)) % count;
         let (id, rack) = brokers[leader as usize];
-        let (mut replicas, mut used_racks) = (vec![id], SortedSet::from([rack]));
+        let mut replicas = vec![id];
+        let mut used_racks = SortedSet::from([rack]);
         let mut distance = shift * racks as u64;
         while replicas.len() < replication_factor {
             let (id, rack) = brokers[((leader + 1 + distance % (count - 1)) % count) as usize];

@@ -28,7 +28,8 @@ pub fn metadata(
     let version = context.version;
     // Version 0 cannot request an empty list of topics: it means all.
     let wanted = body.topics.as_deref().filter(|topics| version > 0 || !topics.is_empty());
-    let (mut operations, mut unknown_ids) = (Vec::new(), Vec::new());
+    let mut operations = Vec::new();
+    let mut unknown_ids = Vec::new();
     let existing = wanted.map(|topics| {
         let mut seen = SortedSet::new();
         let mut names = Vec::new();
@@ -79,7 +80,8 @@ pub fn describe_cluster(
     listener: &str,
     context: &RequestContext<'_, '_>,
 ) -> AdminRequest {
-    let (cache, listener) = (context.metadata_cache, listener.to_owned());
+    let cache = context.metadata_cache;
+    let listener = listener.to_owned();
     let view = ListenerMetadata { cache, listener, version: 0, release: context.config.release };
     let brokers = view.brokers().into_iter().map(|broker| {
         m::describe_cluster_response::DescribeClusterBroker::default()
@@ -166,7 +168,8 @@ impl ListenerMetadata<'_> {
     }
 
     fn partition(&self, id: i32, state: &PartitionMetadata) -> MetadataResponsePartition {
-        let (replicas, isr) = (self.visible(&state.replicas), self.visible(&state.isr));
+        let replicas = self.visible(&state.replicas);
+        let isr = self.visible(&state.isr);
         let is_complete = replicas.len() == state.replicas.len() && isr.len() == state.isr.len();
         let (leader, epoch, code) = if self.has_listener(state.leader) {
             let code = if is_complete { error::NONE } else { error::REPLICA_NOT_AVAILABLE };
@@ -174,9 +177,10 @@ impl ListenerMetadata<'_> {
         } else {
             // Since version 6, there is a specific error for live leaders without this listener
             // (KAFKA-6546).
-            let code = match self.cache.is_alive(state.leader) && self.version >= 6 {
-                true => error::LISTENER_NOT_FOUND,
-                false => error::LEADER_NOT_AVAILABLE,
+            let code = if self.cache.is_alive(state.leader) && self.version >= 6 {
+                error::LISTENER_NOT_FOUND
+            } else {
+                error::LEADER_NOT_AVAILABLE
             };
             let epoch =
                 if self.release.broker.reports_epoch_without_leader { state.epoch.0 } else { -1 };

@@ -21,7 +21,8 @@ impl Endpoint {
         let host =
             host.strip_prefix('[').map_or(host, |host| host.strip_suffix(']').unwrap_or(host));
         let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-%._:".contains(letter);
-        let (name, port) = (name.to_ascii_uppercase(), port.parse().ok()?);
+        let name = name.to_ascii_uppercase();
+        let port = port.parse().ok()?;
         host.chars().all(is_allowed).then(|| Self { name, host: host.to_owned(), port })
     }
 }

@@ -32,7 +32,8 @@ impl KafkaConfig {
         let mut warnings = Vec::new();
         let mut given = SortedMap::new();
         for (key, value) in properties {
-            let (key, value) = (key.trim(), value.trim());
+            let key = key.trim();
+            let value = value.trim();
             if let Some(before) = given.insert(key.to_owned(), value.to_owned())
                 && before != value
             {
@@ -95,7 +96,8 @@ impl BrokerProperties {
 
     fn roles(&self) -> Option<ProcessRoles> {
         let has = |role| self.list("process.roles").any(|given| given == role);
-        let (broker, controller) = (has("broker"), has("controller"));
+        let broker = has("broker");
+        let controller = has("controller");
         (broker || controller).then_some(ProcessRoles { broker, controller })
     }
 
@@ -211,9 +213,10 @@ impl BrokerProperties {
              of controllers.",
         )?;
         let ids: Vec<_> = voters.iter().map(|(id, _)| id.to_string()).collect();
-        let (role, must) = match roles.controller {
-            true => ("the 'controller'", "must"),
-            false => ("just the 'broker'", "must not"),
+        let (role, must) = if roles.controller {
+            ("the 'controller'", "must")
+        } else {
+            ("just the 'broker'", "must not")
         };
         require(
             ids.is_empty() || ids.contains(&id.to_string()) == roles.controller,
@@ -249,7 +252,8 @@ impl BrokerProperties {
             let hint = format!("Each entry should be in the form `{form}`.");
             config_error(key, format!("Invalid value {entry} for configuration {key}: {hint}"))
         };
-        let (mut voters, mut bootstrap_servers) = (SortedMap::new(), Vec::new());
+        let mut voters = SortedMap::new();
+        let mut bootstrap_servers = Vec::new();
         for entry in self.list(VOTERS) {
             let voter = entry.split_once('@').and_then(|(id, at)| id.parse().ok().zip(address(at)));
             let (id, at) = voter.ok_or_else(|| invalid(VOTERS, entry, "{id}@{host}:{port}"))?;
@@ -562,7 +566,8 @@ impl Listeners {
         let advertised = match given.value("advertised.listeners") {
             Some(text) => read("advertised.listeners", text)?,
             None if old_host.is_some() || old_port.is_some() => {
-                let (host, port) = (old_host.unwrap_or(host), old_port.unwrap_or(port));
+                let host = old_host.unwrap_or(host);
+                let port = old_port.unwrap_or(port);
                 read("advertised.host.name", &format!("PLAINTEXT://{host}:{port}"))?
             }
             None => bound.clone(),
@@ -600,9 +605,10 @@ impl Listeners {
     }
 
     fn check_controller_listeners(&self, roles: ProcessRoles) -> Result<(), ConfigError> {
-        let role = match roles.controller {
-            true => "the KRaft controller role",
-            false => "KRaft with just the broker role",
+        let role = if roles.controller {
+            "the KRaft controller role"
+        } else {
+            "KRaft with just the broker role"
         };
         let names_must = |holds: bool, rule: &str| {
             require(
@@ -651,7 +657,8 @@ impl Listeners {
         };
         let joined =
             |names: &SortedSet<String>| names.iter().cloned().collect::<Vec<_>>().join(",");
-        let (bound, advertised) = (names(&self.listeners), names(&self.advertised));
+        let bound = names(&self.listeners);
+        let advertised = names(&self.advertised);
         if !advertised.contains(&self.inter_broker) {
             let valid = joined(&advertised);
             return Err(config_error(
@@ -664,7 +671,8 @@ impl Listeners {
             ));
         }
         if !advertised.is_subset(&bound) {
-            let (found, valid) = (joined(&advertised), joined(&bound));
+            let found = joined(&advertised);
+            let valid = joined(&bound);
             return Err(config_error(
                 "advertised.listeners",
                 format!(

@@ -135,7 +135,8 @@ fn error_response(request: &Request, code: i16) -> Response {
             let mut response = m::$kind::default();
             response.$results.resize_with($all.len(), Default::default);
             for (result, $it) in response.$results.iter_mut().zip(&$all) {
-                (result.error_code, result.error_message) = (code, None);
+                result.error_code = code;
+                result.error_message = None;
                 $(result.$to = $from.clone().into();)*
             }
             response.into()

@@ -197,7 +197,8 @@ impl KafkaRaftServer {
 
     /// Returns whether there were any.
     fn handle_raft_outputs(&mut self, cx: &mut BrokerContext<'_>) -> bool {
-        let (mut delta, mut is_busy) = (MetadataDelta::default(), false);
+        let mut delta = MetadataDelta::default();
+        let mut is_busy = false;
         while !self.broker.has_exited
             && let Some(output) = self.raft.next_output()
         {
@@ -267,7 +268,8 @@ impl KafkaRaftServer {
     }
 
     fn report_image(&self, cx: &mut BrokerContext<'_>) {
-        let (end, checksum) = (self.next_offset, self.image.checksum());
+        let end = self.next_offset;
+        let checksum = self.image.checksum();
         cx.emit(BrokerEvent::Raft(RaftEvent::ImageUsed { end, checksum }));
     }
 
@@ -350,7 +352,8 @@ impl KafkaRaftServer {
     }
 
     fn close_logs(&mut self, cx: &mut BrokerContext<'_>) {
-        (self.state, self.lifecycle_manager) = (ProcessStatus::ClosingLogs, None);
+        self.state = ProcessStatus::ClosingLogs;
+        self.lifecycle_manager = None;
         self.broker.shutdown(cx);
     }
 

@@ -97,7 +97,8 @@ impl NodeToControllerChannelManager {
         broker: &KafkaBroker,
         cx: &mut BrokerContext<'_>,
     ) -> Option<Option<Response>> {
-        let (expiry, now) = (self.queue.front()?.1, cx.now());
+        let expiry = self.queue.front()?.1;
+        let now = cx.now();
         if self.deadline.take_if(|at| *at <= now).is_some() && self.connection.is_some() {
             self.disconnect(cx);
         }
@@ -114,7 +115,8 @@ impl NodeToControllerChannelManager {
                 self.deadline = Some(now + self.request_timeout.min(CONNECTION_SETUP_TIMEOUT));
             }
             Some((conn, _)) => {
-                let (request, client_id) = (&self.queue[0].0, broker.config.id.to_string());
+                let request = &self.queue[0].0;
+                let client_id = broker.config.id.to_string();
                 let version = self.versions.latest(request.api());
                 self.correlation_id = self.correlation_id.wrapping_add(1);
                 cx.send(*conn, encode_request(request, version, self.correlation_id, &client_id));

@@ -26,7 +26,6 @@ use super::alter_partition_manager::AlterPartitionManager;
 use super::forwarding_manager::ForwardingManager;
 use crate::admin::{AdminDependencies, AdminManager};
 use crate::config::KafkaConfig;
-use crate::controller::{Controller, ElectLeadersOperation, ElectLeadersResults};
 use crate::event::BrokerContext;
 use crate::kafka_broker::{BrokerOutput, KafkaBroker};
 use crate::mechanism::{IsrWrite, ProducerIdAllocation};
@@ -35,6 +34,7 @@ use crate::zk::{
     CallContext, Continuation, KafkaZkClient, RequestOwner, ZkCall, ZkClientEvent, ZkError,
     ZkIsrManager,
 };
+use crate::zk_controller::{Controller, ElectLeadersOperation, ElectLeadersResults};
 use dynamic_config_manager::{DynamicConfigEvent, DynamicConfigManager};
 use isr_change_notifier::IsrChangeNotifier;
 use startup::BrokerState;
@@ -277,7 +277,8 @@ impl ZkServer {
     ) {
         match owner {
             RequestOwner::ReplicaManager(number) => {
-                let (replicas, zk_client) = (&self.broker.replica_manager, &mut self.zk_client);
+                let replicas = &self.broker.replica_manager;
+                let zk_client = &mut self.zk_client;
                 let completed =
                     self.zk_isr_manager.handle_reply(number, reply, replicas, zk_client, cx);
                 let Some((proposal, result)) = completed else { return };
@@ -298,8 +299,8 @@ impl ZkServer {
             }
             RequestOwner::Server(number) => {
                 let Some(continuation) = self.zk_calls.remove(&number) else { return };
-                let (session, metadata_cache) =
-                    (self.zk_client.session(), &self.broker.metadata_cache);
+                let session = self.zk_client.session();
+                let metadata_cache = &self.broker.metadata_cache;
                 let call = continuation(reply, &mut CallContext { session, metadata_cache, cx });
                 self.advance_zk_call(call, cx);
             }

@@ -26,8 +26,8 @@ use crate::admin::{
     CHANGES_MAX, apply_changes, created_topic_configs, error_and_message, requested_config,
 };
 use crate::config::KafkaConfig;
-use crate::controller::{group_by_topic, reassignments_response, wire_ids};
 use crate::event::{BrokerContext, BrokerEvent};
+use crate::wire_lists::{group_by_topic, reassignments_response, wire_ids};
 
 /// `ElectionType`
 const UNCLEAN_ELECTION: i8 = 1;
@@ -134,7 +134,8 @@ impl ControllerApis<'_> {
         cx: &mut BrokerContext<'_>,
     ) -> Result<m::AlterPartitionResponse, ApiError> {
         use m::alter_partition_response::{PartitionData, TopicData};
-        let (metadata, sender) = (self.metadata()?, BrokerId(body.broker_id.0));
+        let metadata = self.metadata()?;
+        let sender = BrokerId(body.broker_id.0);
         metadata.check_broker_epoch(sender, BrokerEpoch(body.broker_epoch))?;
         let mut response = m::AlterPartitionResponse::default();
         for topic in &body.topics {
@@ -177,7 +178,8 @@ impl ControllerApis<'_> {
         &mut self,
         body: &m::ElectLeadersRequest,
     ) -> Result<m::ElectLeadersResponse, ApiError> {
-        let (metadata, is_unclean) = (self.metadata()?, body.election_type == UNCLEAN_ELECTION);
+        let metadata = self.metadata()?;
+        let is_unclean = body.election_type == UNCLEAN_ELECTION;
         let mut partitions = Vec::new();
         for topic in body.topic_partitions.iter().flatten() {
             let first = TopicPartition::new(topic.topic.as_str(), 0);
@@ -266,7 +268,8 @@ impl ControllerApis<'_> {
         validate_only: bool,
         cx: &mut BrokerContext<'_>,
     ) -> Result<CreatableTopicResult, ApiError> {
-        let (config, metadata) = (self.config, self.metadata()?);
+        let config = self.config;
+        let metadata = self.metadata()?;
         let assignment = topic_control::assign_topic(metadata, topic, cx.rng("assignment"))?;
         let overrides = requested_config(topic, config)?;
         validate_config(&overrides, config)?;
@@ -308,11 +311,10 @@ impl ControllerApis<'_> {
         let mut response = m::DeleteTopicsResponse::default();
         for (index, is_unique) in distinct_names(body.topic_names.iter().collect()) {
             let name = &body.topic_names[index];
-            let outcome = match self.config.delete_topics {
-                true => {
-                    is_unique.and_then(|()| topic_control::delete_topic(self.metadata()?, name))
-                }
-                false => Err(error::TOPIC_DELETION_DISABLED.into()),
+            let outcome = if self.config.delete_topics {
+                is_unique.and_then(|()| topic_control::delete_topic(self.metadata()?, name))
+            } else {
+                Err(error::TOPIC_DELETION_DISABLED.into())
             };
             let mut result = DeletableTopicResult::default().with_name(Some(name.clone()));
             (result.error_code, result.error_message) = error_and_message(&outcome);
@@ -323,7 +325,8 @@ impl ControllerApis<'_> {
 
     fn alter_configs(&mut self, body: &m::AlterConfigsRequest) -> Response {
         let results = body.resources.iter().map(|resource| {
-            let (kind, name) = (resource.resource_type, &resource.resource_name);
+            let kind = resource.resource_type;
+            let name = &resource.resource_name;
             let changes = resource.configs.iter().map(|it| {
                 AlterableConfig::default().with_name(it.name.clone()).with_value(it.value.clone())
             });
@@ -339,7 +342,8 @@ impl ControllerApis<'_> {
     fn incremental_alter_configs(&mut self, body: &m::IncrementalAlterConfigsRequest) -> Response {
         use m::incremental_alter_configs_response::AlterConfigsResourceResponse;
         let results = body.resources.iter().map(|resource| {
-            let (kind, name) = (resource.resource_type, &resource.resource_name);
+            let kind = resource.resource_type;
+            let name = &resource.resource_name;
             let outcome =
                 self.alter_config((kind, name), true, &resource.configs, body.validate_only);
             let mut result = AlterConfigsResourceResponse::default().with_resource_type(kind);
@@ -356,7 +360,8 @@ impl ControllerApis<'_> {
         changes: &[AlterableConfig],
         validate_only: bool,
     ) -> Result<(), ApiError> {
-        let (config, metadata) = (self.config, self.metadata()?);
+        let config = self.config;
+        let metadata = self.metadata()?;
         let invalid = |message| ApiError::new(error::INVALID_REQUEST, message);
         if resource_type != TOPIC_RESOURCE {
             return Err(invalid("Only the dynamic configs of topics are modelled.".to_owned()));
@@ -376,16 +381,19 @@ impl ControllerApis<'_> {
 
 /// `ControllerConfigurationValidator`
 fn validate_config(own: &SortedMap<String, String>, config: &KafkaConfig) -> Result<(), ApiError> {
-    let result = match own.values().all(|value| i16::try_from(value.len()).is_ok()) {
-        true => config.topic_defaults.with_overrides(own).map(drop),
-        false => Err("A config value is longer than 32767 bytes.".to_owned()),
+    let result = if own.values().all(|value| i16::try_from(value.len()).is_ok()) {
+        config.topic_defaults.with_overrides(own).map(drop)
+    } else {
+        Err("A config value is longer than 32767 bytes.".to_owned())
     };
     result.map_err(|message| ApiError::new(error::INVALID_CONFIG, message))
 }
 
 /// The first index of each name, with an error if the name is repeated.
 fn distinct_names(names: Vec<&m::TopicName>) -> Vec<(usize, Result<(), ApiError>)> {
-    let (mut seen, mut repeated, mut first) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut repeated = BTreeSet::new();
+    let mut first = Vec::new();
     for (index, name) in names.iter().enumerate() {
         if seen.insert(name.as_str()) {
             first.push(index);
@@ -393,9 +401,12 @@ fn distinct_names(names: Vec<&m::TopicName>) -> Vec<(usize, Result<(), ApiError>
             repeated.insert(name.as_str());
         }
     }
-    let result = |index: usize| match repeated.contains(names[index].as_str()) {
-        true => (index, Err(ApiError::new(error::INVALID_REQUEST, "Duplicate topic name."))),
-        false => (index, Ok(())),
+    let result = |index: usize| {
+        if repeated.contains(names[index].as_str()) {
+            (index, Err(ApiError::new(error::INVALID_REQUEST, "Duplicate topic name.")))
+        } else {
+            (index, Ok(()))
+        }
     };
     first.into_iter().map(result).collect()
 }

@@ -67,7 +67,8 @@ impl ControllerRegistrationManager {
         if let Some((_, _, Response::ControllerRegistration(response))) = responses.pop()
             && response.error_code != error::NONE
         {
-            (self.sent_to, self.not_before) = (None, cx.now() + RETRY_BACKOFF);
+            self.sent_to = None;
+            self.not_before = cx.now() + RETRY_BACKOFF;
         }
     }
 

@@ -8,8 +8,8 @@ use m::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 
-use crate::controller::group_by_topic;
 use crate::log::LogManager;
+use crate::wire_lists::group_by_topic;
 
 /// Without topics, describes all logs. Partitions without a log here are left out.
 pub fn describe_log_dirs(

@@ -18,7 +18,8 @@ impl KafkaBroker {
     /// Handles a request that has a request handler.
     pub fn handle_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
         let IncomingRequest { id, version, .. } = request;
-        let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
+        let replicas = &mut self.replica_manager;
+        let events = &mut self.replica_events;
         let metadata = &self.metadata_cache;
         match &*request.body {
             Request::Produce(body) => replicas.produce(id, body, version, metadata, cx, events),
@@ -34,7 +35,8 @@ impl KafkaBroker {
         self.control_plane_changed = true;
         let IncomingRequest { id, version, listener, client_id, client_host, body } = request;
         let body = *body;
-        let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
+        let replicas = &mut self.replica_manager;
+        let events = &mut self.replica_events;
         let metadata = &self.metadata_cache;
         match body {
             Request::ListOffsets(body) => {

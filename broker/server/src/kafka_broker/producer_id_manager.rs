@@ -52,7 +52,8 @@ impl KafkaBroker {
                 self.socket_server.send_response(id, &failed, cx);
             }
         }
-        (manager.next_block, manager.is_allocating) = (block, false);
+        manager.next_block = block;
+        manager.is_allocating = false;
         defect!(cx, ProducerIdBlocksStartAtZero => {
             manager.next_block = 0..manager.next_block.end - manager.next_block.start;
         });

@@ -69,7 +69,8 @@ impl KafkaBroker {
         request: ProduceRequest,
         cx: &mut BrokerContext<'_>,
     ) {
-        let (replicas, events) = (&mut self.replica_manager, &mut self.replica_events);
+        let replicas = &mut self.replica_manager;
+        let events = &mut self.replica_events;
         let metadata = &self.metadata_cache;
         replicas.produce(id, &request, 0, metadata, cx, events);
     }
@@ -85,8 +86,8 @@ impl KafkaBroker {
         let mut codes = appended.partitions.iter().map(|partition| partition.error_code);
         let mut response = m::WriteTxnMarkersResponse::default();
         for marker in request.markers {
-            let (producer_id, result) =
-                (marker.producer_id, TransactionResult::from_committed(marker.transaction_result));
+            let producer_id = marker.producer_id;
+            let result = TransactionResult::from_committed(marker.transaction_result);
             let mut written = WritableTxnMarkerResult::default().with_producer_id(producer_id);
             for topic in marker.topics {
                 let partitions = topic.partition_indexes.iter().map(|&index| {

@@ -52,7 +52,9 @@ pub(super) fn format_offsets(offsets: &[(TopicPartition, Offset)]) -> Bytes {
 pub(super) fn parse_offsets(text: &[u8]) -> Vec<(TopicPartition, Offset)> {
     let parse_entry = |line: &str| {
         let mut words = line.split_whitespace();
-        let (topic, partition, offset) = (words.next()?, words.next()?, words.next()?);
+        let topic = words.next()?;
+        let partition = words.next()?;
+        let offset = words.next()?;
         let partition = TopicPartition::new(topic, partition.parse().ok()?);
         words.next().is_none().then_some((partition, Offset(offset.parse().ok()?)))
     };

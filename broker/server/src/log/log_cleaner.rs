@@ -34,7 +34,8 @@ const OFFSET_MAP_ENTRY_BYTES: usize = 64;
 
 /// Checks a batch of a client for a compacted topic (`LogValidator.validateKey`).
 pub(super) fn validate_keys(header: &RecordBatchHeader, batch: &Bytes) -> Result<(), LogError> {
-    let (mut next, mut result) = (header.base_offset, Ok(()));
+    let mut next = header.base_offset;
+    let mut result = Ok(());
     let visited = visit_records(header, batch, &mut |offset, record, _| {
         if offset != next {
             result = Err(LogError::Corrupt);
@@ -99,8 +100,8 @@ impl Cleaner {
         let first_dirty = log.first_dirty_offset.max(log.log_start_offset);
         let stable = log.segment_index_of(log.last_stable_offset().min(log.recovery_point));
         let clean = log.segment_index_of(first_dirty);
-        let (age, lag) =
-            (|timestamp| now_ms.saturating_sub(timestamp), config.compaction_lag_min_ms);
+        let age = |timestamp| now_ms.saturating_sub(timestamp);
+        let lag = config.compaction_lag_min_ms;
         let is_young =
             |index: &usize| lag > 0 && age(log.segments[*index].largest_timestamp()) < lag;
         let uncleanable = (clean..stable).find(is_young).unwrap_or(stable);
@@ -158,7 +159,8 @@ impl Cleaner {
     }
 
     fn advance(&mut self, log: &mut Log, cx: &mut BrokerContext<'_>) -> Result<bool, LogError> {
-        let (cleaned, swap) = (self.path(log, "log.cleaned"), self.path(log, "swap"));
+        let cleaned = self.path(log, "log.cleaned");
+        let swap = self.path(log, "swap");
         self.step = match &mut self.step {
             Step::BuildOffsetMap if self.next >= self.filter.end => Step::BeginGroup,
             Step::BuildOffsetMap => {
@@ -222,7 +224,8 @@ impl Cleaner {
         log: &Log,
         cx: &mut BrokerContext<'_>,
     ) -> Result<Vec<SourceBatch>, LogError> {
-        let (from, index) = (self.next, log.segment_index_of(self.next));
+        let from = self.next;
+        let index = log.segment_index_of(self.next);
         let end = log.segments[index + 1].base_offset;
         let records = log.segments[index].read(from, end, SLICE_BYTES, cx)?;
         let batches = split_batches(&records).map_err(|_| LogError::Corrupt)?;
@@ -244,7 +247,8 @@ impl Cleaner {
 
     /// `Cleaner.groupSegmentsBySize`
     fn begin_group(&mut self, log: &Log, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
-        let (base, first) = (self.group_end, log.segment_index_of(self.group_end));
+        let base = self.group_end;
+        let first = log.segment_index_of(self.group_end);
         self.cleaned = LogSegment::new(&log.dir, base, log.segments[first].created_ms);
         create_empty_file(&self.path(log, "log.cleaned"), cx)?;
         let mut size = 0;
@@ -336,7 +340,8 @@ impl RecordFilter {
             let has_records = self.retained_transactions.remove(&header.producer_id);
             return Ok((has_records || is_needed || !is_expired).then_some(bytes));
         }
-        let (mut records, mut count) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut count = 0;
         let visited = visit_records(&header, &bytes, &mut |offset, record, encoded| {
             let is_latest =
                 record.key.as_deref().is_some_and(|key| self.offset_map.get(key) <= Some(&offset));

@@ -338,9 +338,11 @@ impl LogLoader {
         }
         let start = self.segments.front().map_or(Offset::ZERO, |first| first.base_offset);
         let start = start.max(self.checkpoints.log_start_offset);
-        let (range, without_producers) = ((start, self.log_end_offset), self.without_producers);
+        let range = (start, self.log_end_offset);
+        let without_producers = self.without_producers;
         let indexed = self.unindexed_markers.unwrap_or(self.log_end_offset);
-        let (partition, segments) = (&self.partition, &mut self.segments);
+        let partition = &self.partition;
+        let segments = &mut self.segments;
         self.producer_state_manager.load(
             partition,
             segments,
@@ -425,7 +427,8 @@ fn load_indexes(
     cx: &mut BrokerContext<'_>,
 ) -> Result<bool, DiskError> {
     let [_, offsets, times] = segment.paths();
-    let (offset_bytes, time_bytes) = (read_whole_file(offsets, cx)?, read_whole_file(times, cx)?);
+    let offset_bytes = read_whole_file(offsets, cx)?;
+    let time_bytes = read_whole_file(times, cx)?;
     let offset_index =
         offset_bytes.and_then(|bytes| Index::<OffsetPosition>::load(offsets, &bytes));
     let time_index = time_bytes.and_then(|bytes| Index::load(times, &bytes));
@@ -539,7 +542,8 @@ impl SegmentScan {
     }
 
     fn add_batch(&mut self, header: &RecordBatchHeader, interval: u32) {
-        let (epoch, timestamp) = (header.partition_leader_epoch, header.max_timestamp);
+        let epoch = header.partition_leader_epoch;
+        let timestamp = header.max_timestamp;
         self.segment.remember_batch(header.base_offset, self.position);
         if self.validation != ScanValidation::Headers {
             self.segment.record_batch(header, interval);

@@ -369,7 +369,8 @@ impl LogManager {
         if log.manager_work.is_empty() {
             return;
         }
-        let (work, owners) = (&mut log.manager_work, &mut self.ticket_owners);
+        let work = &mut log.manager_work;
+        let owners = &mut self.ticket_owners;
         for ticket in work.tickets.drain(..) {
             match owners.binary_search_by_key(&ticket, |(known, _)| *known) {
                 Ok(known) => owners[known].1 = id,
@@ -615,7 +616,8 @@ impl LogManager {
         let log = self.logs[id.0].as_mut().expect("a log with a name exists");
         let new_name = || files::log_delete_dir_name(partition, cx.rng("deleted directory"));
         let name = log.deleted_dir_name.get_or_insert_with(new_name);
-        let (from, to) = (log.dir.clone(), format!("{}/{name}", self.log_dir));
+        let from = log.dir.clone();
+        let to = format!("{}/{name}", self.log_dir);
         cx.disk().create_dir(&to)?;
         create_empty_file(&format!("{to}/{}", files::UNFINISHED_RENAME_FILE), cx)?;
         self.finish_log_dir_rename(&from, &to, cx)
@@ -667,7 +669,8 @@ fn create_log(
     create_empty_file(&epochs, cx)?;
     let segment = LogSegment::new(&dir, Offset::ZERO, cx.wall_time().as_millis());
     segment.create_files(cx)?;
-    let (segments, epochs) = (VecDeque::from([segment]), LeaderEpochCache::new(epochs));
+    let segments = VecDeque::from([segment]);
+    let epochs = LeaderEpochCache::new(epochs);
     Ok(Log::new(partition.clone(), dir, Arc::clone(config), segments, epochs))
 }
 

@@ -57,14 +57,16 @@ impl Log {
         let result = result.and_then(|()| self.replace_only_segment(at, cx)).map(|()| end = at);
         self.lower_log_end_offset(end, cx);
         self.check_disk_result(result)?;
-        (self.log_end_offset, self.high_watermark) = (at, at);
+        self.log_end_offset = at;
+        self.high_watermark = at;
         self.update_log_start_offset(at, cx);
         if self.leader_epoch_cache.clear() {
             self.write_leader_epochs(cx);
         }
         self.producer_state_manager.clear(at);
         self.delete_producer_snapshots(|_| true, cx);
-        (self.flush_requested_offset, self.recovery_point) = (at, at);
+        self.flush_requested_offset = at;
+        self.recovery_point = at;
         self.pending_flushes.clear();
         self.manager_work.truncated = true;
         self.assert_offsets(cx);
@@ -135,7 +137,8 @@ impl Log {
 
     /// Updates everything that refers to removed records, if there are any.
     fn lower_log_end_offset(&mut self, end: Offset, cx: &mut BrokerContext<'_>) {
-        let (from, high_watermark) = (self.log_end_offset, self.high_watermark);
+        let from = self.log_end_offset;
+        let high_watermark = self.high_watermark;
         if end >= from {
             return;
         }

@@ -53,11 +53,15 @@ fn java_date(at: WallTime) -> String {
     const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     const MONTHS: &str = "MarAprMayJunJulAugSepOctNovDecJanFeb";
     let seconds = at.as_micros() / 1_000_000;
-    let (days, time) = (seconds / 86_400, seconds % 86_400);
-    let (hour, minute, second) = (time / 3_600, time / 60 % 60, time % 60);
+    let days = seconds / 86_400;
+    let time = seconds % 86_400;
+    let hour = time / 3_600;
+    let minute = time / 60 % 60;
+    let second = time % 60;
     let weekday = WEEKDAYS[(days % 7) as usize];
     // Years that begin in March end with the leap day, and the calendar repeats every 400 years.
-    let (era, day_of_era) = ((days + 719_468) / 146_097, (days + 719_468) % 146_097);
+    let era = (days + 719_468) / 146_097;
+    let day_of_era = (days + 719_468) % 146_097;
     let year_of_era =
         (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
     let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);

@@ -465,7 +465,8 @@ impl Log {
             self.truncate_fully_and_start_at(first.base_offset, cx)?;
         }
         let first_offset = self.log_end_offset;
-        let (mut at, mut next) = (0, first_offset);
+        let mut at = 0;
+        let mut next = first_offset;
         let mut max_timestamp_and_offset = (log_segment::NO_TIMESTAMP, first_offset);
         while records.len() - at >= RECORD_BATCH_OVERHEAD {
             let header = RecordBatchHeader::read(&records[at..]).map_err(|_| LogError::Corrupt)?;
@@ -490,7 +491,8 @@ impl Log {
             if header.max_timestamp > max_timestamp_and_offset.0 {
                 max_timestamp_and_offset = (header.max_timestamp, header.last_offset());
             }
-            (at, next) = (at + header.size, header.next_offset());
+            at += header.size;
+            next = header.next_offset();
         }
         if at == 0 {
             return Ok(None);
@@ -543,10 +545,12 @@ impl Log {
         cx: &mut BrokerContext<'_>,
     ) {
         let active = self.segments.back_mut().expect("a log always has a segment");
-        let (mut at, mut epochs_changed) = (0, false);
+        let mut at = 0;
+        let mut epochs_changed = false;
         while at < batches.len() {
             let header = RecordBatchHeader::read(&batches[at..]).expect("all batches are valid");
-            let (base, epoch) = (header.base_offset, header.partition_leader_epoch);
+            let base = header.base_offset;
+            let epoch = header.partition_leader_epoch;
             active.remember_batch(base, active.size + at as u64);
             if let Some(aborted) = self.producer_state_manager.update(&header, &batches[at..]) {
                 active.txn_index.push(aborted);
@@ -596,7 +600,8 @@ impl Log {
 
     /// Whether an append requires a new segment (`LogSegment.shouldRoll`).
     fn should_roll(&self, info: &LogAppendInfo, cx: &BrokerContext<'_>) -> bool {
-        let (config, active) = (&self.config, self.active_segment());
+        let config = &self.config;
+        let active = self.active_segment();
         if active.size == 0 {
             return false;
         }
@@ -806,7 +811,8 @@ impl Log {
     /// Syncs all files from the recovery point to the segment with this index.
     fn sync_segments(&mut self, end: usize, up_to_offset: Offset, cx: &mut BrokerContext<'_>) {
         let first = self.segment_index_of(self.recovery_point);
-        let (mut pending_syncs, mut last_segment_sync) = (SortedSet::new(), None);
+        let mut pending_syncs = SortedSet::new();
+        let mut last_segment_sync = None;
         for segment in self.segments.range(first..end.max(first)) {
             let syncs = segment.paths().map(|path| cx.disk().sync(path));
             last_segment_sync = Some(syncs[0]);
@@ -916,7 +922,8 @@ impl Log {
             return Ok(());
         }
         let range = (self.log_start_offset, self.log_end_offset);
-        let (partition, segments) = (&self.partition, &mut self.segments);
+        let partition = &self.partition;
+        let segments = &mut self.segments;
         self.producer_state_manager.load(partition, segments, range, None, range.1, cx)?;
         self.take_producer_snapshot(cx);
         Ok(())

@@ -125,7 +125,8 @@ impl ProducerStateManager {
         if header.producer_id < 0 {
             return Ok(None);
         }
-        let (epoch, first) = (header.producer_epoch, header.base_sequence);
+        let epoch = header.producer_epoch;
+        let first = header.base_sequence;
         let Some(known) = self.producers.get(&header.producer_id) else {
             let may_begin = first == 0 || !self.forgets_deleted;
             let is_accepted =
@@ -319,7 +320,8 @@ impl ProducerStateManager {
         if without_producers.is_none_or(|start| from < start) {
             let first = segments.partition_point(|segment| segment.base_offset <= from);
             for segment in segments.range_mut(first.saturating_sub(1)..) {
-                let (position, mut aborted) = (segment.position_at_or_before(from), Vec::new());
+                let position = segment.position_at_or_before(from);
+                let mut aborted = Vec::new();
                 let scanned = segment.scan_batches(position, cx, |_, header, bytes| {
                     if self.end.is_none_or(|end| header.last_offset() >= end) {
                         aborted.extend(self.update(header, bytes));
@@ -395,7 +397,8 @@ fn parse_snapshot(mut bytes: Bytes) -> Option<SortedMap<i64, ProducerStateEntry>
     if bytes.len() < SNAPSHOT_HEADER_BYTES {
         return None;
     }
-    let (version, crc) = (bytes.get_i16(), bytes.get_u32());
+    let version = bytes.get_i16();
+    let crc = bytes.get_u32();
     if version != SNAPSHOT_VERSION || crc != crc32c::crc32c(&bytes) {
         return None;
     }
@@ -405,7 +408,8 @@ fn parse_snapshot(mut bytes: Bytes) -> Option<SortedMap<i64, ProducerStateEntry>
     }
     let mut producers = SortedMap::new();
     for _ in 0..count {
-        let (id, epoch) = (bytes.get_i64(), bytes.get_i16());
+        let id = bytes.get_i64();
+        let epoch = bytes.get_i16();
         let batch = BatchMetadata {
             last_sequence: bytes.get_i32(),
             last_offset: Offset(bytes.get_i64()),

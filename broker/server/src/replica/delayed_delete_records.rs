@@ -31,7 +31,8 @@ impl DelayedDeleteRecords {
         now: Instant,
         mut delete: impl FnMut(&str, i32, Offset) -> Result<Offset, i16>,
     ) -> Self {
-        let (mut response, mut pending) = (m::DeleteRecordsResponse::default(), Vec::new());
+        let mut response = m::DeleteRecordsResponse::default();
+        let mut pending = Vec::new();
         for topic in &request.topics {
             let mut results = DeleteRecordsTopicResult::default().with_name(topic.name.clone());
             for partition in &topic.partitions {

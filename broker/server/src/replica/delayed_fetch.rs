@@ -64,7 +64,9 @@ impl LogReadResults {
     /// Keeps the memory for the next fetch.
     pub fn clear(&mut self) {
         self.partitions.clear();
-        (self.total_bytes, self.respond_immediately, self.disk_error) = (0, false, None);
+        self.total_bytes = 0;
+        self.respond_immediately = false;
+        self.disk_error = None;
     }
 }
 
@@ -228,7 +230,8 @@ impl DelayedFetch {
             && follower.is_some()
             && cached.leader_epoch < partition.leader_epoch()
         {
-            let (partition, follower) = (partition.id.clone(), self.replica_id);
+            let partition = partition.id.clone();
+            let follower = self.replica_id;
             cx.emit(BrokerEvent::OutdatedFetchAccepted { partition, follower });
         }
         if let Some(diverging) =

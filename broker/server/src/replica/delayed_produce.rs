@@ -60,7 +60,8 @@ impl ProducePartitionStatus {
     ) {
         self.index = Some(index);
         self.records = Bytes::new();
-        (self.base_offset, self.last_offset) = (info.first_offset, info.last_offset);
+        self.base_offset = info.first_offset;
+        self.last_offset = info.last_offset;
         self.log_start_offset = log_start_offset;
     }
 
@@ -132,7 +133,8 @@ impl DelayedProduce {
     pub fn complete_partition(&mut self, (index, offset): ProduceWatchKey, error: i16) -> bool {
         for status in &mut self.partitions {
             if status.index == Some(index) && status.required_offset() == offset {
-                (status.acks_pending, status.error) = (false, error);
+                status.acks_pending = false;
+                status.error = error;
             }
         }
         !self.partitions.iter().any(|status| status.acks_pending)
@@ -152,9 +154,10 @@ impl DelayedProduce {
         cx: &mut BrokerContext<'_>,
     ) -> ReplicaEvent {
         if self.acks == 0 {
-            return match self.partitions.iter().all(|status| status.error == error::NONE) {
-                true => ReplicaEvent::NoResponse(self.id),
-                false => ReplicaEvent::CloseConnection(self.id),
+            return if self.partitions.iter().all(|status| status.error == error::NONE) {
+                ReplicaEvent::NoResponse(self.id)
+            } else {
+                ReplicaEvent::CloseConnection(self.id)
             };
         }
         let mut body = ProduceResponse::default();

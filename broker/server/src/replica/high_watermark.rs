@@ -16,15 +16,18 @@ pub(super) fn committed_offset(
     max_lag: Duration,
     is_eligible: impl Fn(&FollowerState) -> bool,
 ) -> (Offset, Option<BrokerId>) {
-    let (mut committed, mut awaited) = (log_end, None);
+    let mut committed = log_end;
+    let mut awaited = None;
     for follower in &leader.followers {
         if follower.log_end_offset >= committed {
             continue;
         }
         if leader.is_in_maximal_isr(follower.id) {
-            (committed, awaited) = (follower.log_end_offset, None);
+            committed = follower.log_end_offset;
+            awaited = None;
         } else if !follower.exceeds_max_lag(now(), max_lag) && is_eligible(follower) {
-            (committed, awaited) = (follower.log_end_offset, Some(follower.id));
+            committed = follower.log_end_offset;
+            awaited = Some(follower.id);
         }
     }
     (committed, awaited)

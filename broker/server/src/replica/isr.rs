@@ -23,7 +23,7 @@ pub(super) struct LeaderState {
     pub followers: Vec<FollowerState>,
     pub isr_update: Option<IsrUpdate>,
     /// The partition epoch in which an update was last rejected. Each one is reported once.
-    pub rejected_zk_version: Option<i32>,
+    pub rejected_partition_epoch: Option<i32>,
 }
 
 /// A pending change of the ISR.

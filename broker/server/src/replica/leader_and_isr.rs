@@ -28,7 +28,7 @@ pub struct LeaderAndIsrPartition {
     pub leader: BrokerId,
     pub leader_epoch: LeaderEpoch,
     pub isr: Vec<BrokerId>,
-    pub zk_version: i32,
+    pub partition_epoch: i32,
     pub replicas: Vec<BrokerId>,
     /// Whether the replica keeps its role if the new leader is not in the metadata cache.
     pub needs_live_leader: bool,
@@ -45,7 +45,7 @@ impl LeaderAndIsrPartition {
             leader: BrokerId(state.leader.0),
             leader_epoch: LeaderEpoch(state.leader_epoch),
             isr: ids(state.isr),
-            zk_version: state.partition_epoch,
+            partition_epoch: state.partition_epoch,
             replicas: ids(state.replicas),
             topic_id,
             needs_live_leader: true,
@@ -135,7 +135,8 @@ impl ControlRequest {
         version: i16,
         topic_config: &dyn Fn(&str) -> TopicConfig,
     ) -> Self {
-        let (controller, epoch) = (request.controller_id, request.controller_epoch);
+        let controller = request.controller_id;
+        let epoch = request.controller_epoch;
         let header =
             ControlRequestHeader::new("LeaderAndIsr", controller, epoch, request.broker_epoch);
         let ids = request.topic_states.iter().map(|it| (it.topic_name.clone(), it.topic_id.into()));
@@ -150,8 +151,8 @@ impl ControlRequest {
         let commands = ungrouped.chain(grouped).map(|(topic, state)| {
             let new_config = || Arc::new(topic_config(&topic));
             let config = Arc::clone(configs.entry(topic.0.clone()).or_insert_with(new_config));
-            let (number, id) =
-                (state.partition_index, ids.get(&topic).copied().unwrap_or_default());
+            let number = state.partition_index;
+            let id = ids.get(&topic).copied().unwrap_or_default();
             let decision = LeaderAndIsrPartition::new(id, state);
             (topic, number, PartitionCommand::LeaderAndIsr(decision, config))
         });
@@ -160,7 +161,8 @@ impl ControlRequest {
     }
 
     pub fn stop_replica(id: RequestId, request: m::StopReplicaRequest) -> Self {
-        let (controller, epoch) = (request.controller_id, request.controller_epoch);
+        let controller = request.controller_id;
+        let epoch = request.controller_epoch;
         let header =
             ControlRequestHeader::new("StopReplica", controller, epoch, request.broker_epoch);
         let delete = request.delete_partitions;

@@ -43,7 +43,7 @@ pub(super) struct Partition {
     /// The following fields are from the last applied LeaderAndIsr request.
     leader_epoch: LeaderEpoch,
     controller_epoch: ControllerEpoch,
-    zk_version: i32,
+    partition_epoch: i32,
 }
 
 #[derive(Debug)]
@@ -74,7 +74,7 @@ pub struct PartitionView {
     /// Empty unless this broker is the leader.
     pub isr: Vec<BrokerId>,
     /// The expected version of the state znode.
-    pub zk_version: i32,
+    pub partition_epoch: i32,
     pub high_watermark: Offset,
     pub log_end_offset: Offset,
     /// Whether the partition is blocked until ZooKeeper has stored its ISR.
@@ -98,7 +98,7 @@ impl Partition {
             role: Role::NoLeader,
             leader_epoch: LeaderEpoch::UNKNOWN,
             controller_epoch: ControllerEpoch::default(),
-            zk_version: -1,
+            partition_epoch: -1,
         }
     }
 
@@ -113,7 +113,7 @@ impl Partition {
             leader_epoch: self.leader_epoch,
             leader,
             isr,
-            zk_version: self.zk_version,
+            partition_epoch: self.partition_epoch,
             high_watermark: log.high_watermark(),
             log_end_offset: log.log_end_offset(),
             isr_update_pending: self.is_blocked(),
@@ -148,7 +148,8 @@ impl Partition {
         cx: &mut BrokerContext<'_>,
     ) {
         assert_eq!(decision.leader, self.config.id, "{}: another broker is to lead", self.id);
-        let (epoch_start_offset, now) = (log.log_end_offset(), cx.wall_time());
+        let epoch_start_offset = log.log_end_offset();
+        let now = cx.wall_time();
         log.maybe_assign_epoch_start_offset(decision.leader_epoch, cx);
         let (is_new_leader, known) = match std::mem::replace(&mut self.role, Role::NoLeader) {
             Role::Leader(leader) => (false, leader.followers),
@@ -167,7 +168,7 @@ impl Partition {
             epoch_start_offset,
             followers: followers.map(follower).collect(),
             isr_update: None,
-            rejected_zk_version: None,
+            rejected_partition_epoch: None,
         });
         self.update_epochs(decision);
         cx.emit(BrokerEvent::BecameLeader {
@@ -175,7 +176,7 @@ impl Partition {
             epoch: self.leader_epoch,
             controller_epoch: self.controller_epoch,
             isr: decision.isr.as_slice().into(),
-            zk_version: self.zk_version,
+            partition_epoch: self.partition_epoch,
             log_end: epoch_start_offset,
             high_watermark: log.high_watermark(),
         });
@@ -212,17 +213,19 @@ impl Partition {
         decision: &LeaderAndIsrPartition,
         cx: &mut BrokerContext<'_>,
     ) -> bool {
-        if decision.leader_epoch != self.leader_epoch || decision.zk_version <= self.zk_version {
+        if decision.leader_epoch != self.leader_epoch
+            || decision.partition_epoch <= self.partition_epoch
+        {
             return false;
         }
-        self.zk_version = decision.zk_version;
+        self.partition_epoch = decision.partition_epoch;
         let Role::Leader(leader) = &mut self.role else { return false };
         let follower =
             |id: &BrokerId| leader.follower(*id).cloned().unwrap_or(FollowerState::new(*id));
         leader.followers =
             decision.replicas.iter().filter(|id| **id != self.config.id).map(follower).collect();
         if leader.isr_update.take().is_some() || leader.isr != decision.isr {
-            self.update_isr(decision.isr.clone(), decision.zk_version, cx);
+            self.update_isr(decision.isr.clone(), decision.partition_epoch, cx);
         }
         true
     }
@@ -238,7 +241,7 @@ impl Partition {
         );
         self.leader_epoch = decision.leader_epoch;
         self.controller_epoch = decision.controller_epoch;
-        self.zk_version = decision.zk_version;
+        self.partition_epoch = decision.partition_epoch;
     }
 
     /// Checks that this broker is the leader in the epoch that a request expects (KIP-320). Returns
@@ -413,7 +416,8 @@ impl Partition {
     ) -> bool {
         let follower = self.leader_mut().and_then(|leader| leader.follower_mut(replica));
         follower.is_some_and(|follower| {
-            (follower.log_start_offset, follower.broker_epoch) = (log_start, broker_epoch);
+            follower.log_start_offset = log_start;
+            follower.broker_epoch = broker_epoch;
             follower.update_fetch_state(from, at, log_end)
         })
     }
@@ -445,7 +449,8 @@ impl Partition {
         if self.has_strict_min_isr() && self.is_under_min_isr() {
             return false;
         }
-        let (current, log_end) = (log.high_watermark(), log.log_end_offset());
+        let current = log.high_watermark();
+        let log_end = log.log_end_offset();
         let is_eligible = |follower: &FollowerState| self.is_isr_eligible(follower, metadata);
         let max_lag = self.config.replica_lag_max;
         let (mut committed, mut awaited) =
@@ -496,7 +501,8 @@ impl Partition {
     fn update_high_watermark(&self, offset: Offset, log: &mut Log, cx: &mut BrokerContext<'_>) {
         log.update_high_watermark(offset);
         log.assert_high_watermark(cx);
-        let (partition, as_leader) = (self.id.clone(), self.leader().is_some());
+        let partition = self.id.clone();
+        let as_leader = self.leader().is_some();
         cx.emit(BrokerEvent::HighWatermarkUpdated { partition, offset, as_leader });
     }
 
@@ -546,7 +552,7 @@ impl Partition {
         let mut isr = leader.shrunk_isr(log_end, cx.wall_time(), max_lag)?;
         defect!(cx, RemovesLeaderFromIsr => isr.retain(|id| *id != self.config.id));
         defect!(cx, ShrinksIsrWithoutZookeeper => {
-            self.update_isr(isr, self.zk_version, cx);
+            self.update_isr(isr, self.partition_epoch, cx);
             return Some(IsrUpdateStep::Complete);
         });
         self.request_isr_update(isr, cx)
@@ -579,7 +585,7 @@ impl Partition {
         cx.emit(BrokerEvent::IsrUpdateRequested {
             partition: self.id.clone(),
             isr: isr.as_slice().into(),
-            zk_version: self.zk_version,
+            partition_epoch: self.partition_epoch,
         });
         self.leader_mut().expect("only leaders propose").isr_update =
             Some(IsrUpdate { isr, number: 0 });
@@ -625,7 +631,7 @@ impl Partition {
             topic_id: log.topic_id(),
             controller_epoch: self.controller_epoch,
             leader_epoch: self.leader_epoch,
-            partition_epoch: self.zk_version,
+            partition_epoch: self.partition_epoch,
             old_isr: leader.isr.clone(),
             isr: leader.isr_update.as_ref()?.isr.iter().map(with_epoch).collect(),
         })
@@ -655,25 +661,27 @@ impl Partition {
         Some(IsrUpdateStep::Complete)
     }
 
-    fn update_isr(&mut self, isr: Vec<BrokerId>, zk_version: i32, cx: &mut BrokerContext<'_>) {
-        self.zk_version = zk_version;
+    fn update_isr(&mut self, isr: Vec<BrokerId>, partition_epoch: i32, cx: &mut BrokerContext<'_>) {
+        self.partition_epoch = partition_epoch;
         cx.emit(BrokerEvent::IsrUpdated {
             partition: self.id.clone(),
             epoch: self.leader_epoch,
             isr: isr.as_slice().into(),
-            zk_version,
+            partition_epoch,
         });
         if let Some(leader) = self.leader_mut() {
-            (leader.isr, leader.rejected_zk_version) = (isr, None);
+            leader.isr = isr;
+            leader.rejected_partition_epoch = None;
         }
     }
 
     /// Reports that the partition epoch is outdated, once per epoch.
     fn report_rejected_isr(&mut self, cx: &mut BrokerContext<'_>) {
-        let (partition, zk_version) = (self.id.clone(), self.zk_version);
+        let partition = self.id.clone();
+        let partition_epoch = self.partition_epoch;
         let Some(leader) = self.leader_mut() else { return };
-        if leader.rejected_zk_version.replace(zk_version) != Some(zk_version) {
-            cx.emit(BrokerEvent::IsrUpdateRejected { partition, zk_version });
+        if leader.rejected_partition_epoch.replace(partition_epoch) != Some(partition_epoch) {
+            cx.emit(BrokerEvent::IsrUpdateRejected { partition, partition_epoch });
         }
     }
 }

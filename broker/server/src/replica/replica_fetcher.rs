@@ -211,7 +211,8 @@ impl ReplicaFetcher {
     pub fn remove_partition(&mut self, index: PartitionIndex) {
         // Removes the partition from the sets.
         self.update_partition(index, |state| {
-            (state.phase, state.delayed_until) = (FetchPhase::Fetching, None);
+            state.phase = FetchPhase::Fetching;
+            state.delayed_until = None;
         });
         self.partition_states.remove(&index);
     }
@@ -437,8 +438,8 @@ impl ReplicaFetcher {
                 self.remove_partition(index);
                 continue;
             };
-            let (log, mechanism) =
-                (fx.log_manager.log(partition.log), self.config.mechanisms.truncation);
+            let log = fx.log_manager.log(partition.log);
+            let mechanism = self.config.mechanisms.truncation;
             let high_watermark = self.partition_states[&index].position.fetch_offset;
             let latest = log.latest_epoch();
             match start_truncation(mechanism, latest, high_watermark, log.log_end_offset()) {
@@ -461,7 +462,8 @@ impl ReplicaFetcher {
         fx: &FetcherContext<'_, '_>,
     ) -> (Request, FetcherRequest) {
         let version = self.versions.offset_for_leader_epoch;
-        let (mut topics, mut leader_epochs) = (ByTopic::new(), SortedMap::new());
+        let mut topics = ByTopic::new();
+        let mut leader_epochs = SortedMap::new();
         for (index, latest) in latest_epochs {
             let Some(partition) = fx.partitions.get(*index) else { continue };
             let epoch = self.partition_states[index].position.leader_epoch;
@@ -488,7 +490,8 @@ impl ReplicaFetcher {
             self.partition_states[*index].phase == FetchPhase::OutOfRange(None)
         };
         let latest = self.out_of_range.iter().any(|index| needs_end(&index));
-        let (mut topics, mut leader_epochs) = (ByTopic::new(), SortedMap::new());
+        let mut topics = ByTopic::new();
+        let mut leader_epochs = SortedMap::new();
         for index in self.out_of_range.iter().filter(|index| needs_end(index) == latest) {
             let Some(partition) = fx.partitions.get(*index) else { continue };
             let epoch = self.partition_states[index].position.leader_epoch;
@@ -518,7 +521,8 @@ impl ReplicaFetcher {
             self.session.partitions.clear();
             changed = self.partition_states.keys().copied().collect();
         }
-        let (mut partitions, mut forgotten_topics) = (Partitions::new(), Vec::new());
+        let mut partitions = Partitions::new();
+        let mut forgotten_topics = Vec::new();
         for index in changed.iter().copied() {
             if !self.add_to_fetch_request(index, fx, &mut partitions)
                 && let Some(known) = self.session.partitions.remove(&index)
@@ -560,7 +564,8 @@ impl ReplicaFetcher {
             return true;
         }
         let Some(partition) = fx.partitions.get(index) else { return false };
-        let (topic_name, number) = (&partition.topic_name, partition.id.partition);
+        let topic_name = &partition.topic_name;
+        let number = partition.id.partition;
         partitions.push(FetchPartition {
             topic: topic_name.clone(),
             partition: number,

@@ -150,7 +150,8 @@ impl ReplicaManager {
 
     /// Sets the registration for which control requests must be meant.
     pub fn set_broker_epoch(&mut self, epoch: BrokerEpoch) {
-        (self.fence.broker_epoch, self.log_manager.broker_epoch) = (epoch, epoch);
+        self.fence.broker_epoch = epoch;
+        self.log_manager.broker_epoch = epoch;
     }
 
     pub fn broker_epoch(&self) -> BrokerEpoch {
@@ -243,7 +244,8 @@ impl ReplicaManager {
         match session {
             Ok(key) => {
                 let epoch = self.fetch_sessions.get(key).map_or(0, |session| session.epoch);
-                let (config, now) = (&self.config, ctx.cx.wall_time());
+                let config = &self.config;
+                let now = ctx.cx.wall_time();
                 let fetch = DelayedFetch::new(id, request, version, (key, epoch), config, now);
                 self.fetch_messages(fetch, ctx);
             }
@@ -332,7 +334,8 @@ impl ReplicaManager {
             return Ok(None);
         };
         let log = self.log_manager.log(partition.log);
-        let (from, end) = (from.max(log.log_start_offset()), log.log_end_offset());
+        let from = from.max(log.log_start_offset());
+        let end = log.log_end_offset();
         log.read(from, end, max_bytes, cx).map(|records| Some((records, end)))
     }
 
@@ -396,7 +399,8 @@ impl ReplicaManager {
         request: &m::UpdateMetadataRequest,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), i16> {
-        let (controller, epoch) = (request.controller_id, request.controller_epoch);
+        let controller = request.controller_id;
+        let epoch = request.controller_epoch;
         let header =
             ControlRequestHeader::new("UpdateMetadata", controller, epoch, request.broker_epoch);
         self.fence.check(&header, &self.config.mechanisms, cx)?;
@@ -651,9 +655,10 @@ impl ReplicaManager {
         }
         if !self.delayed_delete_records.is_empty() {
             for mut delayed in std::mem::take(&mut self.delayed_delete_records) {
-                match delayed.try_complete(self.local_replicas(ctx), ctx.cx.now()) {
-                    true => ctx.respond(delayed.id, delayed.response),
-                    false => self.delayed_delete_records.push(delayed),
+                if delayed.try_complete(self.local_replicas(ctx), ctx.cx.now()) {
+                    ctx.respond(delayed.id, delayed.response)
+                } else {
+                    self.delayed_delete_records.push(delayed)
                 }
             }
         }
@@ -681,7 +686,8 @@ impl ReplicaManager {
     /// Appends the remaining records of a request (`ReplicaManager.appendRecords`), then responds
     /// or delays the request.
     fn append_records(&mut self, mut produce: DelayedProduce, ctx: &mut RequestContext<'_, '_>) {
-        let (acks, is_internal) = (produce.acks, produce.id.is_internal());
+        let acks = produce.acks;
+        let is_internal = produce.id.is_internal();
         while let Some(status) = produce.next_partition() {
             match self.append_to_local_log(status, (acks, is_internal), ctx) {
                 Ok(()) => {}
@@ -725,7 +731,8 @@ impl ReplicaManager {
             // The records were already appended, and are now flushed.
             return Ok(());
         }
-        let (topic, number) = (&status.topic, status.partition);
+        let topic = &status.topic;
+        let number = status.partition;
         if topic_names::is_internal(topic) && !is_internal {
             return Err(error::INVALID_TOPIC_EXCEPTION.into());
         }
@@ -943,8 +950,10 @@ impl ReplicaManager {
             let offsets = (cached.log_start_offset, cached.fetch_offset);
             let Some(index) = result.index else { continue };
             let Some(partition) = self.partitions.get_mut(index) else { continue };
-            let (replica, log) = (fetch.replica_id, self.log_manager.log(partition.log));
-            let (end, high_watermark) = (log.log_end_offset(), log.high_watermark());
+            let replica = fetch.replica_id;
+            let log = self.log_manager.log(partition.log);
+            let end = log.log_end_offset();
+            let high_watermark = log.high_watermark();
             let has_moved = partition.update_follower_fetch_state(
                 (replica, fetch.replica_epoch),
                 offsets,
@@ -1104,7 +1113,8 @@ impl ReplicaManager {
         match step {
             IsrUpdateStep::Propose => {
                 self.last_isr_proposal += 1;
-                let (epoch, log) = (self.fence.broker_epoch, self.log_manager.log(partition.log));
+                let epoch = self.fence.broker_epoch;
+                let log = self.log_manager.log(partition.log);
                 let proposal = partition.isr_proposal(self.last_isr_proposal, epoch, log);
                 ctx.events.extend(proposal.map(ReplicaEvent::ProposeIsr));
                 if partition.is_blocked() {
@@ -1237,7 +1247,8 @@ impl ReplicaManager {
         let log = self.log_manager.log_mut(log_id);
         log.assign_topic_id(topic_id, ctx.cx)?;
         log.update_high_watermark(log.clamp(log.high_watermark()));
-        let (min_insync, config) = (config.min_insync_replicas, Arc::clone(&self.config));
+        let min_insync = config.min_insync_replicas;
+        let config = Arc::clone(&self.config);
         Ok(self.partitions.insert(Partition::new(id, log_id, min_insync, config)))
     }
 
@@ -1315,7 +1326,8 @@ impl ReplicaManager {
             self.log_manager.async_delete(&id, ctx.cx)?;
         }
         if delete && topic_names::is_internal(&id.topic) {
-            let (partition, is_leader) = (id.clone(), false);
+            let partition = id.clone();
+            let is_leader = false;
             ctx.events.push(ReplicaEvent::InternalLeadershipChanged { partition, is_leader });
         }
         if let Some(index) = index.filter(|_| delete) {

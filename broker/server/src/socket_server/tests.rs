@@ -79,8 +79,8 @@ impl Harness {
         let (config, _) =
             KafkaConfig::from_properties(&properties, release, Mechanisms::of(release))
                 .expect("the settings are valid");
-        let (server, active) =
-            (SocketServer::new(&config, ApiVersionRanges::for_release(release)), VecDeque::new());
+        let server = SocketServer::new(&config, ApiVersionRanges::for_release(release));
+        let active = VecDeque::new();
         let mut harness = MachineHarness::new(Probe { server, active });
         harness.boot();
         Self(harness)
@@ -197,7 +197,8 @@ fn a_client_that_is_too_new_is_told_which_versions_there_are() {
             other => panic!("{other:?}"),
         }
     };
-    let (first, second) = (response(0, 0), response(1, 2));
+    let first = response(0, 0);
+    let second = response(1, 2);
     assert_eq!(first.error_code, error::UNSUPPORTED_VERSION);
     let keys: Vec<_> = first.api_keys.iter().map(|api| (api.api_key, api.max_version)).collect();
     assert_eq!(keys, [(18, 3)]);

@@ -46,7 +46,8 @@ pub fn create_sequential(path: impl Into<Arc<str>>, data: Vec<u8>) -> MultiOp {
 }
 
 fn create_with(path: impl Into<Arc<str>>, data: Option<Vec<u8>>, flags: CreateFlags) -> MultiOp {
-    let (path, data) = (path.into(), data.map(Bytes::from));
+    let path = path.into();
+    let data = data.map(Bytes::from);
     MultiOp::Create { path, data, acl: Acl::open_acl_unsafe(), flags: flags.to_wire() }
 }
 

@@ -232,7 +232,8 @@ pub fn reassigning_topic_json(
         let listed = ongoing.iter().filter(|(_, one)| !part(one).is_empty());
         join(listed.map(|(id, one)| entry(*id, part(one))))
     };
-    let (adding, removing) = (entries(|one| &one.adding), entries(|one| &one.removing));
+    let adding = entries(|one| &one.adding);
+    let removing = entries(|one| &one.removing);
     let (version, reassignment) = if release.has_reassignment_api() {
         (2, format!(r#","adding_replicas":{{{adding}}},"removing_replicas":{{{removing}}}"#))
     } else {
@@ -270,8 +271,8 @@ pub fn reassignments_from_json(json: &[u8]) -> Reassignments {
         adding_replicas: SortedMap<i32, Vec<BrokerId>>,
         removing_replicas: SortedMap<i32, Vec<BrokerId>>,
     }
-    let (fields, mut ongoing) =
-        (parse::<ZnodeJson>(json).unwrap_or_default(), Reassignments::new());
+    let fields = parse::<ZnodeJson>(json).unwrap_or_default();
+    let mut ongoing = Reassignments::new();
     for (partition, adding) in fields.adding_replicas {
         ongoing.entry(partition).or_default().adding = adding;
     }

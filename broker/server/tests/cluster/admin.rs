@@ -250,7 +250,9 @@ fn topic_configs_can_be_changed_and_described() {
                 .map(|it| format!("{} {}={}", it.source, &*it.name, value(&it.value)))
                 .collect();
             let read_only = if entry.read_only { " read-only" } else { "" };
-            let (name, value, source) = (&*entry.name, value(&entry.value), entry.config_source);
+            let name = &*entry.name;
+            let value = value(&entry.value);
+            let source = entry.config_source;
             format!("{name}={value} from {source}{read_only} {synonyms:?}")
         });
         entries.collect::<Vec<_>>()
@@ -369,7 +371,11 @@ fn metadata_requests_create_missing_topics() {
 fn incremental_changes_keep_the_other_configs() {
     use m::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
     let mut cluster = cluster(table::V2_5);
-    let (set, delete, append, subtract, long) = (0, 1, 2, 3, "x".repeat(40_000));
+    let set = 0;
+    let delete = 1;
+    let append = 2;
+    let subtract = 3;
+    let long = "x".repeat(40_000);
     let requests: [&[(i8, &str, &str)]; 9] = [
         &[(set, "retention.ms", "5")],
         &[(append, "cleanup.policy", "compact")],

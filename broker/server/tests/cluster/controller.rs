@@ -197,7 +197,8 @@ fn a_failure_costs_each_broker_few_requests() {
 #[test]
 fn control_requests_are_repeated_until_the_broker_responds_or_is_gone() {
     let mut cluster = cluster(&[("zookeeper.session.timeout.ms", "40000")]);
-    let (from, to) = (cluster.host(1), cluster.host(2));
+    let from = cluster.host(1);
+    let to = cluster.host(2);
     cluster.apply(&Fault::Cut { from, to });
     cluster.create_topic("u", &[&[2]]);
     cluster.run(35);

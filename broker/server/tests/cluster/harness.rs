@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use broker::config::KafkaConfig;
 use broker::event::{BrokerContext, BrokerEvent};
-use broker::kafka_server::{Broker, BrokerView};
+use broker::kafka_process::{BrokerView, KafkaProcess};
 use broker::mechanism::Mechanisms;
 use broker::zk::{KafkaZkClient, RequestOwner, ZkClientEvent, ZkError};
 use bytes::Bytes;
@@ -23,7 +23,7 @@ use zookeeper::wire::client::{Request as ZkRequest, Response as ZkResponse};
 
 enum Node {
     ZooKeeper(Box<QuorumPeer>),
-    Broker(Box<Broker>),
+    Broker(Box<KafkaProcess>),
     Client(Box<Client>),
 }
 
@@ -225,7 +225,8 @@ impl Cluster {
         let client = world.add_node("client", host, move |_| {
             let connect = "zk:2181".parse().expect("an address is a connect string");
             let zk = KafkaZkClient::new(connect, Duration::from_secs(6), 10);
-            let (mailbox, conns) = (shared.clone(), SortedMap::new());
+            let mailbox = shared.clone();
+            let conns = SortedMap::new();
             Node::Client(Box::new(Client { mailbox, zk, conns }))
         });
         let mut cluster = Self {
@@ -259,7 +260,7 @@ impl Cluster {
         let name = format!("kafka-{}", self.brokers.len() + 1);
         let host = self.world.add_host(HostSpec::simple(&name));
         let node = self.world.add_node(&name, host, move |_| {
-            Node::Broker(Box::new(Broker::new(config.borrow().clone())))
+            Node::Broker(Box::new(KafkaProcess::new(config.borrow().clone())))
         });
         self.brokers.push(node);
         self.apply(&Fault::Boot { node });

@@ -118,7 +118,8 @@ fn a_broker_registers_again_in_a_new_session() {
     let mut cluster = start_alone(&[]);
     let first = cluster.view(1).broker_epoch;
     cluster.take_events();
-    let (from, to) = (cluster.host(1), cluster.zk_host());
+    let from = cluster.host(1);
+    let to = cluster.zk_host();
     cluster.apply(&Fault::Cut { from, to });
     cluster.run(20);
     assert_eq!(cluster.znode("/brokers/ids/1"), None);
@@ -144,7 +145,8 @@ fn requests_to_zookeeper_survive_a_lost_connection_but_not_their_session() {
         acl: Acl::open_acl_unsafe(),
         flags: 0,
     };
-    let (from, to) = (cluster.client_host(), cluster.zk_host());
+    let from = cluster.client_host();
+    let to = cluster.zk_host();
     // This exceeds the number of requests in flight. The replies arrive in the order of the
     // requests.
     let replies = cluster.zk((0..30).map(create).collect());

@@ -87,7 +87,8 @@ fn expired_segments_are_deleted_once_they_are_committed() {
 fn a_log_keeps_no_more_than_retention_bytes() {
     let size = batch(EPOCH_MS, &["a"]).len() as u64;
     let mut harness = three_segments(|config| {
-        (config.retention, config.retention_bytes) = (None, Some(2 * size));
+        config.retention = None;
+        config.retention_bytes = Some(2 * size);
     });
     harness.commit(3);
     harness.advance(31);

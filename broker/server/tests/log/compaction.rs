@@ -28,12 +28,14 @@ fn keyed(second: i64, keys: &str) -> Bytes {
 
 /// The offsets and letters that a consumer gets.
 fn read_committed(harness: &mut LogHarness) -> Vec<(i64, char)> {
-    let (mut found, mut next, end) = (Vec::new(), Offset::ZERO, harness.log().last_stable_offset());
+    let mut found = Vec::new();
+    let mut next = Offset::ZERO;
+    let end = harness.log().last_stable_offset();
     while next < end {
         let records = harness.with_log(|log, cx| log.read(next, end, 300, cx)).expect("in range");
         assert!(!records.is_empty(), "nothing at {next}");
-        let (mut aborted, mut aborting) =
-            (harness.log().aborted_transactions(next, end).to_vec(), BTreeSet::new());
+        let mut aborted = harness.log().aborted_transactions(next, end).to_vec();
+        let mut aborting = BTreeSet::new();
         for (header, batch) in split_batches(&records).expect("whole batches") {
             assert!(header.is_valid_for(&batch) && header.base_offset >= next);
             next = header.next_offset();
@@ -82,7 +84,8 @@ fn the_settings_say_when_a_log_is_cleaned() {
 
 #[test]
 fn records_need_keys() {
-    let (mut harness, records) = (LogHarness::new(&[COMPACT]), batch(EPOCH_MS, &["a"]));
+    let mut harness = LogHarness::new(&[COMPACT]);
+    let records = batch(EPOCH_MS, &["a"]);
     let refused = harness.with_log(|log, cx| {
         log.append_as_leader(&records, LeaderEpoch(0), AppendOrigin::Client, cx)
     });
@@ -132,7 +135,8 @@ fn operation() -> impl Strategy<Value = Operation> {
 
 /// The last stable offset after these appends, and the committed records before it.
 fn expected(appended: &[(i64, Operation)], end: i64) -> (i64, Vec<(i64, char)>) {
-    let (mut open, mut committed) = ([Vec::new(), Vec::new()], Vec::new());
+    let mut open = [Vec::new(), Vec::new()];
+    let mut committed = Vec::new();
     for (offset, operation) in appended {
         match operation {
             Operation::Append(id, keys) => open[*id as usize].extend((*offset..).zip(keys.chars())),
@@ -151,9 +155,10 @@ fn expected(appended: &[(i64, Operation)], end: i64) -> (i64, Vec<(i64, char)>) 
 fn table(records: &[(i64, char)]) -> BTreeMap<char, i64> {
     let mut table = BTreeMap::new();
     for (offset, key) in records {
-        match key.is_lowercase() {
-            true => table.insert(*key, *offset),
-            false => table.remove(&key.to_ascii_lowercase()),
+        if key.is_lowercase() {
+            table.insert(*key, *offset)
+        } else {
+            table.remove(&key.to_ascii_lowercase())
         };
     }
     table
@@ -171,9 +176,11 @@ fn run(seed: u64, compacts: bool, operations: Vec<Operation>) {
     ];
     let mut harness = LogHarness::start(FaultyDisk::new(seed, seed % 2 * 10), config(&properties));
     harness.create_log(|_| {});
-    let (mut appended, mut committed) = (Vec::new(), 0);
+    let mut appended = Vec::new();
+    let mut committed = 0;
     for operation in operations.into_iter().chain([Operation::Commit(0)]) {
-        let (end, epoch) = (harness.bounds().1, LeaderEpoch(0));
+        let end = harness.bounds().1;
+        let epoch = LeaderEpoch(0);
         let producer = |id| ProducerIdAndEpoch { id, epoch: 0 };
         let mut append = |batch: Bytes| {
             let result = harness.with_log(|log, cx| {
@@ -202,8 +209,8 @@ fn run(seed: u64, compacts: bool, operations: Vec<Operation>) {
                 harness.commit(end);
                 committed = end;
                 harness.advance_steps(steps);
-                let ((stable, expected), found) =
-                    (expected(&appended, end), read_committed(&mut harness));
+                let (stable, expected) = expected(&appended, end);
+                let found = read_committed(&mut harness);
                 assert_eq!(harness.log().last_stable_offset().0, stable);
                 assert!(found.iter().all(|record| expected.contains(record)), "{found:?}");
                 assert_eq!(table(&found), table(&expected));

@@ -126,7 +126,8 @@ fn run(operations: Vec<Operation>, disk: FaultyDisk) {
     harness.settle();
     // `undone` contains truncated contents: until the truncation is synced, a power loss may
     // restore them.
-    let (mut epoch, mut undone) = (0, Vec::new());
+    let mut epoch = 0;
+    let mut undone = Vec::new();
     for operation in operations {
         let (_, end) = harness.bounds();
         match operation {

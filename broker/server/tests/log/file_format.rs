@@ -199,7 +199,8 @@ fn invalid_batches_are_rejected() {
         ("a large batch", batch(0, &[&"x".repeat(200)]).to_vec(), "TooLarge"),
     ];
     for (case, bytes, expected) in cases {
-        let (bytes, epoch) = (bytes.into(), kafka_wire::id::LeaderEpoch(0));
+        let bytes = bytes.into();
+        let epoch = kafka_wire::id::LeaderEpoch(0);
         let result = harness
             .with_log(|log, cx| log.append_as_leader(&bytes, epoch, AppendOrigin::Client, cx));
         assert_eq!(format!("{:?}", result.expect_err(case)), expected, "{case}");

@@ -25,7 +25,8 @@ fn append(harness: &mut LogHarness, batch: &Bytes) -> Result<i64, LogError> {
 #[test]
 fn repeated_batches_are_answered_and_missing_ones_are_errors() {
     let mut harness = LogHarness::new(&[]);
-    let (gap, fenced) = (Err(LogError::OutOfOrderSequence), Err(LogError::InvalidProducerEpoch));
+    let gap = Err(LogError::OutOfOrderSequence);
+    let fenced = Err(LogError::InvalidProducerEpoch);
     let last = i32::MAX - 1;
     for (producer, epoch, sequence, expected) in [
         (7, 0, 0, Ok(0)),
@@ -131,7 +132,8 @@ fn the_state_survives_restarts_and_truncations() {
 
 #[test]
 fn a_follower_has_the_same_state_and_the_same_files() {
-    let (mut leader, mut follower) = (written(), LogHarness::new(&[]));
+    let mut leader = written();
+    let mut follower = LogHarness::new(&[]);
     while follower.bounds().1 < leader.bounds().1 {
         let records = leader.read(follower.bounds().1, 1_000_000);
         let appended = follower.with_log(|log, cx| log.append_as_follower(&records, cx));

@@ -57,7 +57,8 @@ fn replicated(counts: &[usize], group: usize) -> (LogHarness, Vec<(RecordBatchHe
         let value = "v".repeat(10 * count);
         leader.append(&batch(EPOCH_MS, &vec![&*value; *count]), 0);
     }
-    let (mut batches, mut next) = (Vec::new(), 0);
+    let mut batches = Vec::new();
+    let mut next = 0;
     while next < leader.bounds().1 {
         let records = leader.read(next, 1);
         let header = headers(&records)[0];
@@ -92,7 +93,8 @@ proptest! {
         }
         let (_, end) = harness.bounds();
         for (from, until, max_bytes) in reads {
-            let (from, until) = (Offset(from % end), Offset(until % (end + 1)));
+            let from = Offset(from % end);
+            let until = Offset(until % (end + 1));
             let records = harness.with_log(|log, cx| log.read(from, until, max_bytes, cx));
             let records = records.expect("the offset is in the log");
             let range = from.0 + 1..=until.0;

@@ -74,7 +74,7 @@ impl BrokerHarness {
             isr: Vec::new(),
             replicas: Vec::new(),
             offline_replicas: Vec::new(),
-            zk_version: 0,
+            partition_epoch: 0,
             controller_epoch: ControllerEpoch(1),
         };
         let partitions = (0..3).map(|number| (number, partition.clone())).collect();

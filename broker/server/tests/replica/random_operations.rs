@@ -120,7 +120,8 @@ proptest! {
                         && (it.leader, view.leader) == (BrokerId(1), BrokerId(1))
                 };
                 if let Some(before) = before.iter().find(is_same_leader) {
-                    let (before, now) = (before.high_watermark, view.high_watermark);
+                    let before = before.high_watermark;
+                    let now = view.high_watermark;
                     prop_assert!(before <= now, "{before} {view:?}");
                 }
             }

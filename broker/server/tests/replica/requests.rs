@@ -121,12 +121,14 @@ pub fn describe_request(request: &Request) -> String {
         Request::Produce(body) => format!("Produce acks={}", body.acks),
         Request::Fetch(body) => {
             let partitions = body.partitions.iter().map(|it| {
-                let (offset, epoch) = (it.fetch_offset, it.current_leader_epoch);
+                let offset = it.fetch_offset;
+                let epoch = it.current_leader_epoch;
                 format!(" {} from {offset} (epoch {epoch})", it.partition)
             });
             let session = if body.session_id == 0 { "new" } else { "known" };
             let partitions: String = partitions.collect();
-            let (replica, epoch) = (body.replica_id.0, body.session_epoch);
+            let replica = body.replica_id.0;
+            let epoch = body.session_epoch;
             format!("Fetch by {replica}, {session} session, epoch {epoch}:{partitions}")
         }
         other => other.api().name().to_owned(),

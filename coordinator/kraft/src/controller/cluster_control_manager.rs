@@ -232,8 +232,8 @@ pub fn allocate_producer_ids(
     metadata: &mut MetadataWriter,
     request: &m::AllocateProducerIdsRequest,
 ) -> Result<m::AllocateProducerIdsResponse, ApiError> {
-    let (broker_id, broker_epoch) =
-        (BrokerId(request.broker_id.0), BrokerEpoch(request.broker_epoch));
+    let broker_id = BrokerId(request.broker_id.0);
+    let broker_epoch = BrokerEpoch(request.broker_epoch);
     metadata.check_broker_epoch(broker_id, broker_epoch)?;
     let first = metadata.image().next_producer_id;
     let next_producer_id = first + i64::from(PRODUCER_ID_BLOCK_SIZE);

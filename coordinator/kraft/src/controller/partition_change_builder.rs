@@ -75,9 +75,11 @@ impl<'a> PartitionChangeBuilder<'a> {
                 other => other,
             });
             if exception == Some(StateChangeReason::EligibleReplica) {
-                (target.isr, target.elr) = (vec![leader], without(&target.elr, &[leader]));
+                target.isr = vec![leader];
+                target.elr = without(&target.elr, &[leader]);
             } else if exception.is_some() {
-                (target.isr, target.elr) = (vec![leader], Vec::new());
+                target.isr = vec![leader];
+                target.elr = Vec::new();
                 target.leader_recovery_state = RECOVERING;
             }
         }
@@ -103,11 +105,13 @@ impl<'a> PartitionChangeBuilder<'a> {
     fn complete_reassignment(&mut self) {
         let PartitionRegistration { replicas, isr, adding_replicas, removing_replicas, .. } =
             &mut self.target;
-        let (kept, in_sync) =
-            (without(replicas, removing_replicas), without(isr, removing_replicas));
+        let kept = without(replicas, removing_replicas);
+        let in_sync = without(isr, removing_replicas);
         if without(&kept, &in_sync).is_empty() {
-            (*replicas, *isr) = (kept, in_sync);
-            (*adding_replicas, *removing_replicas) = (Vec::new(), Vec::new());
+            *replicas = kept;
+            *isr = in_sync;
+            *adding_replicas = Vec::new();
+            *removing_replicas = Vec::new();
         }
     }
 
@@ -145,7 +149,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         };
         defect!(self.metadata.config.mechanisms, PrefersLastLeaderToElr if isr.is_empty() => {
             if !without(last_known_elr, elr).is_empty() {
-                (allowed, exception) = (last_known_elr, Some(StateChangeReason::LastKnownLeader));
+                allowed = last_known_elr;
+                exception = Some(StateChangeReason::LastKnownLeader);
             }
         });
         if let Some(leader) = acceptable.iter().find(|id| allowed.contains(id)) {

@@ -89,7 +89,8 @@ impl QuorumController {
     }
 
     fn schedule_tasks(&mut self, now: Instant) {
-        let (config, image) = (&self.metadata.config, self.metadata.image());
+        let config = &self.metadata.config;
+        let image = self.metadata.image();
         let is_periodic = config.mechanisms.controller_tasks == ControllerTasks::Periodic;
         let schedule = |at: &mut Option<Instant>, interval: Duration| {
             at.get_or_insert(now + interval.max(TASK_INTERVAL_MIN));

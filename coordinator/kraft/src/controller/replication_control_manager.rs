@@ -79,7 +79,8 @@ pub fn alter_partition<'a>(
     // A member must not be fenced (KIP-841), nor have restarted since its last fetch (KIP-903).
     let are_eligible = isr.iter().all(|id| metadata.image().is_active(*id))
         && with_epochs.filter(|it| it.broker_epoch != BrokerEpoch::UNKNOWN.0).all(|it| {
-            let (id, epoch) = (BrokerId(it.broker_id.0), BrokerEpoch(it.broker_epoch));
+            let id = BrokerId(it.broker_id.0);
+            let epoch = BrokerEpoch(it.broker_epoch);
             metadata.check_broker_epoch(id, epoch).is_ok()
         });
     let leader_epoch = partition.leader_epoch.0;
@@ -111,9 +112,10 @@ pub fn alter_partition<'a>(
 
 /// Whether an unclean election, or else a preferred one, has something to do.
 pub fn needs_election(partition: &PartitionRegistration, is_unclean: bool) -> bool {
-    match is_unclean {
-        true => !partition.leader.is_some(),
-        false => partition.replicas.first() != Some(&partition.leader),
+    if is_unclean {
+        !partition.leader.is_some()
+    } else {
+        partition.replicas.first() != Some(&partition.leader)
     }
 }
 
@@ -179,8 +181,8 @@ pub fn cancel_reassignment(
     let target = &mut builder.target;
     let added = std::mem::take(&mut target.adding_replicas);
     target.removing_replicas.clear();
-    (target.replicas, target.isr) =
-        (without(&target.replicas, &added), without(&target.isr, &added));
+    target.replicas = without(&target.replicas, &added);
+    target.isr = without(&target.isr, &added);
     if target.isr.is_empty() {
         if builder.election != LeaderElectionType::Unclean {
             let message = format!(

@@ -43,7 +43,8 @@ pub fn assign_topic(
     rng: &mut Rng,
 ) -> Result<TopicAssignment, ApiError> {
     validate_new_name(metadata, &topic.name)?;
-    let (partitions, factor) = (topic.num_partitions, i32::from(topic.replication_factor));
+    let partitions = topic.num_partitions;
+    let factor = i32::from(topic.replication_factor);
     if !topic.assignments.is_empty() {
         if (partitions, factor) != (-1, -1) {
             let message = "With a manual partition assignment, the number of partitions and the \
@@ -101,7 +102,8 @@ pub fn assign_partitions(
     rng: &mut Rng,
 ) -> Result<TopicAssignment, ApiError> {
     let partitions = &existing_topic(metadata, &topic.name)?.partitions;
-    let (count, wanted) = (partitions.len(), topic.count);
+    let count = partitions.len();
+    let wanted = topic.count;
     let additional = usize::try_from(wanted).unwrap_or(0).saturating_sub(count);
     if additional == 0 {
         let message = format!("Topic already has {count} partition(s); {wanted} is no increase.");

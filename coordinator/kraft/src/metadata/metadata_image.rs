@@ -195,7 +195,8 @@ impl MetadataImage {
             for partition in &mut topic.partitions {
                 let has_elr = !partition.elr.is_empty() || !partition.last_known_elr.is_empty();
                 if has_elr && (only.is_empty() || only == &**name) {
-                    (partition.elr, partition.last_known_elr) = (Vec::new(), Vec::new());
+                    partition.elr = Vec::new();
+                    partition.last_known_elr = Vec::new();
                     partition.partition_epoch += 1;
                     let name = TopicPartition::new(name.clone(), partition.partition_id);
                     delta.partitions.insert(name);
@@ -206,7 +207,8 @@ impl MetadataImage {
 
     /// The values of records that result in this image.
     pub fn snapshot(&self) -> Vec<Bytes> {
-        let (mut values, is_elr_enabled) = (Vec::new(), self.is_elr_enabled());
+        let mut values = Vec::new();
+        let is_elr_enabled = self.is_elr_enabled();
         let mut write = |record: MetadataRecord| values.push(record.encode(is_elr_enabled));
         for (name, level) in &self.features {
             write(MetadataRecord::feature_level(name, *level));
@@ -253,7 +255,8 @@ impl MetadataImage {
         values: &[Bytes],
         delta: &mut MetadataDelta,
     ) -> Result<(), Malformed> {
-        let (mut image, mut loaded) = (Self::default(), MetadataDelta::default());
+        let mut image = Self::default();
+        let mut loaded = MetadataDelta::default();
         for value in values {
             image.replay(&MetadataRecord::decode(value)?, &mut loaded);
         }

@@ -198,7 +198,8 @@ metadata_records! {
 
 impl MetadataRecord {
     pub fn config(resource_type: i8, resource: &str, name: &str, value: Option<&str>) -> Self {
-        let (resource_name, name) = (resource.to_owned(), name.to_owned());
+        let resource_name = resource.to_owned();
+        let name = name.to_owned();
         let value = value.map(str::to_owned);
         Self::Config(ConfigRecord { resource_type, resource_name, name, value })
     }

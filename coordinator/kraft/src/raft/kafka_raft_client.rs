@@ -265,9 +265,10 @@ impl KafkaRaftClient {
         let timers = [
             cx.now() + self.quorum.remaining_time(cx).min(self.config.quorum.fetch_timeout),
             self.voter_change.as_ref().map_or(Instant::NEVER, |change| change.deadline),
-            match self.shutdown_at <= cx.now() {
-                true => self.shutdown_at + SHUTDOWN_TIMEOUT,
-                false => self.shutdown_at,
+            if self.shutdown_at <= cx.now() {
+                self.shutdown_at + SHUTDOWN_TIMEOUT
+            } else {
+                self.shutdown_at
             },
             match &self.quorum.state {
                 EpochState::Leader(leader) => leader.drain_at().min(leader.begin_epoch_at),
@@ -315,7 +316,8 @@ impl KafkaRaftClient {
         }
         self.quorum.initialize(directory_id, election, log, io, cx);
         io.output(RaftOutput::Initialized);
-        (self.is_initialized, self.clean_at) = (true, cx.now() + CLEAN_INTERVAL);
+        self.is_initialized = true;
+        self.clean_at = cx.now() + CLEAN_INTERVAL;
         Ok(())
     }
 
@@ -338,9 +340,10 @@ impl KafkaRaftClient {
 
     /// Sends requests only if it has queued no write that they would overtake.
     fn poll_current_state(&mut self, cx: &mut RaftContext<'_>) {
-        let (now, local) = (cx.now(), self.quorum.local());
-        let (is_voter, is_shutting_down) =
-            (self.quorum.is_voter(&self.log), self.shutdown_at <= now);
+        let now = cx.now();
+        let local = self.quorum.local();
+        let is_voter = self.quorum.is_voter(&self.log);
+        let is_shutting_down = self.shutdown_at <= now;
         if is_shutting_down
             && (!is_voter
                 || self.log.voters().is_only_voter(local)
@@ -402,7 +405,8 @@ impl KafkaRaftClient {
     fn transition(&mut self, to: RaftTransition, cx: &mut RaftContext<'_>) {
         let mut first_records = Vec::new();
         if let (RaftTransition::Leader, EpochState::Candidate(votes)) = (&to, &self.quorum.state) {
-            let (id, voters) = (self.config.node_id, self.log.voters());
+            let id = self.config.node_id;
+            let voters = self.log.voters();
             first_records.push(ControlRecord::leader_change(id, voters, &votes.granted));
             // Nobody fetches the bootstrap snapshot, so the first leader copies it into the log.
             if self.log.voters_offset() == Some(Offset::UNKNOWN) {
@@ -450,7 +454,8 @@ impl KafkaRaftClient {
     /// `None` if the request is malformed.
     fn dispatch_request(&mut self, id: u64, frame: Bytes, cx: &mut RaftContext<'_>) -> Option<()> {
         let (header, mut body) = read_request(frame)?;
-        let (request, body) = (InboundRequest { id, header }, &mut body);
+        let request = InboundRequest { id, header };
+        let body = &mut body;
         let output = match header.api {
             QuorumApi::Vote => response(request, &self.handle_vote(Flexible::read(body)?, cx)?),
             QuorumApi::BeginQuorumEpoch => {
@@ -581,7 +586,8 @@ impl KafkaRaftClient {
             return Some(VoteResponse { error_code, ..Default::default() });
         }
         let vote = self.vote(body.voter_id, body.partition.0?, cx);
-        let (error_code, vote_granted) = (vote.err().unwrap_or(error::NONE), vote == Ok(true));
+        let error_code = vote.err().unwrap_or(error::NONE);
+        let vote_granted = vote == Ok(true);
         let LeaderIdAndEpoch { leader_id, leader_epoch } = self.current_leader();
         let result = VoteResult { error_code, leader_id, leader_epoch, vote_granted };
         Some(VoteResponse {
@@ -791,7 +797,9 @@ impl KafkaRaftClient {
     /// Appends the lingering records, and then these. Followers get them while the leader flushes
     /// (`flushLeaderLog`), and an only voter even commits them before.
     fn append_as_leader(&mut self, control_records: &[ControlRecord], cx: &mut RaftContext<'_>) {
-        let (epoch, local, now_ms) = (self.quorum.epoch(), self.quorum.local(), wall_ms(cx));
+        let epoch = self.quorum.epoch();
+        let local = self.quorum.local();
+        let now_ms = wall_ms(cx);
         let EpochState::Leader(leader) = &mut self.quorum.state else {
             unreachable!("only a leader gets here")
         };
@@ -844,9 +852,10 @@ impl KafkaRaftClient {
         if self.request_manager.expects_any_response() {
             return;
         }
-        let (cluster_id, id) = (Some(self.cluster_id().into()), self.config.node_id);
-        let (current_leader_epoch, replica_directory_id) =
-            (self.quorum.epoch(), self.directory_id());
+        let cluster_id = Some(self.cluster_id().into());
+        let id = self.config.node_id;
+        let current_leader_epoch = self.quorum.epoch();
+        let replica_directory_id = self.directory_id();
         let manager = &mut self.request_manager;
         let leader = self.quorum.leader_address().filter(|it| manager.is_ready(it, cx.now()));
         if let (Some(leader), EpochState::Follower(follower)) = (leader, &self.quorum.state)
@@ -896,9 +905,10 @@ impl KafkaRaftClient {
         let replica =
             ReplicaKey { id: body.replica.id, directory_id: partition.replica_directory_id };
         let error_code = error::INCONSISTENT_CLUSTER_ID;
-        let fetched = match self.is_other_cluster(&body.cluster_id) {
-            true => RaftFetchResponse { error_code, ..Default::default() },
-            false => self.try_complete_fetch(replica, &partition, cx),
+        let fetched = if self.is_other_cluster(&body.cluster_id) {
+            RaftFetchResponse { error_code, ..Default::default() }
+        } else {
+            self.try_complete_fetch(replica, &partition, cx)
         };
         let has_news = fetched.partition.0.as_ref().is_none_or(|result| {
             result.error_code != error::NONE
@@ -931,12 +941,14 @@ impl KafkaRaftClient {
         request: &RaftFetchPartition,
         cx: &mut RaftContext<'_>,
     ) -> RaftFetchResponse {
-        let (offset, epoch) = (request.fetch_offset, request.last_fetched_epoch);
+        let offset = request.fetch_offset;
+        let epoch = request.last_fetched_epoch;
         let is_legal = offset.0 >= 0 && (0..=request.current_leader_epoch.0).contains(&epoch.0);
         let mut result = RaftFetchResult {
-            error_code: match is_legal {
-                true => self.validate_leader_only_request(request.current_leader_epoch),
-                false => error::INVALID_REQUEST,
+            error_code: if is_legal {
+                self.validate_leader_only_request(request.current_leader_epoch)
+            } else {
+                error::INVALID_REQUEST
             },
             log_start_offset: self.log.start_offset(),
             current_leader: self.current_leader(),
@@ -966,7 +978,8 @@ impl KafkaRaftClient {
         let leader = self.leader_endpoint().map(|NodeEndpoint { node_id, host, port }| {
             FetchNodeEndpoint { node_id, host, port: port.into(), rack: None }
         });
-        let (partition, node_endpoints) = (MetadataPartition(Some(result)), Vec::from_iter(leader));
+        let partition = MetadataPartition(Some(result));
+        let node_endpoints = Vec::from_iter(leader);
         RaftFetchResponse { partition, node_endpoints, ..Default::default() }
     }
 
@@ -1114,7 +1127,9 @@ impl KafkaRaftClient {
             high_watermark: self.high_watermark().unwrap_or(Offset::UNKNOWN),
             ..Default::default()
         };
-        let (local, end, mut nodes) = (self.quorum.local(), self.log.end().offset, Vec::new());
+        let local = self.quorum.local();
+        let end = self.log.end().offset;
+        let mut nodes = Vec::new();
         if let EpochState::Leader(leader) = &mut self.quorum.state {
             leader.update_replica(local, end, end, now_ms);
             info.observers = leader.observers(self.log.voters(), now_ms);

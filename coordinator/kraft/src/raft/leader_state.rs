@@ -99,7 +99,8 @@ impl LeaderState {
         } else if end >= replica.leader_end_at_last_fetch {
             state.last_caught_up_timestamp = state.last_fetch_timestamp;
         }
-        (state.log_end_offset, state.last_fetch_timestamp) = (end, now_ms);
+        state.log_end_offset = end;
+        state.last_fetch_timestamp = now_ms;
         replica.leader_end_at_last_fetch = leader_end;
     }
 

@@ -37,11 +37,13 @@ impl ListenerContext {
         if (self.next_offset == Offset::ZERO || self.next_offset < log.start_offset())
             && let Some(snapshot) = log.latest_snapshot()
         {
-            let (id, records) = (snapshot.id, snapshot.records.clone());
+            let id = snapshot.id;
+            let records = snapshot.records.clone();
             io.emit(RaftEvent::SnapshotLoaded(id));
             io.output(RaftOutput::LoadSnapshot { id, records });
             self.next_offset = id.offset;
-            (self.bytes_since_snapshot, self.last_snapshot_at) = (0, None);
+            self.bytes_since_snapshot = 0;
+            self.last_snapshot_at = None;
         }
         let batches = log.batches_from(self.next_offset).iter();
         for batch in batches.take_while(|batch| batch.end().offset <= high_watermark) {
@@ -61,7 +63,8 @@ impl ListenerContext {
                 || (interval != Duration::ZERO && age >= interval);
             if is_due && self.next_offset == high_watermark {
                 io.output(RaftOutput::SnapshotDue(batch.end()));
-                (self.bytes_since_snapshot, self.last_snapshot_at) = (0, Some(now));
+                self.bytes_since_snapshot = 0;
+                self.last_snapshot_at = Some(now);
             }
         }
     }

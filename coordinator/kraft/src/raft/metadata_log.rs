@@ -76,8 +76,10 @@ impl MetadataLog {
         let first_offset = stored.segments.first().map_or(Offset::ZERO, |(offset, _)| *offset);
         self.start.offset = first_offset;
         for (base_offset, mut bytes) in stored.segments {
-            let (path, length) = (self.segment_path(base_offset), bytes.len() as u64);
-            let (first, mut size) = (self.batches.len(), 0);
+            let path = self.segment_path(base_offset);
+            let length = bytes.len() as u64;
+            let first = self.batches.len();
+            let mut size = 0;
             while let Some(batch) = self.next_batch(&mut bytes) {
                 size += batch.bytes.len() as u64;
                 self.batches.push(batch);
@@ -119,7 +121,8 @@ impl MetadataLog {
 
     /// Takes the first batch from `bytes`, if it is valid and continues the log.
     fn next_batch(&self, bytes: &mut Bytes) -> Option<EncodedBatch> {
-        let (batch, end) = (EncodedBatch::split_from(bytes)?, self.end());
+        let batch = EncodedBatch::split_from(bytes)?;
+        let end = self.end();
         (batch.header.base_offset == end.offset && batch.end().epoch >= end.epoch).then_some(batch)
     }
 
@@ -176,7 +179,8 @@ impl MetadataLog {
 
     pub fn append_as_leader(&mut self, built: Bytes, epoch: LeaderEpoch, io: &mut IoQueue) {
         let batch = EncodedBatch::at(built, self.end().offset, epoch);
-        let (decoded, crc) = (Box::new(batch.decode()), batch.header.crc);
+        let decoded = Box::new(batch.decode());
+        let crc = batch.header.crc;
         self.append(batch, RaftEvent::AppendedAsLeader { batch: decoded, crc }, io);
     }
 
@@ -198,7 +202,8 @@ impl MetadataLog {
             "a batch from offset {base_offset} to {} does not continue the log at {end}",
             batch.end()
         );
-        let (size, timestamp) = (batch.bytes.len() as u64, batch.header.max_timestamp);
+        let size = batch.bytes.len() as u64;
+        let timestamp = batch.header.max_timestamp;
         let config = &self.config.quorum;
         let must_roll = self.segments.last().is_none_or(|active| {
             let age_ms = timestamp.saturating_sub(active.first_timestamp);
@@ -287,7 +292,8 @@ impl MetadataLog {
         if self.snapshots.last().is_none_or(|latest| latest.id < id)
             && let Some(last) = self.batches_from(Offset(id.offset.0 - 1)).first()
         {
-            let (timestamp, listener) = (last.header.max_timestamp, &self.config.listener_name);
+            let timestamp = last.header.max_timestamp;
+            let listener = &self.config.listener_name;
             let voters = self.voters_before(id.offset).cloned();
             self.add_snapshot(RaftSnapshot::new(id, timestamp, voters, listener, records), io);
             io.emit(RaftEvent::SnapshotCreated(id));

@@ -133,7 +133,8 @@ impl QuorumState {
         io: &mut IoQueue,
         cx: &mut RaftContext<'_>,
     ) {
-        (self.local.directory_id, self.election) = (directory_id, stored);
+        self.local.directory_id = directory_id;
+        self.election = stored;
         self.leader_address = stored.leader.and_then(|leader| log.voters().address(leader));
         self.start_election_timer(cx);
         if stored.epoch < log.end().epoch {
@@ -211,7 +212,8 @@ impl QuorumState {
 
     /// Reports when more time remains than any timeout has, and when that is over.
     pub fn report_stalled_timer(&mut self, io: &mut IoQueue, cx: &RaftContext<'_>) {
-        let (config, remaining) = (&self.config.quorum, self.remaining_time(cx));
+        let config = &self.config.quorum;
+        let remaining = self.remaining_time(cx);
         let longest = config.check_quorum_timeout().max(config.election_timeout.saturating_mul(2));
         let is_stalled = remaining > longest + config.election_backoff_max;
         if std::mem::replace(&mut self.is_timer_stalled, is_stalled) != is_stalled {
@@ -242,8 +244,9 @@ impl QuorumState {
         is_shutting_down: bool,
         cx: &mut RaftContext<'_>,
     ) -> Option<RaftTransition> {
-        let (voters, is_voter, has_pre_vote) =
-            (log.voters(), self.is_voter(log), self.has_pre_vote());
+        let voters = log.voters();
+        let is_voter = self.is_voter(log);
+        let has_pre_vote = self.has_pre_vote();
         let has_expired = !is_shutting_down && self.remaining_time(cx) == Duration::ZERO;
         defect!(self.config.mechanisms, LeadsWithoutVotes if is_voter && has_expired => {
             if matches!(self.state, EpochState::Follower(_)) {
@@ -358,7 +361,8 @@ impl QuorumState {
                 self.state = EpochState::Candidate(self.new_election());
             }
             RaftTransition::Leader => {
-                (self.election.leader, self.election.voted) = (Some(self.local.id), None);
+                self.election.leader = Some(self.local.id);
+                self.election.voted = None;
                 let advertised = self.config.advertised_address.as_deref().map(Arc::from);
                 self.leader_address = advertised.or(log.voters().address(self.local.id));
                 self.state = EpochState::Leader(LeaderState::new(self.local, log.end().offset));
@@ -367,7 +371,8 @@ impl QuorumState {
             RaftTransition::Follower(epoch, leader, address) => {
                 self.enter_epoch(epoch);
                 self.election.voted = self.election.voted.filter(|_| self.has_pre_vote());
-                (self.election.leader, self.leader_address) = (Some(leader), Some(address));
+                self.election.leader = Some(leader);
+                self.leader_address = Some(address);
                 self.state = EpochState::Follower(FollowerState::default());
                 self.start_timer(self.config.quorum.fetch_timeout, cx);
             }
@@ -477,7 +482,9 @@ impl QuorumState {
     }
 
     fn report(&self, log: &MetadataLog, io: &mut IoQueue) {
-        let (role, election, is_voter) = (self.role(), Box::new(self.election), self.is_voter(log));
+        let role = self.role();
+        let election = Box::new(self.election);
+        let is_voter = self.is_voter(log);
         io.emit(RaftEvent::Transitioned { role, election, is_voter });
     }
 }

@@ -18,7 +18,8 @@ pub struct ElectionState {
 impl ElectionState {
     /// A static quorum uses version 0 of the file, which lists the voters.
     pub(super) fn to_json(self, static_voters: Option<&VoterSet>) -> String {
-        let (leader, epoch) = (self.leader.unwrap_or(BrokerId::NONE), self.epoch);
+        let leader = self.leader.unwrap_or(BrokerId::NONE);
+        let epoch = self.epoch;
         let nobody = ReplicaKey { id: BrokerId::NONE, directory_id: Uuid::ZERO };
         let ReplicaKey { id, directory_id } = self.voted.unwrap_or(nobody);
         let common = format!(r#""leaderId":{leader},"leaderEpoch":{epoch},"votedId":{id}"#);

@@ -253,7 +253,8 @@ impl RequestManager {
     pub fn reset_all(&mut self) {
         self.responses.clear();
         for destination in &mut self.destinations {
-            (destination.expected, destination.retry_at) = (None, Instant::ZERO);
+            destination.expected = None;
+            destination.retry_at = Instant::ZERO;
         }
     }
 

@@ -32,7 +32,8 @@ impl RaftSnapshot {
             header.push(ControlRecord::kraft_version());
             header.push(ControlRecord::voters(voters, listener_name));
         }
-        let (mut file, mut next_offset) = (Vec::new(), Offset::ZERO);
+        let mut file = Vec::new();
+        let mut next_offset = Offset::ZERO;
         let mut append = |built| {
             let batch = EncodedBatch::at(built, next_offset, id.epoch);
             next_offset = batch.end().offset;
@@ -51,7 +52,8 @@ impl RaftSnapshot {
         let mut rest = bytes.clone();
         let mut batch = EncodedBatch::split_from(&mut rest)?;
         let timestamp = control_record::read_snapshot_header(&batch)?.last_contained_log_timestamp;
-        let (mut voters, mut records) = (None, Vec::new());
+        let mut voters = None;
+        let mut records = Vec::new();
         while !control_record::is_snapshot_footer(&batch) {
             voters = control_record::read_voters(&batch).map(|(_, voters)| voters).or(voters);
             records.extend(batch.decode().records);
@@ -66,7 +68,8 @@ impl RaftSnapshot {
 
     pub fn id_of(file_name: &str) -> Option<OffsetAndEpoch> {
         let (offset, epoch) = file_name.strip_suffix(".checkpoint")?.split_once('-')?;
-        let (offset, epoch) = (Offset(offset.parse().ok()?), LeaderEpoch(epoch.parse().ok()?));
+        let offset = Offset(offset.parse().ok()?);
+        let epoch = LeaderEpoch(epoch.parse().ok()?);
         Some(OffsetAndEpoch { epoch, offset })
     }
 }

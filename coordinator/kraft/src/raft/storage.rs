@@ -57,8 +57,8 @@ impl StoredMetadata {
 
     /// Fails if the directory was formatted for another node or cluster.
     pub fn directory_id(&self, config: &RaftConfig) -> Result<Uuid, String> {
-        let (path, text) =
-            (meta_properties_path(config), String::from_utf8_lossy(&self.meta_properties));
+        let path = meta_properties_path(config);
+        let text = String::from_utf8_lossy(&self.meta_properties);
         let property = |key: &str| {
             let value = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
             value.ok_or_else(|| format!("{path} has no {key}"))
@@ -81,7 +81,8 @@ fn read_file(path: &str, disk: &mut dyn Disk) -> Result<Bytes, DiskError> {
 
 /// `meta.properties` comes last, so that formatting begins again if it is interrupted.
 pub fn format(config: &RaftConfig, io: &mut IoQueue, cx: &mut RaftContext<'_>) {
-    let (node_id, dir) = (config.node_id, partition_dir(config));
+    let node_id = config.node_id;
+    let dir = partition_dir(config);
     let random_id = Uuid::random(cx.rng("directory id"));
     let voters = match (&config.format.initial_controllers, &config.advertised_address) {
         (InitialControllers::Standalone, Some(address)) => {
@@ -96,7 +97,8 @@ pub fn format(config: &RaftConfig, io: &mut IoQueue, cx: &mut RaftContext<'_>) {
     let directory_id = listed.map_or(random_id, |voter| voter.key.directory_id);
     io.file(&dir, FileOperation::CreateDir);
     if !voters.is_empty() {
-        let (id, voters) = (OffsetAndEpoch::default(), Some(VoterSet::new(voters)));
+        let id = OffsetAndEpoch::default();
+        let voters = Some(VoterSet::new(voters));
         let now = cx.wall_time().as_millis();
         let bootstrap = RaftSnapshot::new(id, now, voters, &config.listener_name, Vec::new());
         io.replace(bootstrap.path(&dir), bootstrap.bytes);

@@ -91,7 +91,8 @@ fn no_announced_length_is_trusted() {
 #[test]
 fn the_other_messages_follow_their_schemas() {
     fn decoded<T: Decodable + Encodable>(message: &impl Flexible, version: i16) -> T {
-        let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+        let mut ours = Vec::new();
+        let mut theirs = Vec::new();
         message.write(&mut ours, version);
         let decoded = T::decode(&mut Bytes::from(ours.clone()), version).expect("it is valid");
         decoded.encode(&mut theirs, version).expect("it was decoded");
@@ -121,7 +122,8 @@ fn recorded_voters() -> VoterSet {
 
 #[test]
 fn batches_are_written_as_in_the_recorded_log() {
-    let (mut log, voters) = (recorded!("metadata-4.1.0.log"), recorded_voters());
+    let mut log = recorded!("metadata-4.1.0.log");
+    let voters = recorded_voters();
     let first = EncodedBatch::split_from(&mut log).expect("a batch");
     let records = [
         ControlRecord::leader_change(BrokerId(12), &voters, &[BrokerId(12), BrokerId(11)]),

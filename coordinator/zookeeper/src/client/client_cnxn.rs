@@ -174,7 +174,8 @@ impl ClientCnxn {
         self.reset_session();
         self.last_zxid = Zxid::ZERO;
         self.next_xid = 1;
-        (self.connected_before, self.closing) = (false, false);
+        self.connected_before = false;
+        self.closing = false;
         self.host_provider = Some(StaticHostProvider::new(&self.connect_string, cx.rng("servers")));
         self.start_connect(cx);
     }
@@ -188,7 +189,8 @@ impl ClientCnxn {
     pub fn queue_packet(&mut self, tag: u64, request: Request, cx: &mut Cx) {
         let request = operation::prepend_chroot(&self.connect_string, request);
         let op_id = operation::operation(&request).map(|operation| {
-            let (op_id, session) = (self.next_op, self.session_id);
+            let op_id = self.next_op;
+            let session = self.session_id;
             self.next_op += 1;
             cx.emit(ClientCnxnEvent::Invoked { op_id, session, operation: operation.into() });
             op_id
@@ -214,7 +216,8 @@ impl ClientCnxn {
             }
             _ if self.closing => {}
             _ => {
-                let (origin, request) = (PacketOrigin::CloseSession, Request::CloseSession);
+                let origin = PacketOrigin::CloseSession;
+                let request = Request::CloseSession;
                 self.outgoing_queue.push_back(ClientPacket::new(origin, request, cx.now()));
                 self.closing = true;
                 self.send_queued(cx);
@@ -300,7 +303,8 @@ impl ClientCnxn {
     }
 
     fn check_timeouts(&mut self, cx: &mut Cx) {
-        let (now, read_timeout) = (cx.now(), self.read_timeout());
+        let now = cx.now();
+        let read_timeout = self.read_timeout();
         let connect_timeout = self.connect_timeout();
         match &mut self.state {
             Pausing { until, server } if *until <= now => {
@@ -403,7 +407,8 @@ impl ClientCnxn {
     }
 
     fn reset_session(&mut self) {
-        (self.session_id, self.password) = (SessionId::NONE, NO_PASSWORD);
+        self.session_id = SessionId::NONE;
+        self.password = NO_PASSWORD;
         self.last_confirmed = None;
         self.watch_manager = ZkWatchManager::default();
     }
@@ -466,9 +471,11 @@ impl ClientCnxn {
         let (Handshaking { server, since }, Some(conn)) = (&self.state, self.conn) else {
             return Ok(());
         };
-        let (server, now) = (server.clone(), cx.now());
+        let server = server.clone();
+        let now = cx.now();
         let new_session = session != self.session_id;
-        (self.session_id, self.password) = (session, password);
+        self.session_id = session;
+        self.password = password;
         self.session_timeout = Duration::from_millis(timeout_ms);
         self.last_confirmed = Some(*since);
         let hosts = self.host_provider.as_mut().expect("created when the session was started");

@@ -56,15 +56,18 @@ pub(super) fn outcome(
             OperationOutcome::Succeeded { path: Some(path.clone()), version: None }
         }
         Response::Stat(stat) if matches!(request, Request::Exists { .. }) => {
-            let (version, mzxid, ephemeral_owner) =
-                (stat.version, stat.mzxid, stat.ephemeral_owner);
+            let version = stat.version;
+            let mzxid = stat.mzxid;
+            let ephemeral_owner = stat.ephemeral_owner;
             OperationOutcome::Exists { version, mzxid, ephemeral_owner }
         }
         Response::Stat(stat) => {
             OperationOutcome::Succeeded { path: None, version: Some(stat.version) }
         }
         Response::Data { data, stat } => {
-            let (data, version, mzxid) = (data_or_empty(data), stat.version, stat.mzxid);
+            let data = data_or_empty(data);
+            let version = stat.version;
+            let mzxid = stat.mzxid;
             OperationOutcome::Data { data, version, mzxid }
         }
         Response::Children { children } | Response::Children2 { children, .. } => {

@@ -50,7 +50,8 @@ impl QuorumPeerConfig {
     ) -> Result<(Self, Vec<ConfigWarning>), ConfigError> {
         let mut draft = ConfigDraft::new(syntax, release, mechanisms);
         for (key, value) in properties {
-            let (key, value) = (key.trim(), value.trim());
+            let key = key.trim();
+            let value = value.trim();
             if !draft.keys_seen.insert(key) {
                 let message = format!("`{key}` is set more than once: the last one counts");
                 draft.warn(key, ConfigWarningKind::Repeated, message);
@@ -320,7 +321,8 @@ impl ConfigDraft<'_> {
     /// 3.4 compares the bounds before it replaces unset ones by their defaults; an unset bound is
     /// -1.
     fn set_session_bounds(&mut self) -> Result<(), ConfigError> {
-        let (min, max) = (self.min_session_timeout, self.max_session_timeout);
+        let min = self.min_session_timeout;
+        let max = self.max_session_timeout;
         let config = &mut self.config;
         config.min_session_timeout = min.unwrap_or(config.tick_time.saturating_mul(2));
         config.max_session_timeout = max.unwrap_or(config.tick_time.saturating_mul(20));
@@ -441,10 +443,8 @@ fn agreed_client_address(
 ) -> Result<Option<String>, ConfigError> {
     let (Some(fixed), Some(own)) = (&fixed, &own) else { return Ok(own.or(fixed)) };
     let port_of = |address: &str| address.rsplit(':').next().map(str::to_owned);
-    let agree = match fixed.starts_with("0.0.0.0:") {
-        true => port_of(fixed) == port_of(own),
-        false => fixed == own,
-    };
+    let agree =
+        if fixed.starts_with("0.0.0.0:") { port_of(fixed) == port_of(own) } else { fixed == own };
     if agree {
         return Ok(Some(own.clone()));
     }

@@ -43,7 +43,8 @@ pub(super) fn read_static(value: &str) -> Result<ServerLine, PropertyError> {
     let quorum_port = port_number(port)?;
     let election_port = rest.first().map(|port| port_number(port)).transpose()?;
     let is_observer = rest.get(1).map_or(Ok(false), |role| is_observer(role, value))?;
-    let (host, client_port_address) = (host.clone(), None);
+    let host = host.clone();
+    let client_port_address = None;
     Ok(ServerLine { host, quorum_port, election_port, client_port_address, is_observer })
 }
 

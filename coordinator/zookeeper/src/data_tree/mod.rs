@@ -71,7 +71,8 @@ impl DataTree {
     pub fn new() -> Self {
         let mut tree = Self::default();
         for path in ["/", "/zookeeper", "/zookeeper/quota"] {
-            let (data, acl) = (Some(Bytes::new()), Acl::open_acl_unsafe());
+            let data = Some(Bytes::new());
+            let acl = Acl::open_acl_unsafe();
             tree.insert_node(path.into(), DataNode::new(data, acl, StatPersisted::default()));
         }
         tree
@@ -215,7 +216,8 @@ impl DataTree {
     /// here when an ephemeral of a closed session was replaced: their closeSession has no paths,
     /// only the owner.)
     pub fn process_txn(&mut self, header: &TxnHeader, txn: &Txn) -> ProcessTxnResult {
-        let (fired, ephemerals_removed) = (Vec::new(), 0);
+        let fired = Vec::new();
+        let ephemerals_removed = 0;
         let mut cx = ProcessTxnContext { tree: self, header, fired, ephemerals_removed };
         let outcome = cx.apply(txn);
         let ProcessTxnContext { fired, ephemerals_removed, .. } = cx;

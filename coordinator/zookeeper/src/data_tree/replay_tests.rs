@@ -61,7 +61,8 @@ impl Model {
             Request::Create { path, data, flags, .. } => {
                 let (parent, _) = path::split(path).ok_or(error_code::NODE_EXISTS)?;
                 let parent = self.0.get_mut(parent).ok_or(error_code::NO_NODE)?;
-                let (owner, creates) = (parent.owner, parent.creates);
+                let owner = parent.owner;
+                let creates = parent.creates;
                 let path =
                     if *flags >= 2 { format!("{path}{creates:010}") } else { path.to_string() };
                 if self.0.contains_key(&path) {
@@ -215,8 +216,9 @@ fn step() -> impl Strategy<Value = Step> {
 
 /// Applies the steps to a tree and compares it with the model. Returns the tree and the history.
 fn apply(steps: &[Step]) -> (DataTree, Vec<(TxnHeader, Txn)>) {
-    let (mut tree, mut prep, mut model) =
-        (DataTree::new(), PrepRequestProcessor::default(), Model::new());
+    let mut tree = DataTree::new();
+    let mut prep = PrepRequestProcessor::default();
+    let mut model = Model::new();
     let config = QuorumPeerConfig::standalone();
     let mut history: Vec<(TxnHeader, Txn)> = Vec::new();
     let mut applied = 0;
@@ -233,7 +235,8 @@ fn apply(steps: &[Step]) -> (DataTree, Vec<(TxnHeader, Txn)>) {
                 assert_eq!(result, model.write(*session, request), "{request:?} at {zxid}");
                 suffixes.retain(|parent, _| model.0.contains_key(parent));
                 if let (Request::Create { flags: 2.., .. }, Ok(Some(path))) = (request, &result) {
-                    let (parent, suffix) = (path::split(path), &path[path.len() - 10..]);
+                    let parent = path::split(path);
+                    let suffix = &path[path.len() - 10..];
                     let (parent, _) = parent.expect("it was created");
                     let before = suffixes.insert(parent.into(), suffix.into());
                     assert!(before.is_none_or(|before| *before < *suffix), "{path}");

@@ -144,7 +144,8 @@ enum Section {
 impl TreeDeserializer {
     pub fn new() -> Self {
         let acls = BTreeMap::from([(OPEN_UNSAFE_ACL_ID, Acl::open_acl_unsafe())]);
-        let (tree, pending) = (DataTree::default(), BytesMut::new());
+        let tree = DataTree::default();
+        let pending = BytesMut::new();
         Self { tree, acls, section: Section::SessionCount, pending }
     }
 
@@ -163,21 +164,25 @@ impl TreeDeserializer {
             Section::SessionCount => Section::Sessions { left: r.count(i32::MAX)? },
             Section::Sessions { left: 0 } => Section::AclCount,
             Section::Sessions { left } => {
-                let (session, timeout_ms) = (SessionId(r.long()?), r.int()?);
+                let session = SessionId(r.long()?);
+                let timeout_ms = r.int()?;
                 self.tree.sessions.insert(session, timeout_ms);
                 Section::Sessions { left: left - 1 }
             }
             Section::AclCount => Section::Acls { left: r.count(i32::MAX)? },
             Section::Acls { left: 0 } => Section::Nodes,
             Section::Acls { left } => {
-                let (id, acl) = (r.long()?, Acl::read_list(r)?);
+                let id = r.long()?;
+                let acl = Acl::read_list(r)?;
                 self.acls.insert(id, acl);
                 Section::Acls { left: left - 1 }
             }
             Section::Nodes | Section::End => match r.str()? {
                 END_OF_NODES => Section::End,
                 path => {
-                    let (data, acl, stat) = (r.buffer()?, r.long()?, StatPersisted::read(r)?);
+                    let data = r.buffer()?;
+                    let acl = r.long()?;
+                    let stat = StatPersisted::read(r)?;
                     let acl = self.acls.get(&acl).cloned();
                     let acl = acl.ok_or(ReadError::Malformed("access control list of a znode"))?;
                     self.insert_node(path, DataNode::new(data, acl, stat))?;

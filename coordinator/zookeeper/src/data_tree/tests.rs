@@ -23,7 +23,8 @@ fn create(path: &str, parent_cversion: i32) -> Txn {
 }
 
 fn create_with(path: &str, ephemeral: bool, parent_cversion: i32) -> Txn {
-    let (data, acl) = (Some(Bytes::from_static(b"x")), Acl::open_acl_unsafe());
+    let data = Some(Bytes::from_static(b"x"));
+    let acl = Acl::open_acl_unsafe();
     Txn::Create { path: path.into(), data, acl, ephemeral: ephemeral.into(), parent_cversion }
 }
 
@@ -156,7 +157,8 @@ fn a_client_that_reconnects_learns_what_it_missed() {
     apply(&mut tree, 5, create("/parent/child", 1));
     let paths = |paths: &[&str]| paths.iter().map(|path| Arc::from(*path)).collect::<Vec<_>>();
     let data = paths(&["/same", "/changed", "/gone"]);
-    let (exist, child) = (paths(&["/same", "/never"]), paths(&["/parent", "/same", "/gone"]));
+    let exist = paths(&["/same", "/never"]);
+    let child = paths(&["/parent", "/same", "/gone"]);
     let expected = [
         event(EventType::NodeDataChanged, "/changed"),
         event(EventType::NodeDeleted, "/gone"),

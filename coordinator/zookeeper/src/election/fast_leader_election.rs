@@ -92,9 +92,10 @@ impl FastLeaderElection {
     /// Begins a new round with a vote for itself, which has its last logged transaction and its
     /// current epoch. An observer has no candidate yet.
     pub fn look_for_leader(&mut self, last_zxid: Zxid, current_epoch: Epoch, cx: &mut Cx) {
-        let own = match self.is_observer {
-            true => Vote { leader: NO_CANDIDATE, zxid: Zxid::ZERO, epoch: Epoch(0) },
-            false => Vote { leader: self.me, zxid: last_zxid, epoch: current_epoch },
+        let own = if self.is_observer {
+            Vote { leader: NO_CANDIDATE, zxid: Zxid::ZERO, epoch: Epoch(0) }
+        } else {
+            Vote { leader: self.me, zxid: last_zxid, epoch: current_epoch }
         };
         let round = self.round().saturating_add(1);
         cx.emit(QuorumPeerEvent::LookingForLeader { round });
@@ -222,7 +223,8 @@ impl FastLeaderElection {
             }
             ElectionAction::ResendOrReconnect => self.cnx_manager.connect_all(cx),
             ElectionAction::Decided(vote) => {
-                let (leader, round) = (vote.leader, self.round());
+                let leader = vote.leader;
+                let round = self.round();
                 assert!(
                     matches!(self.phase, ElectionPhase::Looking(_)),
                     "a second decision in round {round}"
@@ -254,7 +256,8 @@ impl FastLeaderElection {
     fn notification(&self) -> Notification {
         let (state, vote) = match &self.phase {
             ElectionPhase::Idle => {
-                let (zxid, epoch) = (Zxid::ZERO, Epoch(0));
+                let zxid = Zxid::ZERO;
+                let epoch = Epoch(0);
                 (ServerState::Looking, Vote { leader: self.me, zxid, epoch })
             }
             ElectionPhase::Looking(search) => (ServerState::Looking, search.vote),
@@ -403,9 +406,10 @@ impl LookForLeader {
         if self.received_votes.has_quorum(self.vote, self.round, voters) {
             self.phase = SearchPhase::Finalising;
         }
-        match is_new_round || is_better {
-            true => ElectionAction::SendNotifications,
-            false => ElectionAction::Nothing,
+        if is_new_round || is_better {
+            ElectionAction::SendNotifications
+        } else {
+            ElectionAction::Nothing
         }
     }
 
@@ -421,7 +425,8 @@ impl LookForLeader {
         notification: Notification,
         voters: &Voters,
     ) -> ElectionAction {
-        let (vote, round) = (Vote::from(&notification), notification.round);
+        let vote = Vote::from(&notification);
+        let round = notification.round;
         if round == self.round {
             // The sender took part in this round and has already decided.
             self.received_votes.add_vote(sender, vote, round);

@@ -281,7 +281,8 @@ impl QuorumCnxManager {
 
 impl PeerConnection {
     fn new(address: Option<Arc<str>>) -> Self {
-        let (queued_message, last_message_sent) = (None, None);
+        let queued_message = None;
+        let last_message_sent = None;
         Self { address, state: Disconnected, queued_message, last_message_sent, contacted: false }
     }
 

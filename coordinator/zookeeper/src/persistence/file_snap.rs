@@ -69,7 +69,8 @@ pub(super) struct SnapshotReader {
 impl SnapshotReader {
     /// For a file of this length, whose name contains `zxid`.
     pub fn new(zxid: Zxid, length: u64) -> Self {
-        let (checksum, tree) = (Adler32::new(), TreeDeserializer::new());
+        let checksum = Adler32::new();
+        let tree = TreeDeserializer::new();
         Self { zxid, length, offset: 0, header: Vec::new(), checksum, tree, tail: Vec::new() }
     }
 

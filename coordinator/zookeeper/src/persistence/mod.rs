@@ -211,7 +211,9 @@ impl Storage {
     /// The live tree is about to be replaced, and perhaps also the snapshots that purging would
     /// retain.
     fn cancel_background_tasks(&mut self) {
-        (self.snapshot_writer, self.purge, self.snapshot_due) = (None, None, false);
+        self.snapshot_writer = None;
+        self.purge = None;
+        self.snapshot_due = false;
     }
 
     /// Appends a transaction to the log. It is in the page cache as soon as the disk accepts it,

@@ -72,7 +72,8 @@ impl PurgeTxnLog {
     /// The log that begins at or before the oldest retained snapshot may contain later
     /// transactions, so it is retained.
     fn list_purgeable(&self, oldest: Zxid, cx: &mut Cx) -> Result<VecDeque<String>, Pause> {
-        let (snapshots, logs) = (self.paths.list_snapshots(cx)?, self.paths.list_logs(cx)?);
+        let snapshots = self.paths.list_snapshots(cx)?;
+        let logs = self.paths.list_logs(cx)?;
         let snapshots = snapshots.iter().filter(|zxid| **zxid < oldest);
         let snapshots = snapshots.map(|zxid| self.paths.snapshot_path(*zxid));
         let spanning = logs.partition_point(|first| *first <= oldest).saturating_sub(1);

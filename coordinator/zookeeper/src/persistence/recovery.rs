@@ -90,7 +90,8 @@ impl Recovery {
         loop {
             self.stage = match &mut self.stage {
                 RecoveryPhase::Directories => {
-                    let (snap_dir, log_dir) = (&self.paths.snap_dir, &self.paths.log_dir);
+                    let snap_dir = &self.paths.snap_dir;
+                    let log_dir = &self.paths.log_dir;
                     cx.disk().create_dir(snap_dir).or_pause("creating the data directory")?;
                     cx.disk().create_dir(log_dir).or_pause("creating the log directory")?;
                     RecoveryPhase::Snapshots
@@ -116,8 +117,10 @@ impl Recovery {
                     let zxid = *zxid;
                     match read_snapshot(&self.paths.snapshot_path(zxid), reader, cx) {
                         Ok(Some(tree)) => {
-                            (self.snapshot_zxid, self.last_zxid) = (Some(zxid), zxid);
-                            (self.tree, self.stage) = (tree, RecoveryPhase::Logs);
+                            self.snapshot_zxid = Some(zxid);
+                            self.last_zxid = zxid;
+                            self.tree = tree;
+                            self.stage = RecoveryPhase::Logs;
                             return Err(Pause::Yielded);
                         }
                         Ok(None) => self.next_snapshot()?,
@@ -247,7 +250,8 @@ impl Recovery {
 
     fn replay(&mut self, payload: Bytes) -> Result<(), String> {
         let entry = TxnLogEntry::decode(payload).map_err(|malformed| malformed.to_string())?;
-        let (zxid, digest) = (entry.header.zxid, entry.digest);
+        let zxid = entry.header.zxid;
+        let digest = entry.digest;
         if self.snapshot_zxid.is_some_and(|snapshot| zxid <= snapshot) {
             return Ok(());
         }
@@ -300,7 +304,8 @@ impl Recovery {
     /// The epoch of the last transaction if there is no file, or if the file is older and the
     /// version corrects it.
     fn read_current_epoch(&self, cx: &mut Cx) -> Result<Epoch, Pause> {
-        let (path, last) = (self.paths.current_epoch_path(), self.last_zxid.epoch());
+        let path = self.paths.current_epoch_path();
+        let last = self.last_zxid.epoch();
         let current = epoch_files::read(&path, cx)?.unwrap_or(last);
         if current >= last || self.mechanisms.outdated_epoch == OutdatedEpoch::Corrected {
             return Ok(current.max(last));

@@ -47,8 +47,9 @@ impl SnapshotWriter {
         let serializer = TreeSerializer::begin(tree);
         let path = paths.snapshot_path(serializer.zxid());
         let temporary_path = if sync_to_disk { format!("{path}.tmp") } else { path.clone() };
-        let (directory, checksum, stage) =
-            (paths.snap_dir.clone(), Adler32::new(), SnapshotPhase::RemoveOld);
+        let directory = paths.snap_dir.clone();
+        let checksum = Adler32::new();
+        let stage = SnapshotPhase::RemoveOld;
         Self { directory, path, temporary_path, serializer, sync_to_disk, checksum, stage }
     }
 
@@ -60,7 +61,8 @@ impl SnapshotWriter {
     /// Continues with the current state of the tree. Returns the zxid in the snapshot's name when
     /// it is complete.
     pub fn advance(&mut self, tree: &DataTree, cx: &mut Cx) -> Result<Zxid, Pause> {
-        let (what, syncing) = ("writing a snapshot", "syncing a snapshot");
+        let what = "writing a snapshot";
+        let syncing = "syncing a snapshot";
         loop {
             self.stage = match &self.stage {
                 SnapshotPhase::RemoveOld => {

@@ -144,7 +144,8 @@ impl FileTxnLog {
             self.file = None;
             self.roll_due = false;
         }
-        let (zxid, digest) = (entry.header.zxid, entry.digest);
+        let zxid = entry.header.zxid;
+        let digest = entry.digest;
         let file = self.file.get_or_insert_with(|| LogFile {
             path: self.paths.log_path(zxid).into(),
             stage: LogFileStage::RemoveOld,
@@ -158,7 +159,8 @@ impl FileTxnLog {
         // Like ZooKeeper, this logs a transaction again that was logged before. Recovery skips the
         // second copy.
         self.last_logged_zxid = self.last_logged_zxid.max(zxid);
-        (self.has_unsynced, self.has_unreported) = (true, true);
+        self.has_unsynced = true;
+        self.has_unreported = true;
         self.entries_since_roll += 1;
         cx.emit(QuorumPeerEvent::Logged { zxid, digest, file, end_offset });
         Ok(true)
@@ -172,7 +174,9 @@ impl FileTxnLog {
         if self.entries_since_roll <= half.saturating_add(more) {
             return false;
         }
-        (self.entries_since_roll, self.roll_after, self.roll_due) = (0, None, true);
+        self.entries_since_roll = 0;
+        self.roll_after = None;
+        self.roll_due = true;
         true
     }
 
@@ -225,7 +229,9 @@ impl FileTxnLog {
     }
 
     fn fail(&mut self, error: StorageError) -> StorageError {
-        (self.failed, self.blocked, self.sync) = (true, None, None);
+        self.failed = true;
+        self.blocked = None;
+        self.sync = None;
         error
     }
 }

@@ -62,7 +62,8 @@ pub fn execute(
         ("dump", _) => dump(server),
         ("wchs" | "wchc" | "wchp", _) => watches(word, server),
         ("dirs", _) => {
-            let (data, log) = (dir_size(&config.data_dir, cx), dir_size(&config.data_log_dir, cx));
+            let data = dir_size(&config.data_dir, cx);
+            let log = dir_size(&config.data_log_dir, cx);
             format!("datadir_size: {data}\nlogdir_size: {log}\n")
         }
         ("srst", _) => {
@@ -102,9 +103,11 @@ fn stat(with_clients: bool, mode: ServerMode, server: &ZooKeeperServer) -> Strin
     if with_clients {
         text += &format!("Clients:\n{}", connections(false, server));
     }
-    let (stats, tree) = (server.cnxn_factory.stats(), server.db.tree());
+    let stats = server.cnxn_factory.stats();
+    let tree = server.db.tree();
     let (connections, outstanding) = server.cnxn_factory.counts();
-    let (latency, size) = (stats.latency_ms, stats.proposal_size);
+    let latency = stats.latency_ms;
+    let size = stats.proposal_size;
     text +=
         &format!("Latency min/avg/max: {}/{}/{}\n", latency.min, latency.average(), latency.max);
     text += &format!("Received: {}\nSent: {}\n", stats.packets_received, stats.packets_sent);
@@ -120,7 +123,8 @@ fn stat(with_clients: bool, mode: ServerMode, server: &ZooKeeperServer) -> Strin
 }
 
 fn mntr(mode: ServerMode, server: &ZooKeeperServer) -> String {
-    let (stats, tree) = (server.cnxn_factory.stats(), server.db.tree());
+    let stats = server.cnxn_factory.stats();
+    let tree = server.db.tree();
     let (connections, outstanding) = server.cnxn_factory.counts();
     let ephemerals = tree.sessions().keys().flat_map(|session| tree.ephemerals_of(*session));
     let sizes =
@@ -180,7 +184,9 @@ fn conf(mode: ServerMode, config: &QuorumPeerConfig, cx: &mut Cx) -> String {
     text += "membership: \n";
     for (id, server) in &config.servers {
         let role = if server.is_observer { "observer" } else { "participant" };
-        let (host, quorum, election) = (&server.host, server.quorum_port, server.election_port);
+        let host = &server.host;
+        let quorum = server.quorum_port;
+        let election = server.election_port;
         text += &format!("server.{id}={host}:{quorum}:{election}:{role}\n");
     }
     text + "version=0"
@@ -196,11 +202,13 @@ fn connections(in_full: bool, server: &ZooKeeperServer) -> String {
     let mut text = String::new();
     for cnxn in server.cnxn_factory.connections().values() {
         let ServerCnxn { remote_host, stats, established_ms, last_response: last, .. } = cnxn;
-        let (reads, queued) = (u8::from(cnxn.session().is_some()), cnxn.outstanding_requests());
+        let reads = u8::from(cnxn.session().is_some());
+        let queued = cnxn.outstanding_requests();
         text += &format!(" /{remote_host}:0[{reads}](queued={queued}");
         text += &format!(",recved={},sent={}", stats.packets_received, stats.packets_sent);
         if let Some((session, timeout_ms)) = cnxn.session().filter(|_| in_full) {
-            let (operation, latency) = (abbreviation(last.opcode), stats.latency_ms);
+            let operation = abbreviation(last.opcode);
+            let latency = stats.latency_ms;
             text += &format!(",sid={session},lop={operation},est={established_ms},to={timeout_ms}");
             text += &format!(",lcxid={:#x},lzxid={},lresp={}", last.cxid, last.zxid, last.at_ms);
             text += &format!(",llat={},minlat={}", latency.last, latency.min);
@@ -249,7 +257,8 @@ fn dump(server: &ZooKeeperServer) -> String {
 
 /// The real server does not list child watches either (`DataTree.dumpWatches`).
 fn watches(word: &str, server: &ZooKeeperServer) -> String {
-    let (mut by_session, mut by_path) = (SortedMap::<_, String>::new(), SortedMap::new());
+    let mut by_session = SortedMap::<_, String>::new();
+    let mut by_path = SortedMap::new();
     let mut total = 0;
     for (kind, path, conn) in server.db.tree().watches.iter() {
         let session = server.cnxn_factory.connections().get(&conn).and_then(ServerCnxn::session);
@@ -261,7 +270,8 @@ fn watches(word: &str, server: &ZooKeeperServer) -> String {
         }
     }
     if word == "wchs" {
-        let (connections, paths) = (by_session.len(), by_path.len());
+        let connections = by_session.len();
+        let paths = by_path.len();
         return format!(
             "{connections} connections watching {paths} paths\nTotal watches:{total}\n"
         );

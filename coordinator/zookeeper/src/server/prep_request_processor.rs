@@ -140,7 +140,9 @@ impl PrepareContext<'_> {
                 defect!(self.config.mechanisms, ReadersMayWrite => permission = perms::READ);
                 check_acl(&node.acl, permission, self.identities)?;
                 node.version = check_and_inc_version(node.version, *version)?;
-                let (path, data, version) = (path.clone(), data.clone(), node.version);
+                let path = path.clone();
+                let data = data.clone();
+                let version = node.version;
                 self.add_change_record(&path, Some(node));
                 Ok(Txn::SetData { path, data, version })
             }
@@ -150,7 +152,8 @@ impl PrepareContext<'_> {
                 check_acl(&node.acl, perms::ADMIN, self.identities)?;
                 node.aversion = check_and_inc_version(node.aversion, *version)?;
                 node.acl = acl.clone();
-                let (path, version) = (path.clone(), node.aversion);
+                let path = path.clone();
+                let version = node.aversion;
                 self.add_change_record(&path, Some(node));
                 Ok(Txn::SetAcl { path, acl, version })
             }
@@ -185,9 +188,10 @@ impl PrepareContext<'_> {
         let (ephemeral, is_sequential) = mode.ok_or(error_code::BAD_ARGUMENTS)?;
         let mut suffix = parent.cversion;
         defect!(self.config.mechanisms, SequenceCountsChildren => suffix = parent.children as i32);
-        let path = match is_sequential {
-            true => format!("{requested}{suffix:010}").into(),
-            false => requested.clone(),
+        let path = if is_sequential {
+            format!("{requested}{suffix:010}").into()
+        } else {
+            requested.clone()
         };
         path::validate(&path).map_err(|_| error_code::BAD_ARGUMENTS)?;
         if self.get_record_for_path(&path).is_ok() {
@@ -201,7 +205,10 @@ impl PrepareContext<'_> {
         let parent_cversion = parent.cversion;
         let owner = ephemeral.to_owner(self.header.session);
         self.add_change_record(&parent_path, Some(parent));
-        let (version, cversion, aversion, children) = (0, 0, 0, 0);
+        let version = 0;
+        let cversion = 0;
+        let aversion = 0;
+        let children = 0;
         let node = PendingNode { version, cversion, aversion, owner, children, acl: acl.clone() };
         self.add_change_record(&path, Some(node));
         Ok(Txn::Create { path, data: data.clone(), acl, ephemeral, parent_cversion })

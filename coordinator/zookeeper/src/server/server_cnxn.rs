@@ -217,11 +217,12 @@ impl ServerCnxnFactory {
             cx.emit(QuorumPeerEvent::ClientRefused("too many connections from one address"));
             return cx.close(conn);
         }
-        let (frames, state) =
-            (FrameDecoder::new(MAX_REQUEST_FRAME), CnxnState::AwaitingConnectRequest);
+        let frames = FrameDecoder::new(MAX_REQUEST_FRAME);
+        let state = CnxnState::AwaitingConnectRequest;
         let identities = acl::authenticate("ip", &[], &remote_host).into_iter().collect();
         let pending_requests = VecDeque::new();
-        let (opcode, at_ms) = (opcode::CREATE_SESSION, cx.now().as_micros() / 1_000);
+        let opcode = opcode::CREATE_SESSION;
+        let at_ms = cx.now().as_micros() / 1_000;
         let cnxn = ServerCnxn {
             frames,
             remote_host,
@@ -352,7 +353,8 @@ impl ServerCnxnFactory {
             return Ok(());
         }
         let ms = |span: machine::Duration| i32::try_from(span.as_millis()).unwrap_or(i32::MAX);
-        let (min, max) = (self.config.min_session_timeout, self.config.max_session_timeout);
+        let min = self.config.min_session_timeout;
+        let max = self.config.max_session_timeout;
         let timeout_ms = request.timeout_ms.max(ms(min)).min(ms(max));
         let is_new = request.session == SessionId::NONE;
         let session = if is_new { self.next_session_id } else { request.session };
@@ -366,7 +368,8 @@ impl ServerCnxnFactory {
             self.complete_handshake(conn, is_new, db, cx);
         } else if is_new {
             let body = Bytes::copy_from_slice(&timeout_ms.to_be_bytes());
-            let (cxid, opcode) = (0, opcode::CREATE_SESSION);
+            let cxid = 0;
+            let opcode = opcode::CREATE_SESSION;
             let identities = [].into();
             let request = LeaderRequest::Request { session, cxid, opcode, body, identities };
             self.leader_requests.push_back(request);
@@ -421,7 +424,8 @@ impl ServerCnxnFactory {
         cnxn.state = CnxnState::Open { session, timeout_ms };
         self.touch_table.insert(session, timeout_ms);
         let password = Bytes::copy_from_slice(&generate_password(session));
-        let (protocol_version, read_only) = (0, read_only.map(|_| self.read_only));
+        let protocol_version = 0;
+        let read_only = read_only.map(|_| self.read_only);
         let response =
             ConnectResponse { protocol_version, timeout_ms, session, password, read_only };
         self.send(conn, response.frame(), db, cx);
@@ -463,7 +467,8 @@ impl ServerCnxnFactory {
         if !ready {
             // The leader does not need the path of a sync.
             let body = if is_sync { Bytes::new() } else { body };
-            let (cxid, identities) = (xid, cnxn.identities.clone());
+            let cxid = xid;
+            let identities = cnxn.identities.clone();
             let request = LeaderRequest::Request { session, cxid, opcode, body, identities };
             self.leader_requests.push_back(request);
         }
@@ -626,6 +631,7 @@ fn close_or_abort(conn: Conn, cx: &mut Cx) {
 }
 
 fn event_frame(WatchedEvent { event_type, path }: WatchedEvent) -> Bytes {
-    let (event_type, state) = (event_type as i32, WatcherEvent::SYNC_CONNECTED);
+    let event_type = event_type as i32;
+    let state = WatcherEvent::SYNC_CONNECTED;
     WatcherEvent { event_type, state, path }.frame()
 }

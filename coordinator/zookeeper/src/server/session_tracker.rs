@@ -38,7 +38,8 @@ pub struct ExpiredSession {
 
 impl SessionTracker {
     pub fn new(tick_ms: u64) -> Self {
-        let (sessions_by_id, expiry_queue) = (SortedMap::new(), SortedSet::new());
+        let sessions_by_id = SortedMap::new();
+        let expiry_queue = SortedSet::new();
         Self { tick_ms: tick_ms.max(1), sessions_by_id, expiry_queue }
     }
 
@@ -47,7 +48,9 @@ impl SessionTracker {
     pub fn add_session(&mut self, session: SessionId, timeout_ms: u64, now_ms: u64) {
         self.remove_session(session);
         let expires_at_ms = self.round_to_next_interval(now_ms + timeout_ms);
-        let (touched_at_ms, owner, closing) = (now_ms, None, false);
+        let touched_at_ms = now_ms;
+        let owner = None;
+        let closing = false;
         let tracked = TrackedSession { timeout_ms, expires_at_ms, touched_at_ms, owner, closing };
         self.sessions_by_id.insert(session, tracked);
         self.expiry_queue.insert((expires_at_ms, session));

@@ -34,7 +34,8 @@ impl ZkDatabase {
             force_sync: config.force_sync,
             mechanisms: config.mechanisms.clone(),
         });
-        let (tree, committed_log) = (DataTree::new(), VecDeque::new());
+        let tree = DataTree::new();
+        let committed_log = VecDeque::new();
         Self { tree, committed_log, storage, accepted_epoch: Epoch(0), current_epoch: Epoch(0) }
     }
 

@@ -205,7 +205,8 @@ impl WatcherEvent {
     }
 
     pub fn frame(&self) -> Bytes {
-        let (xid, zxid) = (xid::NOTIFICATION, Zxid(u64::MAX));
+        let xid = xid::NOTIFICATION;
+        let zxid = Zxid(u64::MAX);
         let mut out = ReplyHeader { xid, zxid, err: error_code::OK }.begin();
         out.int(self.event_type).int(self.state).string(&self.path);
         out.frame()

@@ -62,7 +62,8 @@ impl Notification {
             3 => ServerState::Observing,
             _ => return Err(Malformed("state in a notification")),
         };
-        let (leader, zxid) = (ServerId(r.long()?.cast_unsigned()), r.zxid()?);
+        let leader = ServerId(r.long()?.cast_unsigned());
+        let zxid = r.zxid()?;
         let round = r.long()?.cast_unsigned();
         // The peer epoch and a version follow.
         let peer_epoch = match r.remaining() {

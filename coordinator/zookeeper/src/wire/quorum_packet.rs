@@ -212,8 +212,11 @@ impl QuorumPacket {
         let mut r = InputArchive::new(&data);
         Ok(match kind {
             packet_type::REQUEST => {
-                let (session, cxid, opcode) = (SessionId(r.long()?), r.int()?, r.int()?);
-                let (body, identities) = (r.into_remaining(), identities.into());
+                let session = SessionId(r.long()?);
+                let cxid = r.int()?;
+                let opcode = r.int()?;
+                let body = r.into_remaining();
+                let identities = identities.into();
                 let request = LeaderRequest::Request { session, cxid, opcode, body, identities };
                 Self::LeaderRequest(request)
             }
@@ -285,7 +288,9 @@ impl QuorumPacketStream {
             return self.take_snapshot();
         }
         let packet = take_whole(&mut self.pending, |r| {
-            let (kind, zxid, data) = (r.int()?, r.zxid()?, r.buffer()?);
+            let kind = r.int()?;
+            let zxid = r.zxid()?;
+            let data = r.buffer()?;
             let identities = (0..r.count(MAX_IDENTITIES)?)
                 .map(|_| Ok(Identity { scheme: r.string()?, id: r.string()? }));
             Ok((kind, zxid, data, identities.collect::<Result<_, ReadError>>()?))

@@ -48,7 +48,9 @@ fn stat() -> Stat {
 }
 
 fn requests() -> Vec<Request> {
-    let (path, version, watch) = (path(), -1, true);
+    let path = path();
+    let version = -1;
+    let watch = true;
     let parts = vec![
         Request::Create { path: path.clone(), data: DATA, acl: acl(), flags: 3 },
         Request::Create2 { path: path.clone(), data: None, acl: [].into(), flags: 0 },
@@ -58,7 +60,9 @@ fn requests() -> Vec<Request> {
         Request::SetData { path: path.clone(), data: DATA, version },
         Request::Check { path: path.clone(), version },
     ];
-    let (data, exist, child) = (vec![path.clone()], Vec::new(), vec![path.clone(), "/".into()]);
+    let data = vec![path.clone()];
+    let exist = Vec::new();
+    let child = vec![path.clone(), "/".into()];
     let mut requests = vec![
         Request::Exists { path: path.clone(), watch },
         Request::GetData { path: path.clone(), watch: false },
@@ -89,7 +93,9 @@ fn requests() -> Vec<Request> {
 
 /// Responses with the opcodes of their requests.
 fn responses() -> Vec<(i32, Response)> {
-    let (path, stat, children) = (path(), stat(), vec!["b".into(), "c".into()]);
+    let path = path();
+    let stat = stat();
+    let children = vec!["b".into(), "c".into()];
     let results = vec![
         MultiResult::Create { path: path.clone() },
         MultiResult::Create2 { path: path.clone(), stat },
@@ -141,10 +147,15 @@ fn entries() -> Vec<TxnLogEntry> {
 }
 
 fn packets() -> Vec<QuorumPacket> {
-    let (zxid, session, timeout_ms) = (Zxid(0x7_0000_0001), SESSION, 6_000);
-    let (server_id, accepted_epoch) = (ServerId(2), Epoch(5));
+    let zxid = Zxid(0x7_0000_0001);
+    let session = SESSION;
+    let timeout_ms = 6_000;
+    let server_id = ServerId(2);
+    let accepted_epoch = Epoch(5);
     let info = LearnerInfo { server_id, accepted_epoch, protocol_version: PROTOCOL_VERSION };
-    let (cxid, opcode, body) = (3, 1, Bytes::from_static(b"body"));
+    let cxid = 3;
+    let opcode = 1;
+    let body = Bytes::from_static(b"body");
     let touch_table = Some(vec![(session, timeout_ms), (SessionId(1), -1)]);
     let mut packets = vec![
         QuorumPacket::LeaderRequest(LeaderRequest::Request {
@@ -186,8 +197,11 @@ fn tree(last_zxid: Zxid) -> DataTree {
 }
 
 fn connect_request(read_only: Option<bool>) -> ConnectRequest {
-    let (protocol_version, last_zxid_seen, timeout_ms) = (0, Zxid(0x1_0000_0002), 18_000);
-    let (session, password) = (SESSION, PASSWORD);
+    let protocol_version = 0;
+    let last_zxid_seen = Zxid(0x1_0000_0002);
+    let timeout_ms = 18_000;
+    let session = SESSION;
+    let password = PASSWORD;
     ConnectRequest { protocol_version, last_zxid_seen, timeout_ms, session, password, read_only }
 }
 
@@ -241,7 +255,8 @@ fn assert_bytes(bytes: &[u8], expected: &str) {
 #[test]
 fn client_messages_byte_for_byte() {
     let zeros = Bytes::from_static(&[0; PASSWORD_LENGTH]);
-    let (session, password) = (SessionId::NONE, zeros);
+    let session = SessionId::NONE;
+    let password = zeros;
     let connect = ConnectRequest { session, password, ..connect_request(Some(false)) };
     let expected = "0000002d 00000000 0000000100000002 00004650 0000000000000000
         00000010 00000000000000000000000000000000 00";
@@ -268,7 +283,8 @@ fn transactions_and_quorum_packets_byte_for_byte() {
         let header = TxnHeader { session: SessionId(1), cxid: 2, zxid: Zxid(zxid), time_ms: 4 };
         TxnLogEntry::new(header, txn)
     };
-    let (data, acl) = (Some(Bytes::from_static(&[0xff])), Acl::open_acl_unsafe());
+    let data = Some(Bytes::from_static(&[0xff]));
+    let acl = Acl::open_acl_unsafe();
     let create =
         Txn::Create { path: "/a".into(), data, acl, ephemeral: false.into(), parent_cversion: 1 };
     let create = entry(0x1_0000_0003, create);
@@ -292,7 +308,8 @@ fn transactions_and_quorum_packets_byte_for_byte() {
     let longer = [&close.bytes[..], &[0, 0, 0, 0]].concat();
     assert_eq!(TxnLogEntry::decode(longer.into()).map(|entry| entry.txn), Ok(Txn::CloseSession));
 
-    let (server_id, accepted_epoch) = (ServerId(2), Epoch(5));
+    let server_id = ServerId(2);
+    let accepted_epoch = Epoch(5);
     let info = LearnerInfo { server_id, accepted_epoch, protocol_version: PROTOCOL_VERSION };
     let expected = "0000000b 0000000500000000 0000000c 0000000000000002 00010000 ffffffff";
     assert_bytes(&QuorumPacket::FollowerInfo(info).encode(), expected);
@@ -373,12 +390,14 @@ proptest! {
         let states = [ServerState::Looking, ServerState::Following, ServerState::Leading];
         let votes = states.map(|state| {
             let peer_epoch = (state != ServerState::Leading).then_some(Epoch(1));
-            let (leader, zxid) = (ServerId(u64::MAX), Zxid(u64::MAX));
+            let leader = ServerId(u64::MAX);
+            let zxid = Zxid(u64::MAX);
             Notification { state, leader, zxid, round: 7, peer_epoch }
         });
         let sent = [greeting.encode(), votes.map(|vote| vote.encode()).concat().into()].concat();
         let mut stream = ElectionMessageStream::new();
-        let (mut greeted, mut received) = (None, Vec::new());
+        let mut greeted = None;
+        let mut received = Vec::new();
         for piece in pieces(sent.into(), &lengths) {
             stream.push(&piece);
             if greeted.is_none() {

@@ -177,6 +177,7 @@ trait ZkWorkload {
 
 /// A create with the open ACL.
 fn create(path: Arc<str>, data: impl Into<Bytes>, flags: CreateFlags) -> Request {
-    let (data, acl) = (Some(data.into()), Acl::open_acl_unsafe());
+    let data = Some(data.into());
+    let acl = Acl::open_acl_unsafe();
     Request::Create { path, data, acl, flags: flags.to_wire() }
 }

@@ -30,7 +30,8 @@ pub(super) struct Multi {
 
 impl Multi {
     pub fn new(parent: Arc<str>) -> Self {
-        let (last_path, new_path) = (None, None);
+        let last_path = None;
+        let new_path = None;
         Self { parent, unique_id: 0, marker_exists: false, count: 0, last_path, new_path }
     }
 }

@@ -27,7 +27,8 @@ enum Read {
 
 impl Watcher {
     pub fn new(path: Arc<str>, children: bool) -> Self {
-        let (next_read, last_read) = (Read::Data, Read::Data);
+        let next_read = Read::Data;
+        let last_read = Read::Data;
         let child_watch_set = !children;
         Self { path, children, node_watch_set: false, child_watch_set, next_read, last_read }
     }
@@ -52,7 +53,8 @@ impl ZkWorkload for Watcher {
             }
             // The watch fires when the znode is created; then its children are read.
             (Read::Exists, Err(error_code::NO_NODE)) => {
-                (self.node_watch_set, self.child_watch_set) = (true, true);
+                self.node_watch_set = true;
+                self.child_watch_set = true;
             }
             (Read::Children, Ok(_) | Err(error_code::NO_NODE)) => self.child_watch_set = true,
             (_, Ok(_)) => self.node_watch_set = true,

@@ -175,9 +175,10 @@ impl Follower {
                     accepted_epoch: server.db.accepted_epoch(),
                     protocol_version: PROTOCOL_VERSION,
                 };
-                let packet = match self.is_observer {
-                    true => QuorumPacket::ObserverInfo(info),
-                    false => QuorumPacket::FollowerInfo(info),
+                let packet = if self.is_observer {
+                    QuorumPacket::ObserverInfo(info)
+                } else {
+                    QuorumPacket::FollowerInfo(info)
                 };
                 self.send(&packet, cx);
                 Ok(())
@@ -189,9 +190,10 @@ impl Follower {
             }
             Input::Closed { conn, .. } if self.owns(*conn) => {
                 self.conn = None;
-                match self.schedule_reconnect(server, cx) {
-                    true => Ok(()),
-                    false => Err(RoleLost("the connection to the leader was closed")),
+                if self.schedule_reconnect(server, cx) {
+                    Ok(())
+                } else {
+                    Err(RoleLost("the connection to the leader was closed"))
                 }
             }
             Input::Woke => self.woke(server, cx),
@@ -278,10 +280,12 @@ impl Follower {
             LeaderConnection::FiveAttempts => Duration::from_secs(1),
             LeaderConnection::WithinInitLimit => Duration::from_millis(100),
         };
-        let (at, has_attempts) = (cx.now() + pause, self.connect_attempts < MAX_CONNECT_ATTEMPTS);
+        let at = cx.now() + pause;
+        let has_attempts = self.connect_attempts < MAX_CONNECT_ATTEMPTS;
         let is_possible = self.stage == Connecting && has_attempts && at < self.connect_until;
         if is_possible {
-            (self.reconnect_at, self.deadline) = (Some(at), Instant::NEVER);
+            self.reconnect_at = Some(at);
+            self.deadline = Instant::NEVER;
         }
         is_possible
     }
@@ -464,7 +468,9 @@ impl Follower {
                 server.db.storage.truncate(zxid, cx);
             }
             QuorumPacket::Snapshot(tree) => {
-                let (leader, zxid, tree_digest) = (self.leader, tree.last_zxid(), tree.digest());
+                let leader = self.leader;
+                let zxid = tree.last_zxid();
+                let tree_digest = tree.digest();
                 cx.emit(QuorumPeerEvent::SnapshotInstalled { leader, zxid, tree_digest });
                 server.db.install_snapshot(*tree, cx);
                 self.snapshot_needed = true;

@@ -384,7 +384,8 @@ impl Leader {
         if self.startup_at.is_some() || !self.has_quorum(LeaderStage::Synchronising, server) {
             return;
         }
-        let (epoch, last_zxid) = (self.epoch, server.db.last_zxid());
+        let epoch = self.epoch;
+        let last_zxid = server.db.last_zxid();
         invariant!(
             cx,
             server.db.current_epoch() == epoch,
@@ -556,7 +557,8 @@ impl Leader {
 
     /// Pings the followers twice per tick, and checks once per tick that a quorum still follows.
     fn ping_followers(&mut self, server: &ZooKeeperServer, cx: &mut Cx) -> RoleResult {
-        let (now, config) = (cx.now(), &server.config);
+        let now = cx.now();
+        let config = &server.config;
         self.next_ping_at = now + config.tick_time.divided_by(2);
         self.half_ticks += 1;
         // A follower must acknowledge each proposal within syncLimit, even if it answers pings.

@@ -110,7 +110,8 @@ impl LearnerHandler {
         config: &QuorumPeerConfig,
         now: Instant,
     ) {
-        (self.sid, self.is_observer) = (Some(sid), is_observer);
+        self.sid = Some(sid);
+        self.is_observer = is_observer;
         self.enter_stage(LearnerStage::AwaitingEpoch, config, now);
     }
 
@@ -180,7 +181,8 @@ impl LearnerHandler {
         config: &QuorumPeerConfig,
         cx: &mut Cx,
     ) {
-        let (peer_last, leader_last) = (self.peer_last_zxid, db.last_zxid());
+        let peer_last = self.peer_last_zxid;
+        let leader_last = db.last_zxid();
         let SyncPlan { mut mode, send_from } =
             plan_sync(peer_last, leader_last, db.committed_log());
         defect!(cx, NeverSendsTrunc if matches!(mode, SyncMode::Trunc(_)) => mode = SyncMode::Diff);
@@ -273,7 +275,8 @@ fn plan_sync(
             _ => SyncMode::Snap,
         });
     };
-    let (min, max) = (first.header.zxid, last.header.zxid);
+    let min = first.header.zxid;
+    let max = last.header.zxid;
     if peer_last == leader_last || peer_last == max {
         return without_log(SyncMode::Diff);
     }

@@ -181,18 +181,23 @@ impl ProposalRequestProcessor {
     ) -> Result<Vec<Arc<TxnLogEntry>>, RoleLost> {
         let mut proposals = Vec::new();
         for expired in self.session_tracker.take_expired(server.session_clock_ms(cx)) {
-            let (session, idle_ms, timeout_ms) =
-                (expired.session, expired.idle_ms, expired.timeout_ms);
+            let session = expired.session;
+            let idle_ms = expired.idle_ms;
+            let timeout_ms = expired.timeout_ms;
             cx.emit(QuorumPeerEvent::SessionExpired { session, idle_ms, timeout_ms });
             defect!(cx, ClosesOneSessionPerTick if !proposals.is_empty() => continue);
-            let (opcode, body, owner) = (opcode::CLOSE_SESSION, Bytes::new(), server.config.id);
+            let opcode = opcode::CLOSE_SESSION;
+            let body = Bytes::new();
+            let owner = server.config.id;
             let author = RequestAuthor { session, cxid: 0, identities: [].into() };
             proposals.push(self.submit_request(author, opcode, body, owner, server, cx)?);
         }
         if self.container_check_at.take_if(|at| *at <= cx.now()).is_some() {
             for path in server.db.tree().expired_containers(cx.wall_time().as_millis()) {
                 let request = Request::DeleteContainer { path: path.clone() };
-                let (opcode, body, owner) = (request.opcode(), request.body(), server.config.id);
+                let opcode = request.opcode();
+                let body = request.body();
+                let owner = server.config.id;
                 let author =
                     RequestAuthor { session: SessionId::NONE, cxid: 0, identities: [].into() };
                 proposals.push(self.submit_request(author, opcode, body, owner, server, cx)?);

@@ -74,7 +74,8 @@ impl<M: Machine> ClientHarness<M> {
 
     /// Sends a watch event.
     pub fn event(&mut self, event_type: i32, path: &str) -> &mut Self {
-        let (state, path) = (WatcherEvent::SYNC_CONNECTED, path.into());
+        let state = WatcherEvent::SYNC_CONNECTED;
+        let path = path.into();
         let event = WatcherEvent { event_type, state, path };
         self.harness.receive(self.conn, event.frame());
         self
@@ -123,7 +124,8 @@ impl<M: Machine> ClientHarness<M> {
 }
 
 pub fn stat(version: i32, mzxid: u64, owner: i64) -> Stat {
-    let (mzxid, ephemeral_owner) = (Zxid(mzxid), SessionId(owner));
+    let mzxid = Zxid(mzxid);
+    let ephemeral_owner = SessionId(owner);
     Stat { version, mzxid, ephemeral_owner, ..Stat::default() }
 }
 

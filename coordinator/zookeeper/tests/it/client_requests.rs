@@ -57,7 +57,8 @@ fn reads_wait_for_the_writes_before_them() {
 #[test]
 fn only_a_client_with_the_password_reads_a_protected_znode() {
     let mut server = standalone();
-    let (owner, stranger) = (server.connect_client(), server.connect_client());
+    let owner = server.connect_client();
+    let stranger = server.connect_client();
     let login = Request::Auth { kind: 0, scheme: "digest".into(), auth: Some("ann:open".into()) };
     let acl = [Acl { perms: 31, scheme: "auth".into(), id: "".into() }].into();
     let create = Request::Create { path: "/a".into(), data: None, acl, flags: 0 };
@@ -144,9 +145,12 @@ fn a_silent_session_expires() {
 #[test]
 fn only_the_owner_reads_a_protected_znode() {
     let mut server = standalone();
-    let (owner, other) = (server.connect_client(), server.connect_client());
+    let owner = server.connect_client();
+    let other = server.connect_client();
     let acl = [Acl { perms: 31, scheme: "auth".into(), id: "".into() }].into();
-    let (path, data, flags) = ("/secret".into(), Some("x".into()), 0);
+    let path = "/secret".into();
+    let data = Some("x".into());
+    let flags = 0;
     let login = |scheme: &str| {
         let auth = Some(Bytes::from_static(b"kafka:secret"));
         Request::Auth { kind: 0, scheme: scheme.into(), auth }
@@ -227,7 +231,8 @@ fn without_a_quorum_only_read_only_clients_are_served() {
 #[test]
 fn containers_and_ttl_znodes_expire_after_a_restart() {
     let mut server = standalone();
-    let (data, acl) = (None, Acl::open_acl_unsafe);
+    let data = None;
+    let acl = Acl::open_acl_unsafe;
     let container = Request::CreateContainer { path: "/c".into(), data, acl: acl(), flags: 4 };
     let ttl = |ttl_ms| Request::CreateTtl {
         path: "/c/t".into(),

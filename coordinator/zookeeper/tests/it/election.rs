@@ -70,7 +70,8 @@ fn history(transactions: u32) -> Zxid {
 
 /// A vote for `leader`, which has this many transactions of epoch 1.
 fn vote(state: ServerState, leader: u64, transactions: u32, round: u64) -> Bytes {
-    let (leader, zxid) = (ServerId(leader), history(transactions));
+    let leader = ServerId(leader);
+    let zxid = history(transactions);
     Notification { state, leader, zxid, round, peer_epoch: Some(zxid.epoch()) }.encode()
 }
 
@@ -120,7 +121,8 @@ fn a_better_candidate_replaces_one_that_has_a_quorum() {
 #[test]
 fn a_late_server_joins_an_established_ensemble() {
     let mut server = server(3, 3, 9);
-    let (first, second) = (server.connects()[0].0, server.connects()[1].0);
+    let first = server.connects()[0].0;
+    let second = server.connects()[1].0;
     server.connected(first).connected(second).take_transcript();
     server.comment("a follower of 2, elected in round 7, is not enough");
     server.receive(first, vote(Following, 2, 4, 7));
@@ -132,7 +134,8 @@ fn a_late_server_joins_an_established_ensemble() {
 #[test]
 fn a_leader_must_say_itself_that_it_leads() {
     let mut server = server(1, 3, 1);
-    let (second, third) = (connect(&mut server, 2), connect(&mut server, 3));
+    let second = connect(&mut server, 2);
+    let third = connect(&mut server, 3);
     server.take_transcript();
     server.comment("2 and 3 are a quorum, but 3 does not say that it leads");
     server.receive(second, vote(Following, 3, 1, 4)).receive(third, vote(Following, 3, 1, 4));
@@ -143,7 +146,8 @@ fn a_leader_must_say_itself_that_it_leads() {
 #[test]
 fn votes_of_an_earlier_round_make_no_leader() {
     let mut server = server(3, 3, 1);
-    let (first, second) = (server.connects()[0].0, server.connects()[1].0);
+    let first = server.connects()[0].0;
+    let second = server.connects()[1].0;
     server.connected(first).connected(second).take_transcript();
     server.comment("this server was their leader in round 4, before it restarted");
     server.receive(first, vote(Following, 3, 1, 4)).receive(second, vote(Following, 3, 1, 4));

@@ -79,7 +79,8 @@ struct Ensemble {
 impl Ensemble {
     /// Server n has the n-th history.
     fn new(seed: u64, histories: Vec<Zxid>) -> Self {
-        let (mut world, leaders) = (World::new(seed), Leaders::default());
+        let mut world = World::new(seed);
+        let leaders = Leaders::default();
         let servers = histories.len() as u64;
         for (me, last_zxid) in (1..).zip(histories.iter().copied()) {
             let host = world.add_host(HostSpec::simple(&format!("zk{me}")));
@@ -143,7 +144,9 @@ proptest! {
         let mut ensemble = Ensemble::new(seed, histories);
         let count = ensemble.histories.len() as u32;
         for (kind, from, to, ms) in faults {
-            let (node, from, to) = (NodeId(from % count), HostId(from % count), HostId(to % count));
+            let node = NodeId(from % count);
+            let from = HostId(from % count);
+            let to = HostId(to % count);
             let faults = match kind {
                 0 => vec![Fault::Cut { from, to }],
                 1 => vec![Fault::Cut { from, to }, Fault::Cut { from: to, to: from }],

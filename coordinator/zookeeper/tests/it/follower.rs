@@ -28,7 +28,8 @@ fn elect_again(server: &mut ServerHarness, leader: Conn, last_zxid: Zxid) -> Con
 }
 
 fn leader_info(server: &mut ServerHarness, leader: Conn, epoch: u32) {
-    let (epoch, protocol) = (Epoch(epoch), PROTOCOL_VERSION);
+    let epoch = Epoch(epoch);
+    let protocol = PROTOCOL_VERSION;
     server.receive(leader, QuorumPacket::LeaderInfo { epoch, protocol });
 }
 

@@ -22,7 +22,8 @@ fn elected() -> ServerHarness {
 /// The same leader with the followers 2 and 1.
 fn established() -> (ServerHarness, Conn, Conn) {
     let mut server = elected();
-    let (second, first) = (join(&mut server, 2), join(&mut server, 1));
+    let second = join(&mut server, 2);
+    let first = join(&mut server, 1);
     server.text();
     (server, second, first)
 }
@@ -136,7 +137,9 @@ fn a_sync_ends_with_the_connection_of_its_follower() {
     let mut server = server.with_manual_sync();
     server.connect_client();
     let sync = |cxid| {
-        let (session, opcode, body) = (SessionId(7), opcode::SYNC, Bytes::new());
+        let session = SessionId(7);
+        let opcode = opcode::SYNC;
+        let body = Bytes::new();
         let identities = [].into();
         let request = LeaderRequest::Request { session, cxid, opcode, body, identities };
         QuorumPacket::LeaderRequest(request)

@@ -162,7 +162,9 @@ pub fn connect_request(
     password: Bytes,
     last_zxid_seen: Zxid,
 ) -> ConnectRequest {
-    let (protocol_version, timeout_ms, read_only) = (0, 6_000, Some(false));
+    let protocol_version = 0;
+    let timeout_ms = 6_000;
+    let read_only = Some(false);
     ConnectRequest { protocol_version, last_zxid_seen, timeout_ms, session, password, read_only }
 }
 

@@ -82,11 +82,14 @@ impl StorageMachine {
             Snapshot { synced } => self.storage.take_snapshot(&self.tree, synced, cx),
             Recover => self.storage.recover(cx),
             Truncate(to) => {
-                (self.ready, self.recovered) = (false, None);
+                self.ready = false;
+                self.recovered = None;
                 self.storage.truncate(to, cx);
             }
             Install(tree) => {
-                (self.ready, self.recovered, self.tree) = (false, None, tree);
+                self.ready = false;
+                self.recovered = None;
+                self.tree = tree;
                 self.uncommitted.clear();
                 self.storage.reset_after_install(self.tree.last_zxid(), cx);
                 self.storage.take_snapshot(&self.tree, true, cx);
@@ -116,7 +119,8 @@ impl Machine for StorageMachine {
                 StorageEvent::Recovered(recovered) => {
                     self.tree = recovered.tree.clone();
                     self.uncommitted.clear();
-                    (self.ready, self.recovered) = (true, Some(recovered));
+                    self.ready = true;
+                    self.recovered = Some(recovered);
                 }
                 StorageEvent::SnapshotTaken { .. } => self.ready = true,
                 StorageEvent::AcceptedEpochPersisted { epoch } => self.accepted_epoch = epoch,
@@ -155,7 +159,8 @@ pub fn append(epoch: u32, counter: u32) -> Command {
         ephemeral: false.into(),
         parent_cversion: counter.cast_signed(),
     };
-    let (session, time_ms) = (SessionId(7), 1_600_000_000_000);
+    let session = SessionId(7);
+    let time_ms = 1_600_000_000_000;
     let header = TxnHeader { session, cxid: 1, zxid: zxid(epoch, counter), time_ms };
     Append(TxnLogEntry::new(header, txn).into())
 }
@@ -237,7 +242,9 @@ fn old_versions_keep_the_snapshots_of_truncated_transactions() {
 #[test]
 fn a_full_log_is_followed_by_a_new_one_and_a_snapshot_and_purged_later() {
     let hour = Duration::from_secs(3_600);
-    let (snap_count, snap_retain_count, purge_interval) = (2, 1, hour);
+    let snap_count = 2;
+    let snap_retain_count = 1;
+    let purge_interval = hour;
     let config = config(Mechanisms::default());
     let config = StorageConfig { snap_count, snap_retain_count, purge_interval, ..config };
     let mut storage = started(config);

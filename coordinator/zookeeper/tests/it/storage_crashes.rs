@@ -27,7 +27,8 @@ struct StorageWorld {
 
 impl StorageWorld {
     fn new(seed: u64, config: StorageConfig) -> Self {
-        let (mut world, commands) = (World::new(seed), Commands::default());
+        let mut world = World::new(seed);
+        let commands = Commands::default();
         let host = world.add_host(HostSpec::simple("zk"));
         let queue = commands.clone();
         let make = move |_: &_| StorageMachine::new(config.clone(), queue.clone());
@@ -265,7 +266,8 @@ impl CheckedStorage {
     fn restart(&mut self, fault: &Fault) {
         self.storage.world.apply(fault);
         self.storage.world.apply(&Fault::Boot { node: self.storage.node });
-        (self.ready, self.truncated_to) = (false, None);
+        self.ready = false;
+        self.truncated_to = None;
     }
 
     fn append(&mut self) {
@@ -281,7 +283,8 @@ impl CheckedStorage {
         let Some(last) = self.history.iter().rev().nth(count) else { return };
         let to = last.header.zxid;
         if to >= self.committed {
-            (self.synced, self.written) = (self.synced.min(to), Zxid::ZERO);
+            self.synced = self.synced.min(to);
+            self.written = Zxid::ZERO;
             self.truncated_to = Some(to);
             self.storage.send(Truncate(to));
             self.ready = false;
@@ -293,14 +296,16 @@ impl CheckedStorage {
         for _ in 0..lacks {
             new.pop_if(|entry| entry.header.zxid > self.committed);
         }
-        (self.synced, self.written) = (self.synced.min(last_zxid(&new)), Zxid::ZERO);
+        self.synced = self.synced.min(last_zxid(&new));
+        self.written = Zxid::ZERO;
         // A leader has its own epoch.
         let is_new_epoch = last_zxid(&self.history).epoch() < self.epoch;
         for counter in (1..=has).filter(|_| is_new_epoch) {
             new.push(transaction(Zxid::new(self.epoch, counter), &tree_of(&new)).into());
         }
         self.storage.send(Install(tree_of(&new)));
-        (self.ready, self.installing) = (false, Some(new));
+        self.ready = false;
+        self.installing = Some(new);
     }
 
     fn check(&mut self) {
@@ -316,7 +321,8 @@ impl CheckedStorage {
                 self.check_recovered();
             } else {
                 self.history = self.installing.take().expect("nothing else needs no recovery");
-                (self.committed, self.synced) = (synced, synced);
+                self.committed = synced;
+                self.synced = synced;
             }
             self.tree = tree_of(&self.history);
             self.epoch = Epoch(self.accepted_epoch.0 + 1);
@@ -334,7 +340,8 @@ impl CheckedStorage {
             assert_eq!(last, to);
         }
         if let Some(installed) = self.installing.take().filter(|new| last_zxid(new) == last) {
-            (self.history, self.committed) = (installed, last);
+            self.history = installed;
+            self.committed = last;
         }
         self.history.retain(|entry| entry.header.zxid <= last);
         assert_eq!(last_zxid(&self.history), last, "it was appended and not truncated");

@@ -53,7 +53,8 @@ impl Stream {
                     texts.push(format!("I am {}", greeting.server));
                 }
                 while let Some(vote) = messages.take()? {
-                    let (state, epoch) = (vote.state, vote.peer_epoch.unwrap_or_default());
+                    let state = vote.state;
+                    let epoch = vote.peer_epoch.unwrap_or_default();
                     let history = format!("epoch {epoch}, zxid {}", vote.zxid);
                     texts.push(format!(
                         "{state:?}: {} ({history}, round {})",

@@ -225,7 +225,8 @@ impl CommittedState {
         match txn {
             Txn::Create { path, data, ephemeral, .. } => {
                 let owner = if ephemeral.is_ephemeral() { header.session } else { SessionId::NONE };
-                let (data, version) = (data.clone(), 0);
+                let data = data.clone();
+                let version = 0;
                 let znode = ZnodeVersion { data, version, mzxid: zxid, ephemeral_owner: owner };
                 self.set_znode(path, zxid, Some(znode));
                 if ephemeral.is_ephemeral() {

@@ -46,8 +46,9 @@ impl RaftReplica {
     }
 
     fn set_end(&mut self, end: OffsetAndEpoch) {
-        (self.last_epoch, self.log_end, self.flushed) =
-            (end.epoch, end.offset, self.flushed.min(end));
+        self.last_epoch = end.epoch;
+        self.log_end = end.offset;
+        self.flushed = self.flushed.min(end);
     }
 
     pub fn leads(&self) -> bool {
@@ -141,14 +142,18 @@ impl RaftState {
                     && (replica.flushed..self.committed).contains(&recovered.log_end)
                     && end == self.committed;
                 replica.set_end(recovered.log_end);
-                (replica.directory_id, replica.high_watermark) = (recovered.directory_id, None);
+                replica.directory_id = recovered.directory_id;
+                replica.high_watermark = None;
             }
             RaftEvent::Transitioned { role, election, .. } => {
                 if replica.state != Some(*role) || replica.epoch != election.epoch {
-                    (replica.state_since, replica.appends_since) = (now, None);
+                    replica.state_since = now;
+                    replica.appends_since = None;
                 }
-                (replica.state, replica.epoch) = (Some(*role), election.epoch);
-                (replica.leader, replica.voted) = (election.leader, election.voted.map(|it| it.id));
+                replica.state = Some(*role);
+                replica.epoch = election.epoch;
+                replica.leader = election.leader;
+                replica.voted = election.voted.map(|it| it.id);
                 if replica.leads() {
                     replica.high_watermark = None;
                     self.last_leader = self.last_leader.max(Some((election.epoch, node)));
@@ -193,7 +198,8 @@ impl RaftState {
         let history = self.epochs.entry(batch.epoch).or_default();
         let mut kept = history.count_below(parent.offset);
         if parent.epoch < batch.epoch {
-            (history.parent, kept) = (parent, 0);
+            history.parent = parent;
+            kept = 0;
             self.is_committed_replaced |=
                 !history.batches.is_empty() && batch.epoch <= self.committed.epoch;
         }
@@ -210,11 +216,13 @@ impl RaftState {
         }
         let is_rewritten = is_replaced || !self.contains(end, self.committed);
         if is_rewritten {
-            (self.committed, self.has_lost_metadata) = (OffsetAndEpoch::default(), true);
+            self.committed = OffsetAndEpoch::default();
+            self.has_lost_metadata = true;
             self.last_leader = Some((end.epoch, leader));
         }
         self.newly_committed.clear();
-        let (from, mut to) = (self.committed.offset, end);
+        let from = self.committed.offset;
+        let mut to = end;
         while let Some(history) = self.epochs.get(&to.epoch).filter(|_| to.offset > from) {
             let range = history.count_below(from)..history.count_below(to.offset);
             self.newly_committed.extend(history.batches[range].iter().rev().cloned());
@@ -227,7 +235,9 @@ impl RaftState {
 
     pub(crate) fn process_exited(&mut self, node: NodeId) {
         if let Some(replica) = self.replicas.get_mut(&node) {
-            (replica.state, replica.appends_since, replica.is_timer_stalled) = (None, None, false);
+            replica.state = None;
+            replica.appends_since = None;
+            replica.is_timer_stalled = false;
         }
     }
 

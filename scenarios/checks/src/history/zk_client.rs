@@ -169,11 +169,13 @@ impl ObservedZkClient {
                 if self.session_waits.has_worked() {
                     self.disconnected_since.get_or_insert(now);
                 }
-                (self.server, self.server_node) = (None, None);
+                self.server = None;
+                self.server_node = None;
             }
             ClientCnxnEvent::SessionExpired { .. } => {
                 self.state = SessionState::Expired;
-                (self.server, self.server_node) = (None, None);
+                self.server = None;
+                self.server_node = None;
                 self.expirations += 1;
             }
             ClientCnxnEvent::Invoked { op_id, operation, .. } => {

@@ -151,7 +151,8 @@ impl ObservedZkServer {
             } => {
                 self.startup_failure = None;
                 self.recovered(*snapshot, replayed);
-                (self.accepted_epoch, self.current_epoch) = (*accepted_epoch, *current_epoch);
+                self.accepted_epoch = *accepted_epoch;
+                self.current_epoch = *current_epoch;
                 self.last_processed = *last_zxid;
             }
             QuorumPeerEvent::StandaloneStarted => self.state = ObservedServerState::Standalone,

@@ -78,10 +78,12 @@ impl Check for CommandEffects {
                     is_checked.then(|| kafka.topics.get(topic).cloned().unwrap_or_default());
                 for other in &mut self.unacknowledged {
                     if changed_topic(&other.command) == Some(topic) {
-                        (other.before, before) = (None, None);
+                        other.before = None;
+                        before = None;
                     }
                 }
-                let (client, command) = (*client, command.clone());
+                let client = *client;
+                let command = command.clone();
                 self.unacknowledged.push(StartedCommand { client, command, before });
             }
             StateChange::CommandSucceeded(client) if !cx.is_metadata_lost() => {
@@ -109,7 +111,8 @@ fn changed_topic(command: &Command) -> Option<&str> {
 
 impl StartedCommand {
     fn missing_effect(&self, kafka: &KafkaState) -> Option<String> {
-        let (topic, before) = (changed_topic(&self.command)?, self.before.as_ref()?);
+        let topic = changed_topic(&self.command)?;
+        let before = self.before.as_ref()?;
         let Some(now) = kafka.topics.get(topic).filter(|it| it.exists) else {
             let creates = matches!(*self.command, Command::CreateTopic { .. });
             return creates.then(|| format!("{topic} does not exist"));
@@ -177,13 +180,15 @@ pub struct OperationCompletion {
 
 impl Check for OperationCompletion {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
         if self.controller_epoch != kafka.controller_epoch() {
             *self = Self { controller_epoch: kafka.controller_epoch(), ..Self::default() };
         }
         for (index, (name, topic)) in kafka.topics.iter().enumerate() {
             for number in topic.reassignments.keys().filter(|_| topic.exists) {
-                let (isr, limit) = (kafka.isr(name, *number), time_limit(kafka));
+                let isr = kafka.isr(name, *number);
+                let limit = time_limit(kafka);
                 let applies = cx.stability.has_stable_controller(limit, state);
                 let condition = (index, *number as usize);
                 if topic.target_replicas(*number).iter().all(|id| isr.contains(id))
@@ -341,7 +346,9 @@ impl Check for BrokerCleanup {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         self.leftovers.retain(|it| {
-            let (broker, topic, limit) = (kafka.broker(it.broker), &it.topic, time_limit(kafka));
+            let broker = kafka.broker(it.broker);
+            let topic = &it.topic;
+            let limit = time_limit(kafka);
             let is_told = kafka.metadata_owner() == MetadataOwner::KRaft
                 || it.epochs == Some(control_epochs(it.broker, kafka));
             let is_back = match it.partition {
@@ -399,7 +406,8 @@ impl Check for ConfigPropagation {
     }
 
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
         let announced = |partition: PartitionKey| {
             let name = &kafka.partition(partition).name.topic;
             let topic = kafka.topics.get(name).filter(|topic| topic.is_config_announced)?;
@@ -413,14 +421,16 @@ impl Check for ConfigPropagation {
             outdated.collect()
         });
         for &(key, broker) in outdated.iter().filter(|(key, _)| announced(*key).is_some()) {
-            let (partition, limit) = (kafka.partition(key), time_limit(kafka));
+            let partition = kafka.partition(key);
+            let limit = time_limit(kafka);
             let applies = is_controlled(broker, limit, cx);
             let condition = (key.index(), broker.index());
             if partition.assigned_replicas.contains(&kafka.broker(broker).id)
                 && partition.replica(broker).is_some_and(|it| it.role != ReplicaRole::None)
                 && self.overdue.has_exceeded(condition, limit, applies, state.now)
             {
-                let (who, name) = (&kafka.broker(broker).name, &partition.name);
+                let who = &kafka.broker(broker).name;
+                let name = &partition.name;
                 cx.fail(format!("{who} has used an outdated config for {name} for {limit}"));
             }
         }
@@ -483,13 +493,15 @@ impl Check for LeadershipHandover {
             StateChange::ShutdownAnswered(from) => {
                 for handover in self.possible.iter().filter(|it| it.from == from) {
                     let partition = &kafka.partitions[handover.partition];
-                    let (successor, name) = (kafka.broker(handover.to), &partition.name);
+                    let successor = kafka.broker(handover.to);
+                    let name = &partition.name;
                     if partition.state.as_ref().is_some_and(|it| Arc::ptr_eq(it, &handover.state))
                         && control_epochs(handover.to, kafka) == handover.epochs
                         && kafka.is_registered(successor.node)
                         && !kafka.topics_to_be_deleted.contains(&name.topic)
                     {
-                        let (who, other) = (&kafka.broker(from).name, &successor.name);
+                        let who = &kafka.broker(from).name;
+                        let other = &successor.name;
                         cx.fail(format!(
                             "{who} stops as the leader of {name}, although {other} is in sync"
                         ));

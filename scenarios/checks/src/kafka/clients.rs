@@ -246,7 +246,8 @@ impl Check for RefusalReasons {
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_next() => "its batch is the next one",
             _ => return,
         };
-        let (who, leader) = (&client.name, kafka.describe_replica(*by));
+        let who = &client.name;
+        let leader = kafka.describe_replica(*by);
         cx.fail(format!("{who} gets {error} from {leader}, although {although}"));
     }
 }
@@ -283,7 +284,8 @@ impl Check for ReadBelowHighWatermark {
             _ => return,
         };
         let partition = cx.state.kafka.partition(partition);
-        let (name, committed) = (&partition.name, partition.max_high_watermark);
+        let name = &partition.name;
+        let committed = partition.max_high_watermark;
         if last >= committed {
             let who = &cx.state.kafka.client(client).name;
             cx.fail(format!(
@@ -313,7 +315,8 @@ impl Check for ConsumerOrder {
         let ConsumedBatch { client, partition, base, last, position, .. } = batch;
         if let Some(position) = position.filter(|position| last < position) {
             let kafka = &cx.state.kafka;
-            let (who, name) = (&kafka.client(*client).name, &kafka.partition(*partition).name);
+            let who = &kafka.client(*client).name;
+            let name = &kafka.partition(*partition).name;
             cx.fail(format!("{who} gets {name}:{base}..{last}, although it was at {position}"));
         }
     }
@@ -340,7 +343,8 @@ impl Check for ConsumerGaps {
             return;
         };
         let kafka = &cx.state.kafka;
-        let (who, name) = (&kafka.client(*client).name, &kafka.partition(*partition).name);
+        let who = &kafka.client(*client).name;
+        let name = &kafka.partition(*partition).name;
         cx.fail(format!("{who} gets {name}:{base} without {skipped}, which is committed"));
     }
 }
@@ -371,7 +375,8 @@ impl Check for ConsumerPositions {
             return;
         };
         let kafka = &cx.state.kafka;
-        let (client, partition) = (kafka.client(client), kafka.partition(key));
+        let client = kafka.client(client);
+        let partition = kafka.partition(key);
         let may_have_changed = cx.is_exempt(Exemption::LostRecords, Scope::Partition(key))
             || partition.deletions > 0
             || cx.is_metadata_lost()
@@ -380,7 +385,8 @@ impl Check for ConsumerPositions {
         if may_have_changed || !is_retained || client.assigned_partitions > 0 {
             return;
         }
-        let (who, name) = (&client.name, &partition.name);
+        let who = &client.name;
+        let name = &partition.name;
         let end = client.committed_at_start.get(key.index()).copied().unwrap_or_default();
         if matches!(change, StateChange::PositionRejected { .. }) {
             cx.fail(format!("{who} must give up its position {name}:{offset}, which exists"));
@@ -421,9 +427,11 @@ const FETCH_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 impl Check for FetchWait {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::FetchTimedOut(key) = *change else { return };
-        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
         let client = kafka.client(key);
-        let (who, timeout) = (&client.name, client.request_timeout);
+        let who = &client.name;
+        let timeout = client.request_timeout;
         let limit = timeout + kafka.limits.max_failover_time();
         let is_stable = |it: &ObservedBroker| cx.stability.stable_for(it.node, state) > Some(limit);
         let since = self.connected_since.entry(key).or_insert(state.now);
@@ -438,7 +446,8 @@ impl Check for FetchWait {
     }
 
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (kafka, world) = (&cx.state.kafka, cx.world);
+        let kafka = &cx.state.kafka;
+        let world = cx.world;
         self.connected_since.retain(|client, _| {
             let node = kafka.client(*client).node;
             world.is_healthy(node)

@@ -27,7 +27,8 @@ impl PermissibleLosses {
     pub(super) fn take(&mut self, what: &str) -> Vec<PermissibleLoss> {
         let losses = std::mem::take(&mut self.0).into_iter();
         let losses = losses.map(|((topic, cause), (records, first_detected_at))| {
-            let (id, why) = (cause.keyword(), cause.description());
+            let id = cause.keyword();
+            let why = cause.description();
             let message = format!("{records} records of {topic} {what} ({id}: {why})");
             PermissibleLoss { topic, cause, records, first_detected_at, message }
         });
@@ -63,9 +64,12 @@ impl Check for LeaderCompleteness {
             Some(LossCause::AcksOne) => {}
             Some(cause) => self.losses.add(&loss.topic, cause, *records, loss.detected_at),
             None => {
-                let (leader, records) = (loss.leader, loss.records);
-                let (topic, partition) = (&loss.topic, loss.partition);
-                let (first, last) = (loss.first_offset, loss.last_offset);
+                let leader = loss.leader;
+                let records = loss.records;
+                let topic = &loss.topic;
+                let partition = loss.partition;
+                let first = loss.first_offset;
+                let last = loss.last_offset;
                 let name = TopicPartition::new(topic.clone(), partition);
                 cx.fail_with(
                     Anomaly::LeaderLacksRecords(leader, name),
@@ -275,7 +279,8 @@ impl Check for JoiningReplicas {
             return;
         }
         let committed = leader.high_watermark.max(partition.committed.end());
-        let (who, name) = (kafka.describe_replica(at), &kafka.broker(joining).name);
+        let who = kafka.describe_replica(at);
+        let name = &kafka.broker(joining).name;
         // The last fetch of a process may arrive after its end.
         let running = partition.replica(joining).filter(|it| it.role != ReplicaRole::None);
         let epoch = running.map_or(leader.epoch, |replica| replica.epoch);
@@ -319,7 +324,8 @@ fn report_missing_records(
 ) {
     let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
-    let (who, name) = (kafka.describe_replica(at), &kafka.broker(member).name);
+    let who = kafka.describe_replica(at);
+    let name = &kafka.broker(member).name;
     let end = partition.replica(member).map_or(Offset::ZERO, |replica| replica.log.end());
     let status = if partition.elr.contains(&member) { "an eligible leader" } else { "in sync" };
     cx.fail_with(
@@ -354,7 +360,9 @@ impl Check for HighWatermarkOrder {
             _ => return,
         };
         let Some(replica) = kafka.replica(at) else { return };
-        let (start, end, epoch) = (replica.log_start, replica.log.end(), replica.epoch);
+        let start = replica.log_start;
+        let end = replica.log.end();
+        let epoch = replica.epoch;
         if to < start || to > end {
             let who = kafka.describe_replica(at);
             cx.fail(format!("{who}: high watermark {to} is outside of the log ({start} to {end})"));
@@ -454,7 +462,8 @@ impl Check for MaximalIsr {
             return;
         }
         if let Some(one) = partition.isr.iter().find(|one| !leader.isr_keys.contains(one)) {
-            let (who, name) = (kafka.describe_replica(*at), &kafka.broker(*one).name);
+            let who = kafka.describe_replica(*at);
+            let name = &kafka.broker(*one).name;
             cx.fail(format!("{who} leaves {name} out of its ISR, but the stored one does not"));
         }
     }
@@ -572,14 +581,16 @@ const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
 impl Check for RetentionTime {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let (kafka, now) = (&cx.state.kafka, cx.state.now);
+        let kafka = &cx.state.kafka;
+        let now = cx.state.now;
         match *change {
             StateChange::Appended { at, ref batch, as_leader: true } => {
                 let index = at.partition.index();
                 if self.appended.len() <= index {
                     self.appended.resize_with(index + 1, VecDeque::new);
                 }
-                let (appended, end) = (&mut self.appended[index], batch.next_offset());
+                let appended = &mut self.appended[index];
+                let end = batch.next_offset();
                 while appended.pop_back_if(|(last, ..)| *last >= end).is_some() {}
                 match appended.back_mut() {
                     Some((last, since, _)) if now.duration_since(*since) < APPEND_GROUPING => {

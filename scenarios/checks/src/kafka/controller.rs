@@ -42,7 +42,8 @@ impl Check for OneControllerPerEpoch {
             StateChange::ControlSent { by, epoch, api, .. } => {
                 let first = *self.senders.entry(*epoch).or_insert(*by);
                 if first != *by {
-                    let (who, first) = (&broker(*by).name, &broker(first).name);
+                    let who = &broker(*by).name;
+                    let first = &broker(first).name;
                     cx.fail(format!(
                         "{who} sends {api} as controller of epoch {epoch}, as {first} did before"
                     ));
@@ -87,13 +88,15 @@ pub struct ControllerEpochs {
 
 impl Check for ControllerEpochs {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
         for (index, broker) in kafka.brokers.iter().enumerate() {
             let replaced = broker.controller_epoch.filter(|it| *it < kafka.controller_epoch());
             let Some(epoch) = replaced.filter(|_| broker.zk_connected_at.is_some()) else {
                 continue;
             };
-            let (who, limit) = (&broker.name, kafka.limits.max_failover_time());
+            let who = &broker.name;
+            let limit = kafka.limits.max_failover_time();
             let stable = cx.stability.stable_for(broker.node, state).is_some_and(|it| it > limit);
             if self.overdue.has_exceeded((index, 0), limit, stable, state.now) {
                 cx.fail(format!(
@@ -121,7 +124,8 @@ impl Check for ControllerEpochs {
             StateChange::PartitionStateChanged { partition, was, now } => {
                 let elects = was.as_ref().is_none_or(|was| was.leader_epoch < now.leader_epoch);
                 let kafka = &cx.state.kafka;
-                let (epoch, newest) = (now.controller_epoch, kafka.controller_epoch());
+                let epoch = now.controller_epoch;
+                let newest = kafka.controller_epoch();
                 // A new KRaft leader also commits what its predecessor has left uncommitted.
                 if elects && epoch < newest && kafka.metadata_owner() == MetadataOwner::ZooKeeper {
                     let name = &kafka.partition(*partition).name;
@@ -220,10 +224,12 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
     let n = in_turn.len();
     let is_from = |start: usize, shift: usize| {
         assignment.values().enumerate().all(|(partition, replicas)| {
-            let (first, shift) = ((partition + start) % n, shift + partition / n);
+            let first = (partition + start) % n;
+            let shift = shift + partition / n;
             let followers = (0..n.saturating_sub(1) * by_rack.len())
                 .map(|step| in_turn[(first + 1 + (shift * by_rack.len() + step) % (n - 1)) % n]);
-            let (mut expected, mut used_racks) = (Vec::new(), SortedSet::new());
+            let mut expected = Vec::new();
+            let mut used_racks = SortedSet::new();
             for (id, rack) in [in_turn[first]].into_iter().chain(followers) {
                 let is_rack_free = !used_racks.contains(&rack) || used_racks.len() == by_rack.len();
                 if is_rack_free && !expected.contains(&id) && expected.len() < replicas.len() {
@@ -263,7 +269,8 @@ impl Check for PartitionGrowth {
             self.targets.entry(name).or_default().push(target.clone());
         }
         let StateChange::AssignmentChanged { topic, was, now } = change else { return };
-        let (before, after) = (was.len(), now.len());
+        let before = was.len();
+        let after = now.len();
         let anomaly = || Anomaly::AssignmentReplaced {
             topic: topic.clone(),
             was: was.clone(),
@@ -307,14 +314,16 @@ pub struct TopicDeletion {
 
 impl Check for TopicDeletion {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         for (broker, partition) in kafka.retired_replicas.keys() {
             let condition = (broker.index(), partition.index());
             if cx.stability.broker_stable_for(*broker, state).is_some()
                 && self.overdue.has_exceeded(condition, limit, true, state.now)
             {
-                let (who, name) = (&kafka.broker(*broker).name, &kafka.partition(*partition).name);
+                let who = &kafka.broker(*broker).name;
+                let name = &kafka.partition(*partition).name;
                 cx.fail(format!("{who} still has {name}, which was deleted"));
             }
         }

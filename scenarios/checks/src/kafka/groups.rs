@@ -115,8 +115,8 @@ impl Check for GroupProgress {
                 let one = &kafka.client(*client).name;
                 let when = format!("in generation {generation} of {group}");
                 for ((id, of, partition), owner) in &self.owners {
-                    let (other, name) =
-                        (&kafka.client(*owner).name, &kafka.partition(*partition).name);
+                    let other = &kafka.client(*owner).name;
+                    let name = &kafka.partition(*partition).name;
                     match (owner == client, partitions.contains(partition)) {
                         _ if (id, of) != (group, generation) => {}
                         (false, true) => {
@@ -143,8 +143,8 @@ impl GroupProgress {
             GroupEvent::CommitAccepted { offsets, .. } => {
                 for (name, offset) in offsets.iter() {
                     let bounds = self.commits.entry((group.clone(), name.clone())).or_default();
-                    (bounds.last_accepted, bounds.lowest) =
-                        (*offset, bounds.lowest.min(Some(*offset)));
+                    bounds.last_accepted = *offset;
+                    bounds.lowest = bounds.lowest.min(Some(*offset));
                 }
             }
             GroupEvent::OffsetCommitted(name, offset)
@@ -188,8 +188,8 @@ impl Check for GenerationFencing {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::GroupChanged { by, group, event } = change else { return };
         let kafka = &cx.state.kafka;
-        let (who, stored) =
-            (&kafka.broker(*by).name, self.stored.entry(group.clone()).or_default());
+        let who = &kafka.broker(*by).name;
+        let stored = self.stored.entry(group.clone()).or_default();
         let is_current =
             intact_partition(group, cx).is_some_and(|it| it.confirmed_leader == Some(*by));
         match **event {
@@ -229,7 +229,8 @@ pub struct CoordinatorLeads {
 
 impl Check for CoordinatorLeads {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let (kafka, now) = (&cx.state.kafka, cx.state.now);
+        let kafka = &cx.state.kafka;
+        let now = cx.state.now;
         match change {
             StateChange::RoleChanged(..) | StateChange::ControlApplied(_) => {
                 self.roles_changed_at = now
@@ -240,7 +241,8 @@ impl Check for CoordinatorLeads {
             StateChange::GroupChanged { by, group, .. } if now > self.roles_changed_at => {
                 let Some(partition) = kafka.offsets_partition(group) else { return };
                 if partition.replica(*by).is_none_or(|it| it.role != ReplicaRole::Leading) {
-                    let (who, name) = (&kafka.broker(*by).name, &partition.name);
+                    let who = &kafka.broker(*by).name;
+                    let name = &partition.name;
                     cx.fail(format!("{who} coordinates group {group} but does not lead {name}"));
                 }
             }
@@ -354,13 +356,15 @@ impl Check for MemberSessions {
                 known.last_heartbeats.insert(member.clone(), clock);
             }
             GroupEvent::RebalanceStarted { .. } => {
-                (known.is_rebalancing, known.unbalanced_since) = (true, None);
+                known.is_rebalancing = true;
+                known.unbalanced_since = None;
             }
             GroupEvent::GenerationStarted { .. } => known.is_rebalancing = false,
             GroupEvent::MemberExpired(member) => {
                 known.unbalanced_since = (!known.is_rebalancing).then_some(cx.state.now);
                 let Some(heard_at) = known.last_heartbeats.remove(member) else { return };
-                let (who, silence) = (&broker.name, clock.duration_since(heard_at));
+                let who = &broker.name;
+                let silence = clock.duration_since(heard_at);
                 let timeout = Duration::from_millis(timeout_ms.unsigned_abs().into());
                 if silence < timeout {
                     cx.fail(format!(
@@ -434,9 +438,11 @@ impl Check for JoinResponses {
     }
 
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (kafka, now) = (&cx.state.kafka, cx.state.now);
+        let kafka = &cx.state.kafka;
+        let now = cx.state.now;
         for WaitingJoin { at, incarnation, request, group, has_generation } in &self.waiting {
-            let (broker, key) = (kafka.broker(*at), (at.index(), *request as usize));
+            let broker = kafka.broker(*at);
+            let key = (at.index(), *request as usize);
             let replica = kafka.offsets_partition(group).and_then(|it| it.replica(*at));
             if (*has_generation || replica.is_none_or(|it| it.role != ReplicaRole::Leading))
                 && broker.incarnation == *incarnation

@@ -51,9 +51,11 @@ impl Check for MetadataPropagation {
     }
 
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
         if self.topology_version != kafka.topology_version() {
-            (self.topology_version, self.changed_at) = (kafka.topology_version(), Some(state.now));
+            self.topology_version = kafka.topology_version();
+            self.changed_at = Some(state.now);
         }
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let stability = cx.stability;
@@ -81,7 +83,8 @@ impl Check for MetadataPropagation {
                     && !cache.get(&partition.name).is_some_and(is_true)
             });
             for (_, partition) in outdated {
-                let (who, name) = (&broker.name, &partition.name);
+                let who = &broker.name;
+                let name = &partition.name;
                 let anomaly = Anomaly::OutdatedMetadata(broker.node, name.clone());
                 cx.fail_with(
                     anomaly,

@@ -30,7 +30,9 @@ impl Check for LeaderInIsr {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::PartitionStateChanged { partition, now, .. } = change else { return };
         let partition = cx.state.kafka.partition(*partition);
-        let (name, isr, leader) = (&partition.name, &now.isr, now.leader);
+        let name = &partition.name;
+        let isr = &now.isr;
+        let leader = now.leader;
         if isr.is_empty() && !cx.state.kafka.metadata.is_elr_enabled() {
             cx.fail(format!("{name} has an empty ISR"));
         } else if leader.is_some() && !isr.contains(&leader) {
@@ -93,7 +95,8 @@ impl OneLeaderPerEpoch {
         batch: &BatchInfo,
         kafka: &KafkaState,
     ) -> Option<String> {
-        let (epoch, replica) = (batch.epoch, kafka.replica(at)?);
+        let epoch = batch.epoch;
+        let replica = kafka.replica(at)?;
         if replica.role != ReplicaRole::Leading || replica.epoch != epoch {
             let who = kafka.describe_replica(at);
             return Some(format!(
@@ -113,7 +116,8 @@ impl OneLeaderPerEpoch {
             writers.push((epoch, at.broker));
             return None;
         };
-        let (who, other) = (kafka.describe_replica(at), &kafka.broker(*other).name);
+        let who = kafka.describe_replica(at);
+        let other = &kafka.broker(*other).name;
         Some(format!("{who} appends as leader of epoch {epoch}, as {other} did before"))
     }
 }
@@ -145,18 +149,21 @@ impl Check for EpochFencing {
         match change {
             StateChange::PartitionStateChanged { partition, was: Some(was), now } => {
                 let name = &kafka.partition(*partition).name;
-                let (old, new) = (was.leader_epoch, now.leader_epoch);
+                let old = was.leader_epoch;
+                let new = now.leader_epoch;
                 if new < old {
                     cx.fail(format!("{name} goes back from epoch {old} to {new}"));
                 }
-                let (old, new) = (was.controller_epoch, now.controller_epoch);
+                let old = was.controller_epoch;
+                let new = now.controller_epoch;
                 if new < old {
                     cx.fail(format!("{name} goes back from controller epoch {old} to {new}"));
                 }
             }
             StateChange::RoleChanged(at, role) if role.epoch < role.previous_epoch => {
-                let (who, was, now) =
-                    (kafka.describe_replica(*at), role.previous_epoch, role.epoch);
+                let who = kafka.describe_replica(*at);
+                let was = role.previous_epoch;
+                let now = role.epoch;
                 cx.fail(format!("{who} goes back from epoch {was} to {now}"));
             }
             StateChange::ControlSent { epoch, to, .. } => {
@@ -180,7 +187,8 @@ impl EpochFencing {
     ) -> Option<String> {
         let ControlRequest { by, from, epoch, previous_epoch, broker_epoch, api } = *request;
         let broker = kafka.broker(by);
-        let (name, sent) = (&broker.name, *self.sent.get(&(epoch, broker.id))?);
+        let name = &broker.name;
+        let sent = *self.sent.get(&(epoch, broker.id))?;
         if epoch < previous_epoch && sent > broker.last_controller_epoch_at {
             return Some(format!(
                 "{name} obeys {api} of controller {from} in epoch {epoch} after epoch \
@@ -226,7 +234,8 @@ impl Check for NewLeaderEpochs {
         let StateChange::PartitionStateChanged { partition, was: Some(was), now } = change else {
             return;
         };
-        let (name, epoch) = (&kafka.partition(*partition).name, now.leader_epoch);
+        let name = &kafka.partition(*partition).name;
+        let epoch = now.leader_epoch;
         if was.leader_epoch != epoch || cx.is_metadata_lost() {
             return;
         }
@@ -280,7 +289,8 @@ fn second_leader(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
         let leads = replica.exists && replica.role == ReplicaRole::Leading;
         *index != at.broker.index() && leads && replica.epoch == epoch
     })?;
-    let (who, other) = (kafka.describe_replica(at), &kafka.brokers[other].name);
+    let who = kafka.describe_replica(at);
+    let other = &kafka.brokers[other].name;
     Some(format!("{who} leads in epoch {epoch}, and so does {other}"))
 }
 
@@ -288,7 +298,8 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &CheckContext<'_>) -> Opti
     let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
     let leader = partition.replica(at.broker)?;
-    let (epoch, newest) = (leader.epoch, partition.state.as_ref()?.leader_epoch);
+    let epoch = leader.epoch;
+    let newest = partition.state.as_ref()?.leader_epoch;
     if epoch >= newest
         || kafka.topics_to_be_deleted.contains(&partition.name.topic)
         || cx.is_exempt(Exemption::LostRecords, Scope::Partition(at.partition))
@@ -305,7 +316,8 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &CheckContext<'_>) -> Opti
             && !kafka.is_being_removed(partition, **member)
     };
     let member = partition.isr.iter().find(lacks).filter(|_| to > leader.log_start)?;
-    let (who, member) = (kafka.describe_replica(at), &kafka.broker(*member).name);
+    let who = kafka.describe_replica(at);
+    let member = &kafka.broker(*member).name;
     Some(format!(
         "{who} still leads in epoch {epoch} and commits up to {to}, although epoch {newest} has \
          begun and {member}, which is in sync, does not have as much"
@@ -333,7 +345,8 @@ impl Check for LeaderFromIsr {
         let StateChange::LedFromOutsideIsr { partition, was, now } = change else {
             return;
         };
-        let (name, leader) = (&cx.state.kafka.partition(*partition).name, now.leader);
+        let name = &cx.state.kafka.partition(*partition).name;
+        let leader = now.leader;
         let is_election = was.leader_epoch < now.leader_epoch || was.leader != leader;
         if is_election && !cx.state.kafka.allows_unclean_election(name) {
             let isr: Vec<_> = was.isr.iter().map(ToString::to_string).collect();

@@ -91,7 +91,8 @@ impl Check for EligibleReplicas {
         for (topic, PartitionRegistration { partition_id, isr, elr, .. }) in &partitions {
             let can_commit = isr.len() >= kafka.min_insync_replicas(topic);
             if elr.iter().any(|id| can_commit || isr.contains(id)) {
-                let (isr, elr) = (BrokerIds(isr), BrokerIds(elr));
+                let isr = BrokerIds(isr);
+                let elr = BrokerIds(elr);
                 cx.fail(format!("{topic}-{partition_id} has the ELR {elr} beside the ISR {isr}"));
             }
         }
@@ -147,7 +148,8 @@ impl Check for BrokerEpochs {
             _ if cx.is_metadata_lost() => {}
             StateChange::RecordCommitted(offset, record) => match &**record {
                 MetadataRecord::RegisterBroker(broker) => {
-                    let (id, epoch) = (broker.broker_id, broker.broker_epoch);
+                    let id = broker.broker_id;
+                    let epoch = broker.broker_epoch;
                     let previous = self.incarnations.insert(id, broker.incarnation_id);
                     let is_new = previous != Some(broker.incarnation_id);
                     if is_new && epoch.0 != offset.0 {
@@ -214,7 +216,8 @@ impl Check for BrokerSessions {
                 let contact = |with| self.last_contacts.get(&(*by, with)).copied();
                 let silence =
                     now.duration_since(contact(Some(broker)).or(contact(None)).unwrap_or(now));
-                let (who, timeout) = (&controller.name, controller.session_timeout);
+                let who = &controller.name;
+                let timeout = controller.session_timeout;
                 if silence < timeout {
                     cx.fail(format!("{who} fences broker {broker} after {silence}, not {timeout}"));
                 }

@@ -51,7 +51,8 @@ struct IsrProgress {
 impl IsrProgress {
     /// Whether all members of the ISR have confirmed the last append, and were undisturbed since.
     fn is_fully_replicated(&self, cx: &CheckContext<'_>) -> bool {
-        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
         let (Some(leader), Some(since)) = (kafka.replica(self.leader), self.last_append_at) else {
             return false;
         };
@@ -80,7 +81,8 @@ impl ReplicaLag {
 
 impl Check for ReplicaLag {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let (kafka, now) = (&cx.state.kafka, cx.state.now);
+        let kafka = &cx.state.kafka;
+        let now = cx.state.now;
         match *change {
             StateChange::Appended { at, ref batch, as_leader: true } => {
                 let Some(progress) = self.progress_of(at) else { return };
@@ -97,7 +99,8 @@ impl Check for ReplicaLag {
             }
             StateChange::RoleChanged(leader, _) | StateChange::LeaderIsrChanged(leader) => {
                 let caught_up_at = matches!(change, StateChange::RoleChanged(..)).then_some(now);
-                let (last_append_at, high_watermark) = (None, Offset::UNKNOWN);
+                let last_append_at = None;
+                let high_watermark = Offset::UNKNOWN;
                 *self.progress_of(leader) = Some(IsrProgress {
                     leader,
                     last_append_at,
@@ -115,7 +118,8 @@ impl Check for ReplicaLag {
                         .fail(format!("{who} shrinks its ISR, whose members have all records"));
                 }
                 let Some(since) = progress.and_then(|it| it.caught_up_at) else { return };
-                let (lag, limit) = (now.duration_since(since), kafka.limits.replica_lag_max.0);
+                let lag = now.duration_since(since);
+                let limit = kafka.limits.replica_lag_max.0;
                 let leader = [kafka.broker(at.broker).node];
                 if lag < limit && !cx.do_clocks_explain(&leader, since, limit.saturating_sub(lag)) {
                     let who = kafka.describe_replica(at);
@@ -129,11 +133,13 @@ impl Check for ReplicaLag {
     }
 
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (kafka, now) = (&cx.state.kafka, cx.state.now);
+        let kafka = &cx.state.kafka;
+        let now = cx.state.now;
         let limit = kafka.limits.replica_lag_max.1.saturating_mul(3).divided_by(2) + SHRINK_SLACK;
         for progress in self.progress.iter_mut().flatten() {
             let at = progress.leader;
-            let (partition, broker) = (kafka.partition(at.partition), kafka.broker(at.broker));
+            let partition = kafka.partition(at.partition);
+            let broker = kafka.broker(at.broker);
             let Some(leader) = partition.replica(at.broker) else { continue };
             let committed = std::mem::replace(&mut progress.high_watermark, leader.high_watermark);
             let mut isr = leader.isr_keys.iter().filter_map(|member| partition.replica(*member));

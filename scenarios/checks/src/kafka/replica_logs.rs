@@ -81,8 +81,9 @@ impl Check for LogMatching {
         let (kafka, StateChange::Appended { at, batch, .. }) = (&cx.state.kafka, change) else {
             return;
         };
-        let (partition, base, epoch) =
-            (kafka.partition(at.partition), batch.base_offset, batch.epoch);
+        let partition = kafka.partition(at.partition);
+        let base = batch.base_offset;
+        let epoch = batch.epoch;
         let conflicts = partition.replicas.iter().enumerate().find(|(index, replica)| {
             *index != at.broker.index()
                 && replica.log.end() > base
@@ -92,7 +93,8 @@ impl Check for LogMatching {
                     .is_some_and(|one| one.epoch == epoch && one != batch)
         });
         if let Some((other, _)) = conflicts {
-            let (who, other) = (&kafka.broker(at.broker).name, &kafka.brokers[other].name);
+            let who = &kafka.broker(at.broker).name;
+            let other = &kafka.brokers[other].name;
             let name = &partition.name;
             cx.fail_with(
                 Anomaly::RecordsDiffer(name.clone(), base),
@@ -142,8 +144,11 @@ impl Check for LeaderEpochOrder {
 
 fn epoch_decreases(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
     let log = &kafka.replica(at)?.log;
-    let (before, last) = (log.get(log.len().checked_sub(2)?)?, log.last()?);
-    let (was, now, base) = (before.epoch, last.epoch, last.base_offset);
+    let before = log.get(log.len().checked_sub(2)?)?;
+    let last = log.last()?;
+    let was = before.epoch;
+    let now = last.epoch;
+    let base = last.base_offset;
     let corrupt = |batch| kafka.may_have_corrupt_epoch(at.partition, batch);
     let decreases = now < was && now != LeaderEpoch::UNKNOWN;
     (decreases && !corrupt(last) && !corrupt(before)).then(|| {
@@ -204,7 +209,8 @@ pub struct LogRecovery {
 impl Check for LogRecovery {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::ReplicaOpened(at, opened) = change else { return };
-        let (point, end) = (opened.recovered.recovery_point, opened.recovered.end);
+        let point = opened.recovered.recovery_point;
+        let end = opened.recovered.end;
         let outdated = self.outdated.iter().rfind(|it| (it.0, it.1) == (*at, point));
         let flushed = outdated.map_or(point, |(.., end)| *end);
         if end < point {
@@ -218,7 +224,9 @@ impl Check for LogRecovery {
 }
 
 fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<String> {
-    let (was, now, most) = (opened.previous_log_end, opened.recovered.end, opened.max_log_end);
+    let was = opened.previous_log_end;
+    let now = opened.recovered.end;
+    let most = opened.max_log_end;
     if !opened.was_known || opened.disk_damage > DiskDamage::PowerLoss {
         return None;
     }
@@ -412,7 +420,8 @@ impl Check for FlushBeforeAck {
                 && replica.log.end() == Offset(last.0 + 1)
                 && is_unsynced(*member, name, base, cx)
             {
-                let (who, name) = (kafka.describe_replica(at), &kafka.broker(*member).name);
+                let who = kafka.describe_replica(at);
+                let name = &kafka.broker(*member).name;
                 let message = format!("{who} acknowledges {last} before {name} has synced it");
                 self.suspected.push((ReplicaKey { broker: *member, ..at }, cx.state.now, message));
             }
@@ -443,7 +452,9 @@ impl Check for RecoveredHighWatermark {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::ReplicaOpened(at, opened) = change else { return };
         let log = &opened.recovered;
-        let (start, end, high_watermark) = (log.start, log.end, log.high_watermark);
+        let start = log.start;
+        let end = log.end;
+        let high_watermark = log.high_watermark;
         if high_watermark < start || high_watermark > end {
             let who = cx.state.kafka.describe_replica(*at);
             cx.fail(format!(
@@ -475,7 +486,8 @@ impl Check for RecordChecksums {
         let StateChange::CorruptBatch { client, partition, base } = change else { return };
         let kafka = &cx.state.kafka;
         if !cx.is_exempt(Exemption::CorruptDisk, Scope::Partition(*partition)) {
-            let (who, name) = (&kafka.client(*client).name, &kafka.partition(*partition).name);
+            let who = &kafka.client(*client).name;
+            let name = &kafka.partition(*partition).name;
             cx.fail(format!("{who} gets a corrupt batch at {name}:{base}"));
         }
     }
@@ -507,8 +519,10 @@ impl Check for LogDeletion {
             self.reassigned.insert(*at);
         }
         let (kafka, StateChange::ReplicaDeleted(at)) = (&cx.state.kafka, change) else { return };
-        let (partition, broker) = (kafka.partition(at.partition), kafka.broker(at.broker));
-        let (who, name) = (&broker.name, &partition.name);
+        let partition = kafka.partition(at.partition);
+        let broker = kafka.broker(at.broker);
+        let who = &broker.name;
+        let name = &partition.name;
         if partition.assigned_replicas.contains(&broker.id)
             && partition.deletions == 0
             && !kafka.topics_to_be_deleted.contains(&name.topic)

@@ -85,7 +85,8 @@ impl Check for ReadCommitted {
             }
             _ => return,
         };
-        let (who, does) = (&kafka.client(client).name, if is_dropped { "drops" } else { "gets" });
+        let who = &kafka.client(client).name;
+        let does = if is_dropped { "drops" } else { "gets" };
         fail_unless_data_was_lost(
             format!("{who} {does} {}, {what}", describe(batch, kafka)),
             &[batch.0],
@@ -118,7 +119,8 @@ impl Check for Atomicity {
         let StateChange::TransactionEnded(index) = *change else { return };
         let kafka = &cx.state.kafka;
         let known = &kafka.transactions.transactions[index];
-        let (who, at) = (&kafka.client(known.client).name, |batch| describe(batch, kafka));
+        let who = &kafka.client(known.client).name;
+        let at = |batch| describe(batch, kafka);
         let message = match (known.committed, known.aborted) {
             (Some(one), Some(other)) => {
                 format!("a transaction of {who} commits {} and aborts {}", at(one), at(other))
@@ -265,7 +267,8 @@ pub struct TransactionCompletion {
 
 impl Check for TransactionCompletion {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (state, kafka) = (cx.state, &cx.state.kafka);
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
         for (index, (id, known)) in kafka.transactions.ids.iter().enumerate() {
             let mut brokers = kafka.brokers.iter().map(|broker| broker.node);
             let is_stuck =
@@ -322,7 +325,8 @@ impl Check for UniqueProducerIds {
         if let Some(first) = self.generated_by.insert(id, by)
             && !cx.is_metadata_lost()
         {
-            let (who, first) = (&kafka.broker(by).name, &kafka.broker(first).name);
+            let who = &kafka.broker(by).name;
+            let first = &kafka.broker(first).name;
             cx.fail(format!("{who} hands out the producer id {id}, as {first} did before"));
         }
     }
@@ -351,7 +355,9 @@ pub struct MarkersBeforeCompletion {
 impl Check for MarkersBeforeCompletion {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::TransactionStored(stored) = change else { return };
-        let (kafka, id, producer) = (&cx.state.kafka, &stored.id, stored.producer.id);
+        let kafka = &cx.state.kafka;
+        let id = &stored.id;
+        let producer = stored.producer.id;
         let is_replaced = stored.coordinator_epoch < kafka.transactions.ids[id].coordinator_epoch;
         match stored.state {
             _ if stored.is_loaded || is_replaced => {}
@@ -364,13 +370,14 @@ impl Check for MarkersBeforeCompletion {
             }
             TransactionState::Empty | TransactionState::Complete(_) => {
                 for ((_, key), from) in self.added_at.extract_if(|(of, _), _| *of == producer) {
-                    let (partition, marker) =
-                        (kafka.partition(key), kafka.transactions.next_marker(producer, key, from));
+                    let partition = kafka.partition(key);
+                    let marker = kafka.transactions.next_marker(producer, key, from);
                     if marker.is_none_or(|at| at >= partition.max_high_watermark)
                         && partition.deletions == 0
                         && !kafka.topics_to_be_deleted.contains(&partition.name.topic)
                     {
-                        let (who, name) = (&kafka.broker(stored.by).name, &partition.name);
+                        let who = &kafka.broker(stored.by).name;
+                        let name = &partition.name;
                         let message =
                             format!("{who} ends the transaction of {id}, which is open in {name}");
                         fail_unless_data_was_lost(message, &[key], cx);
@@ -415,7 +422,8 @@ impl Check for CoordinatorAborts {
         }
         let StateChange::ProducerFenced { by, id, epoch, has_timed_out } = change else { return };
         let Some((stored, idle_at)) = self.known.get(&(*by, id.clone())) else { return };
-        let (who, timeout) = (&cx.state.kafka.broker(*by).name, stored.timeout);
+        let who = &cx.state.kafka.broker(*by).name;
+        let timeout = stored.timeout;
         let age = cx.state.now.duration_since(*idle_at);
         if *epoch <= stored.producer.epoch {
             cx.fail(format!("{who} aborts the transaction of {id} without fencing its producer"));

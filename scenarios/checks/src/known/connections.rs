@@ -111,7 +111,8 @@ impl ClientConnections {
 
 impl ConnectionCauses {
     pub fn on_event(&mut self, node: NodeId, event: &KafkaClientEvent, history: &History) {
-        let (client, now) = (self.clients.entry(node).or_default(), history.now);
+        let client = self.clients.entry(node).or_default();
+        let now = history.now;
         match *event {
             KafkaClientEvent::ConnectionAttemptBegan { to, has_timeout } => {
                 let attempt = Attempt {
@@ -200,7 +201,8 @@ impl ConnectionCauses {
         history: &History,
         world: &dyn WorldQuery,
     ) -> Option<KnownBehaviour> {
-        let (client, now) = (self.clients.get(&node)?, history.now);
+        let client = self.clients.get(&node)?;
+        let now = history.now;
         if let Some((coordinator, incarnation)) = client.join
             && let Some(broker) = history.kafka.broker_on(coordinator)
             && (broker.incarnation != incarnation
@@ -250,7 +252,8 @@ impl ConnectionCauses {
         name: &TopicPartition,
         history: &History,
     ) -> Option<KnownBehaviour> {
-        let (client, broker) = (self.clients.get(&node)?, self.believed_leader(node, name)?);
+        let client = self.clients.get(&node)?;
+        let broker = self.believed_leader(node, name)?;
         let is_replaced = history.kafka.leader(&name.topic, name.partition) != Some(broker);
         if is_replaced && client.full_buffers.contains(&broker) {
             return Some(KnownBehaviour::AcksZeroMissesNewLeader);

@@ -94,7 +94,9 @@ impl ControllerCauses {
             }
             BrokerEvent::IsrUpdated { partition, .. } => _ = self.refused_isrs.remove(partition),
             BrokerEvent::AddsPartitionsUnconditionally { topic, read, total } => {
-                let (topic, read, total) = (topic.clone(), read.clone(), *total as usize);
+                let topic = topic.clone();
+                let read = read.clone();
+                let total = *total as usize;
                 self.partition_increases.push(PartitionIncrease { topic, read, total });
             }
             _ => {}
@@ -143,7 +145,8 @@ impl ControllerCauses {
                 Some(KnownBehaviour::FirstStateAbandoned)
             }
             Anomaly::NoLeader(name) => {
-                let (cancelled, now) = (self.cancelled.get(name)?, find(name, kafka)?);
+                let cancelled = self.cancelled.get(name)?;
+                let now = find(name, kafka)?;
                 let is_cancelled =
                     |id| cancelled.contains(id) && !now.assigned_replicas.contains(id);
                 let is_cause = now.state.as_ref()?.isr.iter().all(is_cancelled);

@@ -87,7 +87,8 @@ impl EligibleReplicaCauses {
 /// Whether the records that were just committed set `min.insync.replicas` and clear the ELRs of
 /// this topic.
 fn changes_min_isr(topic: &str, kafka: &KafkaState) -> bool {
-    let (mut sets, mut clears) = (false, false);
+    let mut sets = false;
+    let mut clears = false;
     for change in &kafka.changes {
         let StateChange::RecordCommitted(_, record) = change else { continue };
         match &**record {

@@ -159,7 +159,8 @@ struct Inquiry<'a> {
 
 impl Inquiry<'_> {
     fn explain(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
-        let (Self { causes, history, world }, kafka) = (*self, &self.history.kafka);
+        let Self { causes, history, world } = *self;
+        let kafka = &self.history.kafka;
         match anomaly {
             Anomaly::Interrupted(client) => self
                 .stopped_client(*client)
@@ -213,7 +214,8 @@ impl Inquiry<'_> {
 
     /// The first cause, if there is one for every partition for which a client waits.
     fn every_wait(&self, client: NodeId) -> Option<KnownBehaviour> {
-        let (kafka, mut first) = (&self.history.kafka, None);
+        let kafka = &self.history.kafka;
+        let mut first = None;
         let waits = self.history.open_waits(client, Service::Operations);
         for wait in waits.iter().filter(|wait| wait.is_overdue(self.history.now)) {
             match (wait.partition, wait.symptom) {
@@ -247,7 +249,8 @@ impl Inquiry<'_> {
 
     /// Why a client waits for a partition.
     fn wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
-        let (Self { causes, history, .. }, kafka) = (*self, &self.history.kafka);
+        let Self { causes, history, .. } = *self;
+        let kafka = &self.history.kafka;
         let believed_leader = causes.connections.believed_leader(client, name);
         self.unavailable(name)
             .or_else(|| self.silent_leader(client, name))
@@ -269,7 +272,8 @@ impl Inquiry<'_> {
     /// Why a client takes another broker for the leader: that one, or the one that has told it, no
     /// longer gets any metadata.
     fn outdated_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
-        let (Self { causes, history, world }, kafka) = (*self, &self.history.kafka);
+        let Self { causes, history, world } = *self;
+        let kafka = &self.history.kafka;
         let believed = causes.connections.believed_leader(client, name);
         let involved = believed.into_iter().chain(causes.connections.metadata_source(client));
         let mut nodes = involved.filter_map(|id| kafka.node_of(id));
@@ -309,7 +313,8 @@ impl Inquiry<'_> {
     fn too_few_in_sync(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
         let kafka = &self.history.kafka;
         let partition = kafka.find_partition(&name.topic, name.partition)?;
-        let (isr, replicas) = (&partition.state.as_ref()?.isr, &partition.assigned_replicas);
+        let isr = &partition.state.as_ref()?.isr;
+        let replicas = &partition.assigned_replicas;
         let explain = |id| self.explain(&Anomaly::NotInIsr(kafka.node_of(id)?, name.clone()));
         let missing = replicas.iter().filter(|id| !isr.contains(id));
         let causes: Vec<_> = missing.filter_map(|id| explain(*id)).collect();
@@ -319,7 +324,8 @@ impl Inquiry<'_> {
 
     /// Why the leader of a partition commits nothing.
     fn uncommitted(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
-        let (causes, kafka) = (self.causes, &self.history.kafka);
+        let causes = self.causes;
+        let kafka = &self.history.kafka;
         let of_controller = causes.controller.explain_uncommitted(name, kafka);
         of_controller.or_else(|| causes.replicas.explain_uncommitted(name, kafka))
     }

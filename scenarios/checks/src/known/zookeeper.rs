@@ -36,7 +36,8 @@ impl ZooKeeperCauses {
         match *event {
             QuorumPeerEvent::EmptyLogRefused { .. } => server.has_empty_log = true,
             QuorumPeerEvent::Recovered { snapshot, .. } => {
-                (server.has_empty_log, server.recovered_snapshot) = (false, snapshot);
+                server.has_empty_log = false;
+                server.recovered_snapshot = snapshot;
             }
             QuorumPeerEvent::SnapshotLeftUnsynced { zxid } => server.unsynced_snapshot = zxid,
             QuorumPeerEvent::EpochEnteredEarly { epoch } => _ = server.early_epochs.insert(epoch),

@@ -33,7 +33,9 @@ pub struct SingleQuorumLeader {
 impl RaftCheck for SingleQuorumLeader {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
         let RaftEvent::Transitioned { .. } = event.kind else { return None };
-        let (replica, id, epoch) = (event.replica, event.replica.id, event.replica.epoch);
+        let replica = event.replica;
+        let id = event.replica.id;
+        let epoch = event.replica.epoch;
         self.votes.extend(replica.voted.map(|candidate| (epoch, candidate, id)));
         if !replica.leads() {
             return None;
@@ -119,7 +121,8 @@ impl RaftCheck for SingleVoterChanges {
                 replica.leads().then(|| self.change_violation(event, *offset))?
             }
             RaftEvent::VotersChanged { voters, .. } => {
-                let (raft, log) = (&cx.state.raft, replica.end());
+                let raft = &cx.state.raft;
+                let log = replica.end();
                 let (end, last) = self.written.iter().rfind(|(end, _)| raft.contains(log, *end))?;
                 (voters != last).then(|| format!("does not use the voters in its log at {end}"))
             }
@@ -135,7 +138,9 @@ impl RaftCheck for SingleVoterChanges {
 
 impl SingleVoterChanges {
     fn change_violation(&mut self, event: RaftReplicaEvent<'_>, offset: Offset) -> Option<String> {
-        let (leader, voters, old) = (event.replica, &event.replica.voters, &event.before.voters);
+        let leader = event.replica;
+        let voters = &event.replica.voters;
+        let old = &event.before.voters;
         let shared = voters.iter().filter(|voter| old.contains(voter)).count();
         if leader.high_watermark <= self.last_changes.insert(leader.epoch, offset) {
             return Some(format!("changes uncommitted voters at offset {offset}"));

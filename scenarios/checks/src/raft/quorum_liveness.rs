@@ -40,7 +40,9 @@ pub struct IsolatedQuorumLeader {
 
 impl Check for IsolatedQuorumLeader {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (raft, world, now) = (&cx.state.raft, cx.world, cx.state.now);
+        let raft = &cx.state.raft;
+        let world = cx.world;
+        let now = cx.state.now;
         for (node, leader) in raft.controllers().filter(|(_, it)| it.leads()) {
             let has_majority = raft.is_majority(&leader.voters, &|other, _| {
                 other == node || (world.is_up(other) && world.can_reach(other, node))
@@ -83,7 +85,9 @@ pub struct QuorumProgress {
 
 impl Check for QuorumProgress {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (raft, world, now) = (&cx.state.raft, cx.world, cx.state.now);
+        let raft = &cx.state.raft;
+        let world = cx.world;
+        let now = cx.state.now;
         let running = || raft.controllers().filter(|(node, _)| world.is_up(*node));
         let Some(round) = running().map(|(_, it)| election_round(it)).max() else { return };
         let leader = raft.leader(world).and_then(|node| raft.replica(node));
@@ -97,7 +101,8 @@ impl Check for QuorumProgress {
                     && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
             })
             && raft.election_obstacle(&|node| world.is_up(node)).is_none();
-        let (progress, limit) = ((0, raft.high_watermark().0 as usize), round.saturating_mul(5));
+        let progress = (0, raft.high_watermark().0 as usize);
+        let limit = round.saturating_mul(5);
         if is_stuck && self.overdue.has_exceeded(progress, limit, true, now) {
             cx.fail(format!("a healthy majority of the voters has committed nothing for {limit}"));
         }
@@ -127,7 +132,9 @@ pub struct VoterCatchUp {
 
 impl Check for VoterCatchUp {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let (raft, world, now) = (&cx.state.raft, cx.world, cx.state.now);
+        let raft = &cx.state.raft;
+        let world = cx.world;
+        let now = cx.state.now;
         let is_fast = |node, cx: &CheckContext<'_>| {
             world.is_healthy(node) && !cx.is_exempt(Exemption::SlowQuorum, Scope::Node(node))
         };

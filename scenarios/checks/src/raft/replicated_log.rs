@@ -27,8 +27,11 @@ pub struct QuorumLeaderCompleteness;
 
 impl RaftCheck for QuorumLeaderCompleteness {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
-        let (raft, leader) = (&cx.state.raft, event.replica);
-        let (committed, end, epoch) = (raft.committed(), leader.end(), leader.epoch);
+        let raft = &cx.state.raft;
+        let leader = event.replica;
+        let committed = raft.committed();
+        let end = leader.end();
+        let epoch = leader.epoch;
         let mut message = match event.kind {
             RaftEvent::Transitioned { role: RaftRole::Leader, .. }
                 if epoch > committed.epoch && !raft.contains(end, committed) =>
@@ -65,7 +68,8 @@ pub struct MajorityReachedHighWatermark;
 
 impl RaftCheck for MajorityReachedHighWatermark {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
-        let (raft, leader) = (&cx.state.raft, event.replica);
+        let raft = &cx.state.raft;
+        let leader = event.replica;
         let (RaftEvent::HighWatermarkMoved(offset), true) = (event.kind, leader.leads()) else {
             return None;
         };
@@ -98,8 +102,10 @@ pub struct MonotonicHighWatermark;
 impl RaftCheck for MonotonicHighWatermark {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
         let RaftEvent::HighWatermarkMoved(offset) = *event.kind else { return None };
-        let (replica, old) = (event.replica, event.before.high_watermark.unwrap_or_default());
-        let (end, epoch) = (replica.end(), replica.epoch);
+        let replica = event.replica;
+        let old = event.before.high_watermark.unwrap_or_default();
+        let end = replica.end();
+        let epoch = replica.epoch;
         if !(old..=end.offset).contains(&offset) {
             return Some(format!("moves its high watermark from {old} to {offset}, with {end}"));
         }
@@ -126,7 +132,8 @@ pub struct MetadataLogMatching;
 
 impl RaftCheck for MetadataLogMatching {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
-        let (raft, before) = (&cx.state.raft, event.before.end());
+        let raft = &cx.state.raft;
+        let before = event.before.end();
         match *event.kind {
             RaftEvent::AppendedAsFollower { end, crc } => (raft.written_batch(end)
                 != Some((before, crc)))
@@ -158,7 +165,8 @@ pub struct CommittedMetadataStays;
 
 impl RaftCheck for CommittedMetadataStays {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, _: &CheckContext<'_>) -> Option<String> {
-        let (before, end) = (event.before, event.replica.log_end);
+        let before = event.before;
+        let end = event.replica.log_end;
         let kept = match event.kind {
             RaftEvent::Truncated { .. } | RaftEvent::SnapshotFetched(_) => before.high_watermark?,
             RaftEvent::Recovered(_) if !before.is_damaged => {
@@ -192,7 +200,8 @@ pub struct SnapshotAtLogStart {
 
 impl RaftCheck for SnapshotAtLogStart {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
-        let (before, node) = (event.before, event.replica.id);
+        let before = event.before;
+        let node = event.replica.id;
         match event.kind {
             RaftEvent::Recovered(recovered) => {
                 self.snapshots.extend(recovered.snapshots.iter().map(|id| (node, id.offset)));
@@ -247,7 +256,8 @@ impl StateMachineSafety {
     fn image_at(&mut self, end: Offset) -> &MetadataImage {
         let count = self.records.partition_point(|(offset, _)| *offset < end);
         if count < self.replayed {
-            (self.image, self.replayed) = (MetadataImage::default(), 0);
+            self.image = MetadataImage::default();
+            self.replayed = 0;
         }
         for (_, record) in &self.records[self.replayed..count] {
             self.image.replay(record, &mut MetadataDelta::default());
@@ -275,7 +285,8 @@ impl Check for StateMachineSafety {
             }
             StateChange::ControllerActed { by, event } => {
                 let ControllerEvent::Activated { epoch } = **event else { return };
-                let (controller, next) = (&cx.state.kafka.controllers[*by], self.last_end);
+                let controller = &cx.state.kafka.controllers[*by];
+                let next = self.last_end;
                 if let Some(replica) = raft.replica(controller.node)
                     && raft.prefix(replica.end(), Offset(next.0 + 1)).epoch < epoch
                 {

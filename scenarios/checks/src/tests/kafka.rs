@@ -261,12 +261,14 @@ fn send(kafka: &mut CheckHarness, batch: u64, crc: u32) {
 }
 
 fn consume(kafka: &mut CheckHarness, base: i64, crc: u32) {
-    let (partition, base) = (orders(), Offset(base));
+    let partition = orders();
+    let base = Offset(base);
     kafka.client_event(KafkaClientEvent::Consumed { partition, base, last: base, crc, records: 1 });
 }
 
 fn seek(kafka: &mut CheckHarness, offset: i64) {
-    let (partition, offset) = (orders(), Offset(offset));
+    let partition = orders();
+    let offset = Offset(offset);
     kafka.client_event(KafkaClientEvent::PositionSet { partition, offset, reset: false });
 }
 
@@ -276,7 +278,8 @@ fn acknowledged_records_are_at_the_offset_given() {
         let mut kafka = CheckHarness::kafka_with_records(0);
         send(&mut kafka, 1, 7);
         kafka.replicate(1, &[2, 3], 0, 7);
-        let (partition, base) = (orders(), Offset(base));
+        let partition = orders();
+        let base = Offset(base);
         kafka.client_event(KafkaClientEvent::Acknowledged {
             partition,
             batch: 1,

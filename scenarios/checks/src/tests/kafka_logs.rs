@@ -74,7 +74,8 @@ fn a_new_replica_has_new_limits_for_checkpoints() {
 fn the_log_start_may_go_back() {
     let mut kafka = CheckHarness::kafka_with_records(2);
     for (start, failures) in [(2, &[][..]), (1, &["checkpoint-ahead-of-log"])] {
-        let (partition, offset) = (orders(), Offset(start));
+        let partition = orders();
+        let offset = Offset(start);
         kafka.broker_event(3, BrokerEvent::LogStartOffsetUpdated { partition, offset });
         checkpoint(&mut kafka, 3, CheckpointKind::LogStart, 2);
         kafka.expect(failures);

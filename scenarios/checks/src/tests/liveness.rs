@@ -14,7 +14,9 @@ fn with_controller() -> CheckHarness {
 }
 
 fn send_to(kafka: &mut CheckHarness, to: i32) {
-    let (batch, crc, to) = (1, 8, BrokerId(to));
+    let batch = 1;
+    let crc = 8;
+    let to = BrokerId(to);
     kafka.client_event(KafkaClientEvent::Offered { partition: orders(), batch, records: 1 });
     kafka.client_event(KafkaClientEvent::Produced {
         partition: orders(),

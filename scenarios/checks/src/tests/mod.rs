@@ -290,8 +290,13 @@ impl CheckHarness {
     /// The leader changes the ISR of `orders-0`.
     fn change_isr(&mut self, leader: i32, epoch: i32, isr: &[i32]) {
         self.set_partition_state(leader, epoch, isr);
-        let (partition, epoch, isr) = (orders(), LeaderEpoch(epoch), ids(isr));
-        self.broker_event(leader, BrokerEvent::IsrUpdated { partition, epoch, isr, zk_version: 0 });
+        let partition = orders();
+        let epoch = LeaderEpoch(epoch);
+        let isr = ids(isr);
+        self.broker_event(
+            leader,
+            BrokerEvent::IsrUpdated { partition, epoch, isr, partition_epoch: 0 },
+        );
     }
 
     fn become_leader(&mut self, id: i32, epoch: i32, isr: &[i32]) {
@@ -301,7 +306,7 @@ impl CheckHarness {
             epoch: LeaderEpoch(epoch),
             controller_epoch: ControllerEpoch(1),
             isr: ids(isr),
-            zk_version: 0,
+            partition_epoch: 0,
             log_end,
             high_watermark,
         };
@@ -329,19 +334,24 @@ impl CheckHarness {
 
     /// A batch of one record at the end of a log.
     fn append(&mut self, id: i32, epoch: i32, crc: u32, as_leader: bool) {
-        let (partition, base, epoch) = (orders(), self.offsets(id).0, LeaderEpoch(epoch));
+        let partition = orders();
+        let base = self.offsets(id).0;
+        let epoch = LeaderEpoch(epoch);
         let event = BrokerEvent::Appended { partition, epoch, base, last: base, crc, as_leader };
         self.broker_event(id, event);
     }
 
     fn set_high_watermark(&mut self, id: i32, to: i64, as_leader: bool) {
-        let (partition, offset) = (orders(), Offset(to));
+        let partition = orders();
+        let offset = Offset(to);
         let event = BrokerEvent::HighWatermarkUpdated { partition, offset, as_leader };
         self.broker_event(id, event);
     }
 
     fn acknowledge(&mut self, id: i32, epoch: i32, base: i64, acks: i16, in_sync: u32) {
-        let (partition, epoch, base) = (orders(), LeaderEpoch(epoch), Offset(base));
+        let partition = orders();
+        let epoch = LeaderEpoch(epoch);
+        let base = Offset(base);
         let event =
             BrokerEvent::ProduceAcknowledged { partition, epoch, base, last: base, acks, in_sync };
         self.broker_event(id, event);
@@ -358,7 +368,9 @@ impl CheckHarness {
     }
 
     fn truncate(&mut self, id: i32, from: i64, to: i64) {
-        let (partition, from, to) = (orders(), Offset(from), Offset(to));
+        let partition = orders();
+        let from = Offset(from);
+        let to = Offset(to);
         self.broker_event(
             id,
             BrokerEvent::Truncated {

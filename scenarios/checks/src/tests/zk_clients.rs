@@ -57,7 +57,8 @@ impl Clients {
     }
 
     fn connect(&mut self, client: u32, new_session: bool) {
-        let (session, timeout_ms) = (SessionId(i64::from(client)), 6000);
+        let session = SessionId(i64::from(client));
+        let timeout_ms = 6000;
         let server: Arc<str> = "zk-0:2181".into();
         self.0.zk_client_event(client, ClientCnxnEvent::Connecting { server: server.clone() });
         let event = ClientCnxnEvent::Connected { session, timeout_ms, new_session, server };
@@ -188,7 +189,8 @@ fn writes_are_ordered_as_they_were_requested() {
 
 #[test]
 fn an_answer_matches_its_transaction() {
-    let (path, data) = ("/n-".into(), Arc::new([]));
+    let path = "/n-".into();
+    let data = Arc::new([]);
     let acl = Acl::open_acl_unsafe();
     let operation = Operation::Create { path, data, acl, ephemeral: false, sequential: true };
     let mut zk = Clients::new();

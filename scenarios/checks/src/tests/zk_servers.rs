@@ -42,7 +42,8 @@ impl Ensemble {
 
     fn log(&mut self, server: u32, zxids: &[Zxid]) {
         for zxid in zxids.iter().copied() {
-            let (digest, end_offset) = (record(zxid).digest, u64::from(zxid.counter()) * 10);
+            let digest = record(zxid).digest;
+            let end_offset = u64::from(zxid.counter()) * 10;
             let event = QuorumPeerEvent::Logged { zxid, digest, file: "log".into(), end_offset };
             self.event(server, event);
         }
@@ -69,14 +70,16 @@ impl Ensemble {
 
     fn lead(&mut self, server: u32, epoch: u32) {
         self.enter_epoch(server, epoch);
-        let (epoch, last_zxid) = (Epoch(epoch), self.0.state.servers[&NodeId(server)].last_zxid());
+        let epoch = Epoch(epoch);
+        let last_zxid = self.0.state.servers[&NodeId(server)].last_zxid();
         self.event(server, QuorumPeerEvent::DiscoveryCompleted { epoch, last_zxid });
         self.event(server, QuorumPeerEvent::LeaderEstablished { epoch, last_zxid });
     }
 
     fn follow(&mut self, server: u32, leader: u64, epoch: u32) {
         self.enter_epoch(server, epoch);
-        let (leader, epoch) = (ServerId(leader), Epoch(epoch));
+        let leader = ServerId(leader);
+        let epoch = Epoch(epoch);
         self.event(server, QuorumPeerEvent::FollowerServing { leader, epoch });
     }
 
@@ -91,7 +94,8 @@ impl Ensemble {
     }
 
     fn deliver(&mut self, server: u32, zxid: Zxid, tree_digest: u64) {
-        let (record, ephemerals_removed) = (record(zxid), 0);
+        let record = record(zxid);
+        let ephemerals_removed = 0;
         self.event(server, QuorumPeerEvent::Applied { record, tree_digest, ephemerals_removed });
     }
 }
@@ -151,7 +155,8 @@ fn an_installed_snapshot_counts_once_it_is_on_disk() {
     zk.commit(z(1, 3), &[1, 3]);
     // The leader also skipped a zxid, which is not the subject of this test.
     zk.expect(&["zab-primary-order"]);
-    let (leader, zxid) = (ServerId(1), z(1, 3));
+    let leader = ServerId(1);
+    let zxid = z(1, 3);
     let installed = QuorumPeerEvent::SnapshotInstalled { leader, zxid, tree_digest: 0 };
     zk.event(2, installed.clone());
     zk.recover(2, Zxid::ZERO, &[z(1, 1), z(1, 2)], 7, 1);

@@ -61,7 +61,8 @@ impl Check for LinearizableWrites {
         let Some(min_zxids) = self.min_zxids.remove(&(reply.node, reply.op)) else { return };
         let last = &mut self.last_completed[ensemble];
         *last = (*last).max(zxid);
-        let (min, state) = (min_zxids[ensemble], cx.state);
+        let min = min_zxids[ensemble];
+        let state = cx.state;
         let mut fail = |what: String| cx.fail(format!("{what} ({})", reply.describe()));
         if zxid <= min {
             fail(format!("requested after the answer to {min}, but ordered before it"));
@@ -83,7 +84,8 @@ impl Check for LinearizableWrites {
                 };
                 let holders: Vec<_> = members.filter(has_it).map(|one| one.sid).collect();
                 if !voters.is_quorum(holders.iter().copied()) {
-                    let (count, all) = (holders.len(), voters.len());
+                    let count = holders.len();
+                    let all = voters.len();
                     fail(format!("acknowledged when only {count} of {all} servers had it"));
                 }
                 let operation = (record.digest, reply.node, reply.op);
@@ -182,9 +184,10 @@ fn matches_operation(txn: &Txn, asked: &Operation) -> bool {
             Txn::Create { path: created, data: written, ephemeral: kind, .. },
         ) => {
             let is_sequence = |text: &str| text.len() >= 10 && text.parse::<i32>().is_ok();
-            let named = match sequential {
-                true => created.strip_prefix(&**path).is_some_and(is_sequence),
-                false => created == path,
+            let named = if *sequential {
+                created.strip_prefix(&**path).is_some_and(is_sequence)
+            } else {
+                created == path
             };
             named && same_data(data, written) && *ephemeral == kind.is_ephemeral()
         }
@@ -433,9 +436,11 @@ impl Check for MultiAtomicity {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
         let QuorumPeerEvent::Applied { record, .. } = event.kind else { return };
         let Txn::Multi(parts) = &record.txn else { return };
-        let (done, all) = (applied_parts(&record.txn), parts.len());
+        let done = applied_parts(&record.txn);
+        let all = parts.len();
         if txn_error(&record.txn).is_some() && done > 0 {
-            let (name, zxid) = (&event.server.name, record.header.zxid);
+            let name = &event.server.name;
+            let zxid = record.header.zxid;
             let session = record.header.session;
             cx.fail(format!(
                 "{name} applies {done} of {all} parts of a failed multi ({zxid} of {session})"
@@ -544,7 +549,8 @@ impl Check for TransactionTimes {
                 Duration::from_millis(now.abs_diff(record.header.time_ms) - PROPOSAL_DELAY_MS),
             )
         {
-            let (name, TxnHeader { zxid, time_ms, .. }) = (&event.server.name, record.header);
+            let name = &event.server.name;
+            let TxnHeader { zxid, time_ms, .. } = record.header;
             cx.fail(format!("{name} gives {zxid} the time {time_ms}, but its clock shows {now}"));
         }
     }

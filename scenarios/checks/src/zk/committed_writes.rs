@@ -113,7 +113,8 @@ fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<Strin
         0 => String::new(),
         more => format!(" and {more} more"),
     };
-    let (name, last) = (&leader.name, leader.last_zxid());
+    let name = &leader.name;
+    let last = leader.last_zxid();
     Some(format!("{name} leads with a history up to {last} that lacks the committed {first}{more}"))
 }
 
@@ -148,7 +149,8 @@ impl Check for Integrity {
         else {
             return;
         };
-        let (name, zxid) = (&event.server.name, record.header.zxid);
+        let name = &event.server.name;
+        let zxid = record.header.zxid;
         let key = (event.server.ensemble, zxid, record.digest);
         if matches!(event.kind, QuorumPeerEvent::Proposed(_)) {
             self.proposed.insert(key);
@@ -294,7 +296,9 @@ impl Check for HistoryRecovery {
 }
 
 fn compare_with_history(node: NodeId, server: &ObservedZkServer, cx: &mut CheckContext<'_>) {
-    let (name, before, now) = (&server.name, &server.history_before_recovery, &server.history);
+    let name = &server.name;
+    let before = &server.history_before_recovery;
+    let now = &server.history;
     let last = now.last_zxid();
     // An unknown transaction would also change the fingerprint.
     if before.fingerprint_at(last) == now.fingerprint_at(last) {
@@ -311,7 +315,8 @@ fn compare_with_history(node: NodeId, server: &ObservedZkServer, cx: &mut CheckC
 }
 
 fn lost_durable(server: &ObservedZkServer, node: NodeId, world: &dyn WorldQuery) -> Option<String> {
-    let (name, last) = (&server.name, server.history.last_zxid());
+    let name = &server.name;
+    let last = server.history.last_zxid();
     let mut beyond = server.history_before_recovery.iter().filter(|entry| entry.zxid > last);
     let zxid = beyond.find(|entry| is_durable(entry, node, world))?.zxid;
     Some(format!("{name} recovers a history up to {last}, although {zxid} is on its disk"))

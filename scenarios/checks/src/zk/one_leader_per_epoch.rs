@@ -35,7 +35,8 @@ impl Check for OneLeaderAtATime {
                 && theirs == *epoch
                 && node != event.node
             {
-                let (name, other) = (&event.server.name, &other.name);
+                let name = &event.server.name;
+                let other = &other.name;
                 cx.fail(format!("{name} and {other} both lead in epoch {epoch}"));
             }
         }
@@ -123,8 +124,9 @@ impl Check for EpochOrder {
                 }
             }
             QuorumPeerEvent::FollowerServing { .. } | QuorumPeerEvent::LeaderEstablished { .. } => {
-                let (name, last, current) =
-                    (&server.name, server.last_zxid(), server.current_epoch);
+                let name = &server.name;
+                let last = server.last_zxid();
+                let current = server.current_epoch;
                 if last.epoch() > current {
                     cx.fail(format!("{name} serves in epoch {current}, but has {last}"));
                 }
@@ -156,7 +158,9 @@ impl EpochOrder {
         if before.wipes != server.wipe_count {
             *before = PersistedEpochs { wipes: server.wipe_count, ..PersistedEpochs::default() };
         }
-        let (name, accepted, current) = (&server.name, server.accepted_epoch, server.current_epoch);
+        let name = &server.name;
+        let accepted = server.accepted_epoch;
+        let current = server.current_epoch;
         if accepted < before.accepted {
             let was = before.accepted;
             cx.fail_with(
@@ -171,7 +175,8 @@ impl EpochOrder {
                 format!("{name} was in epoch {was} and recovers epoch {current}"),
             );
         }
-        (before.accepted, before.current) = (accepted, current);
+        before.accepted = accepted;
+        before.current = current;
     }
 
     fn check_initial_history(
@@ -186,7 +191,8 @@ impl EpochOrder {
             && server.history.fingerprint_at(*first) != *fingerprint
             && !changing
         {
-            let (name, last) = (&server.name, server.last_zxid());
+            let name = &server.name;
+            let last = server.last_zxid();
             cx.fail_with(Anomaly::EpochWithoutHistory(node, epoch, *first), format!(
                 "{name} recovers epoch {epoch} with a history up to {last}, which differs from the \
                  one up to {first} that the epoch began with"
@@ -196,14 +202,17 @@ impl EpochOrder {
 
     fn update(&mut self, node: NodeId, server: &ObservedZkServer, cx: &mut CheckContext<'_>) {
         let before = self.persisted.entry(node).or_default();
-        let (name, accepted, current) = (&server.name, server.accepted_epoch, server.current_epoch);
+        let name = &server.name;
+        let accepted = server.accepted_epoch;
+        let current = server.current_epoch;
         if accepted < before.accepted || current < before.current {
             cx.fail(format!("{name} goes back to accepted epoch {accepted}, current {current}"));
         }
         if current > accepted {
             cx.fail(format!("{name} is in epoch {current}, but has only accepted {accepted}"));
         }
-        (before.accepted, before.current) = (accepted, current);
+        before.accepted = accepted;
+        before.current = current;
     }
 }
 
@@ -231,7 +240,8 @@ pub struct EpochPromises {
 impl Check for EpochPromises {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
         let ServerEvent { node, server, kind } = event;
-        let (name, accepted) = (&server.name, server.accepted_epoch);
+        let name = &server.name;
+        let accepted = server.accepted_epoch;
         match *kind {
             QuorumPeerEvent::EpochPromised { epoch } => {
                 if accepted < epoch {
@@ -312,7 +322,9 @@ impl PrimaryIntegrity {
             leader.entry(*zxid).is_none_or(|entry| entry.digest != *digest)
         });
         let ((_, zxid), (_, by)) = missing.next_back()?;
-        let (name, by, last) = (&leader.name, server_name(state, *by), leader.last_zxid());
+        let name = &leader.name;
+        let by = server_name(state, *by);
+        let last = leader.last_zxid();
         Some(format!(
             "{name} starts to propose in epoch {epoch} with a history up to {last} that lacks \
              {zxid}, which {by} has delivered"

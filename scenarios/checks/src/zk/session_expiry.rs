@@ -43,7 +43,8 @@ impl Check for Ephemerals {
             return;
         };
         let committed = cx.state.committed_state(event.server);
-        let (zxid, session) = (record.header.zxid, record.header.session);
+        let zxid = record.header.zxid;
+        let session = record.header.session;
         // A transaction that differs from the committed one is reported by `zab-total-order`.
         let is_committed = committed.digest(zxid) == Some(record.digest);
         if !is_exact || !is_committed || !matches!(record.txn, Txn::CloseSession) {
@@ -382,7 +383,8 @@ impl Check for SessionFencing {
 
     fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut CheckContext<'_>) {
         let Some(client) = cx.state.clients.get(&event.node) else { return };
-        let (name, key) = (&client.name, (event.node, client.session));
+        let name = &client.name;
+        let key = (event.node, client.session);
         match event.kind {
             ClientCnxnEvent::Connecting { .. } => {
                 let server = client.last_tried.and_then(|node| cx.state.servers.get(&node));

@@ -82,9 +82,11 @@ impl Check for PrefixConsistency {
         if !self.fuzzy_snapshots.entry(node).or_default().is_exact_after(kind) {
             return;
         }
-        let (name, tree) = (&server.name, *tree_digest);
+        let name = &server.name;
+        let tree = *tree_digest;
         if let QuorumPeerEvent::Applied { record, .. } = kind {
-            let (zxid, digest) = (record.header.zxid, record.digest);
+            let zxid = record.header.zxid;
+            let digest = record.digest;
             let history = (server.ensemble, server.history.fingerprint_at(zxid));
             self.trees.entry(history).or_insert((tree, node));
             let mine = FirstDelivery { digest, tree, by: node };
@@ -169,7 +171,9 @@ fn delivery_error(
     server: &ObservedZkServer,
     state: &History,
 ) -> Option<String> {
-    let (name, zxid, before) = (&server.name, record.header.zxid, position.last);
+    let name = &server.name;
+    let zxid = record.header.zxid;
+    let before = position.last;
     if zxid <= before {
         return Some(format!("{name} delivers {zxid} after {before}"));
     }

@@ -131,7 +131,8 @@ impl SessionWatches {
             _ => return false,
         };
         let Some(watch) = self.pending.get(&(table, path.clone())) else { return false };
-        let (from, to) = (watch.registered_at, committed.last_zxid());
+        let from = watch.registered_at;
+        let to = committed.last_zxid();
         let versions = committed.versions_after(path, from);
         match event_type {
             2 => versions.iter().all(|(_, znode)| znode.is_some()),
@@ -147,7 +148,8 @@ impl SessionWatches {
             1 | 3 => take(WatchTable::Data),
             4 => take(WatchTable::Children),
             2 => {
-                let (data, children) = (take(WatchTable::Data), take(WatchTable::Children));
+                let data = take(WatchTable::Data);
+                let children = take(WatchTable::Children);
                 if data && children {
                     self.may_fire_twice.push(path.clone());
                 }

@@ -52,7 +52,9 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
         (false, target) => target.load_scenario(file, imported.as_ref()),
         (true, target) => target.load_chaos((!file.is_empty()).then_some(file), imported.as_ref()),
     };
-    let (mut scenarios, mut skipped, mut failed) = (Vec::new(), Vec::new(), Vec::new());
+    let mut scenarios = Vec::new();
+    let mut skipped = Vec::new();
+    let mut failed = Vec::new();
     let platforms = args.target.each_platform();
     for file in &args.files {
         for platform in &platforms {
@@ -115,7 +117,8 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
             }
         }
     }
-    let (trace, simulated_ms) = (Mutex::new(trace), Default::default());
+    let trace = Mutex::new(trace);
+    let simulated_ms = Default::default();
     Ok(Jobs { args: args.clone(), scenarios, skipped: skipped.collect(), trace, simulated_ms })
 }
 
@@ -174,7 +177,8 @@ fn print_runs(
     let total = args.total_runs();
     let ahead = BUFFERED_PER_WORKER * args.worker_count() as u64;
     let mut waiting = SortedMap::new();
-    let (mut printed, mut queued) = (0, 0);
+    let mut printed = 0;
+    let mut queued = 0;
     while printed < total {
         while queued < total.min(printed + ahead) {
             queue.send(queued).expect("workers wait for more");

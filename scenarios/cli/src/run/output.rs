@@ -163,8 +163,8 @@ impl RunOutput {
         } else if args.total_runs() > 1 {
             terminal::print(&self.tally.render(&self.style));
             if !self.progress.is_hidden() {
-                let (seconds, cpu) =
-                    (self.progress.elapsed().as_secs_f64(), self.tally.cpu_seconds());
+                let seconds = self.progress.elapsed().as_secs_f64();
+                let cpu = self.tally.cpu_seconds();
                 let cost = format!("{seconds:.2} s, {cpu:.2} s of CPU time");
                 terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.finished));
             }

@@ -25,7 +25,8 @@ fn options_of_run(seed: u64, is_chaos: bool) -> Vec<String> {
 
 /// The commands that run everything from this seed of the scenario at `place` onwards.
 pub fn remaining_commands(args: &RunArgs, place: usize, seed: u64) -> Vec<String> {
-    let (files, seeds) = (&args.files[place..], args.seeds());
+    let files = &args.files[place..];
+    let seeds = args.seeds();
     let rest = |files: &[String], from: u64| {
         let mut options = vec![match &args.seeds {
             Some(_) => format!("--seeds {from}..{}", seeds.end()),

@@ -62,7 +62,9 @@ pub enum WorkerEvent {
 pub fn start(jobs: &Arc<Jobs>, queue: Receiver<u64>, events: &Sender<WorkerEvent>) {
     let queue = Arc::new(Mutex::new(queue));
     for _ in 0..jobs.args.worker_count() {
-        let (jobs, queue, events) = (Arc::clone(jobs), Arc::clone(&queue), events.clone());
+        let jobs = Arc::clone(jobs);
+        let queue = Arc::clone(&queue);
+        let events = events.clone();
         let work = move || {
             loop {
                 let next = queue.lock().unwrap_or_else(PoisonError::into_inner).recv();
@@ -85,7 +87,8 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let is_given = args.seed.is_some() || args.seeds.is_some();
     let seed = loaded.script.seed.filter(|_| !is_given && !args.chaos).unwrap_or(seed);
     let (script, cluster) = loaded.at_seed(seed);
-    let (script, cluster) = (script.as_ref(), cluster.as_ref());
+    let script = script.as_ref();
+    let cluster = cluster.as_ref();
     let plan = plan::make_plan(script, cluster, seed);
     let mut trace = jobs.trace.lock().unwrap_or_else(PoisonError::into_inner).take();
     let mut done_ms = 0;
@@ -126,11 +129,13 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     if args.total_runs() == 1 {
         let expectation = |mark: &String| {
             let is_reached = run.marks.contains(mark);
-            let explanation = match is_reached {
-                true => "reached",
-                false => "not reached by this run; judged over several seeds",
+            let explanation = if is_reached {
+                "reached"
+            } else {
+                "not reached by this run; judged over several seeds"
             };
-            let (condition, explanation) = (format!("sometimes {mark}"), explanation.to_owned());
+            let condition = format!("sometimes {mark}");
+            let explanation = explanation.to_owned();
             Expectation { condition, held: is_reached.then_some(true), after: None, explanation }
         };
         let expectations: Vec<_> = sometimes_marks.iter().map(expectation).collect();

@@ -54,8 +54,8 @@ pub fn run(
 async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result<Vec<SweptRun>> {
     let context = jetstream::new(async_nats::connect(server).await?);
     let digest = sweep.digest();
-    let (jobs, results) =
-        (format!("rehearsal-{digest}-jobs"), format!("rehearsal-{digest}-results"));
+    let jobs = format!("rehearsal-{digest}-jobs");
+    let results = format!("rehearsal-{digest}-results");
     let queue = open_stream(&context, &jobs, RetentionPolicy::WorkQueue).await?;
     let mut log = open_stream(&context, &results, RetentionPolicy::Limits).await?;
     let all: Vec<(usize, u64)> = sweep.jobs().collect();
@@ -76,7 +76,8 @@ async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result
         .await?;
     let mut workers = JoinSet::new();
     for _ in 0..sweep.worker_count {
-        let (context, results) = (context.clone(), results.clone());
+        let context = context.clone();
+        let results = results.clone();
         workers.spawn(take_jobs(context, consumer.clone(), results, Arc::clone(&sweep)));
     }
     progress.set_length(all.len() as u64);

@@ -49,7 +49,8 @@ impl Sweep {
 
     /// All runs, by the place of their scenario and their seed.
     pub fn jobs(&self) -> impl Iterator<Item = (usize, u64)> + Clone {
-        let ((part, parts), count) = (self.shard, self.scenarios.len());
+        let (part, parts) = self.shard;
+        let count = self.scenarios.len();
         let seeds = self.seeds.clone().filter(move |seed| seed % parts == part % parts);
         seeds.flat_map(move |seed| (0..count).map(move |place| (place, seed)))
     }
@@ -67,7 +68,8 @@ impl Sweep {
     /// Makes one run. The second value describes how a repetition differed, if it did.
     pub fn run(&self, place: usize, seed: u64) -> (SweptRun, Option<String>) {
         let loaded = &self.scenarios[place];
-        let (scenario, is_chaos) = (loaded.fixed_at(seed), loaded.chaos.is_some());
+        let scenario = loaded.fixed_at(seed);
+        let is_chaos = loaded.chaos.is_some();
         let cpu_before = thread_cpu_micros();
         let mut run = run_once(&scenario, seed);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
@@ -123,9 +125,10 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
             loaded.push(target.load_chaos(None, imported)?);
         }
         for name in &scenarios {
-            loaded.push(match args.as_written {
-                true => target.load_scenario(name, imported)?,
-                false => target.load_chaos(Some(name), imported)?,
+            loaded.push(if args.as_written {
+                target.load_scenario(name, imported)?
+            } else {
+                target.load_chaos(Some(name), imported)?
             });
         }
     }

@@ -145,7 +145,8 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
             return Err(ScenarioError::new(&one.path, message, "begin another sweep"));
         }
     }
-    let (mut summary, mut done) = (SweepSummary::default(), BTreeSet::new());
+    let mut summary = SweepSummary::default();
+    let mut done = BTreeSet::new();
     for run in store.runs().map_err(failed)? {
         summary.add(&run);
         done.insert((run.scenario, run.seed));

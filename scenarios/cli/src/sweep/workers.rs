@@ -36,7 +36,8 @@ pub fn run(
     progress: &ProgressBar,
     mut store: impl FnMut(&[SweptRun]) -> Result<(), ScenarioError>,
 ) -> Result<Option<Exit>, ScenarioError> {
-    let (stop, queue) = (AtomicBool::new(false), Mutex::new(sweep.jobs_without(done)));
+    let stop = AtomicBool::new(false);
+    let queue = Mutex::new(sweep.jobs_without(done));
     let next = || {
         let is_over = sweep.ends_at.is_some_and(|at| at <= Instant::now());
         let is_over = is_over || stop.load(Ordering::Relaxed);
@@ -49,12 +50,14 @@ pub fn run(
     let mut end = None;
     thread::scope(|scope| {
         for _ in 0..sweep.worker_count {
-            let (next, sender) = (&next, sender.clone());
+            let next = &next;
+            let sender = sender.clone();
             let worker = thread::Builder::new().stack_size(STACK_SIZE);
             let work = move || work(sweep, next, &sender);
             worker.spawn_scoped(scope, work).expect("the system has room for one more thread");
         }
-        let (mut runs, mut workers) = (Vec::new(), sweep.worker_count);
+        let mut runs = Vec::new();
+        let mut workers = sweep.worker_count;
         let mut stored_at = Instant::now();
         while workers > 0 {
             match events.recv_timeout(COMMIT_INTERVAL) {

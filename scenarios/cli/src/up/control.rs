@@ -64,7 +64,8 @@ impl ControlInterface {
     /// Returns the names of the nodes that the command has affected.
     fn execute(&self, words: &[&str]) -> Result<Vec<String>, Response> {
         let heal = |faults: &mut NodeFaults| {
-            (faults.is_isolated, faults.disk_delay) = (false, Duration::ZERO);
+            faults.is_isolated = false;
+            faults.disk_delay = Duration::ZERO;
         };
         let node = match *words {
             ["kill", node] => self.on_node(node, |live, name| {
@@ -140,7 +141,8 @@ impl ControlInterface {
         let nodes = self.names.clone().into_iter().zip(addresses);
         self.call(|live| {
             let status = |(node, address): (String, _)| {
-                let (running, faults) = (live.is_running(&node), live.faults(&node));
+                let running = live.is_running(&node);
+                let faults = live.faults(&node);
                 LiveNodeStatus {
                     node,
                     address,
@@ -156,7 +158,8 @@ impl ControlInterface {
     }
 
     fn status(&self) -> Result<Vec<LiveNodeStatus>, Response> {
-        let (controller, mut nodes) = (self.resolve("controller").ok(), self.nodes()?);
+        let controller = self.resolve("controller").ok();
+        let mut nodes = self.nodes()?;
         for node in &mut nodes {
             if Some(&node.node) == controller.as_ref() {
                 node.role = Some("controller".to_owned());
@@ -215,9 +218,10 @@ impl ControlInterface {
         let id = name.strip_prefix("kafka-").and_then(|id| id.parse().ok());
         let id =
             id.ok_or_else(|| Response::error(400, "name a broker: controllers have no sessions"))?;
-        match client::fence_broker(self.active_controller()?.address, id) {
-            true => Ok(name),
-            false => Err(conflict(&format!("the active controller has not fenced {name}"))),
+        if client::fence_broker(self.active_controller()?.address, id) {
+            Ok(name)
+        } else {
+            Err(conflict(&format!("the active controller has not fenced {name}")))
         }
     }
 

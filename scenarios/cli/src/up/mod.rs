@@ -18,7 +18,7 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 use broker::config::KafkaConfig;
-use broker::kafka_server::Broker;
+use broker::kafka_process::KafkaProcess;
 use clap::{Args, ValueHint};
 use kafka_wire::release::KafkaRelease;
 use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
@@ -154,9 +154,10 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
     };
     let replicas = args.brokers.clamp(1, 3);
     let mut shared = shared_settings(replicas);
-    let server_addresses = match is_kraft {
-        true => start_controllers(&mut live, &mut ports, &folder, &servers, &mut shared, release)?,
-        false => start_zookeepers(&mut live, &mut ports, &folder, &servers, &mut shared)?,
+    let server_addresses = if is_kraft {
+        start_controllers(&mut live, &mut ports, &folder, &servers, &mut shared, release)?
+    } else {
+        start_zookeepers(&mut live, &mut ports, &folder, &servers, &mut shared)?
     };
     for (name, address) in servers.iter().zip(&server_addresses) {
         add_line(name, *address, if is_kraft { "kafka" } else { "data" });
@@ -168,7 +169,8 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
         let is_usable = !args.host.is_unspecified();
         if is_usable { args.host } else { Ipv4Addr::LOCALHOST }.to_string()
     });
-    let (mut broker_addresses, mut bootstrap) = (Vec::new(), Vec::new());
+    let mut broker_addresses = Vec::new();
+    let mut bootstrap = Vec::new();
     for name in &brokers {
         let address = ports.map(&mut live, name, BROKER_PORT)?;
         add_line(name, address, "kafka");
@@ -186,7 +188,7 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
             ("advertised.listeners", &format!("PLAINTEXT://{}", bootstrap[index])),
         ]);
         let config = broker_config(&[&shared[..], &settings].concat(), release)?;
-        start(&mut live, &folder, name, move || Broker::new(config.clone()))?;
+        start(&mut live, &folder, name, move || KafkaProcess::new(config.clone()))?;
     }
     terminal::print(&text);
     let advertised = |address: &SocketAddr| format!("{advertised_host}:{}", address.port());
@@ -260,7 +262,8 @@ fn start_zookeepers(
     names: &[String],
     settings: &mut Vec<(String, String)>,
 ) -> Result<Vec<SocketAddr>, String> {
-    let (mut connect, mut addresses) = (Vec::new(), Vec::new());
+    let mut connect = Vec::new();
+    let mut addresses = Vec::new();
     for (name, port) in names.iter().zip(CLIENT_PORT..) {
         for port in PEER_PORTS {
             live.reserve_port(name, port).map_err(|error| format!("no port is free: {error}"))?;
@@ -301,7 +304,7 @@ fn start_controllers(
             ("advertised.listeners", &format!("CONTROLLER://{}", local(*address))),
         ]);
         let config = broker_config(&[&settings[..], &own].concat(), release)?;
-        start(live, folder, name, move || Broker::new(config.clone()))?;
+        start(live, folder, name, move || KafkaProcess::new(config.clone()))?;
     }
     settings.extend(properties(&[("process.roles", "broker")]));
     Ok(addresses)
@@ -360,10 +363,12 @@ fn shared_settings(replicas: u16) -> Vec<(String, String)> {
 fn topics(args: &UpArgs) -> Result<Vec<NewTopic>, String> {
     let mut topics = args.topics.clone();
     if let Some(file) = &args.topics_from {
-        let (name, options) = (file.to_string_lossy(), Default::default());
-        let cluster = match name.ends_with(".toml") {
-            true => load::load_scenario(&name, None, &options).map(|loaded| Some(loaded.cluster)),
-            false => load::load_cluster(std::slice::from_ref(file), &options),
+        let name = file.to_string_lossy();
+        let options = Default::default();
+        let cluster = if name.ends_with(".toml") {
+            load::load_scenario(&name, None, &options).map(|loaded| Some(loaded.cluster))
+        } else {
+            load::load_cluster(std::slice::from_ref(file), &options)
         };
         let cluster = cluster
             .inspect_err(diagnostics::print_error)

@@ -48,7 +48,8 @@ impl NewTopic {
             Some(Ok(number @ 1..)) => Ok(Some(number)),
             Some(_) => Err(format!("the number of {what} is at least 1")),
         };
-        let (partitions, replicas) = (number("partitions")?, number("replicas")?);
+        let partitions = number("partitions")?;
+        let replicas = number("replicas")?;
         match parts.next() {
             None => Ok(Self {
                 name,
@@ -116,7 +117,8 @@ impl Expected {
             use_and_close_session(*server, SessionId::NONE, &[])
                 .map_err(|_| format!("{server} accepts no sessions"))?;
         }
-        let (mut controller, mut first_leaders) = (None, None);
+        let mut controller = None;
+        let mut first_leaders = None;
         for (id, broker) in (1..).zip(&self.brokers) {
             let metadata = metadata(*broker).ok_or_else(|| format!("{broker} does not answer"))?;
             // The registrations of an earlier process may have other ports.

@@ -80,7 +80,8 @@ fn a_killed_sweep_continues_without_losing_or_repeating_a_seed() {
 fn a_failure_is_saved_repeated_explained_and_reduced() {
     let (folder, file) = scenario(STALE_READS);
     let path = |name: &str| folder.path().join(name).display().to_string();
-    let (saved, shrunk) = (path("saved.toml"), path("shrunk.toml"));
+    let saved = path("saved.toml");
+    let shrunk = path("shrunk.toml");
     let found = rehearsal(&["run", &file, "--chaos", "--seed", "3", "--save-plan", &saved]);
     assert_eq!(found.code, Some(1), "{}", found.out);
     assert_has(&found.out, &["consistent-znode-reads", "--chaos"]);
@@ -115,10 +116,8 @@ fn without_one_fault_everything_before_it_stays_the_same() {
     let timeline = |steps: &str| {
         healthy().replace("[chaos]", &format!("[timeline]\nsteps = [{steps}]\n[chaos]"))
     };
-    let (first, second) = (
-        r#"{ id = "a", at = "6s", do = "kill", nodes = "any 1 of zk-*" }"#,
-        r#"{ id = "b", at = "12s", do = "pause", nodes = "any 1 of zk-*" }"#,
-    );
+    let first = r#"{ id = "a", at = "6s", do = "kill", nodes = "any 1 of zk-*" }"#;
+    let second = r#"{ id = "b", at = "12s", do = "pause", nodes = "any 1 of zk-*" }"#;
     let (_both_folder, both) = scenario(&timeline(&format!("{first}, {second}")));
     let (_one_folder, one) = scenario(&timeline(first));
     let difference = rehearsal(&["diff", &both, &one, "--seed", "5"]);
@@ -136,7 +135,8 @@ fn a_known_behaviour_is_named_and_fails_a_sweep_only_if_it_is_denied() {
     std::fs::write(&file, format!("{lost}known = [\"min-isr-change-erases-elr\"]\n"))
         .expect("it is writable");
     let path = |name: &str| folder.path().join(name).display().to_string();
-    let (junit, markdown) = (path("junit.xml"), path("sweep.md"));
+    let junit = path("junit.xml");
+    let markdown = path("sweep.md");
     let sweep = ["sweep", &file, "--as-written", "--seeds", "1..2"];
     let passed = rehearsal(&[&sweep[..], &["--junit", &junit, "--markdown", &markdown]].concat());
     assert_eq!(passed.code, Some(0), "{}", passed.out);

@@ -44,7 +44,8 @@ fn output_does_not_depend_on_the_number_of_jobs() {
             let args = ["run", &good, &bad, "--seeds", "1..6", "--jobs", jobs];
             rehearsal(&[&args[..], format].concat())
         };
-        let (one, four) = (run("1"), run("4"));
+        let one = run("1");
+        let four = run("4");
         assert_eq!(one.code, Some(1), "{}", one.err);
         assert_eq!(one.code, four.code);
         assert_eq!(without_cost(&one.out), without_cost(&four.out));

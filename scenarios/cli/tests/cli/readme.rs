@@ -39,7 +39,8 @@ fn is_a_figure(line: &str) -> bool {
 fn assert_came(shown: &[&str], out: &str) {
     let came: Vec<&str> =
         out.lines().filter(|line| !is_a_figure(line)).map(str::trim_end).collect();
-    let (mut at, mut gap) = (0, false);
+    let mut at = 0;
+    let mut gap = false;
     for line in shown.iter().filter(|line| !is_a_figure(line)).map(|line| line.trim_end()) {
         if line == "..." {
             gap = true;
@@ -51,7 +52,8 @@ fn assert_came(shown: &[&str], out: &str) {
         let Some(found) = found else {
             panic!("the README shows\n{line}\nand there came\n{}", rest.join("\n"));
         };
-        (at, gap) = (at + found + 1, false);
+        at = at + found + 1;
+        gap = false;
     }
     let rest = &came[at..];
     assert!(gap || rest.first().is_none_or(|line| line.is_empty()), "more came: {rest:#?}");

@@ -15,8 +15,8 @@ const PAGES: [&str; 10] = [
     include_str!("codes/words.md"),
     include_str!("codes/names.md"),
     include_str!("codes/steps.md"),
-    include_str!("codes/promises.md"),
-    include_str!("codes/doubts.md"),
+    include_str!("codes/expectations.md"),
+    include_str!("codes/warnings.md"),
     include_str!("codes/layout.md"),
     include_str!("codes/network.md"),
     include_str!("codes/zookeeper.md"),
@@ -76,7 +76,8 @@ fn parse_rule(section: &'static str) -> Option<Rule> {
     let (severity, title) = head.split_once(": ")?;
     let (explanation, examples) = body.split_once("\nWrong:\n")?;
     let (wrong, right) = examples.split_once("\nRight:\n")?;
-    let (explanation, title) = (explanation.trim(), title.trim());
+    let explanation = explanation.trim();
+    let title = title.trim();
     let lines = |text: &'static str| text.trim_matches('\n').trim_end();
     Some(Rule { code, severity, title, explanation, wrong: lines(wrong), right: lines(right) })
 }

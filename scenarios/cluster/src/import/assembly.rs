@@ -26,24 +26,24 @@ pub(super) struct ImportedNodes {
 /// `client_connect` is used if no broker has a connect string. `help` is shown for host names that
 /// do not resolve.
 pub(super) fn build_cluster(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     mut nodes: ImportedNodes,
     client_connect: Option<ImportedConnectString>,
     help: &str,
 ) -> Cluster {
-    if reading.selection.is_some() {
-        nodes.retain(&|name| reading.is_selected(name));
+    if importer.selection.is_some() {
+        nodes.retain(&|name| importer.is_selected(name));
     }
-    leave_out_migration(reading, &mut nodes);
+    leave_out_migration(importer, &mut nodes);
     let has_zookeeper_brokers = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
     if nodes.has_kraft() && !has_zookeeper_brokers {
         let unused = nodes.zookeepers.iter().map(|one| one.zookeeper.name.clone()).collect();
         nodes.leave_out(unused, "KRaft nodes keep their metadata without it");
     }
     let names = NameResolver { hosts: &nodes.hosts, published: &nodes.published_ports, help };
-    let endpoints = check_ensembles(reading, &mut nodes.zookeepers, &names);
+    let endpoints = check_ensembles(importer, &mut nodes.zookeepers, &names);
     let CheckedBrokers { connect, topics, clusters } =
-        brokers::check_brokers(reading, &mut nodes.brokers, &nodes.zookeepers, &endpoints, &names);
+        brokers::check_brokers(importer, &mut nodes.brokers, &nodes.zookeepers, &endpoints, &names);
     let all = connect_string_of_all(&nodes.zookeepers, &endpoints);
     let connect_string = match connect {
         // The `localhost` of a container cannot be used by the clients of scenarios.
@@ -54,7 +54,7 @@ pub(super) fn build_cluster(
         None if nodes.zookeepers.is_empty() => String::new(),
         None => {
             let connect = client_connect.unwrap_or(all);
-            check_connect_string(reading, &endpoints, &names, &connect)
+            check_connect_string(importer, &endpoints, &names, &connect)
         }
     };
     if has_zookeeper_brokers && !nodes.zookeepers.is_empty() {
@@ -81,7 +81,7 @@ pub(super) fn build_cluster(
 
 /// F04: a migration (KIP-866) is simulated as before its beginning if a broker still uses
 /// ZooKeeper, and otherwise as after its end.
-fn leave_out_migration(reading: &mut Importer<'_>, nodes: &mut ImportedNodes) {
+fn leave_out_migration(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     const KEY: &str = "zookeeper.metadata.migration.enable";
     let migrates =
         |one: &&ImportedBroker| one.setting(KEY).is_some_and(|on| on.eq_ignore_ascii_case("true"));
@@ -90,7 +90,7 @@ fn leave_out_migration(reading: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     let what = if is_before { "the brokers that still use ZooKeeper" } else { "its KRaft nodes" };
     let message = format!("the migration to KRaft is not simulated, only {what}");
     let help = "no answer holds for the time of the migration";
-    reading.report(Warning, "F04", first.location_of(&[KEY]), "", message, help);
+    importer.report(Warning, "F04", first.location_of(&[KEY]), "", message, help);
     if is_before {
         nodes.leave_out(nodes.kraft_names(), "a KRaft node in a migration");
         for one in &mut nodes.brokers {

@@ -25,7 +25,7 @@ fn assumed() -> Origin {
 
 /// F05: creates the ensemble in the connect string of the first broker that has one.
 pub(super) fn assume_ensemble(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
     place: PlaceServer<'_>,
 ) -> Vec<ImportedZooKeeper> {
@@ -49,9 +49,9 @@ pub(super) fn assume_ensemble(
          sample file",
         addresses.join(", ")
     );
-    reading.is_incomplete = true;
+    importer.is_incomplete = true;
     let help = "give the files of ZooKeeper too, to see how it really behaves";
-    reading.report(Warning, "F05", location, "", message, help);
+    importer.report(Warning, "F05", location, "", message, help);
     let same_host = |host: &str, before: usize| {
         servers[..before].iter().filter(|(other, _)| *other == host).count()
     };
@@ -87,7 +87,8 @@ pub(super) fn assume_ensemble(
             startup_failure: None,
             container: None,
         };
-        let (location, storage) = (location.clone(), Storage::default());
+        let location = location.clone();
+        let storage = Storage::default();
         ensemble.push(ImportedZooKeeper { zookeeper, location, storage });
     }
     ensemble
@@ -98,7 +99,7 @@ pub(super) fn assume_ensemble(
 ///
 /// `is_elsewhere` tells whether an address in the list can belong to a machine without files.
 pub(super) fn assume_members(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     servers: &mut Vec<ImportedZooKeeper>,
     is_elsewhere: &dyn Fn(&str) -> bool,
     place: PlaceServer<'_>,
@@ -139,17 +140,17 @@ pub(super) fn assume_members(
         servers.push(ImportedZooKeeper { zookeeper: server, location: location.clone(), storage });
     }
     if !names.is_empty() {
-        reading.is_incomplete = true;
+        importer.is_incomplete = true;
         let message =
             format!("no file for {}: assumed to be like {}", names.join(", "), template.name);
-        reading.remark(Information, "F05", &location, "", message);
+        importer.remark(Information, "F05", &location, "", message);
     }
 }
 
 /// F05: adds the controllers that a KRaft node lists and that have no file. They are like the first
 /// controller that has one, or else dedicated controllers with the settings of the first broker.
 pub(super) fn assume_controllers(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     nodes: &mut Vec<ImportedBroker>,
     is_elsewhere: &dyn Fn(&str) -> bool,
     place: PlaceServer<'_>,
@@ -157,7 +158,8 @@ pub(super) fn assume_controllers(
     let controllers = || nodes.iter().filter(|one| one.broker.is_controller());
     let any = || nodes.iter().find(|one| one.broker.is_kraft());
     let Some(given) = controllers().next().or_else(any) else { return };
-    let (listed, location) = (given.listed_controllers(), given.location_of(&QUORUM_KEYS));
+    let listed = given.listed_controllers();
+    let location = given.location_of(&QUORUM_KEYS);
     if listed.len() <= controllers().count() || listed.len() > SERVERS_MAX {
         return;
     }
@@ -181,13 +183,13 @@ pub(super) fn assume_controllers(
         added.push(ImportedBroker::on_machine(broker, location.clone(), given.version));
     }
     if !added.is_empty() {
-        reading.is_incomplete = true;
+        importer.is_incomplete = true;
         let names: Vec<&str> = added.iter().map(ImportedBroker::name).collect();
         let like =
             if given.broker.is_controller() { "like" } else { "controllers with the settings of" };
         let message =
             format!("no file for {}: assumed to be {like} {}", names.join(", "), given.name());
-        reading.remark(Information, "F05", location, "", message);
+        importer.remark(Information, "F05", location, "", message);
     }
     nodes.extend(added);
 }

@@ -23,40 +23,42 @@ pub(super) const NAME_HELP: &str =
     "a host has the names of its service and container, and its aliases on a shared network";
 
 /// Imports compose files. Later files override earlier ones.
-pub(super) fn import_compose(reading: &mut Importer<'_>, files: &[&Source]) -> Cluster {
-    open_project(reading, &files[0].name);
-    let Some(root) = compose::load_compose_files(reading, files) else { return Cluster::default() };
-    let services = compose::read_services(reading, &root);
+pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> Cluster {
+    open_project(importer, &files[0].name);
+    let Some(root) = compose::load_compose_files(importer, files) else {
+        return Cluster::default();
+    };
+    let services = compose::read_services(importer, &root);
     let mut nodes = ImportedNodes::default();
-    services.iter().for_each(|service| add_service(reading, &mut nodes, service));
-    if nodes.lacks_zookeeper() && reading.errors.is_empty() {
-        assume_zookeepers(reading, &mut nodes, &services, &root);
+    services.iter().for_each(|service| add_service(importer, &mut nodes, service));
+    if nodes.lacks_zookeeper() && importer.errors.is_empty() {
+        assume_zookeepers(importer, &mut nodes, &services, &root);
     }
     if nodes.zookeepers.is_empty()
         && nodes.brokers.is_empty()
-        && reading.errors.is_empty()
-        && let Some((name, reason, span)) = reading.unknown_broker.take()
+        && importer.errors.is_empty()
+        && let Some((name, reason, span)) = importer.unknown_broker.take()
     {
         let message = format!("{name} is a broker, and cannot be simulated: {reason}");
-        reading.refuse("F07", &span, message, "", UNKNOWN_BROKER_HELP);
+        importer.refuse("F07", &span, message, "", UNKNOWN_BROKER_HELP);
     }
     // A broker without roles and without a connect string.
     if nodes.lacks_zookeeper()
-        && reading.errors.is_empty()
+        && importer.errors.is_empty()
         && let Some(one) = nodes.brokers.first().filter(|one| !one.uses_zookeeper())
-        && let Some(error) = reading.first_error_of(one.name()).cloned()
+        && let Some(error) = importer.first_error_of(one.name()).cloned()
         && let Some(service) = services.iter().find(|service| service.name == one.name())
     {
         let message = format!("{}: {}", service.name, error.message);
-        reading.refuse(error.rule, &service.image_span, message, "", error.help);
+        importer.refuse(error.rule, &service.image_span, message, "", error.help);
     }
-    if nodes.lacks_zookeeper() && reading.errors.is_empty() {
+    if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         let span = services.first().map_or(0..0, |service| service.span.clone());
         let connects =
             nodes.brokers.iter().filter_map(|one| one.broker.property("zookeeper.connect"));
         let mut written = connects.filter(|line| line.origin.location().is_some());
         let connect = written.find(|line| !line.value.is_empty()).map(|line| &line.value);
-        let unset: Vec<&str> = reading.unset_variables.iter().map(|name| &**name).collect();
+        let unset: Vec<&str> = importer.unset_variables.iter().map(|name| &**name).collect();
         let help = match nodes.not_deployed.as_slice() {
             _ if !unset.is_empty() => {
                 format!("these variables have no value: {}", join_names(&unset))
@@ -68,13 +70,13 @@ pub(super) fn import_compose(reading: &mut Importer<'_>, files: &[&Source]) -> C
             reasons => format!("not simulated: {}", reasons.join("; ")),
         };
         let what = if nodes.brokers.is_empty() { "Kafka and no ZooKeeper" } else { "ZooKeeper" };
-        reading.refuse("F03", &span, format!("there is no {what} in this file"), "", help);
+        importer.refuse("F03", &span, format!("there is no {what} in this file"), "", help);
     }
-    add_servers_elsewhere(reading, &mut nodes);
-    add_docker_host(reading, &mut nodes);
+    add_servers_elsewhere(importer, &mut nodes);
+    add_docker_host(importer, &mut nodes);
     nodes.published_ports.extend(brokers::ports_on_docker_host(&nodes.brokers));
-    let connect = connect_string_of_client(reading, &services);
-    build_cluster(reading, nodes, connect, NAME_HELP)
+    let connect = connect_string_of_client(importer, &services);
+    build_cluster(importer, nodes, connect, NAME_HELP)
 }
 
 /// The addresses that brokers advertise: those of their own machine, if they are not the names of
@@ -95,9 +97,10 @@ pub(super) fn host_elsewhere(hosts: &mut Vec<Host>, address: &str) -> String {
     if let Some(host) = hosts.iter().find(|host| has_alias(std::slice::from_ref(host), address)) {
         return host.name.clone();
     }
-    let label = match address.chars().any(|letter| letter.is_ascii_alphabetic()) {
-        true => address.split('.').next().unwrap_or_default(),
-        false => address,
+    let label = if address.chars().any(|letter| letter.is_ascii_alphabetic()) {
+        address.split('.').next().unwrap_or_default()
+    } else {
+        address
     };
     let numbered = (2..).map(|number| format!("{label}-{number}"));
     let mut names =
@@ -115,7 +118,7 @@ pub(super) fn host_elsewhere(hosts: &mut Vec<Host>, address: &str) -> String {
 /// F05: the ensemble of brokers whose ZooKeeper is in another project or on other machines, or has
 /// an unknown image.
 fn assume_zookeepers(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     nodes: &mut ImportedNodes,
     services: &[Service],
     root: &YamlNode,
@@ -143,42 +146,41 @@ fn assume_zookeepers(
         return;
     }
     let place = &mut nodes.hosts;
-    nodes.zookeepers = assume_ensemble(reading, &nodes.brokers, &mut |address| {
+    nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
         let is_machine = address == DOCKER_HOST
             || (is_docker_host(address) && (own.contains(address) || address.contains("docker")));
-        match is_machine {
-            true => (DOCKER_HOST.to_owned(), "zookeeper".to_owned()),
-            false => {
-                let host = host_elsewhere(place, address);
-                (host.clone(), host)
-            }
+        if is_machine {
+            (DOCKER_HOST.to_owned(), "zookeeper".to_owned())
+        } else {
+            let host = host_elsewhere(place, address);
+            (host.clone(), host)
         }
     });
 }
 
 /// F05: a file for one of several machines, whose server or controller lists those on the others.
-pub(super) fn add_servers_elsewhere(reading: &mut Importer<'_>, nodes: &mut ImportedNodes) {
+pub(super) fn add_servers_elsewhere(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     let own = advertised_hosts(&nodes.brokers);
     let known = nodes.hosts.clone();
     let is_elsewhere =
         |name: &str| name.contains('.') && !own.contains(name) && !has_alias(&known, name);
     let hosts = &mut nodes.hosts;
-    assume_members(reading, &mut nodes.zookeepers, &is_elsewhere, &mut |address| {
+    assume_members(importer, &mut nodes.zookeepers, &is_elsewhere, &mut |address| {
         let host = host_elsewhere(hosts, address);
         (host.clone(), host)
     });
-    assume_controllers(reading, &mut nodes.brokers, &is_elsewhere, &mut |address| {
+    assume_controllers(importer, &mut nodes.brokers, &is_elsewhere, &mut |address| {
         let host = host_elsewhere(hosts, address);
         (host.clone(), host)
     });
 }
 
-fn add_service(reading: &mut Importer<'_>, nodes: &mut ImportedNodes, service: &Service) {
-    let ContainerServers { zookeeper, broker } = match start_container(reading, service) {
+fn add_service(importer: &mut Importer<'_>, nodes: &mut ImportedNodes, service: &Service) {
+    let ContainerServers { zookeeper, broker } = match start_container(importer, service) {
         Ok(servers) => servers,
         Err(reason) => return nodes.not_deployed.push(format!("{}: {reason}", service.name)),
     };
-    let host = host_of_service(reading, service);
+    let host = host_of_service(importer, service);
     if let Some(mut zookeeper) = zookeeper {
         zookeeper.zookeeper.host.clone_from(&host.name);
         zookeeper.zookeeper.container = Some(service.container);
@@ -214,7 +216,7 @@ pub(super) fn published_ports(
     })
 }
 
-pub(super) fn host_of_service(reading: &mut Importer<'_>, service: &Service) -> Host {
+pub(super) fn host_of_service(importer: &mut Importer<'_>, service: &Service) -> Host {
     if service.uses_host_network {
         let network = Network { name: "host".to_owned(), aliases: vec![DOCKER_HOST.to_owned()] };
         return Host { name: DOCKER_HOST.to_owned(), networks: vec![network], machine: None };
@@ -226,7 +228,7 @@ pub(super) fn host_of_service(reading: &mut Importer<'_>, service: &Service) -> 
     {
         let message =
             format!("`hostname: {}` is only certain to work in its own container", hostname.value);
-        reading.remark(Information, "N03", &hostname.span, &service.name, message);
+        importer.remark(Information, "N03", &hostname.span, &service.name, message);
         names.push(hostname.value.clone());
     }
     let network = |attached: &NetworkAttachment| {
@@ -248,7 +250,7 @@ pub(super) fn own_address(server: &ImportedZooKeeper) -> Option<&str> {
 }
 
 /// N03: adds the Docker host if nodes use its address.
-fn add_docker_host(reading: &mut Importer<'_>, nodes: &mut ImportedNodes) {
+fn add_docker_host(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     let advertised = advertised_hosts(&nodes.brokers);
     let mut addresses: SortedMap<String, Location> = SortedMap::new();
     for broker in &nodes.brokers {
@@ -279,7 +281,7 @@ fn add_docker_host(reading: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     let is_number = |name: &str| !name.chars().any(|letter| letter.is_ascii_alphabetic());
     for (name, location) in addresses.iter().filter(|(name, _)| is_number(name)) {
         let message = format!("`{name}` is assumed to be the Docker host");
-        reading.remark(Information, "N03", location, "", message);
+        importer.remark(Information, "N03", location, "", message);
     }
     let networks = nodes.hosts.iter().flat_map(|host| &host.networks);
     let names: SortedSet<String> = networks.map(|network| network.name.clone()).collect();
@@ -292,7 +294,7 @@ fn add_docker_host(reading: &mut Importer<'_>, nodes: &mut ImportedNodes) {
 
 /// The connect string of the first service that has one, even if that service is not simulated.
 fn connect_string_of_client(
-    reading: &Importer<'_>,
+    importer: &Importer<'_>,
     services: &[Service],
 ) -> Option<ImportedConnectString> {
     let names = ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT", "ZOOKEEPER_CONNECT"];
@@ -302,7 +304,7 @@ fn connect_string_of_client(
     let (service, variable) = active.find_map(|service| Some((service, variable(&service)?)))?;
     Some(ImportedConnectString {
         text: variable.value.trim().to_owned(),
-        location: reading.location(&variable.span),
+        location: importer.location(&variable.span),
         brokers: Vec::new(),
         loopback_host: service.uses_host_network.then(|| DOCKER_HOST.to_owned()),
     })

@@ -40,7 +40,7 @@ impl ZooKeeperEndpoint {
 
 /// N02, N03, N04, K16, Z02. Returns the connect string for clients in the simulation.
 pub(super) fn check_connect_string(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     endpoints: &[ZooKeeperEndpoint],
     names: &NameResolver<'_>,
     connect: &ImportedConnectString,
@@ -50,7 +50,7 @@ pub(super) fn check_connect_string(
     if chroot.contains(',') {
         let message = format!("the chroot must be after the last server: here it is `{chroot}`");
         let help = "write the chroot once, after the last server: `a:2181,b:2181/kafka`";
-        reading.report(Error, "K16", at, "", message, help);
+        importer.report(Error, "K16", at, "", message, help);
     }
     let mut ensembles: SortedSet<usize> = SortedSet::new();
     let mut used = Vec::new();
@@ -64,20 +64,20 @@ pub(super) fn check_connect_string(
                     let message =
                         format!("`{name}:{port}` is its own container, where no ZooKeeper runs");
                     let help = "use the name of ZooKeeper's service: `zookeeper:2181`";
-                    reading.report(Error, "N03", at, broker, message, help);
+                    importer.report(Error, "N03", at, broker, message, help);
                 }
             }
             continue;
         }
         let Some(place) = names.destination_anywhere(name, number) else {
             let message = format!("no host is called `{name}`, as in the connect string");
-            reading.report(Error, "N03", at, "", message, names.help);
+            importer.report(Error, "N03", at, "", message, names.help);
             continue;
         };
         for (broker, broker_host) in &connect.brokers {
             if names.resolve_from(broker_host, name).is_none() {
                 let message = format!("it shares no network with `{name}` of its connect string");
-                reading.report(Error, "N02", at, broker, message, "put both on one network");
+                importer.report(Error, "N02", at, broker, message, "put both on one network");
             }
         }
         let there = || endpoints.iter().filter(|one| one.host == place.host);
@@ -87,12 +87,12 @@ pub(super) fn check_connect_string(
         } else if let Some(ZooKeeperEndpoint { port: actual, .. }) = there().next() {
             let message = format!("nothing listens on {name}:{port}: the client port is {actual}");
             let help = format!("containers reach it at {name}:{actual}, whatever `ports` says");
-            reading.report(Error, "N04", at, "", message, help);
+            importer.report(Error, "N04", at, "", message, help);
         } else if names.hosts.iter().any(carries) {
             let message =
                 format!("nothing listens on {name}:{port}: no container publishes {port}");
             let help = "publish the client port of ZooKeeper: `\"2181:2181\"`";
-            reading.report(Error, "N04", at, "", message, help);
+            importer.report(Error, "N04", at, "", message, help);
         }
     }
     if ensembles.len() > 1 {
@@ -101,7 +101,7 @@ pub(super) fn check_connect_string(
              one of them at random",
             ensembles.len()
         );
-        reading.report(Error, "Z02", at, "", message, "give all servers the same server list");
+        importer.report(Error, "Z02", at, "", message, "give all servers the same server list");
     }
     format!("{}{chroot}", used.join(","))
 }

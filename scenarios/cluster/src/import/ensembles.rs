@@ -38,13 +38,13 @@ impl StartingServer<'_> {
 
 /// Returns the client addresses of the servers.
 pub(super) fn check_ensembles(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     servers: &mut [ImportedZooKeeper],
     names: &NameResolver<'_>,
 ) -> Vec<ZooKeeperEndpoint> {
     let is_only = servers.len() == 1;
     let configs: Vec<_> =
-        servers.iter_mut().map(|server| read_config(reading, server, is_only)).collect();
+        servers.iter_mut().map(|server| read_config(importer, server, is_only)).collect();
     let starting = servers.iter().zip(configs);
     let all: Vec<StartingServer<'_>> = starting
         .filter_map(|(server, config)| Some(StartingServer { server, config: config? }))
@@ -52,11 +52,11 @@ pub(super) fn check_ensembles(
     for one in &all {
         let is_alone =
             servers.iter().filter(|other| other.zookeeper.host == one.host()).count() < 2;
-        check_server_list(reading, one, names, is_alone);
+        check_server_list(importer, one, names, is_alone);
     }
-    check_duplicate_ids(reading, &all);
+    check_duplicate_ids(importer, &all);
     let ensembles = group_into_ensembles(&all, names);
-    check_equal_lists(reading, &all, &ensembles);
+    check_equal_lists(importer, &all, &ensembles);
     let endpoint = |(one, ensemble): (&StartingServer<'_>, usize)| {
         let address = one.config.client_port_address.as_deref()?;
         Some(ZooKeeperEndpoint {
@@ -72,7 +72,7 @@ pub(super) fn check_ensembles(
 }
 
 fn read_config(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     server: &mut ImportedZooKeeper,
     is_only: bool,
 ) -> Option<QuorumPeerConfig> {
@@ -84,12 +84,12 @@ fn read_config(
     match server.zookeeper.config(release, release.mechanisms()) {
         Ok((config, warnings)) => {
             for warning in &warnings {
-                report_config_warning(reading, server, warning, is_only);
+                report_config_warning(importer, server, warning, is_only);
             }
             Some(config)
         }
         Err(error) => {
-            report_config_error(reading, server, &error);
+            report_config_error(importer, server, &error);
             server.zookeeper.startup_failure = Some(match error.kind {
                 ConfigErrorKind::Refused => format!("exits at start: {error}"),
                 ConfigErrorKind::NotModelled => format!("not simulated: {error}"),
@@ -112,7 +112,7 @@ fn add_port_without_tls(server: &mut ZooKeeper) {
 }
 
 fn report_config_error(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     server: &ImportedZooKeeper,
     error: &ConfigError,
 ) {
@@ -140,11 +140,11 @@ fn report_config_error(
     let setting = key.map(|key| format!(" (in `{key}`)")).unwrap_or_default();
     let message = format!("{problem}: {error}{setting}");
     let location = server.location_of(key.unwrap_or_default());
-    reading.report(Error, rule, location, &server.zookeeper.name, message, help);
+    importer.report(Error, rule, location, &server.zookeeper.name, message, help);
 }
 
 fn report_config_warning(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     server: &ImportedZooKeeper,
     warning: &ConfigWarning,
     is_only: bool,
@@ -176,10 +176,10 @@ fn report_config_warning(
             let names = ZOOKEEPER_KEYS.iter().map(|key| key.name);
             let Some(meant) = misspelt_key(&warning.key, names) else { return };
             let message = format!("ZooKeeper does not know `{}`: it has no effect", warning.key);
-            let (location, help) =
-                (server.location_of(&warning.key), format!("did you mean `{meant}`?"));
+            let location = server.location_of(&warning.key);
+            let help = format!("did you mean `{meant}`?");
             let name = &server.zookeeper.name;
-            return reading.report(Warning, "Z08", location, name, message, help);
+            return importer.report(Warning, "Z08", location, name, message, help);
         }
         ConfigWarningKind::Repeated => ("Y04", Warning, "keep one of them"),
     };
@@ -187,13 +187,13 @@ fn report_config_warning(
     let is_logged = warning.kind == ConfigWarningKind::Logged && rule != "Z03";
     if is_logged || server.written_location(&warning.key).is_some() {
         let location = server.location_of(&warning.key);
-        reading.report(severity, rule, location, &server.zookeeper.name, &*warning.message, help);
+        importer.report(severity, rule, location, &server.zookeeper.name, &*warning.message, help);
     }
 }
 
 /// N03, Z04, Z05: entries of the server list that lead to no server, or to the wrong one.
 fn check_server_list(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     one: &StartingServer<'_>,
     names: &NameResolver<'_>,
     is_alone: bool,
@@ -211,7 +211,7 @@ fn check_server_list(
                 let message = "localhost in the server list is the container itself: it finds no \
                                other server";
                 let help = "use the names of the services, or `network_mode: host`";
-                reading.report(Error, "Z04", location, one.name(), message, help);
+                importer.report(Error, "Z04", location, one.name(), message, help);
             }
         } else if resolved.is_none() {
             let message = match names.resolve_anywhere(&server.host) {
@@ -220,7 +220,7 @@ fn check_server_list(
                 }
                 None => format!("no host is called `{}`, as in its server list", server.host),
             };
-            reading.report(Error, "N03", location, one.name(), message, names.help);
+            importer.report(Error, "N03", location, one.name(), message, names.help);
         } else if *id == one.config.id
             && is_container
             && resolved == Some(names.docker_host_of(one.host()))
@@ -231,11 +231,11 @@ fn check_server_list(
                 server.host
             );
             let help = "write 0.0.0.0 in the server's own entry, or use `network_mode: host`";
-            reading.report(Error, "Z04", location, one.name(), message, help);
+            importer.report(Error, "Z04", location, one.name(), message, help);
         } else if *id == one.config.id && found != Some(one.host()) {
             let message = format!("its id is {id}, but `server.{id}` is {}", server.host);
             let help = "the id must be the N of the server's own `server.N` entry";
-            reading.report(Error, "Z05", location, one.name(), message, help);
+            importer.report(Error, "Z05", location, one.name(), message, help);
         }
     }
 }
@@ -251,20 +251,20 @@ fn server_host<'h>(
 }
 
 /// Z05
-fn check_duplicate_ids(reading: &mut Importer<'_>, all: &[StartingServer<'_>]) {
+fn check_duplicate_ids(importer: &mut Importer<'_>, all: &[StartingServer<'_>]) {
     let mut first: SortedMap<ServerId, &str> = SortedMap::new();
     for one in all.iter().filter(|one| !one.config.is_standalone()) {
         let holder = *first.entry(one.config.id).or_insert(one.name());
         if holder != one.name() {
             let message = format!("it has the same id as {holder}: {}", one.config.id);
             let help = "give each server its own id (ZOO_MY_ID, ZOOKEEPER_SERVER_ID, myid)";
-            reading.report(Error, "Z05", &one.server.location, one.name(), message, help);
+            importer.report(Error, "Z05", &one.server.location, one.name(), message, help);
         }
     }
 }
 
 /// Z14: members of one ensemble with different server lists.
-fn check_equal_lists(reading: &mut Importer<'_>, all: &[StartingServer<'_>], ensembles: &[usize]) {
+fn check_equal_lists(importer: &mut Importer<'_>, all: &[StartingServer<'_>], ensembles: &[usize]) {
     let ids = |one: &StartingServer<'_>| {
         let ids: Vec<String> = one.config.servers.keys().map(ToString::to_string).collect();
         ids.join(", ")
@@ -286,7 +286,7 @@ fn check_equal_lists(reading: &mut Importer<'_>, all: &[StartingServer<'_>], ens
         );
         let help =
             "give all servers the same list, and restart them one at a time, the leader last";
-        reading.report(Warning, "Z14", &one.server.location, one.name(), message, help);
+        importer.report(Warning, "Z14", &one.server.location, one.name(), message, help);
     }
 }
 
@@ -298,7 +298,8 @@ fn group_into_ensembles(all: &[StartingServer<'_>], names: &NameResolver<'_>) ->
             let Some(host) = server_host(one, server, names) else { continue };
             for (other, peer) in all.iter().enumerate() {
                 if peer.host() == host && !peer.config.is_standalone() {
-                    let (a, b) = (ensembles[index], ensembles[other]);
+                    let a = ensembles[index];
+                    let b = ensembles[other];
                     let merged = ensembles.iter_mut().filter(|number| **number == a.max(b));
                     merged.for_each(|number| *number = a.min(b));
                 }

@@ -113,7 +113,9 @@ impl Image {
             (path, Vendor::Unknown, server)
         });
         let repository = repository.strip_prefix("library/").unwrap_or(repository);
-        let (text, repository, tag) = (text.to_owned(), repository.to_owned(), tag.to_owned());
+        let text = text.to_owned();
+        let repository = repository.to_owned();
+        let tag = tag.to_owned();
         Self { text, repository, tag, vendor, server, is_mirrored }
     }
 
@@ -261,9 +263,12 @@ fn debezium_versions(release: [u32; 2]) -> (Version, Version) {
     let known = DEBEZIUM_RELEASES.iter().rfind(|(known, ..)| *known <= release);
     let (known, kafka, zookeeper) = *known.expect("the table starts with 0.0");
     // Since 3.2, images of one release have been built with several versions.
-    let version = |numbers| match known == release && release < [3, 2] {
-        true => Version { numbers, precision: Precision::Exact },
-        false => Version { numbers, precision: Precision::Assumed },
+    let version = |numbers| {
+        if known == release && release < [3, 2] {
+            Version { numbers, precision: Precision::Exact }
+        } else {
+            Version { numbers, precision: Precision::Assumed }
+        }
     };
     (version(kafka), version(zookeeper))
 }

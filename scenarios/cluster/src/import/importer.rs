@@ -197,7 +197,8 @@ impl<'a> Importer<'a> {
         let end = (span.end - file.base).min(file.text.len()).max(start);
         let message = mask_text(&message.into());
         let error = Diagnostic::error(code, (&file.name, file.text.clone()), start..end, message);
-        let (label, help) = (label.to_owned(), Some(mask_text(&help.into())));
+        let label = label.to_owned();
+        let help = Some(mask_text(&help.into()));
         self.errors.push(Diagnostic { label, help, ..error });
     }
 
@@ -253,7 +254,8 @@ impl<'a> Importer<'a> {
         span: &Range<usize>,
         reason: &str,
     ) {
-        let (location, node) = (self.location(span), self.full_name(node));
+        let location = self.location(span);
+        let node = self.full_name(node);
         let value = mask_value(name, value);
         let [name, reason] = [name, reason].map(mask_text);
         let ignored = IgnoredSetting { node, name, value, location, reason };

@@ -15,25 +15,25 @@ use super::yaml::YamlNode;
 const DEPTH_MAX: usize = 8;
 
 /// Starts to read a project with this compose file, and the `.env` beside it.
-pub(super) fn open_project(reading: &mut Importer<'_>, compose_file: &str) {
-    compose_file.clone_into(&mut reading.main_file);
-    let text = reading.read(&join_path(compose_file, ".env"));
-    reading.env_file = text.map(|text| parse_env_file(&text)).unwrap_or_default();
+pub(super) fn open_project(importer: &mut Importer<'_>, compose_file: &str) {
+    compose_file.clone_into(&mut importer.main_file);
+    let text = importer.read(&join_path(compose_file, ".env"));
+    importer.env_file = text.map(|text| parse_env_file(&text)).unwrap_or_default();
 }
 
 /// The text of a scalar with its variables resolved; `None` for null and for other types.
-pub(super) fn text_of(reading: &mut Importer<'_>, node: &YamlNode) -> Option<String> {
+pub(super) fn text_of(importer: &mut Importer<'_>, node: &YamlNode) -> Option<String> {
     let text = node.text().filter(|_| !node.is_null())?;
-    match interpolate(text, &|name| reading.variable(name)) {
+    match interpolate(text, &|name| importer.variable(name)) {
         Ok((resolved, unset)) => {
             for name in unset {
                 // In `pa$sword`, the name is a part of the secret.
                 let written = format!("${name}");
                 let is_inside = text.contains(&written) && text != written;
-                if is_inside && reading.is_masked(&written, &node.span) {
+                if is_inside && importer.is_masked(&written, &node.span) {
                     let message = "the `$` in this secret begins a variable that is not set";
                     let help = "set the variable, or write `$$` for a dollar sign";
-                    reading.report(Warning, "Y06", &node.span, "", message, help);
+                    importer.report(Warning, "Y06", &node.span, "", message, help);
                     continue;
                 }
                 let message = format!(
@@ -41,29 +41,32 @@ pub(super) fn text_of(reading: &mut Importer<'_>, node: &YamlNode) -> Option<Str
                      it is empty"
                 );
                 let help = format!("`export {name}=…`, `--env {name}=…`, or a line in `.env`");
-                reading.report(Warning, "Y06", &node.span, "", message, help);
-                reading.unset_variables.insert(name);
+                importer.report(Warning, "Y06", &node.span, "", message, help);
+                importer.unset_variables.insert(name);
             }
             Some(resolved)
         }
         Err(message) => {
             let help = "see Compose's interpolation: ${NAME}, ${NAME:-default}, $$";
-            reading.refuse("Y06", &node.span, message, "here", help);
+            importer.refuse("Y06", &node.span, message, "here", help);
             None
         }
     }
 }
 
-pub(super) fn located_text(reading: &mut Importer<'_>, node: &YamlNode) -> Option<Located<String>> {
-    Some(Located { value: text_of(reading, node)?, span: node.span.clone() })
+pub(super) fn located_text(
+    importer: &mut Importer<'_>,
+    node: &YamlNode,
+) -> Option<Located<String>> {
+    Some(Located { value: text_of(importer, node)?, span: node.span.clone() })
 }
 
 /// The first variable without a value in a part of the files.
-pub(super) fn empty_variable(reading: &Importer<'_>, span: &Range<usize>) -> Option<Range<usize>> {
-    let text = reading.text_in(span);
+pub(super) fn empty_variable(importer: &Importer<'_>, span: &Range<usize>) -> Option<Range<usize>> {
+    let text = importer.text_in(span);
     text.match_indices('$').find_map(|(at, _)| {
         let name = variable_name(text[at + 1..].trim_start_matches('{'));
-        let is_empty = reading.variable(name).unwrap_or_default().is_empty();
+        let is_empty = importer.variable(name).unwrap_or_default().is_empty();
         let end = text[at..].find('}').map_or(at + 1 + name.len(), |end| at + end + 1);
         let has_default = text[at..end].contains('-');
         (is_empty && !has_default && !name.is_empty()).then(|| span.start + at..span.start + end)
@@ -210,9 +213,12 @@ pub(super) fn parse_env_lines(text: &str) -> Vec<EnvLine> {
             continue;
         }
         let quoted = |quote: char| value?.strip_prefix(quote)?.strip_suffix(quote);
-        let bare = value.map(|value| match value.starts_with('#') {
-            true => "",
-            false => value.split(" #").next().unwrap_or_default().trim_end(),
+        let bare = value.map(|value| {
+            if value.starts_with('#') {
+                ""
+            } else {
+                value.split(" #").next().unwrap_or_default().trim_end()
+            }
         });
         let is_literal = quoted('\'').is_some();
         let value = quoted('"').or(quoted('\'')).or(bare).map(str::to_owned);

@@ -37,11 +37,11 @@ const ID_VARIABLES: [&str; 10] = [
 ];
 
 /// Whether all files define a service completely, each with an id of its own.
-pub(super) fn are_separate_machines(reading: &mut Importer<'_>, files: &[&Source]) -> bool {
+pub(super) fn are_separate_machines(importer: &mut Importer<'_>, files: &[&Source]) -> bool {
     if files.len() < 2 {
         return false;
     }
-    let ids: Vec<_> = files.iter().map(|file| ids_of_services(reading, file)).collect();
+    let ids: Vec<_> = files.iter().map(|file| ids_of_services(importer, file)).collect();
     let differ = |one: &SortedMap<String, String>, other: &SortedMap<String, String>| {
         one.iter().any(|(service, id)| other.get(service).is_some_and(|other| other != id))
     };
@@ -53,9 +53,9 @@ pub(super) fn are_separate_machines(reading: &mut Importer<'_>, files: &[&Source
 }
 
 /// The ids in a file, by service. A service without an image only changes another one.
-fn ids_of_services(reading: &mut Importer<'_>, file: &Source) -> SortedMap<String, String> {
-    open_project(reading, &file.name);
-    let variable = |name: &str| reading.variable(name);
+fn ids_of_services(importer: &mut Importer<'_>, file: &Source) -> SortedMap<String, String> {
+    open_project(importer, &file.name);
+    let variable = |name: &str| importer.variable(name);
     let mut ids = SortedMap::new();
     let documents = yaml::parse(&file.text, 0).unwrap_or_default();
     for (name, service) in documents.iter().flat_map(|root| root.entries_of("services")) {
@@ -77,35 +77,35 @@ fn ids_of_services(reading: &mut Importer<'_>, file: &Source) -> SortedMap<Strin
 }
 
 /// Imports each file as a machine.
-pub(super) fn import_machines(reading: &mut Importer<'_>, files: &[&Source]) -> Cluster {
+pub(super) fn import_machines(importer: &mut Importer<'_>, files: &[&Source]) -> Cluster {
     let mut nodes = ImportedNodes::default();
     for (index, file) in files.iter().enumerate() {
         let name = machine_name(&file.name, index, &nodes.hosts);
-        open_project(reading, &file.name);
-        reading.name_prefix = format!("{name}-");
-        if let Some(root) = compose::load_compose_files(reading, &[file]) {
-            let services = compose::read_services(reading, &root);
-            add_machine(reading, &mut nodes, name, &services);
+        open_project(importer, &file.name);
+        importer.name_prefix = format!("{name}-");
+        if let Some(root) = compose::load_compose_files(importer, &[file]) {
+            let services = compose::read_services(importer, &root);
+            add_machine(importer, &mut nodes, name, &services);
         }
-        reading.name_prefix.clear();
+        importer.name_prefix.clear();
     }
     add_listed_addresses(&mut nodes);
     let location = Location::line(&files[0].name, 1);
     let message = format!("{} files with different ids: one for each machine", files.len());
-    reading.remark(Information, "F06", &location, "", message);
-    if nodes.lacks_zookeeper() && reading.errors.is_empty() {
+    importer.remark(Information, "F06", &location, "", message);
+    if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         let hosts = &mut nodes.hosts;
-        nodes.zookeepers = assume_ensemble(reading, &nodes.brokers, &mut |address| {
+        nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
             let host = host_elsewhere(hosts, address);
             (host.clone(), format!("{host}-zookeeper"))
         });
     }
-    add_servers_elsewhere(reading, &mut nodes);
-    if nodes.lacks_zookeeper() && reading.errors.is_empty() {
+    add_servers_elsewhere(importer, &mut nodes);
+    if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         let message = "there is no ZooKeeper in these files";
-        reading.refuse("F03", &(0..0), message, "", "give the files of all machines");
+        importer.refuse("F03", &(0..0), message, "", "give the files of all machines");
     }
-    build_cluster(reading, nodes, None, NAME_HELP)
+    build_cluster(importer, nodes, None, NAME_HELP)
 }
 
 /// The folder of the file, or else a number.
@@ -119,7 +119,7 @@ fn machine_name(file: &str, index: usize, hosts: &[Host]) -> String {
 /// Containers have a host of their own, which other machines reach through published ports.
 /// Services with `network_mode: host` run on the machine itself.
 fn add_machine(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     nodes: &mut ImportedNodes,
     machine: String,
     services: &[Service],
@@ -131,24 +131,23 @@ fn add_machine(
     }
     let mut addresses = vec![machine.clone()];
     for service in services {
-        let ContainerServers { zookeeper, broker } = match start_container(reading, service) {
+        let ContainerServers { zookeeper, broker } = match start_container(importer, service) {
             Ok(servers) => servers,
             Err(reason) => {
                 nodes.not_deployed.push(format!("{machine}-{}: {reason}", service.name));
                 continue;
             }
         };
-        let host = match service.uses_host_network {
-            true => machine.clone(),
-            false => {
-                check_peer_ports(reading, service, zookeeper.as_ref());
-                let host = container_on(reading, &machine, service);
-                let ports = published_ports(service, &machine, &host.name);
-                nodes.published_ports.extend(ports);
-                let name = host.name.clone();
-                nodes.hosts.push(host);
-                name
-            }
+        let host = if service.uses_host_network {
+            machine.clone()
+        } else {
+            check_peer_ports(importer, service, zookeeper.as_ref());
+            let host = container_on(importer, &machine, service);
+            let ports = published_ports(service, &machine, &host.name);
+            nodes.published_ports.extend(ports);
+            let name = host.name.clone();
+            nodes.hosts.push(host);
+            name
         };
         if let Some(mut server) = zookeeper {
             server.zookeeper.name = format!("{machine}-{}", server.zookeeper.name);
@@ -184,8 +183,8 @@ fn add_machine(
 const MACHINES: &str = "host";
 
 /// The container of a service. Other services use its names only on the same machine.
-fn container_on(reading: &mut Importer<'_>, machine: &str, service: &Service) -> Host {
-    let mut host = host_of_service(reading, service);
+fn container_on(importer: &mut Importer<'_>, machine: &str, service: &Service) -> Host {
+    let mut host = host_of_service(importer, service);
     host.name = format!("{machine}-{}", host.name);
     host.machine = Some(machine.to_owned());
     for network in &mut host.networks {
@@ -229,7 +228,7 @@ fn ports_for_peers(server: &ImportedZooKeeper) -> Vec<u16> {
 
 /// N04: the servers of an ensemble on other machines use the published ports.
 fn check_peer_ports(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &Service,
     server: Option<&ImportedZooKeeper>,
 ) {
@@ -237,7 +236,7 @@ fn check_peer_ports(
         if service.ports.iter().all(|mapping| mapping.container_port != port) {
             let message = format!("port {port} is not published: the other servers need it");
             let help = format!("publish it: `\"{port}:{port}\"`");
-            reading.report(Error, "N04", &service.span, &service.name, message, help);
+            importer.report(Error, "N04", &service.span, &service.name, message, help);
         }
     }
 }

@@ -214,46 +214,47 @@ fn import_nodes(
     let of_kind = |kind: FileKind| -> Vec<&Source> {
         files.iter().filter(|(one, _)| *one == kind).map(|(_, source)| *source).collect()
     };
-    let mut reading = Importer::new(surroundings);
-    reading.selection = selection;
+    let mut importer = Importer::new(surroundings);
+    importer.selection = selection;
     let compose = main_compose_files(of_kind(FileKind::Compose));
-    let mut cluster = if machines::are_separate_machines(&mut reading, &compose) {
-        machines::import_machines(&mut reading, &compose)
+    let mut cluster = if machines::are_separate_machines(&mut importer, &compose) {
+        machines::import_machines(&mut importer, &compose)
     } else if let [first, ..] = compose.as_slice() {
         if let [_, .., last] = compose.as_slice() {
             let message = "several compose files are merged, as with `docker compose -f … -f …`";
             let help = "give the files of separate projects separately";
             let location = Location::line(&last.name, 1);
-            reading.report(Information, "F06", &location, "", message, help);
+            importer.report(Information, "F06", &location, "", message, help);
         }
-        let cluster = compose_import::import_compose(&mut reading, &compose);
+        let cluster = compose_import::import_compose(&mut importer, &compose);
         for (kind, source) in &files {
             let is_main = matches!(kind, FileKind::Compose | FileKind::TopicDescriptions);
-            if !is_main && !reading.is_requested(&source.name) {
+            if !is_main && !importer.is_requested(&source.name) {
                 let message =
                     format!("`{}` is not read: {} does not refer to it", source.name, first.name);
                 let help = "mount it into a service, or import it without the compose file";
                 let location = Location::line(&source.name, 1);
-                reading.report(Warning, "F02", &location, "", message, help);
+                importer.report(Warning, "F02", &location, "", message, help);
             }
         }
         cluster
     } else {
-        let (zookeepers, brokers) = (of_kind(FileKind::ZooKeeper), of_kind(FileKind::Broker));
-        server_files::import_server_files(&mut reading, &zookeepers, &brokers)
+        let zookeepers = of_kind(FileKind::ZooKeeper);
+        let brokers = of_kind(FileKind::Broker);
+        server_files::import_server_files(&mut importer, &zookeepers, &brokers)
     };
-    topics::add_created_topics(&mut reading, &mut cluster);
+    topics::add_created_topics(&mut importer, &mut cluster);
     for source in of_kind(FileKind::TopicDescriptions) {
-        topics::add_described_topics(&mut reading, source, &mut cluster);
+        topics::add_described_topics(&mut importer, source, &mut cluster);
     }
-    if !reading.errors.is_empty() {
-        reading.errors.sort_by_key(|error| (error.span.start, error.code));
-        return Err(reading.errors);
+    if !importer.errors.is_empty() {
+        importer.errors.sort_by_key(|error| (error.span.start, error.code));
+        return Err(importer.errors);
     }
-    cluster.findings = reading.take_findings();
-    let ignored = std::mem::take(&mut reading.ignored).into_iter();
+    cluster.findings = importer.take_findings();
+    let ignored = std::mem::take(&mut importer.ignored).into_iter();
     cluster.ignored_settings =
-        ignored.filter(|one| one.node.is_empty() || reading.is_selected(&one.node)).collect();
+        ignored.filter(|one| one.node.is_empty() || importer.is_selected(&one.node)).collect();
     Ok(cluster)
 }
 

@@ -78,9 +78,10 @@ impl<'h> NameResolver<'h> {
     /// The destination of an address, as seen from a client on the Docker host that can also
     /// resolve container names.
     pub fn destination_from_docker_host(&self, name: &str, port: u16) -> Option<Destination<'h>> {
-        match is_loopback(name) {
-            true => self.published_destination(DOCKER_HOST, port),
-            false => self.destination_anywhere(name, port),
+        if is_loopback(name) {
+            self.published_destination(DOCKER_HOST, port)
+        } else {
+            self.destination_anywhere(name, port)
         }
     }
 
@@ -88,7 +89,8 @@ impl<'h> NameResolver<'h> {
     pub fn published_destination(&self, by: &str, port: u16) -> Option<Destination<'h>> {
         let is_it = |one: &&PublishedPort| one.host_port == port && one.published_by == by;
         let published = self.published.iter().find(is_it)?;
-        let (host, port) = (&published.host, published.container_port);
+        let host = &published.host;
+        let port = published.container_port;
         Some(Destination { host, port, is_loopback: published.is_loopback })
     }
 

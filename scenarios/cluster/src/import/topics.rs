@@ -68,11 +68,11 @@ struct TopicDraft {
 
 /// Adds the topics in a file to the cluster.
 pub(super) fn add_described_topics(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     source: &Source,
     cluster: &mut Cluster,
 ) {
-    let mut start = reading.add_file(&source.name, &source.text);
+    let mut start = importer.add_file(&source.name, &source.text);
     let mut drafts: Vec<TopicDraft> = Vec::new();
     for line in source.text.split_inclusive('\n') {
         let content = line.trim();
@@ -84,16 +84,16 @@ pub(super) fn add_described_topics(
         }
         let line = DescribeLine { columns: columns(content), span };
         match line.get("Topic") {
-            Some(name) if !name.is_empty() => read_line(reading, &mut drafts, &line, name),
-            _ => reading.ignore("", content, "", &line.span, "not from `kafka-topics --describe`"),
+            Some(name) if !name.is_empty() => read_line(importer, &mut drafts, &line, name),
+            _ => importer.ignore("", content, "", &line.span, "not from `kafka-topics --describe`"),
         }
     }
     for draft in drafts {
         let span = draft.span.clone();
-        let Some(topic) = finish_topic(reading, draft, &cluster.brokers) else { continue };
+        let Some(topic) = finish_topic(importer, draft, &cluster.brokers) else { continue };
         if cluster.topics.iter().any(|known| known.name == topic.name) {
             let message = format!("topic {} is described twice: the first one counts", topic.name);
-            reading.report(Warning, "F05", &span, "", message, "remove one of them");
+            importer.report(Warning, "F05", &span, "", message, "remove one of them");
         } else {
             cluster.topics.push(topic);
         }
@@ -124,7 +124,7 @@ fn columns(line: &str) -> Vec<(&str, &str)> {
 }
 
 fn read_line(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     drafts: &mut Vec<TopicDraft>,
     line: &DescribeLine<'_>,
     name: &str,
@@ -141,25 +141,25 @@ fn read_line(
         drafts.len() - 1
     });
     match line.get("Partition") {
-        Some(_) => read_partition_line(reading, &mut drafts[place], line),
-        None => read_topic_line(reading, &mut drafts[place], line),
+        Some(_) => read_partition_line(importer, &mut drafts[place], line),
+        None => read_topic_line(importer, &mut drafts[place], line),
     }
     for (column, value) in &line.columns {
         if TRANSIENT_COLUMNS.contains(column) {
             if !value.is_empty() {
-                reading.ignore(name, column, value, &line.span, "a simulation starts without it");
+                importer.ignore(name, column, value, &line.span, "a simulation starts without it");
             }
         } else if !COLUMNS.contains(column) {
             let hint = did_you_mean(column, COLUMNS).unwrap_or_default();
             let reason = format!("not a column of `kafka-topics --describe`; {hint}");
             let reason = reason.trim_end_matches("; ");
-            reading.ignore(name, column, value, &line.span, reason);
+            importer.ignore(name, column, value, &line.span, reason);
         }
     }
 }
 
 /// Parses the summary line of a topic.
-fn read_topic_line(reading: &mut Importer<'_>, draft: &mut TopicDraft, line: &DescribeLine<'_>) {
+fn read_topic_line(importer: &mut Importer<'_>, draft: &mut TopicDraft, line: &DescribeLine<'_>) {
     draft.span = line.span.clone();
     draft.partitions = line.parse("PartitionCount");
     draft.factor = line.parse("ReplicationFactor");
@@ -168,20 +168,20 @@ fn read_topic_line(reading: &mut Importer<'_>, draft: &mut TopicDraft, line: &De
     for part in configs.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         if let Some((key, value)) = part.split_once('=') {
             last = key.trim().to_owned();
-            read_topic_config(reading, draft, line, key.trim(), value.trim());
+            read_topic_config(importer, draft, line, key.trim(), value.trim());
         } else if let Some(value) = draft.config.get_mut(&last) {
             // `cleanup.policy=compact,delete`: the comma is part of the value.
             value.push(',');
             value.push_str(part);
         } else if last.is_empty() {
-            reading.ignore(&draft.name, part, "", &line.span, "not a topic setting");
+            importer.ignore(&draft.name, part, "", &line.span, "not a topic setting");
         }
     }
 }
 
 /// K18
 fn read_topic_config(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     draft: &mut TopicDraft,
     line: &DescribeLine<'_>,
     key: &str,
@@ -194,12 +194,12 @@ fn read_topic_config(
     let name = &draft.name;
     let help = did_you_mean(key, topic_keys()).unwrap_or("it is ignored".to_owned());
     let message = format!("topic {name}: `{key}` is not a topic setting");
-    reading.ignore(name, key, value, &line.span, "not a topic setting");
-    reading.report(Warning, "K18", &line.span, "", message, help);
+    importer.ignore(name, key, value, &line.span, "not a topic setting");
+    importer.report(Warning, "K18", &line.span, "", message, help);
 }
 
 fn read_partition_line(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     draft: &mut TopicDraft,
     line: &DescribeLine<'_>,
 ) {
@@ -209,7 +209,7 @@ fn read_partition_line(
         let message = format!("a line about a partition of `{name}` that cannot be read");
         let help =
             "expected: `Topic: orders  Partition: 0  Leader: 1  Replicas: 1,2,3  Isr: 1,2,3`";
-        return reading.refuse("F05", &line.span, message, "this line", help);
+        return importer.refuse("F05", &line.span, message, "this line", help);
     };
     let [leader, isr] = ["Leader", "Isr"].map(|column| line.get(column).unwrap_or_default());
     let in_sync = parse_broker_ids(isr).unwrap_or_default();
@@ -219,7 +219,7 @@ fn read_partition_line(
     for (column, value, is_usual) in [("Isr", isr, is_complete), ("Leader", leader, is_preferred)] {
         if !value.is_empty() && !is_usual {
             let column = format!("{column} of {partition}");
-            reading.ignore(name, &column, value, &line.span, reason);
+            importer.ignore(name, &column, value, &line.span, reason);
         }
     }
     draft.assignment.insert(partition, replicas);
@@ -232,14 +232,14 @@ fn parse_broker_ids(text: &str) -> Option<Vec<i32>> {
 
 /// F05, K15. `None` if the topic cannot be simulated.
 fn finish_topic(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     draft: TopicDraft,
     brokers: &[Broker],
 ) -> Option<Topic> {
     let TopicDraft { name, partitions, factor, mut assignment, config, span } = draft;
     if matches!(name.as_str(), "__consumer_offsets" | "__transaction_state") {
         let reason = "brokers create this topic when they need it: it is left out";
-        reading.ignore(&name, "Topic", &name, &span, reason);
+        importer.ignore(&name, "Topic", &name, &span, reason);
         return None;
     }
     let described = i32::try_from(assignment.len()).unwrap_or(i32::MAX);
@@ -249,13 +249,13 @@ fn finish_topic(
     if partitions < 1 || factor < 1 {
         let message = format!("topic `{name}` has no partitions or no replicas");
         let help = "paste both its line with PartitionCount and the lines of its partitions";
-        reading.refuse("F05", &span, message, "this topic", help);
+        importer.refuse("F05", &span, message, "this topic", help);
         return None;
     }
     if partitions > PARTITIONS_MAX {
         let message = format!("topic `{name}` has more than {PARTITIONS_MAX} partitions");
         let help = "use fewer: a simulation needs only a few of them";
-        reading.refuse("F05", &span, message, "too many to simulate", help);
+        importer.refuse("F05", &span, message, "too many to simulate", help);
         return None;
     }
     if !assignment.is_empty() && !assignment.keys().copied().eq(0..partitions) {
@@ -264,24 +264,24 @@ fn finish_topic(
              the cluster assigns all replicas"
         );
         let help = "paste the lines of all its partitions";
-        reading.report(Warning, "F05", &span, "", message, help);
+        importer.report(Warning, "F05", &span, "", message, help);
         assignment.clear();
     }
     let topic = Topic { name, partitions, replication_factor: factor, assignment, config };
-    check_replicas(reading, &topic, &span, brokers);
+    check_replicas(importer, &topic, &span, brokers);
     if let Some(Ok(least)) = topic.config.get("min.insync.replicas").map(|least| least.parse()) {
         let factor = u32::try_from(factor).unwrap_or_default();
         let topics = format!("topic {}", topic.name);
         let is_capped = brokers.iter().any(Broker::caps_min_isr);
-        let location = reading.location(&span);
-        check_min_insync_replicas(reading, (&location, ""), &topics, least, factor, is_capped);
+        let location = importer.location(&span);
+        check_min_insync_replicas(importer, (&location, ""), &topics, least, factor, is_capped);
     }
     Some(topic)
 }
 
 /// F05: replicas on unknown brokers.
 fn check_replicas(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     topic: &Topic,
     span: &Range<usize>,
     brokers: &[Broker],
@@ -291,7 +291,9 @@ fn check_replicas(
     missing.sort_unstable();
     missing.dedup();
     let missing: Vec<String> = missing.into_iter().map(ToString::to_string).collect();
-    let (name, factor, count) = (&topic.name, topic.replication_factor, brokers.len());
+    let name = &topic.name;
+    let factor = topic.replication_factor;
+    let count = brokers.len();
     let message = if !missing.is_empty() {
         let ids = join_names(&missing);
         format!("topic {name} has replicas on brokers that are in no file: {ids}")
@@ -301,17 +303,18 @@ fn check_replicas(
         return;
     };
     let help = "give the files of all brokers, or leave the topic out";
-    reading.report(Error, "F05", span, "", message, help);
+    importer.report(Error, "F05", span, "", message, help);
 }
 
 /// K20: adds the topics created by commands in the files.
-pub(super) fn add_created_topics(reading: &mut Importer<'_>, cluster: &mut Cluster) {
-    for Located { value: mut topic, span } in std::mem::take(&mut reading.created_topics) {
-        let (name, factor, count) =
-            (topic.name.clone(), topic.replication_factor, cluster.brokers.len());
+pub(super) fn add_created_topics(importer: &mut Importer<'_>, cluster: &mut Cluster) {
+    for Located { value: mut topic, span } in std::mem::take(&mut importer.created_topics) {
+        let name = topic.name.clone();
+        let factor = topic.replication_factor;
+        let count = cluster.brokers.len();
         if cluster.topics.iter().any(|known| known.name == name) {
             let reason = "the topic already exists";
-            reading.ignore("", "kafka-topics --create", &name, &span, reason);
+            importer.ignore("", "kafka-topics --create", &name, &span, reason);
             continue;
         }
         if usize::try_from(factor).is_ok_and(|factor| factor > count) {
@@ -320,13 +323,13 @@ pub(super) fn add_created_topics(reading: &mut Importer<'_>, cluster: &mut Clust
                  brokers: {count}"
             );
             let help = "use at most as many replicas as there are brokers";
-            reading.report(Warning, "K20", &span, "", message, help);
+            importer.report(Warning, "K20", &span, "", message, help);
             continue;
         }
         topic.config.retain(|key, value| {
             let is_known = topic_keys().any(|known| known == key);
             if !is_known {
-                reading.ignore(&name, key, value, &span, "not a topic setting");
+                importer.ignore(&name, key, value, &span, "not a topic setting");
             }
             is_known
         });

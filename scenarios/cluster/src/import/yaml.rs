@@ -211,7 +211,8 @@ struct TreeBuilder<'t> {
 
 impl TreeBuilder<'_> {
     fn open(&mut self, span: Range<usize>, properties: NodeProperties, value: YamlValue) {
-        let (start, known_keys) = (span.start, SortedMap::new());
+        let start = span.start;
+        let known_keys = SortedMap::new();
         self.open.push(OpenCollection { start, properties, value, key: None, known_keys });
     }
 

@@ -7,66 +7,67 @@ use super::importer::Importer;
 use super::yaml::{self, YamlError, YamlNode, YamlValue};
 
 /// Parses the file at offset `base`. Returns its documents, or `None` if it is invalid.
-pub(super) fn parse_file(reading: &mut Importer<'_>, base: usize) -> Option<Vec<Rc<YamlNode>>> {
-    let text = reading.text_at(base);
+pub(super) fn parse_file(importer: &mut Importer<'_>, base: usize) -> Option<Vec<Rc<YamlNode>>> {
+    let text = importer.text_at(base);
     let documents = match yaml::parse(&text, base) {
         Ok(documents) => documents,
         Err(error) => {
-            report_malformed(reading, base, &text, &error);
+            report_malformed(importer, base, &text, &error);
             return None;
         }
     };
     if documents.is_empty() {
-        reading.refuse("Y03", &(base..base), "this file is empty", "", "add `services:`");
+        importer.refuse("Y03", &(base..base), "this file is empty", "", "add `services:`");
         return None;
     }
-    let (mut starts, mut visited) = (Vec::new(), 0);
+    let mut starts = Vec::new();
+    let mut visited = 0;
     documents.iter().for_each(|root| collect_starts(root, &mut starts, &mut visited));
     if let Some(tab) = starts.into_iter().filter_map(|at| tab_before(&text, at - base)).min() {
-        report_tab(reading, base, tab);
+        report_tab(importer, base, tab);
         return None;
     }
     Some(documents)
 }
 
 /// Reports the most likely cause of a syntax error.
-fn report_malformed(reading: &mut Importer<'_>, base: usize, text: &str, error: &YamlError) {
+fn report_malformed(importer: &mut Importer<'_>, base: usize, text: &str, error: &YamlError) {
     let offset = text.floor_char_boundary(error.offset.saturating_sub(base));
     let line_end = text[offset..].find('\n').map_or(text.len(), |newline| offset + newline);
     let word = text[offset..].find(char::is_whitespace).unwrap_or(text.len() - offset);
     let word = base + offset..base + offset + word;
     if let Some(first) = &error.duplicate_of {
-        let help = format!("the first one is at {}: keep one of them", reading.location(first));
-        return reading.refuse("Y04", &word, error.message.clone(), "again", help);
+        let help = format!("the first one is at {}: keep one of them", importer.location(first));
+        return importer.refuse("Y04", &word, error.message.clone(), "again", help);
     }
     if let Some(tab) = first_tab(&text[..line_end]) {
-        return report_tab(reading, base, tab);
+        return report_tab(importer, base, tab);
     }
     if let Some(span) = placeholder_before(text, line_end) {
-        return report_placeholder(reading, &(base + span.start..base + span.end));
+        return report_placeholder(importer, &(base + span.start..base + span.end));
     }
     let message = format!("not valid YAML: {}", error.message);
     let help = "check the indentation and the quotes of this line and the one above";
-    reading.refuse("Y00", &word, message, "here", help);
+    importer.refuse("Y00", &word, message, "here", help);
 }
 
 /// Y02
-pub(super) fn report_placeholder(reading: &mut Importer<'_>, span: &Range<usize>) {
+pub(super) fn report_placeholder(importer: &mut Importer<'_>, span: &Range<usize>) {
     let message = "a placeholder instead of a path";
     let help =
         "write a path (`./data`) or the name of a volume (`data`, declared under `volumes:`)";
-    reading.refuse("Y02", span, message, "not filled in", help);
+    importer.refuse("Y02", span, message, "not filled in", help);
 }
 
 /// Y01. The tab is not replaced, because its intended width is unknown.
-fn report_tab(reading: &mut Importer<'_>, base: usize, tab: usize) {
-    let name = reading.location(&(base..base)).path;
+fn report_tab(importer: &mut Importer<'_>, base: usize, tab: usize) {
+    let name = importer.location(&(base..base)).path;
     let help = format!(
         "YAML does not allow tabs there, and Compose refuses this file too. `expand -t 2 {name}` \
          prints it with spaces: check the result and save it under another name"
     );
     let span = base + tab..base + tab + 1;
-    reading.refuse("Y01", &span, "a tab in the indentation", "this tab", help);
+    importer.refuse("Y01", &span, "a tab in the indentation", "this tab", help);
 }
 
 /// The first tab in the indentation of a line that is neither blank nor a comment.

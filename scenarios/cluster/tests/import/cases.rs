@@ -53,7 +53,9 @@ fn describe(text: &mut String, cluster: &Cluster) -> std::fmt::Result {
         describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
     }
     for node in &cluster.brokers {
-        let (name, host, address) = (&node.name, &node.host, node.client_address());
+        let name = &node.name;
+        let host = &node.host;
+        let address = node.client_address();
         write!(text, "{name} on {host}: Kafka {}, clients use {address}", node.release)?;
         describe_settings(text, &node.properties, node.startup_failure.as_deref())?;
     }
@@ -61,13 +63,19 @@ fn describe(text: &mut String, cluster: &Cluster) -> std::fmt::Result {
         writeln!(text, "connect string {}", cluster.connect_string)?;
     }
     for topic in &cluster.topics {
-        let (name, partitions, factor) = (&topic.name, topic.partitions, topic.replication_factor);
-        let (assignment, config) = (&topic.assignment, &topic.config);
+        let name = &topic.name;
+        let partitions = topic.partitions;
+        let factor = topic.replication_factor;
+        let assignment = &topic.assignment;
+        let config = &topic.config;
         writeln!(text, "topic {name}: {partitions} x {factor} {assignment:?} {config:?}")?;
     }
     cluster.not_deployed.iter().try_for_each(|one| writeln!(text, "not simulated: {one}"))?;
     for one in &cluster.ignored_settings {
-        let (location, name, value, reason) = (&one.location, &one.name, &one.value, &one.reason);
+        let location = &one.location;
+        let name = &one.name;
+        let value = &one.value;
+        let reason = &one.reason;
         writeln!(text, "ignored {location} {} {name}={value}: {reason}", one.node)?;
     }
     cluster.findings.iter().try_for_each(|finding| describe_finding(text, finding))
@@ -94,7 +102,8 @@ fn describe_settings(
 }
 
 fn describe_error(text: &mut String, error: &Diagnostic) -> std::fmt::Result {
-    let (location, place) = (error.location(), &error.source[error.span.clone()]);
+    let location = error.location();
+    let place = &error.source[error.span.clone()];
     let help = error.help.as_deref().unwrap_or_default();
     writeln!(text, "refused {} {location} {place:?}: {error}; {help}", error.code)
 }

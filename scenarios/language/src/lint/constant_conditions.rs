@@ -224,7 +224,8 @@ fn compare(
     right: &NumericExpr,
     lint: &LintContext<'_>,
 ) -> Option<(StaticTruth, String)> {
-    let ((a, b), (c, d)) = (bounds(left, lint), bounds(right, lint));
+    let (a, b) = bounds(left, lint);
+    let (c, d) = bounds(right, lint);
     let (surely, never) = match operator {
         ComparisonOperator::Less => (b < c, a >= d),
         ComparisonOperator::AtMost => (b <= c, a > d),

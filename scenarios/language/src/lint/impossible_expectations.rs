@@ -75,7 +75,8 @@ fn check_min_insync(lint: &LintContext<'_>) {
         let default = section.kafka_config.get(MIN_INSYNC);
         let written = own.or(default.map(|written| &written.value));
         let Some(needed) = written.and_then(|text| text.parse::<i16>().ok()) else { continue };
-        let (name, factor) = (&topic.name, topic.replication_factor);
+        let name = &topic.name;
+        let factor = topic.replication_factor;
         if factor >= needed {
             continue;
         }

@@ -43,7 +43,7 @@ fn action_undone_by(kind: &ActionKind) -> Option<UndoneAction> {
         ActionKind::Disk(DiskAction::Freed) => {
             ("filled", |other| matches!(other, ActionKind::Disk(DiskAction::Full { .. })))
         }
-        ActionKind::Disk(DiskAction::Mend) => ("broken", |other| {
+        ActionKind::Disk(DiskAction::Repair) => ("broken", |other| {
             matches!(other, ActionKind::Disk(DiskAction::FailWrites | DiskAction::FailSyncs))
         }),
         _ => return None,
@@ -159,7 +159,8 @@ impl LintContext<'_> {
 fn check_topics(lint: &LintContext<'_>) {
     for (step, admin) in lint.script.admin_steps() {
         let AdminToolCommand::CreateTopic(topic) = &admin.command else { continue };
-        let (brokers, wanted) = (lint.cluster.brokers.len(), topic.replication_factor);
+        let brokers = lint.cluster.brokers.len();
+        let wanted = topic.replication_factor;
         let is_expected =
             admin.expect_exit.is_some_and(|code| code != 0) || !admin.expected_output.is_empty();
         if !is_expected && usize::try_from(wanted).is_ok_and(|wanted| wanted > brokers) {

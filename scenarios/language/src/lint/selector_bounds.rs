@@ -100,7 +100,8 @@ impl LintContext<'_> {
                 )
             }
             Selector::Difference(these, without) => {
-                let (these, without) = (self.size_range(these), self.size_range(without));
+                let these = self.size_range(these);
+                let without = self.size_range(without);
                 (these.0.saturating_sub(without.1), most.min(these.1))
             }
             _ => (0, most),

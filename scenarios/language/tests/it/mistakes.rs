@@ -45,7 +45,9 @@ fn scenario_of(section: &str) -> String {
         let lines = section.lines().filter_map(|line| line.strip_prefix(key)?.strip_prefix(": "));
         lines.map(|line| format!("{line}\n")).collect::<String>()
     };
-    let (cluster, client, file) = (lines("cluster"), lines("client"), lines("file"));
+    let cluster = lines("cluster");
+    let client = lines("client");
+    let file = lines("file");
     if !file.is_empty() {
         return file;
     }
@@ -55,7 +57,8 @@ fn scenario_of(section: &str) -> String {
         (true, false) => String::new(),
     };
     let cluster = if cluster.is_empty() { CLUSTER } else { &cluster };
-    let (steps, expect) = (lines("step").replace("}\n", "},\n"), lines("expect"));
+    let steps = lines("step").replace("}\n", "},\n");
+    let expect = lines("expect");
     format!(
         "name = \"test\"\nduration = \"60s\"\n[cluster]\nzookeeper = 3\n{cluster}\n[hosts]\n\
          h1 = [\"zk-1\", \"zk-2\"]\n{clients}\n[timeline]\nsteps = [\n{steps}]\n[expect]\n{expect}"

@@ -330,7 +330,8 @@ fn the_seed_makes_choices_that_other_steps_do_not_change() {
         assert!(all.iter().any(|(_, nodes)| !nodes.iter().any(|node| node == spared)));
     }
     let times = all.iter().map(|(at, _)| *at);
-    let (earliest, latest) = (times.clone().min(), times.max());
+    let earliest = times.clone().min();
+    let latest = times.max();
     assert!(earliest >= Some(Instant::from_micros(10_000_000)) && earliest < latest);
     assert!(latest <= Some(Instant::from_micros(20_000_000)));
     let other = r#"{ id = "first", at = "1s..9s", do = "pause", nodes = "any 1 of zk-*" }, "#;

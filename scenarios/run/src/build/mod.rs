@@ -56,8 +56,10 @@ impl Builder {
             Some(Value::Table(table)) => table,
             _ => Table::default(),
         };
-        let (cluster, hosts, expect, chaos) =
-            (table("cluster"), table("hosts"), table("expect"), table("chaos"));
+        let cluster = table("cluster");
+        let hosts = table("hosts");
+        let expect = table("expect");
+        let chaos = table("chaos");
         let steps = table("timeline").remove("steps").map(Value::into_list);
         let clients = top_level.remove("clients").map(Value::into_list).unwrap_or_default();
         let clients = clients.into_iter().filter_map(|client| match client {

@@ -270,7 +270,8 @@ impl<'a> FaultGenerator<'a> {
     fn controller_steps(&self) -> Vec<Step> {
         let mut rng = self.rng(0, "controller");
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT);
-        let (at, later) = (FIRST_FAULT_AT, FIRST_FAULT_AT + room.divided_by(10));
+        let at = FIRST_FAULT_AT;
+        let later = FIRST_FAULT_AT + room.divided_by(10);
         let lasts = Duration::from_millis(rng.between(1, room.as_millis().max(1)));
         let held_up = cut("controller", "any 1 of brokers - controller").id("held-up");
         let replicas = self.names.brokers.len().min(3) as u32;
@@ -301,9 +302,10 @@ impl<'a> FaultGenerator<'a> {
         let part = |percent: u64| Duration::from_millis((room * percent / 100).max(1));
         let at = |percent| FIRST_FAULT_AT + part(percent);
         let create = create_topic(TOPIC).replicas([vec![other], vec![away]]);
-        let (kind, outage) = match rng.random_ratio(1, 2) {
-            true => ("kill", kill(victim)),
-            false => ("isolate", isolate(victim)),
+        let (kind, outage) = if rng.random_ratio(1, 2) {
+            ("kill", kill(victim))
+        } else {
+            ("isolate", isolate(victim))
         };
         let mut steps = vec![
             (at(0), "create-topic", create.config("retention.ms", 600_000u32)),
@@ -337,9 +339,10 @@ impl<'a> FaultGenerator<'a> {
         let [is_cut, is_stopped, is_killed] = [4, 6, 5].map(|it| rng.random_ratio(it, 8));
         let peers = if rng.random_ratio(1, 2) { "any 1 of brokers" } else { "brokers" };
         // A whole group expires, or a batch arrives after its transaction has timed out.
-        let unreachable = match rng.random_ratio(1, 2) {
-            true => "brokers".to_owned(),
-            false => format!("brokers - {coordinator}"),
+        let unreachable = if rng.random_ratio(1, 2) {
+            "brokers".to_owned()
+        } else {
+            format!("brokers - {coordinator}")
         };
         let clients = self.swarm.coordinated_clients.join(", ");
         let mut percent = |min: u64, max: u64| {
@@ -358,9 +361,10 @@ impl<'a> FaultGenerator<'a> {
             add("stop", stop(coordinator).lasting(percent(3, 15).to_string()), percent(15, 40));
             add("elect-leaders", elect_leaders(), percent(50, 70));
         }
-        let (step, after, lasts) = match is_killed {
-            true => (kill(client), percent(30, 55), percent(1, 20)),
-            false => (cut(&clients, &unreachable), percent(0, 20), percent(30, 80)),
+        let (step, after, lasts) = if is_killed {
+            (kill(client), percent(30, 55), percent(1, 20))
+        } else {
+            (cut(&clients, &unreachable), percent(0, 20), percent(30, 80))
         };
         add("client-failure", step.lasting(lasts.to_string()), after);
         faults
@@ -439,7 +443,8 @@ impl<'a> FaultGenerator<'a> {
     fn draw_length(&self, number: usize, at: Duration) -> Duration {
         let (min, max) = self.swarm.lasts;
         let room = self.healed_at.saturating_sub(at).as_millis().max(1);
-        let (min, max) = (min.as_millis().min(room), max.as_millis().min(room));
+        let min = min.as_millis().min(room);
+        let max = max.as_millis().min(room);
         // Each order of magnitude is as likely as the others.
         let mut rng = self.rng(number, "lasts");
         let mut max = max.max(min);
@@ -464,7 +469,8 @@ impl<'a> FaultGenerator<'a> {
         // When a fault of a connection ends, the connection works again: one to a lost node would
         // bring that node back.
         let remaining = |nodes: &'a [String]| nodes.iter().filter(|one| !lost.contains(one));
-        let (servers, brokers) = (&self.names.servers, &self.names.brokers);
+        let servers = &self.names.servers;
+        let brokers = &self.names.brokers;
         let others: Vec<&String> =
             remaining(servers).chain(remaining(brokers)).filter(|one| *one != node).collect();
         let other = rng.choose(&others).map_or(node, |other| other.as_str());

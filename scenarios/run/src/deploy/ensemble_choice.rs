@@ -42,7 +42,8 @@ impl EnsembleChoice {
         for address in connect.servers() {
             let server = found.get(address).and_then(|node| servers.get(node));
             let Some(server) = server else { continue };
-            let (ensemble, tick_time) = (server.ensemble, server.ensemble_config.tick_time);
+            let ensemble = server.ensemble;
+            let tick_time = server.ensemble_config.tick_time;
             let root = ClusterRoot { ensemble, chroot: chroot.clone(), tick_time };
             by_ensemble.entry(ensemble).or_insert((root, Vec::new())).1.push(address);
         }

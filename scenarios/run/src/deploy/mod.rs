@@ -395,7 +395,9 @@ impl Deployment {
         let log_dir = log_dir.to_owned();
         let generated_id = self.generated_ids.add(broker, id);
         let node = self.add_node(name, host, {
-            let (name, generated_id, format) = (name.clone(), generated_id.clone(), format.clone());
+            let name = name.clone();
+            let generated_id = generated_id.clone();
+            let format = format.clone();
             move |start| match &config {
                 Ok((config, choice)) => {
                     let mut config = choice.config(config, &name, start.incarnation);
@@ -405,7 +407,7 @@ impl Deployment {
                         config.id = id.get();
                         config.originals.insert("broker.id".to_owned(), config.id.to_string());
                     }
-                    Node::Broker(Box::new(broker::kafka_server::Broker::new(config)))
+                    Node::Broker(Box::new(broker::kafka_process::KafkaProcess::new(config)))
                 }
                 Err(why) => Node::FailsToStart(why.clone()),
             }
@@ -453,10 +455,11 @@ impl Deployment {
     /// Tells the admin tool of a step which voter to add or remove. It must be a controller.
     pub(crate) fn choose_voter(&self, tool: NodeId, name: &str) -> Option<()> {
         let node = *self.nodes.get(name)?;
-        let (replica, address) =
-            (self.history.raft.replica(node)?, self.kraft_nodes.controller_address(node)?.clone());
+        let replica = self.history.raft.replica(node)?;
+        let address = self.kraft_nodes.controller_address(node)?.clone();
         if let ClientKind::Admin(admin) = &mut self.client_configs.get(&tool)?.borrow_mut().kind {
-            let (id, directory_id) = (replica.id, replica.directory_id);
+            let id = replica.id;
+            let directory_id = replica.directory_id;
             admin.command = match admin.command {
                 Command::AddVoter { .. } => Command::AddVoter { id, directory_id, address },
                 _ => Command::RemoveVoter { id },
@@ -476,7 +479,8 @@ impl Deployment {
     fn is_observed_cluster(&mut self, root: &ClusterRoot) -> bool {
         let kafka = &mut self.history.kafka;
         let observed = self.observed_cluster.get_or_insert_with(|| {
-            (kafka.ensemble, kafka.chroot) = (root.ensemble, root.chroot.clone());
+            kafka.ensemble = root.ensemble;
+            kafka.chroot = root.chroot.clone();
             kafka.limits.tick_time = root.tick_time;
             root.clone()
         });
@@ -612,9 +616,10 @@ impl Deployment {
         let networks = self.networks.iter().map(|name| (name.clone(), Vec::new())).collect();
         let host = self.world.add_host(HostSpec { name: name.to_owned(), networks });
         for (port, to) in &self.published_ports {
-            match port.is_loopback {
-                true => self.world.forward_to_loopback(host, port.host_port, *to),
-                false => self.world.forward_port(host, port.host_port, *to, port.container_port),
+            if port.is_loopback {
+                self.world.forward_to_loopback(host, port.host_port, *to)
+            } else {
+                self.world.forward_port(host, port.host_port, *to, port.container_port)
             }
         }
         host

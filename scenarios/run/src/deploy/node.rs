@@ -1,6 +1,6 @@
 //! The machine type that represents every kind of node.
 
-use broker::kafka_server::{Broker, BrokerView};
+use broker::kafka_process::{BrokerView, KafkaProcess};
 use checks::NodeEvent;
 use kafka_client::KafkaClientView;
 use machine::{Context, Input, Instant, Machine};
@@ -16,7 +16,7 @@ pub enum Node {
     /// A ZooKeeper client with its workload.
     ZooKeeperClient(Box<WorkloadClient>),
     /// A Kafka broker.
-    Broker(Box<Broker>),
+    Broker(Box<KafkaProcess>),
     /// A producer, a consumer or an admin tool.
     KafkaClient(Box<kafka_client::Client>),
     /// A guest program of a test.

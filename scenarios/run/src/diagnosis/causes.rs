@@ -116,7 +116,8 @@ fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
         let planned = reruns.plan.steps.iter().find(|planned| planned.id == step.id);
         let Some(planned) = planned.filter(|_| step.had_effect()) else { continue };
         if candidates.iter().all(|known| known.id != step.id) {
-            let (is_before, is_repair) = (step.at <= begins, planned.action.kind.is_repair());
+            let is_before = step.at <= begins;
+            let is_repair = planned.action.kind.is_repair();
             candidates.push(Candidate { id: &step.id, executed, is_before, is_repair });
         }
     }

@@ -179,7 +179,8 @@ fn proposals_against_losses(plan: &Plan) -> Vec<Change> {
     }
     for topic in &plan.topics {
         if topic.config.get(UNCLEAN_ELECTION).is_some_and(|value| value == "true") {
-            let (topic, value) = (topic.name.clone(), "false".to_owned());
+            let topic = topic.name.clone();
+            let value = "false".to_owned();
             changes.push(Change::TopicSetting { topic, key: UNCLEAN_ELECTION, value });
         }
     }

@@ -72,7 +72,8 @@ fn describe_kraft(inspection: &Inspection) -> Vec<String> {
             format!("KRaft has a quorum of {voters} voters. The active controller is {leader}.")
         }
         (several, _) => {
-            let (number, names) = (several.len(), join_names(several));
+            let number = several.len();
+            let names = join_names(several);
             format!("KRaft has {number} separate quorums, with the active controllers {names}.")
         }
     };
@@ -116,9 +117,10 @@ fn describe_zookeeper(ensembles: &[Ensemble]) -> String {
                 names.collect::<Vec<_>>().join(" + ")
             };
             let names: Vec<String> = several.iter().map(names).collect();
-            let kind = match several.iter().all(|ensemble| ensemble.servers.len() == 1) {
-                true => "standalone servers, not one ensemble",
-                false => "separate ensembles",
+            let kind = if several.iter().all(|ensemble| ensemble.servers.len() == 1) {
+                "standalone servers, not one ensemble"
+            } else {
+                "separate ensembles"
             };
             format!("ZooKeeper is {} {kind}: {}.", several.len(), join_names(&names))
         }

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use broker::event::BrokerEvent;
-use broker::kafka_server::BrokerView;
+use broker::kafka_process::BrokerView;
 use broker::mechanism::Mechanisms;
 use broker::zk::znode::{self, BrokerInfo};
 use checks::NodeEvent;
@@ -43,7 +43,8 @@ pub(super) struct ClusterProbe<'c> {
 
 impl<'c> ClusterProbe<'c> {
     pub fn run(cluster: &'c Cluster, seed: u64) -> Self {
-        let (mut sessions, mut elections) = (SortedMap::new(), SortedMap::new());
+        let mut sessions = SortedMap::new();
+        let mut elections = SortedMap::new();
         let mut on_event = |_, node: &str, event: &NodeEvent| {
             if let NodeEvent::Broker(BrokerEvent::Session(ClientCnxnEvent::Connected {
                 server,
@@ -229,7 +230,8 @@ impl<'c> ClusterProbe<'c> {
 
     /// The state of a broker, if it is running.
     pub fn broker_view(&self, broker: &str) -> Option<BrokerView> {
-        let (world, node) = (&self.deployment.world, self.node(broker));
+        let world = &self.deployment.world;
+        let node = self.node(broker);
         match world.machine(node).filter(|_| world.is_up(node))?.view() {
             NodeView::Broker(view) => Some(*view),
             _ => None,
@@ -280,7 +282,8 @@ impl<'c> ClusterProbe<'c> {
             let (code, reason) = self.deployment.world.exit_of(self.node(name))?;
             // The exit is the last entry of a node in the timeline.
             let last = self.run.timeline.iter().rfind(|entry| entry.node == *name);
-            let (name, at) = (name.clone(), last.map_or(0, |entry| entry.at));
+            let name = name.clone();
+            let at = last.map_or(0, |entry| entry.at);
             Some(ExitedNode { name, at, code, reason: reason.to_owned() })
         });
         exits.collect()

@@ -121,10 +121,12 @@ pub(super) fn client_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
     let mut routes = Vec::new();
     for one in running.iter().filter(|_| ports_of_docker_host(probe).next().is_some()) {
         for endpoint in &one.config.advertised_listeners {
-            let (host, port) = (one.host_of(endpoint), endpoint.port);
-            let found = match one.broker.advertises_container_address {
-                true => Err("the address of the container, which only works on Linux".to_owned()),
-                false => broker_at_published_port(probe, &running, host, port),
+            let host = one.host_of(endpoint);
+            let port = endpoint.port;
+            let found = if one.broker.advertises_container_address {
+                Err("the address of the container, which only works on Linux".to_owned())
+            } else {
+                broker_at_published_port(probe, &running, host, port)
             };
             routes.push(Route {
                 from: "the Docker host".to_owned(),

@@ -116,7 +116,8 @@ impl ClusterView<'_> {
         if self.controller().is_some() {
             return None;
         }
-        let (world, voters) = (SimWorldQuery(&self.deployment.world), self.state().raft.voters());
+        let world = SimWorldQuery(&self.deployment.world);
+        let voters = self.state().raft.voters();
         let up = || voters.iter().copied().filter(|node| world.is_up(*node));
         let reaches_majority = |node| {
             2 * up()
@@ -397,9 +398,10 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn elr(&self, of: &TopicPartition, last_known: bool) -> Vec<String> {
-        self.broker_names(&match last_known {
-            true => self.kafka().last_known_elr(&of.topic, of.partition),
-            false => self.kafka().elr(&of.topic, of.partition),
+        self.broker_names(&if last_known {
+            self.kafka().last_known_elr(&of.topic, of.partition)
+        } else {
+            self.kafka().elr(&of.topic, of.partition)
         })
     }
 

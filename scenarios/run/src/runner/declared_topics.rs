@@ -58,13 +58,15 @@ fn difference(topic: &Topic, kafka: &KafkaState) -> Option<String> {
     let Some(actual) = kafka.topics.get(topic.name.as_str()).filter(|known| known.exists) else {
         return Some("does not exist when the clients start".to_owned());
     };
-    let (declared, count) = (topic.partitions, actual.assignment.len());
+    let declared = topic.partitions;
+    let count = actual.assignment.len();
     if usize::try_from(declared) != Ok(count) {
         return Some(format!("has a partition count of {count} instead of {declared}"));
     }
     for (number, replicas) in actual.assignment.iter() {
         let ids: Vec<i32> = replicas.iter().map(|BrokerId(id)| *id).collect();
-        let (factor, count) = (topic.replication_factor, ids.len());
+        let factor = topic.replication_factor;
+        let count = ids.len();
         match topic.assignment.get(number) {
             Some(declared) if *declared != ids => {
                 return Some(format!("has partition {number} on {ids:?} instead of {declared:?}"));

@@ -82,7 +82,7 @@ pub fn faults_of(
             let per_million = *per_million;
             links(&nodes, &others, true, &|from, to| Fault::Loss { from, to, per_million })
         }
-        ActionKind::Tamper => {
+        ActionKind::CorruptPacket => {
             links(&nodes, &others, false, &|from, to| Fault::CorruptPacket { from, to })
         }
         ActionKind::Disk(action) => {
@@ -145,7 +145,7 @@ fn disk_fault(action: &DiskAction) -> DiskFault {
         DiskAction::Freed => DiskFault::FreeSpace,
         DiskAction::FailWrites => DiskFault::FailWrites,
         DiskAction::FailSyncs => DiskFault::FailSyncs,
-        DiskAction::Mend => DiskFault::Repair,
+        DiskAction::Repair => DiskFault::Repair,
         DiskAction::BitRot { path } => DiskFault::BitRot { path_contains: path.clone() },
         DiskAction::LyingSync { on } => DiskFault::LyingSync(*on),
         DiskAction::LoseRenames { on } => DiskFault::LoseRenames(*on),
@@ -170,7 +170,7 @@ pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]
             action.to_string()
         }
         (_, true) => format!("{action} {who}"),
-        (ActionKind::Cut { one_way: true } | ActionKind::Tamper, false) => {
+        (ActionKind::Cut { one_way: true } | ActionKind::CorruptPacket, false) => {
             format!("{action} {who} to {}", peers.join(", "))
         }
         (_, false) => format!("{action} {who} and {}", peers.join(", ")),

@@ -88,7 +88,8 @@ impl InteractiveRun {
 
     /// Executes a step now. Returns the nodes to which it was applied.
     pub(crate) fn run_step(&mut self, step: Step) -> Vec<String> {
-        let (runner, id) = (&mut self.runner, step.id.clone());
+        let runner = &mut self.runner;
+        let id = step.id.clone();
         let plan = Arc::make_mut(&mut runner.plan);
         let index = plan.steps.len();
         runner.deployment.add_step_admin(index, &step);

@@ -281,7 +281,9 @@ impl<'w> Runner<'w> {
     fn step_world(&mut self, limit: Instant) -> bool {
         let world = &mut self.deployment.world;
         let Some(step) = world.step_until(limit) else { return false };
-        let (node, at, panicked) = (step.node, step.at, step.panicked.clone());
+        let node = step.node;
+        let at = step.at;
+        let panicked = step.panicked.clone();
         let exited = step.outputs.iter().any(|output| matches!(output, Output::Exited { .. }));
         let is_quiet = step.events.is_empty() && panicked.is_none();
         self.log.timeline.add_step(node.0, step.cause);
@@ -416,7 +418,8 @@ impl<'w> Runner<'w> {
         self.log.is_corrupted = true;
         if self.log.accepts(behaviour.name()) && !self.is_cut_short {
             self.is_cut_short = true;
-            let (now, name) = (self.now(), behaviour.name());
+            let now = self.now();
+            let name = behaviour.name();
             let notice = format!("the run ends at {now}: after {name}, a server has wrong data");
             self.log.add_line(now, TimelineKind::KeyEvent, "run", notice.clone());
             self.deployment.notices.push(notice);
@@ -693,7 +696,8 @@ impl<'w> Runner<'w> {
         if let Some(story) = &mut self.story {
             story.on_step(now, (id, &text), &action.kind, &nodes);
         }
-        let (id, at) = (id.to_owned(), now.as_micros());
+        let id = id.to_owned();
+        let at = now.as_micros();
         // The effect is set at the end of the run.
         self.log.steps.push(ExecutedStep { id, at, action: text, nodes, effect: StepEffect::Full });
         self.note_missing_controller(now);
@@ -775,7 +779,8 @@ impl<'w> Runner<'w> {
     // -- the end
 
     fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
-        let (end, has_ended_early) = (self.now(), self.ends_early());
+        let end = self.now();
+        let has_ended_early = self.ends_early();
         self.deployment.history.now = end;
         let Deployment { history, world, obstacles, .. } = &mut self.deployment;
         obstacles.update(history, &SimWorldQuery(world));

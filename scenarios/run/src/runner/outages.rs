@@ -238,7 +238,8 @@ impl<'a> Expected<'a> {
                 self.closes.iter().any(|(first, last)| *first <= to && to <= *last)
             }),
         };
-        let (length, lasts) = (to.unwrap_or(end).duration_since(from), self.outage.lasts);
+        let length = to.unwrap_or(end).duration_since(from);
+        let lasts = self.outage.lasts;
         (was_pending || self.opens_at(from))
             && closes
             && lasts.min.is_none_or(|min| min <= length)

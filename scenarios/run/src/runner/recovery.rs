@@ -93,7 +93,8 @@ impl RecoveryTracker {
         let recovery = view.plan.expectations.recovery.as_ref()?;
         self.next_check_at = now + CHECK_INTERVAL;
         let time = |moment| view.plan.time_of(moment, |step| view.last_fired_at(step));
-        let (from, to) = (time(&recovery.within.from)?, time(&recovery.within.to)?);
+        let from = time(&recovery.within.from)?;
+        let to = time(&recovery.within.to)?;
         if now < from {
             return None;
         }
@@ -200,7 +201,8 @@ impl RecoveryStatus {
             if view.is_being_deleted(&partition.topic) {
                 continue;
             }
-            let (isr, replicas) = (view.isr(&partition), view.replicas(&partition));
+            let isr = view.isr(&partition);
+            let replicas = view.replicas(&partition);
             let back: Vec<_> = replicas.iter().filter(|one| nodes.contains(*one)).collect();
             if back.len() < view.effective_min_isr(&partition) {
                 limited.insert(partition.topic.to_string());

@@ -51,8 +51,10 @@ impl RestartManager {
     /// The container was started by a step, or with the cluster.
     pub fn started(&mut self, node: NodeId, now: Instant) {
         if let Some(container) = self.0.get_mut(&node) {
-            (container.started_at, container.is_stopped) = (now, false);
-            (container.pause, container.restarts) = (Duration::ZERO, 0);
+            container.started_at = now;
+            container.is_stopped = false;
+            container.pause = Duration::ZERO;
+            container.restarts = 0;
             container.is_waiting = false;
         }
     }
@@ -60,7 +62,8 @@ impl RestartManager {
     /// A step has stopped the container, or its host.
     pub fn stopped(&mut self, node: NodeId) {
         if let Some(container) = self.0.get_mut(&node) {
-            (container.is_stopped, container.is_waiting) = (true, false);
+            container.is_stopped = true;
+            container.is_waiting = false;
         }
     }
 
@@ -91,7 +94,8 @@ impl RestartManager {
     pub fn restart(&mut self, node: NodeId, now: Instant) -> bool {
         let container = self.0.get_mut(&node).filter(|container| !container.is_stopped);
         let Some(container) = container else { return false };
-        (container.started_at, container.is_waiting) = (now, false);
+        container.started_at = now;
+        container.is_waiting = false;
         true
     }
 

@@ -174,6 +174,7 @@ impl RunLog {
 }
 
 fn trail_line(line: &TimelineEntry) -> String {
-    let (at, mark) = (Instant::from_micros(line.at), line.kind.mark());
+    let at = Instant::from_micros(line.at);
+    let mark = line.kind.mark();
     format!("{at} {mark} {} {}", line.node, line.message)
 }

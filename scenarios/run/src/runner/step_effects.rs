@@ -85,7 +85,7 @@ impl StepEffects {
             if !faults.iter().any(|fault| world.would_change(fault)) {
                 let why = why_links_stay(&action.kind, !faults.is_empty());
                 outcome.effect = StepEffect::None(why.to_owned());
-            } else if action.kind == ActionKind::Tamper {
+            } else if action.kind == ActionKind::CorruptPacket {
                 outcome.corruptions.clone_from(faults);
             }
         } else {
@@ -152,7 +152,7 @@ impl StepEffects {
             }
             ActionKind::Disk(DiskAction::Resume) => "has no stalled disk",
             ActionKind::Disk(DiskAction::Freed) => "has no full disk",
-            ActionKind::Disk(DiskAction::Mend) => "has no failing disk",
+            ActionKind::Disk(DiskAction::Repair) => "has no failing disk",
             ActionKind::Disk(_) => "already has such a disk",
             ActionKind::ClockJump { .. } | ActionKind::ClockDrift { .. } => {
                 "already has such a clock"
@@ -320,7 +320,7 @@ fn why_links_stay(kind: &ActionKind, has_faults: bool) -> &'static str {
         ActionKind::Cut { .. }
         | ActionKind::Latency { .. }
         | ActionKind::Loss { .. }
-        | ActionKind::Tamper
+        | ActionKind::CorruptPacket
             if !has_faults =>
         {
             "both sides are on the same host"

@@ -220,7 +220,8 @@ impl StoryRecorder {
         let is_open = |cut: &&mut Cut| cut.until == u64::MAX;
         match fault {
             Some(Fault::Cut { from: HostId(from), to: HostId(to) }) => {
-                let (from, to) = (*from, *to);
+                let from = *from;
+                let to = *to;
                 if !cuts.iter_mut().filter(is_open).any(|cut| (cut.from, cut.to) == (from, to)) {
                     cuts.push(Cut { from, to, at, until: u64::MAX });
                 }
@@ -261,8 +262,10 @@ impl StoryRecorder {
         kind: &ActionKind,
         nodes: &[String],
     ) {
-        let (at, nodes) = (now.as_micros(), nodes.to_vec());
-        let (id, action) = (id.to_owned(), action.to_owned());
+        let at = now.as_micros();
+        let nodes = nodes.to_vec();
+        let id = id.to_owned();
+        let action = action.to_owned();
         let participle = match kind {
             ActionKind::Kill => Some("killed"),
             ActionKind::Stop => Some("stopped"),
@@ -361,7 +364,8 @@ impl StoryRecorder {
     }
 
     fn record_controllers(&mut self, now: Instant, state: &History, world: &World<Node>) {
-        let (at, raft) = (now.as_micros(), &state.raft);
+        let at = now.as_micros();
+        let raft = &state.raft;
         for (known, node) in self.story.servers.iter_mut().zip(&self.controllers) {
             let replica = raft.replica(*node);
             let now_in = match replica.and_then(|replica| replica.state) {
@@ -375,9 +379,11 @@ impl StoryRecorder {
             known.state.set(at, now_in);
             known.epoch.set(at, replica.and_then(|it| it.epoch.0.try_into().ok()).unwrap_or(0));
         }
-        let (leader, voters) = (raft.leader(&SimWorldQuery(world)), raft.voters());
+        let leader = raft.leader(&SimWorldQuery(world));
+        let voters = raft.voters();
         let leader = self.controllers.iter().position(|node| Some(*node) == leader);
-        let (up, voters) = (voters.iter().filter(|node| world.is_up(**node)).count(), voters.len());
+        let up = voters.iter().filter(|node| world.is_up(**node)).count();
+        let voters = voters.len();
         let quorum = EnsembleState { leader, up, voters, is_quorum: 2 * up > voters };
         self.story.ensembles[0].state.set(at, quorum);
         let controller = active_controller(state, world).and(state.kafka.controller());
@@ -385,7 +391,8 @@ impl StoryRecorder {
     }
 
     fn record_broker(&mut self, now: Instant, index: usize, state: &History, world: &World<Node>) {
-        let (broker, at) = (&state.kafka.brokers[index], now.as_micros());
+        let broker = &state.kafka.brokers[index];
+        let at = now.as_micros();
         let known = &mut self.story.brokers[index];
         let has_process = world.machine(broker.node).is_some();
         known.state.set(
@@ -413,7 +420,8 @@ impl StoryRecorder {
         controller: Option<BrokerId>,
         state: &History,
     ) {
-        let (kafka, at) = (&state.kafka, now.as_micros());
+        let kafka = &state.kafka;
+        let at = now.as_micros();
         self.story.controller.set(at, controller.map(|id| id.0));
         if self.registrations != kafka.registration_history.len() {
             self.registrations = kafka.registration_history.len();
@@ -439,7 +447,8 @@ impl StoryRecorder {
             StateChange::PartitionStateChanged { partition, now: zk, .. } => {
                 let known = self.partition(*partition, state);
                 let isr = zk.isr.iter().map(|id| id.0).collect();
-                let (leader, epoch) = (zk.leader.0, zk.leader_epoch.0);
+                let leader = zk.leader.0;
+                let epoch = zk.leader_epoch.0;
                 known.state.set(at, Some(PartitionState { leader, epoch, isr }));
                 self.record_service(now, partition.index(), state, world);
                 true
@@ -519,8 +528,8 @@ impl StoryRecorder {
     }
 
     fn replica(&mut self, key: ReplicaKey, state: &History) -> &mut Replica {
-        let (broker, replicas) =
-            (key.broker.index(), &mut self.partition(key.partition, state).replicas);
+        let broker = key.broker.index();
+        let replicas = &mut self.partition(key.partition, state).replicas;
         let index = replicas.iter().position(|one| one.broker == broker).unwrap_or_else(|| {
             replicas.push(Replica { broker, ..Replica::default() });
             replicas.len() - 1

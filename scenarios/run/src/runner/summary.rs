@@ -57,7 +57,8 @@ fn zookeeper_table(deployment: &Deployment) -> Table {
 
 fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
     let columns = ["controller", "id", "state", "votes", "leader", "epoch", "log end", "committed"];
-    let (raft, world) = (&deployment.history.raft, &deployment.world);
+    let raft = &deployment.history.raft;
+    let world = &deployment.world;
     let rows = plan.servers.iter().map(|name| {
         let node = deployment.nodes[name];
         let replica = raft.replica(node);
@@ -86,7 +87,8 @@ fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
 
 fn broker_table(deployment: &Deployment) -> Table {
     let columns = ["broker", "id", "state", "registered", "leads", "follows"];
-    let (kafka, world) = (&deployment.history.kafka, &deployment.world);
+    let kafka = &deployment.history.kafka;
+    let world = &deployment.world;
     let partitions: Vec<_> =
         kafka.describe_topics().into_iter().flat_map(|topic| topic.partitions).collect();
     let rows = deployment.brokers.iter().map(|node| {
@@ -128,7 +130,8 @@ fn broker_table(deployment: &Deployment) -> Table {
 
 /// What each client has done and experienced.
 pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
-    let (state, now) = (&deployment.history, deployment.world.now());
+    let state = &deployment.history;
+    let now = deployment.world.now();
     let age = |since: Option<Instant>| now.duration_since(since.unwrap_or(now)).as_micros();
     let summary = |(client, node): (&Client, &NodeId)| {
         let operation = format!("{}({})", client.work.keyword(), client.id);

@@ -43,7 +43,8 @@ pub(super) fn judge_losses(
 /// Compares the results of admin tools with the expectations of their steps. Returns all
 /// expectations and those that failed.
 pub(super) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Vec<String>) {
-    let (mut expectations, mut failed) = (Vec::new(), Vec::new());
+    let mut expectations = Vec::new();
+    let mut failed = Vec::new();
     for (index, node) in &view.deployment.step_admins {
         let step = &view.plan.steps[*index];
         let ActionKind::Admin(admin) = &step.action.kind else { continue };

@@ -159,12 +159,15 @@ impl fmt::Display for ClusterState<'_> {
             )?;
         }
         for partition in self.0.partitions() {
-            let (topic, number) = (&*partition.topic, partition.partition);
-            let (leader, isr) = (join(self.leader(topic, number)), join(self.isr(topic, number)));
+            let topic = &*partition.topic;
+            let number = partition.partition;
+            let leader = join(self.leader(topic, number));
+            let isr = join(self.isr(topic, number));
             writeln!(f, "{:<10}  leader {leader}; in sync {isr}", partition.to_string())?;
         }
         for client in &plan.clients {
-            let (acked, failed) = (self.acked(&client.id), self.failed(&client.id));
+            let acked = self.acked(&client.id);
+            let failed = self.failed(&client.id);
             writeln!(f, "{:<10}  acknowledged {acked}, failed {failed}", client.id)?;
         }
         Ok(())

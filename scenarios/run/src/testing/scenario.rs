@@ -171,7 +171,8 @@ impl Scenario {
         self.guests.retain(|guest| guest.name != name);
         self.guests.push(GuestSpec::new(name, program));
         if !self.script.guests.iter().any(|guest| guest.value == name) {
-            let (value, span) = (name.to_owned(), self.script.name.span.clone());
+            let value = name.to_owned();
+            let span = self.script.name.span.clone();
             self.script.guests.push(scenario::Located { value, span });
         }
         self
@@ -277,7 +278,8 @@ impl Scenario {
     }
 
     fn interactive(&self, cluster: &Cluster, seed: u64, command: String) -> InteractiveRun {
-        let (plan, guests) = (self.plan(cluster, seed), self.guest_programs(cluster));
+        let plan = self.plan(cluster, seed);
+        let guests = self.guest_programs(cluster);
         InteractiveRun::new(plan, cluster, observer(command), &guests)
     }
 

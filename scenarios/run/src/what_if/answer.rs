@@ -197,7 +197,8 @@ fn node_losses(
     let first = &experiment.losses[0];
     if experiment.is_restart() {
         let nodes: Vec<_> = experiment.losses.iter().map(|loss| loss.selector.clone()).collect();
-        let (step, selector) = (first.id.clone(), question.lose.join(", "));
+        let step = first.id.clone();
+        let selector = question.lose.join(", ");
         let matches = vec![nodes.join(", ")];
         return vec![NodeLoss { step, selector, nodes, matches, after_seconds: 0 }];
     }
@@ -361,7 +362,8 @@ fn find_warnings(
     });
     if let Some(missed @ 1..) = missed.filter(|_| experiment.is_restart()) {
         let losses = &experiment.losses;
-        let (before, next) = (&losses[missed - 1].selector, &losses[missed].selector);
+        let before = &losses[missed - 1].selector;
+        let next = &losses[missed].selector;
         warnings.push(format!("{before} did not come back in sync, so {next} was not restarted"));
     } else if let Some(run) = runs.iter().find(|run| !run.inconclusive_reasons.is_empty()) {
         warnings.extend(run.inconclusive_reasons.iter().cloned());
@@ -391,9 +393,10 @@ fn find_warnings(
     {
         let left = min_in_sync(first, cluster).unwrap_or_default();
         let names: Vec<_> = at_limit.iter().map(|tested| tested.topic.name.as_str()).collect();
-        let of_topics = match at_limit.len() == experiment.topics.len() {
-            true => String::new(),
-            false => format!(" of {}", list_topics(&names)),
+        let of_topics = if at_limit.len() == experiment.topics.len() {
+            String::new()
+        } else {
+            format!(" of {}", list_topics(&names))
         };
         warnings.push(format!(
             "only min.insync.replicas={left} replicas{of_topics} are in sync: one more lost \

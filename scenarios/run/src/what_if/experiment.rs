@@ -296,9 +296,10 @@ fn choose_topics(
     let brokers = cluster.brokers.len() as i32;
     let of_partition = format!("({}-", spec.name);
     let follows_partition = question.lose.iter().any(|selector| selector.contains(&of_partition));
-    let partitions = match follows_partition || i32::from(replication_factor) >= brokers {
-        true => default.0,
-        false => default.0.max(brokers),
+    let partitions = if follows_partition || i32::from(replication_factor) >= brokers {
+        default.0
+    } else {
+        default.0.max(brokers)
     };
     let min_in_sync = spec.min_in_sync;
     let topic = Topic {

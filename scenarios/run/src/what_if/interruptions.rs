@@ -276,9 +276,10 @@ fn affected_partitions(group: &InterruptionGroup, total: usize) -> Option<Affect
         || group.partitions.values().map(|partitions| partitions.len()).filter(|count| *count > 0);
     let mut all = group.partitions.values();
     let first = all.next()?;
-    let names = match all.all(|other| other == first) {
-        true => first.iter().map(ToString::to_string).collect(),
-        false => Vec::new(),
+    let names = if all.all(|other| other == first) {
+        first.iter().map(ToString::to_string).collect()
+    } else {
+        Vec::new()
     };
     Some(AffectedPartitions { min: counts().min()?, max: counts().max()?, total, names })
 }

@@ -113,7 +113,8 @@ impl ScenarioText {
                     // Positions only match if the string contains no escapes.
                     .filter(|_| quoted.len() == value.len() + 2);
                 if let Some(start) = place {
-                    let (file, source) = ((*option).to_owned(), value.as_str().into());
+                    let file = (*option).to_owned();
+                    let source = value.as_str().into();
                     let span = span.start - start..span.end - start;
                     return Diagnostic { file, source, span, ..diagnostic };
                 }
@@ -162,7 +163,8 @@ fn add_steps(
     experiment: &Experiment,
     expected: &Expected,
 ) -> Builder {
-    let (first, how) = (&experiment.losses[0], question.how);
+    let first = &experiment.losses[0];
+    let how = question.how;
     let since = |after: Duration| match after {
         Duration::ZERO => first.id.clone(),
         later => format!("{} + {later}", first.id),

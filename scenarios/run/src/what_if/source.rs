@@ -91,7 +91,8 @@ fn source_with(
         Some(toml::Value::Table(table)) => table_of(table),
         _ => Table::default(),
     };
-    let (mut section, hosts) = (table("cluster"), table("hosts"));
+    let mut section = table("cluster");
+    let hosts = table("hosts");
     section.0.retain(|(key, _)| key != "from");
     Ok(SourceCluster { cluster, imported, files, section, hosts })
 }
@@ -151,7 +152,8 @@ pub(super) fn relative_path(folder: &Path, file: &Path) -> String {
         path.components().map(|part| part.as_os_str().to_owned()).collect()
     };
     let goes_up = folder.components().any(|part| part == Component::ParentDir);
-    let (folder, whole) = (parts(&Path::new(".").join(folder)), parts(file));
+    let folder = parts(&Path::new(".").join(folder));
+    let whole = parts(file);
     if file.is_absolute() || goes_up {
         return whole.iter().collect::<PathBuf>().display().to_string();
     }

@@ -393,7 +393,8 @@ fn run_all(
     source: &SourceCluster,
     on_progress: &(dyn Fn(usize, usize) + Sync),
 ) -> Result<(Vec<TestTopic>, Vec<Answer>), ScenarioError> {
-    let (next, done) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let next = AtomicUsize::new(0);
+    let done = AtomicUsize::new(0);
     let answers = Mutex::new(SortedMap::new());
     let work = || {
         loop {
@@ -536,7 +537,8 @@ impl TopicSurvey {
     /// Names these losses in few words: `any 2 brokers`. They have the same kinds of units.
     fn describe_losses(&self, losses: &[&LossEffects]) -> String {
         let kinds: SortedSet<UnitKind> = losses.iter().flat_map(|one| one.units.clone()).collect();
-        let (mut parts, mut all) = (Vec::new(), 1);
+        let mut parts = Vec::new();
+        let mut all = 1;
         for kind in kinds {
             let mut names: Vec<&str> = Vec::new();
             for one in losses {
@@ -664,10 +666,8 @@ impl Survey {
 
     fn explanation(&self) -> String {
         let how = self.how.participle();
-        let incomplete = match self.is_complete {
-            true => "",
-            false => " Pairs were not tried: the cluster has too many.",
-        };
+        let incomplete =
+            if self.is_complete { "" } else { " Pairs were not tried: the cluster has too many." };
         format!(
             "Nodes are {how}. Seconds: how long clients wait until it works again by itself, in {} \
              runs each. STOPS: until somebody repairs it. Details: --lose NODES.{incomplete}",

@@ -33,8 +33,8 @@ impl Answer {
         } else {
             lines.extend(self.topics.iter().map(|topics| ("topics", Paint::Dim, topics.clone())));
         }
-        let (summary, cluster) =
-            (style.wrap_after("", &self.summary()), style.wrap_after("", &cluster));
+        let summary = style.wrap_after("", &self.summary());
+        let cluster = style.wrap_after("", &cluster);
         format!("{question}\n{summary}{cluster}\n{}", lines.iter().map(line).collect::<String>())
     }
 
@@ -77,10 +77,13 @@ impl Answer {
     /// The question in words.
     pub fn question_text(&self) -> String {
         let any = |matches: &[String]| match matches {
-            [first @ .., last] if !first.is_empty() => match last.contains(',') {
-                true => matches.join("; or "),
-                false => format!("{} or {last}", first.join(", ")),
-            },
+            [first @ .., last] if !first.is_empty() => {
+                if last.contains(',') {
+                    matches.join("; or ")
+                } else {
+                    format!("{} or {last}", first.join(", "))
+                }
+            }
             matches => matches.concat(),
         };
         let who = |loss: &NodeLoss| match any(&loss.matches) {
@@ -151,10 +154,8 @@ impl Answer {
         let partitions = describe_partitions(one);
         let step = self.describe_step(&one.after_step);
         let (first, last) = one.begins_ms;
-        let after = match one.is_late() {
-            true => format!("{} after {step}", seconds(first, last)),
-            false => step,
-        };
+        let after =
+            if one.is_late() { format!("{} after {step}", seconds(first, last)) } else { step };
         let how_long = match (one.duration_ms, &one.error) {
             (Some((shortest, longest)), _) if self.how == FailureMode::Restart => {
                 format!("for {} at {after}", seconds(shortest, longest))
@@ -176,9 +177,10 @@ impl Answer {
             }
             (None, None) => format!("from {after} on, until somebody repairs it"),
         };
-        let runs = match one.runs == one.total_runs {
-            true => String::new(),
-            false => format!(" (in {} of {} runs)", one.runs, one.total_runs),
+        let runs = if one.runs == one.total_runs {
+            String::new()
+        } else {
+            format!(" (in {} of {} runs)", one.runs, one.total_runs)
         };
         format!("{}{partitions}: {how_long}{runs}", one.operation)
     }
@@ -202,11 +204,10 @@ impl Answer {
             format!("{count} per run, {}", loss_rule(rule))
         });
         let lost: Vec<_> = lost.collect();
-        let (mut paint, mut text) = match lost.is_empty() {
-            true => {
-                (Paint::Success, format!("none of {} that were acknowledged", records.acknowledged))
-            }
-            false => (Paint::Failure, lost.join("; ")),
+        let (mut paint, mut text) = if lost.is_empty() {
+            (Paint::Success, format!("none of {} that were acknowledged", records.acknowledged))
+        } else {
+            (Paint::Failure, lost.join("; "))
         };
         if records.given_up > 0 {
             paint = Paint::Failure;

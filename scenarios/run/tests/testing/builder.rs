@@ -21,7 +21,8 @@ fn assert_same(built: &Builder, file: &str) {
         "{file}: another cluster was built"
     );
     for seed in 1..=3 {
-        let (built, written) = (plan_of(built.script(), seed), plan_of(written.script(), seed));
+        let built = plan_of(built.script(), seed);
+        let written = plan_of(written.script(), seed);
         assert_eq!(built, plan::Plan { about: built.about.clone(), ..written }, "{file}");
     }
 }

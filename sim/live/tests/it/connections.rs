@@ -18,7 +18,8 @@ fn listen(cx: &mut Cx<'_>, me: &Node) {
 
 /// Starts `b`, which logs how much of the pattern it has received, and how the connection ended.
 fn start_counter(test: &mut Test) {
-    let (mut count, mut in_order) = (0, true);
+    let mut count = 0;
+    let mut in_order = true;
     test.start("b", move |input, cx, me| match input {
         Input::Booted => listen(cx, me),
         Input::Received { bytes, .. } => {
@@ -62,7 +63,8 @@ pub fn a_full_connection_drains(test: &mut Test) {
     const TOTAL: usize = 8 * 1024 * 1024;
     const LEN: usize = 100_000;
     start_counter(test);
-    let (mut sent, mut waited) = (0, false);
+    let mut sent = 0;
+    let mut waited = false;
     test.start_client("a", move |input, cx, me| {
         let conn = match input {
             Input::Opened { conn, .. } => conn,
@@ -173,7 +175,8 @@ pub fn listeners_have_names(test: &mut Test) {
         other => assert!(matches!(other, Input::Closed { .. }), "unexpected: {other:?}"),
     });
     test.wait("b", "listens");
-    let (mut step, mut other) = (0, None);
+    let mut step = 0;
+    let mut other = None;
     test.start_client("a", move |input, cx, me| {
         step += 1;
         match (step, input) {

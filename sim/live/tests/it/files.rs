@@ -139,8 +139,10 @@ pub fn randomness_is_the_same_everywhere(test: &mut Test) {
     };
     let expected = |node: &str, incarnation: u64| {
         let rng = |purpose| Rng::for_key(SEED, node, incarnation, RngKey { component: 0, purpose });
-        let (mut timeout, mut order) = (rng("timeout"), rng("order"));
-        let (first, other) = (timeout.below(1_000_000), order.below(1_000_000));
+        let mut timeout = rng("timeout");
+        let mut order = rng("order");
+        let first = timeout.below(1_000_000);
+        let other = order.below(1_000_000);
         format!("{first} {other} {}", timeout.below(1_000_000))
     };
     test.start("a", draws);

@@ -121,7 +121,8 @@ impl Test {
         name: &str,
         handle: impl FnMut(Input, &mut Cx<'_>, &mut Node) + Clone + Send + Sync + 'static,
     ) {
-        let (node, log) = (name.to_owned(), self.log.clone());
+        let node = name.to_owned();
+        let log = self.log.clone();
         let make = move |incarnation| {
             let node = Node { name: node.clone(), log: log.clone(), wake_at: None, incarnation };
             ClosureMachine { handle: Box::new(handle.clone()), node }

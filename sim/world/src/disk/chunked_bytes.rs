@@ -182,7 +182,8 @@ fn chunk_ranges(range: Range<usize>) -> impl Iterator<Item = (usize, Range<usize
     let mut at = range.start;
     std::iter::from_fn(move || {
         (at < range.end).then(|| {
-            let (chunk, from) = (at / CHUNK_BYTES, at % CHUNK_BYTES);
+            let chunk = at / CHUNK_BYTES;
+            let from = at % CHUNK_BYTES;
             let until = (from + (range.end - at)).min(CHUNK_BYTES);
             at += until - from;
             (chunk, from..until)
@@ -206,9 +207,11 @@ mod tests {
             changes in prop::collection::vec((0..4, any::<usize>(), length()), 1..24),
             (from, length) in (any::<usize>(), 0..3 * CHUNK_BYTES),
         ) {
-            let (mut content, mut plain) = (ChunkedBytes::default(), Vec::<u8>::new());
+            let mut content = ChunkedBytes::default();
+            let mut plain = Vec::<u8>::new();
             for (number, (kind, at, length)) in (1..).zip(changes) {
-                let (bytes, at) = (vec![number; length], at % (plain.len() + 1));
+                let bytes = vec![number; length];
+                let at = at % (plain.len() + 1);
                 match kind {
                     0 => {
                         content.append(&bytes);

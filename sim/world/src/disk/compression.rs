@@ -12,7 +12,8 @@ pub(super) fn compress(input: &[u8]) -> Box<[u8]> {
     let mut output = Vec::with_capacity(input.len() / 4);
     // Where the last bytes with this hash are.
     let mut last_seen = [0_u16; 1024];
-    let (mut at, mut new_from) = (0, 0);
+    let mut at = 0;
+    let mut new_from = 0;
     while let Some(next) = input[at..].first_chunk::<4>() {
         let hash = u32::from_le_bytes(*next).wrapping_mul(0x9e37_79b1) >> 22;
         let before = std::mem::replace(&mut last_seen[hash as usize], at as u16) as usize;
@@ -38,9 +39,11 @@ fn put_sequence(output: &mut Vec<u8>, new: &[u8], length: usize, distance: usize
 
 /// How many bytes at the beginning are equal.
 fn common_len(one: &[u8], other: &[u8]) -> usize {
-    let (words, other_words) = (one.as_chunks::<8>().0, other.as_chunks::<8>().0);
+    let words = one.as_chunks::<8>().0;
+    let other_words = other.as_chunks::<8>().0;
     let words = words.iter().zip(other_words).take_while(|(one, other)| one == other).count();
-    let (rest, other_rest) = (&one[words * 8..], &other[words * 8..]);
+    let rest = &one[words * 8..];
+    let other_rest = &other[words * 8..];
     words * 8 + rest.iter().zip(other_rest).take_while(|(one, other)| one == other).count()
 }
 
@@ -57,7 +60,8 @@ pub(super) fn decompress(mut input: &[u8], length: usize) -> Vec<u8> {
         let (new, rest) = input.split_at(new);
         output.extend_from_slice(new);
         input = rest;
-        let (mut repeated, distance) = (number(&mut input), number(&mut input));
+        let mut repeated = number(&mut input);
+        let distance = number(&mut input);
         while repeated > 0 {
             // The repetition may overlap its own beginning.
             let part = repeated.min(distance);

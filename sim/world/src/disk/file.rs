@@ -76,7 +76,8 @@ impl File {
     }
 
     pub(super) fn write(&mut self, number: u64, offset: usize, bytes: &[u8]) {
-        let (len, end) = (self.bytes.len(), offset + bytes.len());
+        let len = self.bytes.len();
+        let end = offset + bytes.len();
         let before = self.bytes.read(offset..end.min(len)).into();
         self.bytes.write(offset, bytes);
         self.push_undo(number, Change::Wrote { offset, before, len });
@@ -147,7 +148,8 @@ impl File {
     /// The append at `from` reached the device only in part: it is cut short, has a hole of zeros,
     /// or is complete after all.
     fn tear(&mut self, from: usize, damage: &mut Rng) {
-        let (from, end) = (from as u64, self.bytes.len() as u64);
+        let from = from as u64;
+        let end = self.bytes.len() as u64;
         if from == end {
             return;
         }

@@ -351,7 +351,8 @@ impl SimDisk {
         self.reserve_space(bytes.len() as u64)?;
         let id = found.unwrap_or_else(|| {
             self.next_file += 1;
-            let (file, number) = (self.next_file, self.next_change());
+            let file = self.next_file;
+            let number = self.next_change();
             self.files.insert(file, Box::new(File::new(self.recent_chunks.clone())));
             self.directory.change(number, DirectoryOp::Create { path: path.into(), file });
             file
@@ -379,8 +380,8 @@ impl SimDisk {
     pub(crate) fn read(&self, path: &str, offset: u64, length: usize) -> Result<Bytes, DiskError> {
         let id = self.find(path)?;
         let mut last = self.last_read.borrow_mut();
-        let (end, last_end) =
-            (offset.saturating_add(length as u64), last.offset + last.bytes.len() as u64);
+        let end = offset.saturating_add(length as u64);
+        let last_end = last.offset + last.bytes.len() as u64;
         if last.file == id && last.offset <= offset && offset < end && end <= last_end {
             let range = (offset - last.offset) as usize..(end - last.offset) as usize;
             return Ok(last.bytes.slice(range));
@@ -502,7 +503,8 @@ impl SimDisk {
         if self.lying_sync {
             return Ok(());
         }
-        let (strict, covers) = (self.lose_renames, request.covers_up_to);
+        let strict = self.lose_renames;
+        let covers = request.covers_up_to;
         match &request.target {
             SyncTarget::Missing => return Err(DiskError::NotFound),
             SyncTarget::Read => {}
@@ -659,7 +661,8 @@ mod tests {
 
     #[test]
     fn a_new_process_reads_at_the_speed_of_the_disk() {
-        let (mut disk, mut queue) = (SimDisk::new(1, 0, "a"), Queue::default());
+        let mut disk = SimDisk::new(1, 0, "a");
+        let mut queue = Queue::default();
         let file_open_time = machine::Duration::from_millis(1);
         disk.set_hardware(Hardware { disk_speed: 200_000_000, file_open_time, link_speed: 0 });
         disk.create_dir("/d").expect("there is space");

@@ -96,7 +96,8 @@ fn with_service_time_inputs_wait_for_each_other() {
         })
     }
     let mut test = TestWorld::new(1, [talker, listener]);
-    let (node, per_input) = (test.nodes[1], Duration::from_millis(10));
+    let node = test.nodes[1];
+    let per_input = Duration::from_millis(10);
     test.run(ms(50)).apply(Fault::ServiceTime { node, per_input, per_byte_nanos: 1_500 });
     test.run(ms(200));
     let at: Vec<_> = test.node(1).arrivals.iter().map(|(at, _)| *at).collect();

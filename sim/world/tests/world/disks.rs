@@ -302,7 +302,8 @@ fn the_page_cache_can_be_read_while_the_disk_is_stalled() {
 #[test]
 fn sync_latency_is_what_the_fault_says() {
     let mut test = TestWorld::new(1, [writer]);
-    let (low, high) = (Duration::from_millis(40), Duration::from_millis(45));
+    let low = Duration::from_millis(40);
+    let high = Duration::from_millis(45);
     disk(&mut test, DiskFault::SyncLatency { low, high }).run(ms(90));
     assert!(within(test.node(0).synced[0].0, 41, 46));
 }

@@ -54,7 +54,8 @@ fn connect(listen: &'static str, from: usize, to: &'static str) -> Result<String
 
 #[test]
 fn addresses_lead_where_networks_names_and_listeners_say() {
-    let (refused, unknown) = (Err(CloseReason::Refused), Err(CloseReason::UnknownHost));
+    let refused = Err(CloseReason::Refused);
+    let unknown = Err(CloseReason::UnknownHost);
     let ok = |from: &str| Ok(from.to_owned());
     for (listen, from, to, expected) in [
         // Names are known only on a shared network.

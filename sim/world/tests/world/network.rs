@@ -164,7 +164,8 @@ fn closing_a_connection_with_unread_bytes_resets_it() {
         listener().at(9, |me, cx| cx.close(me.opened[0].1))
     }
     let mut test = TestWorld::new(1, [sender, slow]);
-    let (node, per_input) = (test.nodes[1], Duration::from_millis(5));
+    let node = test.nodes[1];
+    let per_input = Duration::from_millis(5);
     test.run(ms(8)).apply(Fault::ServiceTime { node, per_input, per_byte_nanos: 0 }).run(ms(30));
     assert_eq!(test.node(1).text(), "");
     assert_eq!(test.node(0).closed[0].2, CloseReason::Reset);
@@ -212,7 +213,8 @@ fn a_full_connection_drains_when_the_peer_reads() {
 #[test]
 fn a_lost_segment_delays_those_behind_it() {
     let mut test = TestWorld::new(1, [talker, listener]);
-    let (from, to) = (test.hosts[0], test.hosts[1]);
+    let from = test.hosts[0];
+    let to = test.hosts[1];
     test.run(ms(500)).apply(Fault::Loss { from, to, per_million: 900_000 }).run(ms(1_050));
     test.apply(Fault::Loss { from, to, per_million: 0 }).run(secs(3_000));
     let me = test.node(1);
@@ -231,9 +233,11 @@ fn bandwidth_makes_bytes_wait_for_each_other() {
         })
     }
     let mut test = TestWorld::new(1, [bulk, listener]);
-    let (from, to) = (test.hosts[0], test.hosts[1]);
+    let from = test.hosts[0];
+    let to = test.hosts[1];
     test.apply(Fault::Bandwidth { from, to, bytes_per_second: 100_000 }).run(secs(5));
-    let (mut total, mut halves) = (0, Vec::new());
+    let mut total = 0;
+    let mut halves = Vec::new();
     for (at, bytes) in &test.node(1).arrivals {
         total += bytes.len();
         if total % 100_000 == 0 {
@@ -265,8 +269,10 @@ fn a_connection_keeps_no_message_boundaries() {
 #[test]
 fn latency_is_what_the_fault_says() {
     let mut test = TestWorld::new(1, [talker, listener]);
-    let (from, to) = (test.hosts[0], test.hosts[1]);
-    let (low, high) = (Duration::from_millis(300), Duration::from_millis(310));
+    let from = test.hosts[0];
+    let to = test.hosts[1];
+    let low = Duration::from_millis(300);
+    let high = Duration::from_millis(310);
     test.run(ms(500)).apply(Fault::Latency { from, to, low, high }).run(secs(3));
     assert!(within(test.node(1).arrivals[0].0, 1_300, 1_310));
     assert!(test.node(0).closed.is_empty());
@@ -275,7 +281,8 @@ fn latency_is_what_the_fault_says() {
 #[test]
 fn a_corrupt_packet_has_one_flipped_bit() {
     let mut test = TestWorld::new(1, [talker, listener]);
-    let (from, to) = (test.hosts[0], test.hosts[1]);
+    let from = test.hosts[0];
+    let to = test.hosts[1];
     test.run(ms(500)).apply(Fault::CorruptPacket { from, to }).run(secs(3));
     let pieces: Vec<&Bytes> = test.node(1).arrivals.iter().map(|(_, bytes)| bytes).collect();
     let flipped: u32 = pieces[0].iter().zip(b"one").map(|(a, b)| (a ^ b).count_ones()).sum();

@@ -110,11 +110,13 @@ impl BrokerLifecycleManager {
     }
 
     pub fn set_ready_to_unfence(&mut self, now: Instant) {
-        (self.is_ready_to_unfence, self.next_communication) = (true, Some(now));
+        self.is_ready_to_unfence = true;
+        self.next_communication = Some(now);
     }
 
     pub fn begin_controlled_shutdown(&mut self, now: Instant) {
-        (self.state, self.next_communication) = (BrokerState::PendingControlledShutdown, Some(now));
+        self.state = BrokerState::PendingControlledShutdown;
+        self.next_communication = Some(now);
         self.deadline = Some(now + CONTROLLED_SHUTDOWN_TIMEOUT);
     }
 
@@ -137,7 +139,8 @@ impl BrokerLifecycleManager {
         let Some(response) = self.channel.poll(controller, broker, cx) else { return false };
         let result = match response {
             Some(Response::BrokerRegistration(body)) if body.error_code == error::NONE => {
-                (self.registration, self.deadline) = (None, None);
+                self.registration = None;
+                self.deadline = None;
                 broker.set_registered(BrokerEpoch(body.broker_epoch), cx);
                 Ok(Duration::ZERO)
             }

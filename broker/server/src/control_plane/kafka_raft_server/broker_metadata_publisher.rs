@@ -76,7 +76,9 @@ impl BrokerMetadataPublisher {
             let config = topic_config(topic, image, &broker.config);
             broker.replica_manager.update_topic_config(name, &config, cx);
         }
-        let (mut leaders, mut becomes_leader, mut time) = (Vec::new(), false, Duration::ZERO);
+        let mut leaders = Vec::new();
+        let mut becomes_leader = false;
+        let mut time = Duration::ZERO;
         for name in delta.partitions {
             let Some(state) = image.partition(&name) else { continue };
             let metadata = PartitionMetadata {
@@ -90,7 +92,7 @@ impl BrokerMetadataPublisher {
                     .copied()
                     .filter(|id| !cache.is_alive(*id))
                     .collect(),
-                zk_version: state.partition_epoch,
+                partition_epoch: state.partition_epoch,
                 controller_epoch: ControllerEpoch::default(),
             };
             let old = cache
@@ -123,7 +125,9 @@ impl BrokerMetadataPublisher {
         if self.apply_at.take_if(|at| *at <= cx.now()).is_none() {
             return false;
         }
-        let (id, mut commands, mut configs) = (broker.config.id, Vec::new(), SortedMap::new());
+        let id = broker.config.id;
+        let mut commands = Vec::new();
+        let mut configs = SortedMap::new();
         for name in std::mem::take(&mut self.changed) {
             let assigned = image.topics.get(&name.topic).zip(image.partition(&name));
             let assigned = assigned.filter(|(_, state)| state.replicas.contains(&id));
@@ -155,7 +159,7 @@ impl BrokerMetadataPublisher {
                 leader: state.leader,
                 leader_epoch: state.leader_epoch,
                 isr: state.isr.clone(),
-                zk_version: state.partition_epoch,
+                partition_epoch: state.partition_epoch,
                 replicas: state.replicas.clone(),
                 needs_live_leader: false,
                 reloads_transactions: true,

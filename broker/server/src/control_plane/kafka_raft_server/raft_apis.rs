@@ -117,9 +117,10 @@ fn describe_topic_partitions(
     image: &MetadataImage,
     cache: &MetadataCache,
 ) -> m::DescribeTopicPartitionsResponse {
-    let names: SortedSet<&str> = match request.topics.is_empty() {
-        true => image.topics.keys().map(|name| &**name).collect(),
-        false => request.topics.iter().map(|topic| topic.name.as_str()).collect(),
+    let names: SortedSet<&str> = if request.topics.is_empty() {
+        image.topics.keys().map(|name| &**name).collect()
+    } else {
+        request.topics.iter().map(|topic| topic.name.as_str()).collect()
     };
     let first =
         request.cursor.as_ref().map_or(("", 0), |at| (at.topic_name.as_str(), at.partition_index));

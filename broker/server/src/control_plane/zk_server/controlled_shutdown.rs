@@ -167,7 +167,8 @@ impl ControlledShutdown {
 
     fn send_request(&mut self, cx: &mut BrokerContext<'_>) {
         let Some((conn, ..)) = &self.connection else { return };
-        let (id, correlation_id) = (self.config.id, self.correlation_id);
+        let id = self.config.id;
+        let correlation_id = self.correlation_id;
         let body = m::ControlledShutdownRequest::default()
             .with_broker_id(m::BrokerId(id.0))
             .with_broker_epoch(self.broker_epoch.0);
@@ -178,7 +179,8 @@ impl ControlledShutdown {
     }
 
     fn finish(&mut self) {
-        (self.remaining_attempts, self.state) = (0, State::NextAttempt);
+        self.remaining_attempts = 0;
+        self.state = State::NextAttempt;
     }
 
     fn back_off(&mut self, cx: &mut BrokerContext<'_>) {

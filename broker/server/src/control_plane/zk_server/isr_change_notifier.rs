@@ -28,7 +28,8 @@ pub struct IsrChangeNotifier {
 impl IsrChangeNotifier {
     /// Starts the periodic checks.
     pub fn start(&mut self, now: Instant) {
-        (self.last_isr_propagation, self.next_check) = (now, now);
+        self.last_isr_propagation = now;
+        self.next_check = now;
     }
 
     pub fn record_isr_change(&mut self, partition: TopicPartition, now: Instant) {

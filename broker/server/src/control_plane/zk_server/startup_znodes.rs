@@ -76,9 +76,8 @@ pub fn get_or_generate_cluster_id(new_id: String) -> Call<String> {
         }
         None => {
             let json = znode::cluster_id_json(&new_id);
-            create_recursive(CLUSTER_ID.into(), Some(json)).and_then(|is_new| match is_new {
-                true => ZkCall::Done(Ok(new_id)),
-                false => get_or_generate_cluster_id(new_id),
+            create_recursive(CLUSTER_ID.into(), Some(json)).and_then(|is_new| {
+                if is_new { ZkCall::Done(Ok(new_id)) } else { get_or_generate_cluster_id(new_id) }
             })
         }
     })
@@ -129,7 +128,8 @@ pub fn check_endpoints(config: &KafkaConfig) -> Call<()> {
             )))
         })
     }
-    let (id, ours) = (config.id, addresses(&config.advertised_listeners));
+    let id = config.id;
+    let ours = addresses(&config.advertised_listeners);
     ZkCall::request(get_children(BROKER_IDS, false), move |reply, _| {
         if let Err(error) = reply {
             return failed(BROKER_IDS, error);
@@ -163,7 +163,8 @@ pub fn register_broker(
     let protocols = endpoints.iter().map(|Endpoint { name, .. }| {
         (name.clone(), config.security_protocols.get(name).unwrap_or(name).clone())
     });
-    let (security_protocols, rack) = (protocols.collect(), config.rack.clone());
+    let security_protocols = protocols.collect();
+    let rack = config.rack.clone();
     let info = BrokerInfo { endpoints, security_protocols, timestamp, rack };
     let registration =
         create_registration(znode::broker_path(config.id), info.to_json(), previous_session);
@@ -217,7 +218,8 @@ fn create_registration(
                         _ => create_registration(path, json, previous_session),
                     };
                 };
-                let (owner, session) = (stat.ephemeral_owner, context.session);
+                let owner = stat.ephemeral_owner;
+                let session = context.session;
                 if owner == session {
                     return epoch(stat);
                 } else if owner != previous_session || owner == SessionId::NONE {

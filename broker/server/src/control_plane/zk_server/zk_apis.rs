@@ -12,22 +12,22 @@ use super::dynamic_config_manager::DynamicConfigEvent;
 use super::startup_znodes::allocate_producer_ids;
 use super::{ZkServer, admin_dependencies};
 use crate::admin::{AdminDependencies, AdminOutput};
-use crate::controller::{
-    ControllerEvent, ControllerOutput, ElectLeadersOperation, ElectLeadersResults,
-    elect_leaders_response,
-};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::become_leader_time;
 use crate::replica::RequestId;
 use crate::socket_server::IncomingRequest;
+use crate::zk_controller::{
+    ControllerEvent, ControllerOutput, ElectLeadersOperation, ElectLeadersResults,
+    elect_leaders_response,
+};
 
 impl ZkServer {
     pub(super) fn handle_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
         let IncomingRequest { id, version, listener, body, .. } = request;
         match *body {
             Request::StopReplica(body) => {
-                let (replicas, events) =
-                    (&mut self.broker.replica_manager, &mut self.broker.replica_events);
+                let replicas = &mut self.broker.replica_manager;
+                let events = &mut self.broker.replica_events;
                 let metadata = &self.broker.metadata_cache;
                 replicas.stop_replica(id, body, version, metadata, cx, events);
             }
@@ -55,7 +55,8 @@ impl ZkServer {
                 self.pass_to_controller(id, event, cx);
             }
             Request::ElectLeaders(body) => {
-                let (metadata, now) = (&self.broker.metadata_cache, cx.now());
+                let metadata = &self.broker.metadata_cache;
+                let now = cx.now();
                 let operation =
                     ElectLeadersOperation::from_request(id, version, &body, metadata, now);
                 self.pass_to_controller(id, ControllerEvent::ReplicaLeaderElection(operation), cx);
@@ -82,8 +83,8 @@ impl ZkServer {
         request: &m::AllocateProducerIdsRequest,
         cx: &mut BrokerContext<'_>,
     ) {
-        let (broker, mut response) =
-            (BrokerId(request.broker_id.0), m::AllocateProducerIdsResponse::default());
+        let broker = BrokerId(request.broker_id.0);
+        let mut response = m::AllocateProducerIdsResponse::default();
         if let Err(code) = self.controller.check_broker_epoch(broker, request.broker_epoch) {
             response.error_code = code;
             return self.broker.socket_server.send_response(id, &response.into(), cx);
@@ -121,9 +122,10 @@ impl ZkServer {
         version: i16,
         cx: &mut BrokerContext<'_>,
     ) {
-        let time = match self.broker.replica_manager.becomes_leader(&body) {
-            true => become_leader_time(cx),
-            false => Duration::ZERO,
+        let time = if self.broker.replica_manager.becomes_leader(&body) {
+            become_leader_time(cx)
+        } else {
+            Duration::ZERO
         };
         let previous = self.leader_and_isr_requests.back().map_or(cx.now(), |(at, ..)| *at);
         let at = previous.max(cx.now()) + time;
@@ -138,8 +140,8 @@ impl ZkServer {
         while let Some((_, id, body, version)) = self.leader_and_isr_requests.pop_front_if(is_due) {
             let config = |topic: &str| self.config_manager.topic_config(topic);
             let metadata = &self.broker.metadata_cache;
-            let (replicas, events) =
-                (&mut self.broker.replica_manager, &mut self.broker.replica_events);
+            let replicas = &mut self.broker.replica_manager;
+            let events = &mut self.broker.replica_events;
             replicas.leader_and_isr(id, body, version, &config, metadata, cx, events);
         }
     }
@@ -218,7 +220,8 @@ impl ZkServer {
     /// Responds to ElectLeaders requests when the metadata cache contains the new leaders, or when
     /// their timeout has passed.
     pub(super) fn complete_elections(&mut self, cx: &mut BrokerContext<'_>) {
-        let (metadata, now) = (&self.broker.metadata_cache, cx.now());
+        let metadata = &self.broker.metadata_cache;
+        let now = cx.now();
         let is_pending = |name: &TopicPartition, result: &Result<BrokerId, i16>| {
             let known = metadata.partition_metadata(&name.topic, name.partition);
             result.is_ok_and(|leader| known.map(|known| known.leader) != Some(leader))

@@ -181,9 +181,10 @@ impl GroupCoordinator {
                 return self.commit_offsets(client, &body, None, partitions, metadata, cx);
             }
             Request::TxnOffsetCommit(body) => {
-                let (id, epoch) = (body.producer_id.0, body.producer_epoch);
-                let (body, producer) =
-                    (plain_request(body), Some(ProducerIdAndEpoch { id, epoch }));
+                let id = body.producer_id.0;
+                let epoch = body.producer_epoch;
+                let body = plain_request(body);
+                let producer = Some(ProducerIdAndEpoch { id, epoch });
                 return self.commit_offsets(client, &body, producer, partitions, metadata, cx);
             }
             Request::Heartbeat(body) => self.heartbeat(&body, partitions, cx).into(),
@@ -352,8 +353,8 @@ impl GroupCoordinator {
             let Some(Some((reader, load))) = self.partitions.get_mut(&partition) else {
                 unreachable!("only its own load ends the loading of a partition")
             };
-            let (name, max_bytes) =
-                (TopicPartition::new(CONSUMER_OFFSETS, partition), self.config.load_buffer_bytes);
+            let name = TopicPartition::new(CONSUMER_OFFSETS, partition);
+            let max_bytes = self.config.load_buffer_bytes;
             if reader.read(&name, max_bytes, replicas, cx, |it, batch| load.apply_batch(it, batch))
             {
                 let mut load = std::mem::take(load);
@@ -497,7 +498,8 @@ impl GroupCoordinator {
         cx: &mut BrokerContext<'_>,
     ) {
         let request = DelayedRequest { id: client.id, version: client.version };
-        let (group_id, member_id) = (&*body.group_id.0, &*body.member_id);
+        let group_id = &*body.group_id.0;
+        let member_id = &*body.member_id;
         let duration = |ms: i32| Duration::from_millis(u64::try_from(ms).unwrap_or(0));
         let session_timeout = duration(body.session_timeout_ms);
         let allowed = self.config.session_timeout_min..=self.config.session_timeout_max;
@@ -542,7 +544,8 @@ impl GroupCoordinator {
             is_new: false,
             last_heartbeat: now,
         };
-        let (member_id, protocol_type) = (member_id.to_owned(), body.protocol_type.to_string());
+        let member_id = member_id.to_owned();
+        let protocol_type = body.protocol_type.to_string();
         let new_group = || GroupMetadata::new(group_id, partition);
         let group = groups.entry(group_id.into()).or_insert_with(new_group);
         let session_timeout_ms = body.session_timeout_ms;
@@ -642,7 +645,8 @@ impl GroupCoordinator {
         metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
     ) {
-        let (group_id, now) = (&*body.group_id.0, cx.wall_time().as_millis());
+        let group_id = &*body.group_id.0;
+        let now = cx.wall_time().as_millis();
         let found = self.find_partition(group_id, partitions);
         let allowed = found.and_then(|partition| {
             let (groups, mut ctx) = self.split(cx);
@@ -657,10 +661,12 @@ impl GroupCoordinator {
             Ok(partition)
         });
         let retention = Some(body.retention_time_ms).filter(|ms| *ms >= 0);
-        let (mut offsets, mut topics) = (SortedMap::new(), Vec::new());
+        let mut offsets = SortedMap::new();
+        let mut topics = Vec::new();
         for topic in &body.topics {
             let committed = topic.partitions.iter().map(|commit| {
-                let (name, index) = (&*topic.name.0, commit.partition_index);
+                let name = &*topic.name.0;
+                let index = commit.partition_index;
                 let text = commit.committed_metadata.as_deref().unwrap_or_default();
                 let known = metadata.partition_metadata(name, index);
                 let code = match allowed {
@@ -701,11 +707,13 @@ impl GroupCoordinator {
                 };
                 cx.emit(BrokerEvent::Group(group_id.into(), event));
                 let record = |(partition, offset): (&TopicPartition, &OffsetAndMetadata)| {
-                    let (group, value) = (group_id.to_owned(), Some(offset.clone()));
+                    let group = group_id.to_owned();
+                    let value = Some(offset.clone());
                     GroupRecord::Offset { group, partition: partition.clone(), value }
                 };
                 let records = offsets.iter().map(record).collect();
-                let (group, request) = (group_id.into(), client.id);
+                let group = group_id.into();
+                let request = client.id;
                 let then = AfterAppend::CommitOffsets {
                     group,
                     partition,
@@ -858,9 +866,10 @@ impl GroupCoordinator {
         let mut seen = BTreeSet::new();
         let groups = body.groups.iter().filter(|id| seen.insert(id.as_str())).map(|id| {
             let described = DescribedGroup::default().with_group_id(id.clone());
-            let described = match body.include_authorized_operations {
-                true => described.with_authorized_operations(ALL_GROUP_OPERATIONS),
-                false => described,
+            let described = if body.include_authorized_operations {
+                described.with_authorized_operations(ALL_GROUP_OPERATIONS)
+            } else {
+                described
             };
             match (self.find_partition(&id.0, partitions), self.groups.get(&*id.0)) {
                 (Err(code), _) => described.with_error_code(code),

@@ -199,7 +199,8 @@ impl GroupMetadata {
         self.generation = stored.generation;
         defect!(ctx.cx, ForgetsGenerations => self.generation = 0);
         self.protocol_type = Some(stored.protocol_type).filter(|name| !name.is_empty());
-        (self.protocol_name, self.leader) = (stored.protocol, stored.leader);
+        self.protocol_name = stored.protocol;
+        self.leader = stored.leader;
         self.next_timeout().into_iter().for_each(|at| ctx.schedule(at));
     }
 
@@ -244,7 +245,8 @@ impl GroupMetadata {
             self.id,
             self.state
         );
-        (self.state, self.state_since) = (state, ctx.cx.wall_time().as_millis());
+        self.state = state;
+        self.state_since = ctx.cx.wall_time().as_millis();
     }
 
     /// What holds between two requests. A request that waits in the wrong state is never answered.
@@ -394,7 +396,8 @@ impl GroupMetadata {
         if let Some(instance) = &member.instance_id {
             self.static_members.insert(instance.clone(), member_id.clone());
         }
-        (member.awaiting_join, member.is_new) = (Some(request), true);
+        member.awaiting_join = Some(request);
+        member.is_new = true;
         defect!(ctx.cx, ExpiresMembersEarly => {
             member.session_timeout = member.session_timeout.divided_by(2);
         });
@@ -586,7 +589,8 @@ impl GroupMetadata {
         ctx.emit(&self.id, GroupEvent::GenerationStarted { generation: self.generation, members });
         let now = ctx.now();
         for member in self.members.values_mut() {
-            (member.last_heartbeat, member.is_new) = (now, false);
+            member.last_heartbeat = now;
+            member.is_new = false;
             ctx.schedule(now + member.session_timeout);
         }
         let awaiting = self.members.iter_mut();
@@ -618,7 +622,8 @@ impl GroupMetadata {
         body: &m::SyncGroupRequest,
         ctx: &mut GroupContext<'_, '_>,
     ) {
-        let (member_id, instance) = (&*body.member_id, body.group_instance_id.as_deref());
+        let member_id = &*body.member_id;
+        let instance = body.group_instance_id.as_deref();
         let differs = |given: &Option<StrBytes>, known: &Option<String>| {
             given.as_ref().is_some_and(|given| Some(&**given) != known.as_deref())
         };
@@ -673,7 +678,8 @@ impl GroupMetadata {
         let assignments: SortedMap<_, _> =
             given.map(|it| (it.member_id.to_string(), copied(&it.assignment))).collect();
         let record = self.record(&assignments);
-        let (group, generation) = (self.id.clone(), self.generation);
+        let group = self.id.clone();
+        let generation = self.generation;
         let then = AfterAppend::Assign { group, generation, assignments };
         ctx.append(self.partition, vec![record], then);
     }
@@ -755,7 +761,8 @@ impl GroupMetadata {
         body: &m::HeartbeatRequest,
         ctx: &mut GroupContext<'_, '_>,
     ) -> Result<(), i16> {
-        let (member_id, instance) = (&*body.member_id, body.group_instance_id.as_deref());
+        let member_id = &*body.member_id;
+        let instance = body.group_instance_id.as_deref();
         self.check_generation(member_id, instance, body.generation_id)?;
         match self.state {
             GroupState::Empty => Err(error::UNKNOWN_MEMBER_ID),
@@ -777,7 +784,8 @@ impl GroupMetadata {
         body: &m::OffsetCommitRequest,
         ctx: &mut GroupContext<'_, '_>,
     ) -> Result<(), i16> {
-        let (member_id, instance) = (&*body.member_id, body.group_instance_id.as_deref());
+        let member_id = &*body.member_id;
+        let instance = body.group_instance_id.as_deref();
         let generation = body.generation_id_or_member_epoch;
         if generation < 0 && self.state == GroupState::Empty {
             return Ok(());
@@ -987,9 +995,12 @@ impl GroupContext<'_, '_> {
     /// A random UUID (version 4).
     fn random_uuid(&mut self) -> String {
         let rng = self.cx.rng("member id");
-        let (high, low) = (rng.next_u64(), rng.next_u64());
-        let (time, version) = (high >> 16, high & 0xfff | 0x4000);
-        let (variant, node) = (low >> 48 & 0x3fff | 0x8000, low & 0xffff_ffff_ffff);
+        let high = rng.next_u64();
+        let low = rng.next_u64();
+        let time = high >> 16;
+        let version = high & 0xfff | 0x4000;
+        let variant = low >> 48 & 0x3fff | 0x8000;
+        let node = low & 0xffff_ffff_ffff;
         format!("{:08x}-{:04x}-{version:04x}-{variant:04x}-{node:012x}", time >> 16, time & 0xffff)
     }
 }

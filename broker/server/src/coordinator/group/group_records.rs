@@ -71,7 +71,8 @@ fn put_bytes(bytes: &mut Vec<u8>, content: &Bytes) {
 impl GroupRecord {
     /// `timestamp` is in ms since 1970.
     pub fn to_record(&self, timestamp: i64) -> Record {
-        let (mut key, mut value) = (Vec::new(), Vec::new());
+        let mut key = Vec::new();
+        let mut value = Vec::new();
         let has_value = match self {
             Self::Offset { group, partition, value: offset } => {
                 key.put_i16(OFFSET_KEY_VERSION);
@@ -186,7 +187,8 @@ impl StoredGroup {
         for _ in 0..value.i32()? {
             let id = value.text()?;
             let instance_id = if version >= 3 { value.nullable()? } else { None };
-            let (client_id, client_host) = (value.text()?, value.text()?);
+            let client_id = value.text()?;
+            let client_host = value.text()?;
             let rebalance_timeout = if version >= 1 { Some(value.i32()?) } else { None };
             let session_timeout_ms = value.i32()?;
             group.members.push(StoredMember {

@@ -261,7 +261,8 @@ impl TransactionCoordinator {
     /// `TransactionStateManager.appendTransactionToLog`
     fn append(&mut self, mut transition: Transition, cx: &BrokerContext<'_>) {
         let Transition { partition, id, to, .. } = &mut transition;
-        let (now, mut timeout) = (cx.wall_time().as_millis(), self.config.request_timeout);
+        let now = cx.wall_time().as_millis();
+        let mut timeout = self.config.request_timeout;
         if let Some(to) = to {
             to.updated_at = now;
             timeout = Duration::from_millis(to.timeout_ms.unsigned_abs().into());
@@ -491,16 +492,16 @@ impl TransactionCoordinator {
                 let added =
                     [TopicPartition::new(CONSUMER_OFFSETS, partition_for(&body.group_id, count))]
                         .into();
-                let (id, producer) =
-                    (body.transactional_id, (body.producer_id, body.producer_epoch));
+                let id = body.transactional_id;
+                let producer = (body.producer_id, body.producer_epoch);
                 let decision = self
                     .decide(&id, producer, metadata, |it| it.prepare_add_partitions(added, now));
                 (id, decision, m::AddOffsetsToTxnResponse::default().into())
             }
             Request::EndTxn(body) => {
                 let result = TransactionResult::from_committed(body.committed);
-                let (id, producer) =
-                    (body.transactional_id, (body.producer_id, body.producer_epoch));
+                let id = body.transactional_id;
+                let producer = (body.producer_id, body.producer_epoch);
                 let mut decision =
                     self.decide(&id, producer, metadata, |it| it.prepare_end(result));
                 defect!(cx, RefusesAborts => {
@@ -589,8 +590,8 @@ fn partitions_to_add(
     body: &m::AddPartitionsToTxnRequest,
     metadata: &MetadataCache,
 ) -> (Result<SortedSet<TopicPartition>, i16>, m::AddPartitionsToTxnResponse) {
-    let (mut added, mut response) =
-        (Ok(SortedSet::new()), m::AddPartitionsToTxnResponse::default());
+    let mut added = Ok(SortedSet::new());
+    let mut response = m::AddPartitionsToTxnResponse::default();
     for topic in &body.v3_and_below_topics {
         let results = topic.partitions.iter().map(|&index| {
             let code = match metadata.partition_metadata(&topic.name, index) {

@@ -61,7 +61,8 @@ pub fn from_record(record: &Record) -> Option<(String, Option<TransactionMetadat
             metadata.partitions.insert(TopicPartition::new(&*topic, value.i32()?));
         }
     }
-    (metadata.updated_at, metadata.started_at) = (value.i64()?, value.i64()?);
+    metadata.updated_at = value.i64()?;
+    metadata.started_at = value.i64()?;
     Some((id, Some(metadata)))
 }
 

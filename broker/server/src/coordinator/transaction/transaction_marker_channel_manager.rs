@@ -108,7 +108,8 @@ impl TransactionMarkerChannelManager {
                     // The topic was deleted, unless this broker has no metadata yet.
                     return !metadata.topics.contains_key(TRANSACTION_STATE);
                 };
-                let (leader, queued) = (partition.leader, self.channels.queued(partition.leader));
+                let leader = partition.leader;
+                let queued = self.channels.queued(partition.leader);
                 if matches!(*delivery, MarkerDelivery::Due(at) if at <= now)
                     && queued.unwrap_or(0) == 0
                     && let Some(address) = metadata.broker_address(leader, &self.listener)

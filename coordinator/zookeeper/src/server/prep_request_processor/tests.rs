@@ -24,13 +24,15 @@ struct Leader {
 impl Leader {
     fn new() -> Self {
         let config = QuorumPeerConfig::standalone();
-        let (tree, prep) = (DataTree::new(), PrepRequestProcessor::default());
+        let tree = DataTree::new();
+        let prep = PrepRequestProcessor::default();
         Self { tree, prep, config, proposed: Vec::new(), zxid: 0 }
     }
 
     fn write_in(&mut self, session: i64, write: Request) -> Txn {
         self.zxid += 1;
-        let (session, zxid) = (SessionId(session), Zxid(self.zxid));
+        let session = SessionId(session);
+        let zxid = Zxid(self.zxid);
         let header = TxnHeader { session, cxid: 0, zxid, time_ms: 0 };
         let txn = self.prep.prepare(&self.tree, &header, &write, &[], &self.config);
         self.proposed.push((header, txn.clone()));

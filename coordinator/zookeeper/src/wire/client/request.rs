@@ -244,7 +244,8 @@ impl Request {
     }
 
     fn read_multi_read_part(opcode: i32, r: &mut InputArchive) -> Result<Self, ReadError> {
-        let (path, watch) = (r.string()?, r.bool()?);
+        let path = r.string()?;
+        let watch = r.bool()?;
         match opcode {
             opcode::GET_DATA => Ok(Self::GetData { path, watch }),
             opcode::GET_CHILDREN => Ok(Self::GetChildren { path, watch }),
@@ -256,7 +257,9 @@ impl Request {
         let path = r.string()?;
         Ok(match opcode {
             opcode::CREATE | opcode::CREATE2 | opcode::CREATE_CONTAINER | opcode::CREATE_TTL => {
-                let (data, acl, flags) = (r.buffer()?, Acl::read_list(r)?, r.int()?);
+                let data = r.buffer()?;
+                let acl = Acl::read_list(r)?;
+                let flags = r.int()?;
                 match opcode {
                     opcode::CREATE => Self::Create { path, data, acl, flags },
                     opcode::CREATE2 => Self::Create2 { path, data, acl, flags },
@@ -346,7 +349,9 @@ pub(super) fn read_multi<T>(
 ) -> Result<Vec<T>, ReadError> {
     let mut parts = Vec::new();
     loop {
-        let (opcode, done, _err) = (r.int()?, r.bool()?, r.int()?);
+        let opcode = r.int()?;
+        let done = r.bool()?;
+        let _err = r.int()?;
         if done {
             return Ok(parts);
         }

@@ -88,9 +88,12 @@ impl ObservedBroker {
     }
 
     pub(super) fn process_exited(&mut self) {
-        (self.is_alive, self.is_serving) = (false, false);
-        (self.has_no_free_handler, self.is_stopping) = (false, false);
-        (self.broker_epoch, self.controller_epoch) = (None, None);
+        self.is_alive = false;
+        self.is_serving = false;
+        self.has_no_free_handler = false;
+        self.is_stopping = false;
+        self.broker_epoch = None;
+        self.controller_epoch = None;
         self.last_controller_epoch = ControllerEpoch::default();
         self.zk_connected_at = None;
     }
@@ -106,11 +109,13 @@ impl ObservedBroker {
         match event {
             ClientCnxnEvent::Connected { session, timeout_ms, .. } => {
                 self.granted_session_timeout_ms = Some(*timeout_ms);
-                (self.zk_connected_at, self.zk_session) = (Some(now), *session);
+                self.zk_connected_at = Some(now);
+                self.zk_session = *session;
             }
             ClientCnxnEvent::Disconnected(_) => self.zk_connected_at = None,
             ClientCnxnEvent::SessionExpired { .. } => {
-                (self.zk_connected_at, self.broker_epoch) = (None, None);
+                self.zk_connected_at = None;
+                self.broker_epoch = None;
             }
             _ => {}
         }

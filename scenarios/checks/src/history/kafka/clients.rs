@@ -286,7 +286,8 @@ impl ObservedKafkaClient {
         for partition in self.producing.values_mut() {
             partition.pending.clear();
             partition.failing_since = None;
-            (partition.last_acknowledged, partition.last_acked) = (None, None);
+            partition.last_acknowledged = None;
+            partition.last_acked = None;
         }
         self.call_since = None;
         self.blocked_since = None;

@@ -84,7 +84,8 @@ impl ClusterLimits {
             None => (config.zookeeper_session_timeout, config.imbalance_percentage),
         };
         if !std::mem::replace(&mut self.has_controller_config, true) {
-            (self.session_timeout, self.imbalance_percentage) = (Duration::ZERO, 0);
+            self.session_timeout = Duration::ZERO;
+            self.imbalance_percentage = 0;
             self.rebalance_interval = Some(Duration::ZERO);
         }
         self.session_timeout = self.session_timeout.max(session_timeout);

@@ -76,7 +76,8 @@ impl ObservedGroups {
         let group = self.groups.entry(id.clone()).or_default();
         match event {
             GroupEvent::GenerationStarted { generation, members } => {
-                (group.generation, group.members) = (*generation, *members);
+                group.generation = *generation;
+                group.members = *members;
             }
             GroupEvent::RebalanceStarted { .. } => group.is_rebalancing = true,
             GroupEvent::Stable { .. } => group.is_rebalancing = false,

@@ -68,7 +68,8 @@ impl KafkaState {
         now: Arc<TopicPartitionState>,
         is_eligible: bool,
     ) {
-        let (leader, isr) = (self.broker_by_id(now.leader), self.broker_keys(&now.isr));
+        let leader = self.broker_by_id(now.leader);
+        let isr = self.broker_keys(&now.isr);
         let is_allowed = self.allows_unclean_election(&self.partition(partition).name);
         let known = &mut self.partitions[partition.index()];
         let was_in_sync = known.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));

@@ -140,9 +140,10 @@ impl KafkaState {
         for id in &delta.brokers {
             let broker = &self.metadata.brokers[id];
             self.racks.insert(*id, broker.rack.as_deref().map(Into::into));
-            match broker.fenced {
-                true => self.registered_brokers.remove(id),
-                false => self.registered_brokers.insert(*id),
+            if broker.fenced {
+                self.registered_brokers.remove(id)
+            } else {
+                self.registered_brokers.insert(*id)
             };
             self.registrations_changed();
         }
@@ -201,12 +202,14 @@ impl KafkaState {
 
     fn registration_changed(&mut self, name: &TopicPartition, now: &PartitionRegistration) {
         let key = self.key_or_insert(name);
-        let (adding, removing) = (now.adding_replicas.clone(), now.removing_replicas.clone());
+        let adding = now.adding_replicas.clone();
+        let removing = now.removing_replicas.clone();
         let change = Reassignment { adding, removing };
         let ongoing = &mut self.topics.entry(name.topic.clone()).or_default().reassignments;
-        let previous = match now.is_reassigning() {
-            true => ongoing.insert(name.partition, change.clone()),
-            false => ongoing.remove(&name.partition),
+        let previous = if now.is_reassigning() {
+            ongoing.insert(name.partition, change.clone())
+        } else {
+            ongoing.remove(&name.partition)
         };
         let previous = previous.unwrap_or_default();
         let known = self.partition(key);
@@ -219,13 +222,15 @@ impl KafkaState {
         if known.state.is_some() && (previous != change || known.assigned_replicas != now.replicas)
         {
             let kept = now.replicas.iter().filter(|id| !change.removing.contains(id));
-            let (target, change) = (kept.copied().collect(), Arc::new(change));
+            let target = kept.copied().collect();
+            let change = Arc::new(change);
             self.changes.push(StateChange::ReassignmentStarted { at: key, target, change });
         }
-        let (elr, last_leader) =
-            (self.broker_keys(&now.elr), self.broker_keys(&now.last_known_elr));
+        let elr = self.broker_keys(&now.elr);
+        let last_leader = self.broker_keys(&now.last_known_elr);
         let known = &mut self.partitions[key.index()];
-        (known.elr, known.last_known_elr) = (elr, last_leader);
+        known.elr = elr;
+        known.last_known_elr = last_leader;
         let state = TopicPartitionState {
             controller_epoch: self.controller_epoch(),
             leader: now.leader,

@@ -443,7 +443,8 @@ impl KafkaState {
             BrokerEvent::ControllerElected { epoch } => broker.controller_epoch = Some(*epoch),
             BrokerEvent::ControllerResigned { .. } => broker.controller_epoch = None,
             BrokerEvent::ControlRequestSent { to, controller_epoch, api } => {
-                let (epoch, to) = (*controller_epoch, *to);
+                let epoch = *controller_epoch;
+                let to = *to;
                 self.changes.push(StateChange::ControlSent { by, epoch, to, api });
             }
             BrokerEvent::ControlRequestApplied {
@@ -473,8 +474,9 @@ impl KafkaState {
             BrokerEvent::ReassignmentStarted { .. }
                 if self.metadata_owner() == MetadataOwner::KRaft => {}
             BrokerEvent::ReassignmentStarted { partition, target, change } => {
-                let (at, target, change) =
-                    (self.key_or_insert(partition), target.clone(), change.clone());
+                let at = self.key_or_insert(partition);
+                let target = target.clone();
+                let change = change.clone();
                 self.partitions[at.index()].reassignment_target = Some(target.clone());
                 self.changes.push(StateChange::ReassignmentStarted { at, target, change });
             }
@@ -494,18 +496,21 @@ impl KafkaState {
                 if state.is_some_and(|state| state.leader == self.broker(by).id) {
                     self.groups.apply(group, event);
                 }
-                let (group, event) = (group.clone(), Box::new(event.clone()));
+                let group = group.clone();
+                let event = Box::new(event.clone());
                 self.changes.push(StateChange::GroupChanged { by, group, event });
             }
             BrokerEvent::JoinAnswered { request } => {
                 self.changes.push(StateChange::JoinAnswered { by, request: *request });
             }
             BrokerEvent::Checkpointed { kind, offsets } => {
-                let (kind, offsets) = (*kind, offsets.clone());
+                let kind = *kind;
+                let offsets = offsets.clone();
                 self.changes.push(StateChange::CheckpointWritten { by, kind, offsets });
             }
             BrokerEvent::Appended { partition, epoch, base, last, crc, as_leader } => {
-                let (at, as_leader) = (self.replica_key(by, partition), *as_leader);
+                let at = self.replica_key(by, partition);
+                let as_leader = *as_leader;
                 let crc = self.partition(at.partition).original_crc(*base, *crc);
                 let batch = BatchInfo::new(*base, *last, crc, *epoch);
                 self.partitions[at.partition.index()].appended(by, batch);
@@ -525,7 +530,9 @@ impl KafkaState {
                 self.high_watermark_moved(at, *offset, *as_leader);
             }
             BrokerEvent::ProduceAcknowledged { partition, base, last, acks, in_sync, .. } => {
-                let (at, base, last) = (self.replica_key(by, partition), *base, *last);
+                let at = self.replica_key(by, partition);
+                let base = *base;
+                let last = *last;
                 let level = AckLevel::from_acks(*acks, *in_sync);
                 let partition = &mut self.partitions[at.partition.index()];
                 let (is_in_log, leader, lost) = partition.ack_sent(by, (base, last), level);
@@ -534,12 +541,14 @@ impl KafkaState {
                 self.changes.push(StateChange::AckSent { at, base, last, is_all, is_in_log });
             }
             BrokerEvent::BecameLeader { partition, epoch, isr, high_watermark, .. } => {
-                let (at, isr_keys) = (self.replica_key(by, partition), self.broker_keys(isr));
+                let at = self.replica_key(by, partition);
+                let isr_keys = self.broker_keys(isr);
 
                 let partition = &mut self.partitions[at.partition.index()];
                 partition.max_high_watermark = partition.max_high_watermark.max(*high_watermark);
                 let replica = partition.replica_mut(by);
-                (replica.isr, replica.isr_keys) = (Some(isr.clone()), isr_keys);
+                replica.isr = Some(isr.clone());
+                replica.isr_keys = isr_keys;
                 replica.high_watermark = *high_watermark;
                 replica.max_high_watermark = replica.max_high_watermark.max(*high_watermark);
                 self.role_changed(at, ReplicaRole::Leading, *epoch, *high_watermark);
@@ -547,7 +556,8 @@ impl KafkaState {
             BrokerEvent::BecameFollower { partition, epoch, leader, high_watermark, .. } => {
                 let at = self.replica_key(by, partition);
                 let replica = self.replica_mut(at);
-                (replica.isr, replica.isr_keys) = (None, Vec::new());
+                replica.isr = None;
+                replica.isr_keys = Vec::new();
                 self.role_changed(at, ReplicaRole::Following(*leader), *epoch, *high_watermark);
             }
             BrokerEvent::ReplicaStopped { partition, deleted: true } => {
@@ -561,19 +571,22 @@ impl KafkaState {
                 leader.take_if(|leader| *leader == by);
             }
             BrokerEvent::Truncated { partition, to, last_epoch_start, .. } => {
-                let (at, to) = (self.replica_key(by, partition), *to);
+                let at = self.replica_key(by, partition);
+                let to = *to;
                 let was = self.partitions[at.partition.index()].truncated(by, to);
                 let last_epoch_start = *last_epoch_start;
                 self.changes.push(StateChange::Truncated { at, was, to, last_epoch_start });
             }
             BrokerEvent::LogStartOffsetUpdated { partition, offset } => {
-                let (at, to) = (self.replica_key(by, partition), *offset);
+                let at = self.replica_key(by, partition);
+                let to = *offset;
                 let partition = &mut self.partitions[at.partition.index()];
                 let high_watermark = partition.log_start_moved(by, to);
                 self.changes.push(StateChange::LogStartMoved { at, high_watermark, to });
             }
             BrokerEvent::IsrUpdateRequested { partition, isr, .. } => {
-                let (at, isr) = (self.replica_key(by, partition), self.broker_keys(isr));
+                let at = self.replica_key(by, partition);
+                let isr = self.broker_keys(isr);
                 let known = self.replica(at).map(|replica| &replica.isr_keys[..]);
                 let is_new = |key: &BrokerKey| !known.unwrap_or_default().contains(key);
                 if let Some(joining) = isr.into_iter().find(is_new) {
@@ -588,7 +601,8 @@ impl KafkaState {
             }
             BrokerEvent::TransactionalAppend { partition, base, crc, producer, marker } => {
                 let key = self.key_or_insert(partition);
-                let (batch, partition) = ((key, *base, *crc), &self.partitions[key.index()]);
+                let batch = (key, *base, *crc);
+                let partition = &self.partitions[key.index()];
                 let at = ReplicaKey { broker: by, partition: key };
                 self.changes.push(StateChange::TransactionalAppend { at, producer: *producer });
                 let ended = self.transactions.appended(batch, *producer, *marker, partition);
@@ -635,7 +649,9 @@ impl KafkaState {
                 self.changes.push(StateChange::ProducerIdGenerated { by, id: *id });
             }
             BrokerEvent::ProducerFenced { transactional_id, epoch, has_timed_out } => {
-                let (id, epoch, has_timed_out) = (transactional_id.clone(), *epoch, *has_timed_out);
+                let id = transactional_id.clone();
+                let epoch = *epoch;
+                let has_timed_out = *has_timed_out;
                 self.changes.push(StateChange::ProducerFenced { by, id, epoch, has_timed_out });
             }
             BrokerEvent::TransactionalIdExpired { transactional_id } => {
@@ -646,9 +662,11 @@ impl KafkaState {
                 self.replica_mut(at).segments.push(*base);
             }
             BrokerEvent::IsrUpdated { partition, isr, .. } => {
-                let (at, isr_keys) = (self.replica_key(by, partition), self.broker_keys(isr));
+                let at = self.replica_key(by, partition);
+                let isr_keys = self.broker_keys(isr);
                 let replica = self.replica_mut(at);
-                (replica.isr, replica.isr_keys) = (Some(isr.clone()), isr_keys);
+                replica.isr = Some(isr.clone());
+                replica.isr_keys = isr_keys;
                 self.changes.push(StateChange::LeaderIsrChanged(at));
             }
             BrokerEvent::IsrUpdatePending { partition }
@@ -677,7 +695,8 @@ impl KafkaState {
     /// Whether consumers may get records of a former topic with this name. A KRaft broker leads
     /// until it learns of the deletion.
     fn may_serve_deleted_topic(&self, key: PartitionKey) -> bool {
-        let (known, mut retired) = (self.partition(key), self.retired_replicas.iter());
+        let known = self.partition(key);
+        let mut retired = self.retired_replicas.iter();
         known.deletions > 0
             && (known.state.is_none()
                 || retired.any(|(&(broker, of), &partition)| {
@@ -803,8 +822,8 @@ impl KafkaState {
         let leader = self.broker(leader).id;
         let has_duplicate_id = self.brokers.iter().filter(|one| one.id == leader).count() > 1;
         let external = self.may_have_lost_metadata || has_duplicate_id;
-        let (topic, partition) =
-            (&self.partitions[key.index()].name.topic, self.partition(key).name.partition);
+        let topic = &self.partitions[key.index()].name.topic;
+        let partition = self.partition(key).name.partition;
         for LostBatch { batch, is_committed, cause } in lost {
             for client in &mut self.clients {
                 client.batch_lost(key, batch.base_offset, batch.crc);
@@ -968,13 +987,15 @@ impl KafkaState {
                 idempotent,
                 records,
             } => {
-                let (number, base) = (*batch, *base);
+                let number = *batch;
+                let base = *base;
                 let partition = self.key_or_insert(partition);
                 self.transactions.batch_acked(client, (partition, base, *crc), number, *records);
                 let copies = self.copies_of_retried_batch(client, partition, number);
                 let is_lost = self.partition(partition).was_lost(base, *crc);
                 let previous = self.clients[index].last_acked(partition);
-                let (client_state, batch) = (&mut self.clients[index], (number, base, *crc));
+                let client_state = &mut self.clients[index];
+                let batch = (number, base, *crc);
                 let overtaken_by = client_state.batch_acked(partition, batch, copies, is_lost, now);
                 if self.partition(partition).deletions > 0 {
                     self.stop_failing_at_removed(index);
@@ -991,11 +1012,14 @@ impl KafkaState {
                 }
             }
             KafkaClientEvent::Consumed { partition, base, last, crc, records } => {
-                let (partition, base, last) = (self.key_or_insert(partition), *base, *last);
+                let partition = self.key_or_insert(partition);
+                let base = *base;
+                let last = *last;
                 let crc = self.partition(partition).original_crc(base, *crc);
-                let differs_at = match self.may_serve_deleted_topic(partition) {
-                    true => None,
-                    false => self.partitions[partition.index()].record_consumed(base, last, crc),
+                let differs_at = if self.may_serve_deleted_topic(partition) {
+                    None
+                } else {
+                    self.partitions[partition.index()].record_consumed(base, last, crc)
                 };
                 let range = (Offset(last.0 + 1 - i64::from(*records)), Offset(last.0 + 1));
                 self.groups.consumed(client, partition, range);
@@ -1017,7 +1041,8 @@ impl KafkaState {
                     ConsumedBatch { client, partition, base, last, position, skipped, differs_at };
                 self.changes.push(StateChange::Consumed(batch));
                 if *records == 0 || self.clients[index].reads_committed {
-                    let (batch, is_dropped) = ((partition, base, crc), *records == 0);
+                    let batch = (partition, base, crc);
+                    let is_dropped = *records == 0;
                     self.changes.push(StateChange::Filtered { client, batch, is_dropped });
                 }
             }
@@ -1042,7 +1067,8 @@ impl KafkaState {
                     member.assigned_to_other(&partitions, *generation, now);
                 }
                 self.groups.joined(client, group);
-                let (group, generation) = (group.clone(), *generation);
+                let group = group.clone();
+                let generation = *generation;
                 self.changes.push(StateChange::Assigned { client, group, generation, partitions });
             }
             KafkaClientEvent::GroupRequestRejected { is_commit, code, .. } => {
@@ -1069,11 +1095,14 @@ impl KafkaState {
                     .extend(self.transactions.ended(client).map(StateChange::TransactionEnded));
             }
             KafkaClientEvent::TransactionsFailed { producer, code, ending } => {
-                let (producer, code, ending) = (*producer, *code, *ending);
+                let producer = *producer;
+                let code = *code;
+                let ending = *ending;
                 self.changes.push(StateChange::ProducerFailed { client, producer, code, ending });
             }
             KafkaClientEvent::CorruptBatch { partition, base } => {
-                let (partition, base) = (self.key_or_insert(partition), *base);
+                let partition = self.key_or_insert(partition);
+                let base = *base;
                 self.changes.push(StateChange::CorruptBatch { client, partition, base });
             }
             KafkaClientEvent::AdminCommandStarted { command, .. } => {

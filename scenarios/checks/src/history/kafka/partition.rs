@@ -255,9 +255,10 @@ impl ObservedPartition {
     fn add_lossy_leader(&mut self, leader: BrokerKey, before_epoch: LeaderEpoch) {
         let lost = self.replicas.get(leader.index()).and_then(|replica| replica.lost_range);
         let Some(lost) = lost.filter(|lost| lost.still_in_isr) else { return };
-        let cause = match lost.is_disk_corrupted {
-            true => LossCause::ExternalDamage,
-            false => LossCause::LostDiskData,
+        let cause = if lost.is_disk_corrupted {
+            LossCause::ExternalDamage
+        } else {
+            LossCause::LostDiskData
         };
         let LostRange { from: from_offset, is_disk_replaced, .. } = lost;
         let event = LossEvent { cause, before_epoch, from_offset, is_disk_replaced };
@@ -490,7 +491,8 @@ impl ObservedPartition {
                 self.replicas[broker.index()].log.push(*removed);
             }
         }
-        let (replica, end) = (self.replica_mut(broker), batch.next_offset());
+        let replica = self.replica_mut(broker);
+        let end = batch.next_offset();
         let overwrites = batch.base_offset < replica.log.end();
         replica.log.push(batch);
         replica.max_log_end = replica.max_log_end.max(end);
@@ -545,8 +547,10 @@ impl ObservedPartition {
         let was_known = self.replica(broker).is_some();
         self.undo_lost_truncation(broker, disk_damage, recovered);
         let replica = self.replica_mut(broker);
-        let (previous_log_end, max_log_end) = (replica.log.end(), replica.max_log_end);
-        let (start, end) = (recovered.start, recovered.end);
+        let previous_log_end = replica.log.end();
+        let max_log_end = replica.max_log_end;
+        let start = recovered.start;
+        let end = recovered.end;
         let inside = replica.log.containing(end).is_some_and(|batch| batch.base_offset != end);
         if end < previous_log_end {
             self.mark_lost_from(broker, disk_damage, end);
@@ -647,7 +651,8 @@ impl ObservedPartition {
                 break None;
             }
             if ours == theirs {
-                (common, index) = (common + 1, index + 1);
+                common = common + 1;
+                index = index + 1;
             } else if ours.next_offset() <= theirs.base_offset {
                 common += 1;
             } else if theirs.next_offset() <= ours.base_offset {
@@ -655,7 +660,8 @@ impl ObservedPartition {
             } else if theirs.contradicts(ours) {
                 break Some(ours.base_offset);
             } else {
-                (common, index) = (committed.index_of(theirs.next_offset()), index + 1);
+                common = committed.index_of(theirs.next_offset());
+                index = index + 1;
             }
         };
         replica.compared = (common, index);

@@ -165,9 +165,10 @@ impl KafkaState {
     /// How many in-sync replicas a partition needs for acks=all.
     pub fn effective_min_isr(&self, partition: &ObservedPartition) -> usize {
         let configured = self.min_insync_replicas(&partition.name.topic);
-        match self.limits.is_min_isr_capped {
-            true => configured.min(partition.assigned_replicas.len()),
-            false => configured,
+        if self.limits.is_min_isr_capped {
+            configured.min(partition.assigned_replicas.len())
+        } else {
+            configured
         }
     }
 

@@ -83,7 +83,8 @@ impl Reader {
         let first_at = *self.first_position_at.get_or_insert(now);
         let partition = self.partitions.entry(key).or_default();
         if std::mem::take(&mut partition.awaits_start) && now <= first_at + START_WINDOW {
-            (partition.start, partition.reached) = (offset, offset);
+            partition.start = offset;
+            partition.reached = offset;
         }
         partition.reached = partition.reached.max(offset);
     }

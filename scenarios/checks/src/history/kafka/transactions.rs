@@ -168,7 +168,8 @@ impl ObservedTransactions {
         self.batches.insert(batch, marker.is_none().then_some(producer));
         let Some(result) = marker else { return Vec::new() };
         self.markers.insert((producer, batch), result);
-        let (key, mut ended) = ((producer, batch.0), Vec::new());
+        let key = (producer, batch.0);
+        let mut ended = Vec::new();
         let fence = self.fences.entry(key).or_insert((epoch, batch));
         *fence = (epoch, batch).max(*fence);
         for (batch, index) in self.unmarked.remove(&key).unwrap_or_default() {
@@ -176,8 +177,8 @@ impl ObservedTransactions {
                 BatchOutcome::Committed => {
                     let transaction = &mut self.transactions[index];
                     transaction.committed = Some(batch);
-                    let (client, input) =
-                        (transaction.client, std::mem::take(&mut transaction.input));
+                    let client = transaction.client;
+                    let input = std::mem::take(&mut transaction.input);
                     self.output_published(client, input);
                 }
                 BatchOutcome::Aborted => self.transactions[index].aborted = Some(batch),

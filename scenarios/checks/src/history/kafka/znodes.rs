@@ -60,8 +60,8 @@ impl KafkaState {
         match txn {
             Txn::Create { path, data, .. } | Txn::SetData { path, data, .. } => {
                 if let Some(znode) = KafkaZnode::from_path(path, &self.chroot) {
-                    let (session, is_new) =
-                        (record.header.session, matches!(txn, Txn::Create { .. }));
+                    let session = record.header.session;
+                    let is_new = matches!(txn, Txn::Create { .. });
                     let data = data.as_deref().unwrap_or_default();
                     self.znode_written(znode, data, session, is_new, controller);
                 }

@@ -41,21 +41,21 @@ fn is_reachable(all: &BrokerSet<'_>, one: &StartingBroker<'_>, listener: &str) -
 }
 
 /// N03, N04, N05, K06, K07, K08, K09
-pub(super) fn check_addresses(reading: &mut Importer<'_>, all: &BrokerSet<'_>) {
+pub(super) fn check_addresses(importer: &mut Importer<'_>, all: &BrokerSet<'_>) {
     for one in all.nodes() {
         for bound in one.bound() {
-            check_bound_address(reading, all, one, bound);
+            check_bound_address(importer, all, one, bound);
         }
         if !one.broker.broker.is_broker() {
             continue;
         }
         let endpoint = one.advertised(&one.config.inter_broker_listener);
         let unreachable =
-            endpoint.filter(|endpoint| check_inter_broker_address(reading, all, one, endpoint));
+            endpoint.filter(|endpoint| check_inter_broker_address(importer, all, one, endpoint));
         for endpoint in &one.config.advertised_listeners {
             let is_for_clients = is_loopback(&endpoint.host) || is_docker_host(&endpoint.host);
             if is_for_clients && unreachable != Some(endpoint) {
-                check_address_for_clients(reading, all, one, endpoint);
+                check_address_for_clients(importer, all, one, endpoint);
             }
         }
     }
@@ -63,7 +63,7 @@ pub(super) fn check_addresses(reading: &mut Importer<'_>, all: &BrokerSet<'_>) {
 
 /// K07, K09, N05
 fn check_bound_address(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     all: &BrokerSet<'_>,
     one: &StartingBroker<'_>,
     bound: &Endpoint,
@@ -77,11 +77,11 @@ fn check_bound_address(
             && one.config.listeners.contains(bound)
         {
             let message = format!("{bound} is bound to the loopback: no other host can connect");
-            reading.report(Warning, "K07", location, one.name(), message, help);
+            importer.report(Warning, "K07", location, one.name(), message, help);
         }
     } else if all.names.resolve_from(one.host(), &bound.host) != Some(one.host()) {
         let message = format!("{bound} is not an address of its host: the broker exits at start");
-        return reading.report(Error, "K09", location, one.name(), message, help);
+        return importer.report(Error, "K09", location, one.name(), message, help);
     }
     let earlier = all.nodes().take_while(|other| other.name() != one.name());
     let owner = earlier.into_iter().find(|other| {
@@ -89,23 +89,26 @@ fn check_bound_address(
         other.host() == one.host() && has_port
     });
     if let Some(owner) = owner {
-        let (port, host, owner) = (bound.port, one.host(), owner.name());
+        let port = bound.port;
+        let host = one.host();
+        let owner = owner.name();
         let message =
             format!("port {port} of {host} is used by {owner}: the second to start exits");
-        reading.report(Error, "N05", location, one.name(), message, "bind another port");
+        importer.report(Error, "N05", location, one.name(), message, "bind another port");
     }
 }
 
 /// K06, N03, N04: whether all brokers of the cluster can connect to this one, including itself.
 /// Returns whether nobody can.
 fn check_inter_broker_address(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     all: &BrokerSet<'_>,
     one: &StartingBroker<'_>,
     endpoint: &Endpoint,
 ) -> bool {
     let location = one.broker.location_of(&ADVERTISED_KEYS);
-    let (host, port) = (&endpoint.host, endpoint.port);
+    let host = &endpoint.host;
+    let port = endpoint.port;
     if is_loopback(host) && all.peers(one).any(|other| other.host() != one.host()) {
         let what = if one.is_kraft() {
             "replication does"
@@ -118,7 +121,7 @@ fn check_inter_broker_address(
         );
         let help = "advertise the service's name on the listener that brokers use: \
                     `INTERNAL://NAME:29092`, and set KAFKA_INTER_BROKER_LISTENER_NAME";
-        reading.report(Error, "K06", location, one.name(), message, help);
+        importer.report(Error, "K06", location, one.name(), message, help);
         return false;
     }
     if all.peers(one).any(|other| other.advertises(endpoint)) {
@@ -140,10 +143,10 @@ fn check_inter_broker_address(
             let message = format!(
                 "it cannot connect to itself at {host}:{port}, which transactions need: {reason}"
             );
-            reading.report(Warning, rule, location, one.name(), message, help);
+            importer.report(Warning, rule, location, one.name(), message, help);
             return false;
         }
-        reading.report(Error, rule, location, one.name(), message, help);
+        importer.report(Error, rule, location, one.name(), message, help);
     }
     cut_off.len() == all.cluster_of(one).count()
 }
@@ -154,7 +157,8 @@ fn explain_unreachable(
     one: &StartingBroker<'_>,
     endpoint: &Endpoint,
 ) -> (&'static str, String, String) {
-    let (host, port) = (&endpoint.host, endpoint.port);
+    let host = &endpoint.host;
+    let port = endpoint.port;
     let is_machine = all.names.resolve_anywhere(host) == Some(all.names.docker_host_of(one.host()));
     if is_docker_host(host) || is_machine {
         let reason = format!("the Docker host does not publish {port} for it");
@@ -175,7 +179,7 @@ fn explain_unreachable(
 
 /// K08: what clients on the Docker host reach at an advertised address.
 fn check_address_for_clients(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     all: &BrokerSet<'_>,
     one: &StartingBroker<'_>,
     endpoint: &Endpoint,
@@ -183,7 +187,9 @@ fn check_address_for_clients(
     if one.broker.uses_host_network {
         return;
     }
-    let (host, port, listener) = (&endpoint.host, endpoint.port, &endpoint.name);
+    let host = &endpoint.host;
+    let port = endpoint.port;
+    let listener = &endpoint.name;
     let place = all.names.published_destination(all.names.docker_host_of(one.host()), port);
     let reason = match (place, place.and_then(|place| listener_at(all, place))) {
         (None, _) => format!("{port} is not published"),
@@ -205,14 +211,14 @@ fn check_address_for_clients(
         None => "publish a port that the listener binds".to_owned(),
     };
     let location = one.broker.location_of(&ADVERTISED_KEYS);
-    reading.report(Warning, "K08", location, one.name(), message, help);
+    importer.report(Warning, "K08", location, one.name(), message, help);
 }
 
 /// K08. Clients of scenarios run on the Docker host, but can also resolve container names. They use
 /// the listener through which they reach the most brokers. Returns the bootstrap address of each
 /// broker.
 pub(super) fn choose_bootstrap_addresses(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     all: &BrokerSet<'_>,
 ) -> Vec<(String, Option<String>)> {
     let mut listeners: Vec<&str> = Vec::new();
@@ -225,7 +231,7 @@ pub(super) fn choose_bootstrap_addresses(
         |name: &str| all.brokers.iter().filter(|one| is_reachable(all, one, name)).count();
     let most = listeners.iter().map(|name| reached(name)).max().unwrap_or_default();
     let chosen = listeners.into_iter().find(|name| reached(name) == most).unwrap_or_default();
-    report_client_listener(reading, all, chosen, most);
+    report_client_listener(importer, all, chosen, most);
     let address = |one: &StartingBroker<'_>| match one.advertised(chosen) {
         Some(endpoint) if is_reachable(all, one, chosen) => {
             Some(format!("{}:{}", endpoint.host, endpoint.port))
@@ -239,7 +245,7 @@ pub(super) fn choose_bootstrap_addresses(
 }
 
 fn report_client_listener(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     all: &BrokerSet<'_>,
     listener: &str,
     reached: usize,
@@ -270,5 +276,5 @@ fn report_client_listener(
         return;
     };
     let location = first.broker.location_of(&ADVERTISED_KEYS);
-    reading.report(severity, "K08", location, &names, message, help);
+    importer.report(severity, "K08", location, &names, message, help);
 }

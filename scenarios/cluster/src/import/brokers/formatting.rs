@@ -15,16 +15,17 @@ const STATIC_VOTERS_HELP: &str =
 
 /// K09, K25, K27, K30. Returns the reason why the node exits.
 pub(super) fn check_formatting(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     node: &ImportedBroker,
     config: &KafkaConfig,
 ) -> Option<String> {
     let mut fail = |rule, location: &Location, reason: String, help: &str| {
         let message = format!("it exits at start: {reason}");
-        reading.report(Error, rule, location, node.name(), message, help);
+        importer.report(Error, rule, location, node.name(), message, help);
         Some(format!("exit 1: {reason}"))
     };
-    let (version, broker) = (node.version, &node.broker);
+    let version = node.version;
+    let broker = &node.broker;
     let is_static = !config.quorum.voters.is_empty();
     let is_advertised = |name: &str| {
         let mut all = broker.list("advertised.listeners").filter_map(|one| one.split_once(':'));

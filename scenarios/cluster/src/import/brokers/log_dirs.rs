@@ -17,7 +17,7 @@ const HOSTNAME_PLACEHOLDER: &str = "$HOSTNAME";
 
 /// K12. Also determines whether the logs outlive the container.
 pub(super) fn check_log_dirs(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     brokers: &mut [ImportedBroker],
     configs: &[Option<KafkaConfig>],
 ) {
@@ -31,7 +31,7 @@ pub(super) fn check_log_dirs(
         let folder = folders[0];
         if one.is_container {
             one.storage = Storage::of(&folders, &one.mounts, one.image_volumes, |mount| {
-                reading.location(&mount.span)
+                importer.location(&mount.span)
             });
         }
         if folder.contains(HOSTNAME_PLACEHOLDER) {
@@ -54,11 +54,11 @@ pub(super) fn check_log_dirs(
                  exits, here {name}"
             );
             let location = match mount {
-                Some(mount) => reading.location(&mount.span),
+                Some(mount) => importer.location(&mount.span),
                 None => one.location_of(&["log.dirs"]).clone(),
             };
             let help = "give each broker a volume of its own";
-            reading.report(Error, "K12", &location, &name, message, help);
+            importer.report(Error, "K12", &location, &name, message, help);
             one.broker.startup_failure = Some(format!(
                 "exit 1: Failed to acquire lock on file .lock in {folder}. A Kafka instance in \
                  another process or thread is using this directory."
@@ -70,7 +70,7 @@ pub(super) fn check_log_dirs(
 /// Z12, K13, K21: data that is lost when containers are replaced. If ZooKeeper loses it and a
 /// broker does not, the broker never starts again.
 pub(super) fn check_storage(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     servers: &[ImportedZooKeeper],
     brokers: &[ImportedBroker],
     namespaces: &[Namespace],
@@ -93,7 +93,7 @@ pub(super) fn check_storage(
             && one.version.is_at_least(2, 4) // KAFKA-7335
             && one.broker.startup_failure.is_none()
         {
-            report_forgotten_cluster(reading, one, &used);
+            report_forgotten_cluster(importer, one, &used);
             for (server, is_reported) in servers.iter().zip(&mut is_reported) {
                 *is_reported |= is_used(&server);
             }
@@ -101,8 +101,9 @@ pub(super) fn check_storage(
     }
     for (server, _) in servers.iter().zip(is_reported).filter(|(_, is_reported)| !is_reported) {
         if !server.storage.is_persistent() {
-            let (location, name) = (&server.location, &server.zookeeper.name);
-            report_lost_data(reading, "Z12", location, name, &server.storage);
+            let location = &server.location;
+            let name = &server.zookeeper.name;
+            report_lost_data(importer, "Z12", location, name, &server.storage);
         }
     }
     for (rule, one) in lost {
@@ -116,17 +117,17 @@ pub(super) fn check_storage(
                 "{folders} is not in the volume at {target}: its data is lost with the container"
             );
             let help = format!("keep the data in {target}: set `log.dirs`");
-            reading.report(Warning, rule, span, one.name(), message, help);
+            importer.report(Warning, rule, span, one.name(), message, help);
         } else {
-            report_lost_data(reading, rule, location, one.name(), &one.storage);
+            report_lost_data(importer, rule, location, one.name(), &one.storage);
         }
     }
-    check_controller_storage(reading, brokers, namespaces);
+    check_controller_storage(importer, brokers, namespaces);
 }
 
 /// K21: brokers that keep their data, while no controller does.
 fn check_controller_storage(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     nodes: &[ImportedBroker],
     namespaces: &[Namespace],
 ) {
@@ -141,14 +142,14 @@ fn check_controller_storage(
                            down` and `up` they know none of its topics";
             let help =
                 format!("mount named volumes at {} of the controllers", first.storage.lost[0]);
-            reading.report_unsimulated("K21", &first.location, one.name(), message, help);
+            importer.report_unsimulated("K21", &first.location, one.name(), message, help);
         }
     }
 }
 
 /// K21
 fn report_forgotten_cluster(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     one: &ImportedBroker,
     used: &[&ImportedZooKeeper],
 ) {
@@ -176,11 +177,11 @@ fn report_forgotten_cluster(
             format!("mount named volumes at {folders} of {names}, or keep neither"),
         ),
     };
-    reading.report_unsimulated("K21", location, one.name(), message, help);
+    importer.report_unsimulated("K21", location, one.name(), message, help);
 }
 
 fn report_lost_data(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     rule: &'static str,
     location: &reports::origin::Location,
     node: &str,
@@ -192,15 +193,15 @@ fn report_lost_data(
             "{folders} is not in the volume at {target}, because the image has a volume of its own \
              there: it is lost with `docker compose down`"
         );
-        return reading.report(Warning, rule, location, node, message, "mount the folder itself");
+        return importer.report(Warning, rule, location, node, message, "mount the folder itself");
     }
     if folders.contains(HOSTNAME_PLACEHOLDER) {
         let message = "each new container has an empty log folder";
-        return reading.remark(Warning, "K13", location, node, message);
+        return importer.remark(Warning, "K13", location, node, message);
     }
     let message = match () {
         () if storage.is_in_container => "all data is lost with the container",
         () => "all data is lost with `docker compose down`",
     };
-    reading.remark(Warning, rule, location, node, message);
+    importer.remark(Warning, rule, location, node, message);
 }

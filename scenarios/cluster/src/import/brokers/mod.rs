@@ -67,7 +67,7 @@ pub(in crate::import) struct CheckedBrokers {
 /// Checks all brokers, and the data of the ZooKeeper servers that they use. A broker with an
 /// invalid configuration does not start.
 pub(in crate::import) fn check_brokers(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     brokers: &mut [ImportedBroker],
     servers: &[ImportedZooKeeper],
     endpoints: &[ZooKeeperEndpoint],
@@ -76,24 +76,24 @@ pub(in crate::import) fn check_brokers(
     let connects = connect_strings(brokers);
     let used: Vec<String> = connects
         .iter()
-        .map(|connect| check_connect_string(reading, endpoints, names, connect))
+        .map(|connect| check_connect_string(importer, endpoints, names, connect))
         .collect();
-    let (namespaces, clusters) = namespaces::find_namespaces(reading, brokers, endpoints, names);
-    namespaces::assign_broker_ids(reading, brokers, &namespaces);
-    let configs: Vec<_> = brokers.iter_mut().map(|broker| read_config(reading, broker)).collect();
-    log_dirs::check_log_dirs(reading, brokers, &configs);
-    log_dirs::check_storage(reading, servers, brokers, &namespaces, endpoints);
+    let (namespaces, clusters) = namespaces::find_namespaces(importer, brokers, endpoints, names);
+    namespaces::assign_broker_ids(importer, brokers, &namespaces);
+    let configs: Vec<_> = brokers.iter_mut().map(|broker| read_config(importer, broker)).collect();
+    log_dirs::check_log_dirs(importer, brokers, &configs);
+    log_dirs::check_storage(importer, servers, brokers, &namespaces, endpoints);
     let starting = brokers.iter().zip(configs).zip(&namespaces);
     let starting = starting.filter_map(|((broker, config), namespace)| {
         Some(StartingBroker { broker, config: config?, namespace })
     });
     let (starting, controllers) = starting.partition(|one| one.broker.broker.is_broker());
     let all = BrokerSet { brokers: starting, controllers, names };
-    let formats = quorums::check_quorums(reading, brokers, &all);
-    settings::check_settings(reading, brokers, &all);
-    addresses::check_addresses(reading, &all);
-    let addresses = addresses::choose_bootstrap_addresses(reading, &all);
-    let topics = settings::created_topics(reading, brokers, &all);
+    let formats = quorums::check_quorums(importer, brokers, &all);
+    settings::check_settings(importer, brokers, &all);
+    addresses::check_addresses(importer, &all);
+    let addresses = addresses::choose_bootstrap_addresses(importer, &all);
+    let topics = settings::created_topics(importer, brokers, &all);
     for (name, address) in addresses {
         let broker = brokers.iter_mut().find(|broker| broker.name() == name);
         broker.expect("it was checked").broker.bootstrap_address = address;
@@ -169,18 +169,18 @@ impl<'a> BrokerSet<'a> {
     }
 }
 
-fn read_config(reading: &mut Importer<'_>, broker: &mut ImportedBroker) -> Option<KafkaConfig> {
+fn read_config(importer: &mut Importer<'_>, broker: &mut ImportedBroker) -> Option<KafkaConfig> {
     if broker.broker.startup_failure.is_some() {
         return None;
     }
     match broker.broker.config(Mechanisms::of(broker.broker.release)) {
         Ok((config, _)) if config.roles.is_some() => {
-            broker.broker.startup_failure = formatting::check_formatting(reading, broker, &config);
+            broker.broker.startup_failure = formatting::check_formatting(importer, broker, &config);
             broker.broker.startup_failure.is_none().then_some(config)
         }
         Ok((config, _)) => Some(config),
         Err(error) => {
-            report_config_error(reading, broker, &error);
+            report_config_error(importer, broker, &error);
             broker.broker.startup_failure = Some(format!("exits at start: {error}"));
             None
         }
@@ -188,7 +188,7 @@ fn read_config(reading: &mut Importer<'_>, broker: &mut ImportedBroker) -> Optio
 }
 
 /// K02, K09, K10, K25: configurations that the broker itself rejects.
-fn report_config_error(reading: &mut Importer<'_>, broker: &ImportedBroker, error: &ConfigError) {
+fn report_config_error(importer: &mut Importer<'_>, broker: &ImportedBroker, error: &ConfigError) {
     let (rule, help) = match error.key.as_str() {
         "zookeeper.connect" => ("K02", "name the ZooKeeper servers: `zookeeper-1:2181`"),
         "broker.id" => ("K10", "give each broker its own id"),
@@ -213,7 +213,7 @@ fn report_config_error(reading: &mut Importer<'_>, broker: &ImportedBroker, erro
     let location = broker.location_of(&[&error.key]);
     let role = if broker.broker.is_broker() { "broker" } else { "controller" };
     let message = format!("the {role} exits at start: {error}");
-    reading.report(Error, rule, location, broker.name(), message, help);
+    importer.report(Error, rule, location, broker.name(), message, help);
 }
 
 /// The distinct connect strings of all brokers.
@@ -224,7 +224,8 @@ fn connect_strings(brokers: &[ImportedBroker]) -> Vec<ImportedConnectString> {
         if one.broker.startup_failure.is_some() && line.origin.location().is_none() {
             continue; // the default of an image that is never used
         }
-        let (text, host) = (line.value.trim(), one.broker.host.clone());
+        let text = line.value.trim();
+        let host = one.broker.host.clone();
         let loopback_host = one.uses_host_network.then(|| host.clone());
         let broker = (one.broker.name.clone(), host);
         let is_same = |other: &&mut ImportedConnectString| {

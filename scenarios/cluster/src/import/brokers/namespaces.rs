@@ -45,7 +45,7 @@ impl Namespace {
 /// K16, K17, K21. Returns the namespace of each broker, and the clusters if there are several on
 /// purpose.
 pub(super) fn find_namespaces(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
     endpoints: &[ZooKeeperEndpoint],
     names: &NameResolver<'_>,
@@ -65,10 +65,10 @@ pub(super) fn find_namespaces(
         let chroot = chroot.trim_end_matches('/').to_owned();
         namespaces.push(Namespace { chroot, ensembles: ensembles.collect(), quorum });
     }
-    let clusters = check_one_cluster(reading, brokers, &namespaces, endpoints);
+    let clusters = check_one_cluster(importer, brokers, &namespaces, endpoints);
     for (broker, namespace) in brokers.iter().zip(&namespaces) {
-        check_ensemble_changes(reading, broker, namespace);
-        check_single_server(reading, broker, namespace, endpoints);
+        check_ensemble_changes(importer, broker, namespace);
+        check_single_server(importer, broker, namespace, endpoints);
     }
     (namespaces, clusters)
 }
@@ -116,7 +116,7 @@ fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Optio
 
 /// K21: a broker that may connect to a different ensemble after a restart.
 fn check_ensemble_changes(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     broker: &ImportedBroker,
     namespace: &Namespace,
 ) {
@@ -124,23 +124,22 @@ fn check_ensemble_changes(
     if count < 2 || broker.broker.startup_failure.is_some() {
         return;
     }
-    let effect = match broker.version.is_at_least(2, 4) {
-        true => "with another one than before it exits (InconsistentClusterIdException)",
-        false => {
-            "with another one than before it joins another cluster with its old logs; in the \
+    let effect = if broker.version.is_at_least(2, 4) {
+        "with another one than before it exits (InconsistentClusterIdException)"
+    } else {
+        "with another one than before it joins another cluster with its old logs; in the \
                   simulation it stays with the first"
-        }
     };
     let message =
         format!("at every start it connects to one of {count} ensembles at random: {effect}");
-    let (location, help) =
-        (broker.location_of(CONNECT), "give all ZooKeepers the same server list");
-    reading.report(Error, "K21", location, broker.name(), message, help);
+    let location = broker.location_of(CONNECT);
+    let help = "give all ZooKeepers the same server list";
+    importer.report(Error, "K21", location, broker.name(), message, help);
 }
 
 /// K17
 fn check_single_server(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     broker: &ImportedBroker,
     namespace: &Namespace,
     endpoints: &[ZooKeeperEndpoint],
@@ -155,8 +154,9 @@ fn check_single_server(
             "it knows only {name} of {count} ZooKeeper servers: without that one it loses its \
              session, even if the ensemble works"
         );
-        let (location, help) = (broker.location_of(CONNECT), "name all servers of the ensemble");
-        reading.report(Warning, "K17", location, broker.name(), message, help);
+        let location = broker.location_of(CONNECT);
+        let help = "name all servers of the ensemble";
+        importer.report(Warning, "K17", location, broker.name(), message, help);
     }
 }
 
@@ -164,7 +164,7 @@ fn check_single_server(
 /// ZooKeeper: mirroring and user interfaces are tried out like this. Returns the nodes of these
 /// clusters.
 fn check_one_cluster(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
     namespaces: &[Namespace],
     endpoints: &[ZooKeeperEndpoint],
@@ -186,7 +186,7 @@ fn check_one_cluster(
             clusters.iter().map(|(_, members)| join_names(&names(members))).collect();
         let message = format!("{} Kafka clusters: {}", clusters.len(), groups.join("; "));
         let help = format!("`--only {}` chooses one of them", clusters[0].1[0].name());
-        reading.report(Information, "K16", location, "", message, help);
+        importer.report(Information, "K16", location, "", message, help);
         let nodes = |(namespace, members): &(&Namespace, Vec<&ImportedBroker>)| {
             let servers = endpoints.iter().filter(|endpoint| namespace.contains(endpoint));
             let servers = servers.map(|endpoint| endpoint.server.clone());
@@ -204,11 +204,12 @@ fn check_one_cluster(
     });
     let groups = groups.collect::<Vec<_>>().join("; ");
     let message = format!("the brokers form {} separate clusters: {groups}", clusters.len());
-    let help = match second[0].broker.is_kraft() {
-        true => "list all controllers in `controller.quorum.voters` of every node",
-        false => "give all brokers of a cluster the same `zookeeper.connect`, chroot included",
+    let help = if second[0].broker.is_kraft() {
+        "list all controllers in `controller.quorum.voters` of every node"
+    } else {
+        "give all brokers of a cluster the same `zookeeper.connect`, chroot included"
     };
-    reading.report(Error, "K16", location, "", message, help);
+    importer.report(Error, "K16", location, "", message, help);
     Vec::new()
 }
 
@@ -250,7 +251,7 @@ fn are_separate_quorums(one: &[&ImportedBroker], other: &[&ImportedBroker]) -> b
 /// K11. Ids are generated in file order. A real cluster assigns them in the order in which the
 /// brokers first start.
 pub(super) fn assign_broker_ids(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     brokers: &mut [ImportedBroker],
     namespaces: &[Namespace],
 ) {
@@ -271,7 +272,7 @@ pub(super) fn assign_broker_ids(
         let id = next.entry(namespace).or_insert_with(|| reserved.unwrap_or(1000));
         *id += 1;
         let message = format!("no broker.id: the cluster generates one, here {id}");
-        reading.remark(Information, "K11", one.location_of(&["broker.id"]), one.name(), message);
+        importer.remark(Information, "K11", one.location_of(&["broker.id"]), one.name(), message);
         let origin = Origin::Derived("generated by the cluster".to_owned());
         one.broker.properties.retain(|property| property.key != "broker.id");
         one.broker.properties.push(Property::new("broker.id", &id.to_string(), origin));

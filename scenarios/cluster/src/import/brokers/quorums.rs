@@ -28,7 +28,7 @@ struct KRaftCluster<'s> {
 
 /// K25 to K31. Returns how the storage of each KRaft node is formatted.
 pub(super) fn check_quorums(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     imported: &[ImportedBroker],
     all: &BrokerSet<'_>,
 ) -> Vec<(String, StorageFormat)> {
@@ -39,9 +39,9 @@ pub(super) fn check_quorums(
         }
         let nodes = all.nodes().filter(|one| one.namespace == first.namespace).collect();
         let cluster = KRaftCluster { nodes, all, imported };
-        cluster.check_cluster_ids(reading);
-        cluster.check_voters(reading);
-        cluster.check_controller_settings(reading);
+        cluster.check_cluster_ids(importer);
+        cluster.check_voters(importer);
+        cluster.check_controller_settings(importer);
         for one in &cluster.nodes {
             let format = StorageFormat {
                 cluster_id: cluster.cluster_id(one),
@@ -112,7 +112,7 @@ impl<'s> KRaftCluster<'s> {
     }
 
     /// K27
-    fn check_cluster_ids(&self, reading: &mut Importer<'_>) {
+    fn check_cluster_ids(&self, importer: &mut Importer<'_>) {
         let ids: Vec<String> = self.controllers().map(|one| self.cluster_id(one)).collect();
         let votes = |id: &String| ids.iter().filter(|other| *other == id).count();
         let most = ids.iter().map(votes).max();
@@ -134,40 +134,43 @@ impl<'s> KRaftCluster<'s> {
             );
             let help = "give all nodes the same one (CLUSTER_ID; for Bitnami \
                         KAFKA_KRAFT_CLUSTER_ID), and empty the disks that have another";
-            reading.report(Error, "K27", one.broker.format_location(), one.name(), message, help);
+            importer.report(Error, "K27", one.broker.format_location(), one.name(), message, help);
         }
     }
 
     /// K25, K26, K30
-    fn check_voters(&self, reading: &mut Importer<'_>) {
+    fn check_voters(&self, importer: &mut Importer<'_>) {
         let mut lists = self.controllers().chain(self.nodes.iter().copied());
         let first = lists.find(|one| !self.voters_of(one).is_empty());
         let voters = first.map(|one| self.voters_of(one)).unwrap_or_default();
         for one in &self.nodes {
-            let (own, location) = (self.voters_of(one), one.broker.location_of(&QUORUM_KEYS));
+            let own = self.voters_of(one);
+            let location = one.broker.location_of(&QUORUM_KEYS);
             if own.is_empty() {
-                self.check_bootstrap_servers(reading, one);
+                self.check_bootstrap_servers(importer, one);
             } else if describe_ids(&own) != describe_ids(&voters) {
-                let (severity, effect) = match one.broker.broker.is_controller() {
-                    true => (Error, "they do not agree on what a majority is"),
-                    false => (Warning, "it only asks its own for the leader"),
+                let (severity, effect) = if one.broker.broker.is_controller() {
+                    (Error, "they do not agree on what a majority is")
+                } else {
+                    (Warning, "it only asks its own for the leader")
                 };
-                let (own, other) = (describe_ids(&own), describe_ids(&voters));
+                let own = describe_ids(&own);
+                let other = describe_ids(&voters);
                 let name = first.map_or("", |first| first.name());
                 let message = format!("it has the voters {own}, and {name} has {other}: {effect}");
                 let help = "give all nodes the same voters; only one may use --standalone";
-                reading.report(severity, "K25", location, one.name(), message, help);
+                importer.report(severity, "K25", location, one.name(), message, help);
             }
             for voter in if own.is_empty() { &voters } else { &own } {
-                self.check_voter_address(reading, one, voter);
+                self.check_voter_address(importer, one, voter);
             }
         }
         if let Some(first) = first {
-            self.check_majority(reading, first, &voters);
+            self.check_majority(importer, first, &voters);
         } else if let Some(one) = self.controllers().next() {
             let message = "no controller that starts is formatted as a voter: none is ever elected";
             let help = "format one with --standalone, or all with --initial-controllers";
-            reading.report(Error, "K30", one.broker.format_location(), "", message, help);
+            importer.report(Error, "K30", one.broker.format_location(), "", message, help);
         }
     }
 
@@ -177,7 +180,8 @@ impl<'s> KRaftCluster<'s> {
         from: &StartingBroker<'_>,
         address: &str,
     ) -> Result<&'s StartingBroker<'s>, String> {
-        let (names, (host, port)) = (self.all.names, split_address(address));
+        let names = self.all.names;
+        let (host, port) = split_address(address);
         let Some(place) = names.destination_from(from.host(), host, port) else {
             return Err(match names.resolve_anywhere(host) {
                 Some(_) => format!("it shares no network with `{host}`"),
@@ -208,7 +212,7 @@ impl<'s> KRaftCluster<'s> {
     /// K25, K26
     fn check_voter_address(
         &self,
-        reading: &mut Importer<'_>,
+        importer: &mut Importer<'_>,
         one: &StartingBroker<'_>,
         (id, address): &(BrokerId, String),
     ) {
@@ -223,7 +227,8 @@ impl<'s> KRaftCluster<'s> {
         };
         let help = match self.controllers().find(|one| one.config.id == *id) {
             Some(voter) => {
-                let (name, port) = (voter.name(), voter.config.controller_listeners[0].port);
+                let name = voter.name();
+                let port = voter.config.controller_listeners[0].port;
                 format!(
                     "voter {id} is {name}: all nodes must reach its port {port} at this address"
                 )
@@ -232,11 +237,11 @@ impl<'s> KRaftCluster<'s> {
         };
         let message = format!("it does not reach voter {id} at {address}: {reason}");
         let location = one.broker.location_of(&QUORUM_KEYS);
-        reading.report(Error, rule, location, one.name(), message, help);
+        importer.report(Error, rule, location, one.name(), message, help);
     }
 
     /// K26: a node that knows no voters needs one bootstrap server that answers.
-    fn check_bootstrap_servers(&self, reading: &mut Importer<'_>, one: &StartingBroker<'_>) {
+    fn check_bootstrap_servers(&self, importer: &mut Importer<'_>, one: &StartingBroker<'_>) {
         let servers = &one.config.quorum.bootstrap_servers;
         let is_lost = servers.iter().all(|address| self.controller_at(one, address).is_err());
         for address in servers {
@@ -245,21 +250,22 @@ impl<'s> KRaftCluster<'s> {
             let help = "list the controllers with the ports of their controller listeners";
             let location = one.broker.location_of(&QUORUM_KEYS);
             let severity = if is_lost { Error } else { Warning };
-            reading.report(severity, "K26", location, one.name(), message, help);
+            importer.report(severity, "K26", location, one.name(), message, help);
         }
     }
 
     /// F05, K26, K28, K29, K30. `first` is the node that lists these voters.
     fn check_majority(
         &self,
-        reading: &mut Importer<'_>,
+        importer: &mut Importer<'_>,
         first: &StartingBroker<'_>,
         voters: &ListedVoters,
     ) {
         let location = first.broker.location_of(&QUORUM_KEYS);
         let starts = |id: BrokerId| self.controllers().any(|one| one.config.id == id);
         let starting = voters.iter().filter(|(id, _)| starts(*id)).count();
-        let (count, majority) = (voters.len(), majority_of(voters.len()));
+        let count = voters.len();
+        let majority = majority_of(voters.len());
         let brokers = self.all.cluster_of(first).count();
         if starting < majority {
             let message = format!(
@@ -267,22 +273,22 @@ impl<'s> KRaftCluster<'s> {
                  controller is elected, and brokers exit when they give up registering"
             );
             let help = "start all voters, or list only the controllers that exist";
-            return reading.report(Error, "K26", location, "", message, help);
+            return importer.report(Error, "K26", location, "", message, help);
         }
-        if count % 2 == 0 {
+        if count.is_multiple_of(2) {
             let message = format!(
                 "{count} voters need {majority} for a quorum: {} of them may fail, as with {}",
                 count - majority,
                 count - 1
             );
-            reading.report(Warning, "K28", location, "", message, "use 3 or 5 voters");
+            importer.report(Warning, "K28", location, "", message, "use 3 or 5 voters");
         } else if count == 1 && brokers > 1 {
             let message = "there is one voter: while it is down, no partition gets a new leader";
-            reading.report(Warning, "K28", location, "", message, "use 3 voters");
+            importer.report(Warning, "K28", location, "", message, "use 3 voters");
         }
         if count > 1 && self.are_voters_assumed() {
             let message = "a dynamic quorum: all controllers are assumed to be voters";
-            reading.remark(Information, "F05", location, "", message);
+            importer.remark(Information, "F05", location, "", message);
         }
         for one in self.controllers() {
             let location = one.broker.location_of(&["process.roles"]);
@@ -290,17 +296,17 @@ impl<'s> KRaftCluster<'s> {
             if !is_voter && self.voters_of(one).is_empty() {
                 let message = "it starts as an observer, and stays one in the simulation";
                 let help = "`kafka-metadata-quorum add-controller` makes it a voter";
-                reading.report(Warning, "K30", location, one.name(), message, help);
+                importer.report(Warning, "K30", location, one.name(), message, help);
             } else if one.broker.broker.is_broker() && brokers > 1 {
                 let message = "combined mode: one failure takes a voter and a broker at once";
                 let help = "for production, run controllers of their own: process.roles=controller";
-                reading.report(Warning, "K29", location, one.name(), message, help);
+                importer.report(Warning, "K29", location, one.name(), message, help);
             }
         }
     }
 
     /// K31: settings of brokers that the active controller takes from its own file.
-    fn check_controller_settings(&self, reading: &mut Importer<'_>) {
+    fn check_controller_settings(&self, importer: &mut Importer<'_>) {
         let for_new_topics = "`kafka-topics --create` uses";
         for (key, effect) in [
             ("auto.leader.rebalance.enable", "leaders are elected by"),
@@ -326,9 +332,9 @@ impl<'s> KRaftCluster<'s> {
                     "`{key}` is {own} here and {value} on {controller}: {effect} the value of the \
                      active controller"
                 );
-                let (location, help) =
-                    (one.broker.location_of(&[key]), "set it on all controllers");
-                reading.report(Warning, "K31", location, one.name(), message, help);
+                let location = one.broker.location_of(&[key]);
+                let help = "set it on all controllers";
+                importer.report(Warning, "K31", location, one.name(), message, help);
             }
         }
     }

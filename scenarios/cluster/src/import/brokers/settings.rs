@@ -16,49 +16,50 @@ use crate::nearest::misspelt_key;
 
 /// K05, K10, K14, K15, K18, K23, K24, Y04
 pub(super) fn check_settings(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
     all: &BrokerSet<'_>,
 ) {
-    brokers.iter().for_each(|broker| check_keys(reading, broker));
+    brokers.iter().for_each(|broker| check_keys(importer, broker));
     for one in all.nodes() {
-        check_unique_id(reading, all, one);
+        check_unique_id(importer, all, one);
         if !one.broker.broker.is_broker() {
             continue;
         }
-        check_advertised_addresses(reading, all, one);
-        check_replication_factors(reading, one, all.cluster_of(one).count());
+        check_advertised_addresses(importer, all, one);
+        check_replication_factors(importer, one, all.cluster_of(one).count());
     }
 }
 
 /// K10
-fn check_unique_id(reading: &mut Importer<'_>, all: &BrokerSet<'_>, one: &StartingBroker<'_>) {
+fn check_unique_id(importer: &mut Importer<'_>, all: &BrokerSet<'_>, one: &StartingBroker<'_>) {
     let earlier = all.nodes().take_while(|other| other.name() != one.name());
     let mut peers = earlier.filter(|other| other.namespace.may_share_cluster(one.namespace));
     let Some(other) = peers.find(|other| other.config.id == one.config.id) else { return };
-    let effect = match other.broker.broker.is_broker() {
-        true => "The second to register exits",
-        false => "Controllers and brokers all need different ids",
+    let effect = if other.broker.broker.is_broker() {
+        "The second to register exits"
+    } else {
+        "Controllers and brokers all need different ids"
     };
     let (noun, key) = if one.is_kraft() { ("node", "node.id") } else { ("broker", "broker.id") };
     let message = format!("it has the same id as {}: {}. {effect}", other.name(), one.config.id);
     let help = format!("give each {noun} its own `{key}`");
-    reading.report(Error, "K10", one.broker.location_of(&[key]), one.name(), message, help);
+    importer.report(Error, "K10", one.broker.location_of(&[key]), one.name(), message, help);
 }
 
 /// K18, Y04
-fn check_keys(reading: &mut Importer<'_>, one: &ImportedBroker) {
+fn check_keys(importer: &mut Importer<'_>, one: &ImportedBroker) {
     let mut seen: SortedMap<&str, ()> = SortedMap::new();
     for property in &one.broker.properties {
         let Some(location) = property.origin.location() else { continue };
         let key = property.key.trim();
         if seen.insert(key, ()).is_some() {
             let message = format!("duplicate key `{key}`: the last one counts");
-            reading.report(Warning, "Y04", location, one.name(), message, "keep one of them");
+            importer.report(Warning, "Y04", location, one.name(), message, "keep one of them");
         }
         if key == "zookeeper.connect" && one.broker.is_kraft() && !property.value.is_empty() {
             let message = "with `process.roles`, its metadata is not in ZooKeeper";
-            reading.remark(Information, "F04", location, one.name(), message);
+            importer.remark(Information, "F04", location, one.name(), message);
         }
         // Authorizers and other plug-ins have settings of their own in the same file.
         if is_broker_key(key) {
@@ -71,11 +72,11 @@ fn check_keys(reading: &mut Importer<'_>, one: &ImportedBroker) {
         if is_cluster_id {
             let message = format!("Kafka does not know `{key}`: it does not set the cluster id");
             let help = "images take it from CLUSTER_ID, and Bitnami's from KAFKA_KRAFT_CLUSTER_ID";
-            reading.report(Warning, "K18", location, one.name(), message, help);
+            importer.report(Warning, "K18", location, one.name(), message, help);
         } else if let Some(meant) = meant_key(key) {
             let message = format!("Kafka does not know `{key}`: it has no effect");
             let help = format!("did you mean `{meant}`?");
-            reading.report(Warning, "K18", location, one.name(), message, help);
+            importer.report(Warning, "K18", location, one.name(), message, help);
         }
     }
 }
@@ -97,7 +98,7 @@ fn meant_key(key: &str) -> Option<&'static str> {
 
 /// K05: two brokers of one cluster with the same address.
 fn check_advertised_addresses(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     all: &BrokerSet<'_>,
     one: &StartingBroker<'_>,
 ) {
@@ -105,7 +106,9 @@ fn check_advertised_addresses(
         let Some(other) = all.earlier_peers(one).find(|other| other.advertises(endpoint)) else {
             continue;
         };
-        let (host, port, version) = (&endpoint.host, endpoint.port, one.broker.version);
+        let host = &endpoint.host;
+        let port = endpoint.port;
+        let version = one.broker.version;
         let effect = match version.is_at_least(2, 0) {
             true if one.is_kraft() => {
                 "both register, and clients of one reach the other".to_owned()
@@ -119,12 +122,16 @@ fn check_advertised_addresses(
         let message = format!("it advertises {host}:{port}, as {} does: {effect}", other.name());
         let location = one.broker.location_of(&ADVERTISED_KEYS);
         let help = "give each broker an address of its own";
-        reading.report(Error, "K05", location, one.name(), message, help);
+        importer.report(Error, "K05", location, one.name(), message, help);
     }
 }
 
 /// K14, K15, K23, K24: topics that need more brokers than exist, or that depend on a single one.
-fn check_replication_factors(reading: &mut Importer<'_>, one: &StartingBroker<'_>, brokers: usize) {
+fn check_replication_factors(
+    importer: &mut Importer<'_>,
+    one: &StartingBroker<'_>,
+    brokers: usize,
+) {
     let factor_of = |key: &str| {
         let setting = one.broker.setting(key);
         setting.and_then(|factor| factor.parse().ok()).unwrap_or(3_usize)
@@ -137,7 +144,7 @@ fn check_replication_factors(reading: &mut Importer<'_>, one: &StartingBroker<'_
         (false, true) => Some((transactions, "transactions never work")),
         (false, false) => None,
     };
-    if let Some((key, effect)) = users.filter(|_| !reading.is_incomplete) {
+    if let Some((key, effect)) = users.filter(|_| !importer.is_incomplete) {
         let default = if one.broker.setting(key).is_some() { "" } else { " by default" };
         let there = if brokers == 1 { "is 1 broker" } else { &format!("are {brokers} brokers") };
         let factor = factor_of(key);
@@ -145,7 +152,7 @@ fn check_replication_factors(reading: &mut Importer<'_>, one: &StartingBroker<'_
         let both =
             if effect.contains(" and ") { format!(" and `{transactions}`") } else { String::new() };
         let help = format!("set `{key}`{both} to {brokers}, or add brokers");
-        reading.report(Warning, "K14", one.broker.location_of(&[key]), one.name(), message, help);
+        importer.report(Warning, "K14", one.broker.location_of(&[key]), one.name(), message, help);
     }
     if brokers > 1 && factor_of(offsets) == 1 {
         let message = format!(
@@ -154,7 +161,7 @@ fn check_replication_factors(reading: &mut Importer<'_>, one: &StartingBroker<'_
         );
         let help = format!("set it to {} before the first start", brokers.min(3));
         let location = one.broker.location_of(&[offsets]);
-        reading.report(Warning, "K24", location, one.name(), message, help);
+        importer.report(Warning, "K24", location, one.name(), message, help);
     }
     if brokers > 1 && one.config.replication_factor == 1 {
         let key = "default.replication.factor";
@@ -162,7 +169,7 @@ fn check_replication_factors(reading: &mut Importer<'_>, one: &StartingBroker<'_
                        leader";
         let help =
             format!("set `{key}` to {}, or create topics with more replicas", brokers.min(3));
-        reading.report(Warning, "K23", one.broker.location_of(&[key]), one.name(), message, help);
+        importer.report(Warning, "K23", one.broker.location_of(&[key]), one.name(), message, help);
     }
     if one.broker.setting("min.insync.replicas").is_some() {
         let location = one.broker.location_of(&["min.insync.replicas"]);
@@ -171,20 +178,20 @@ fn check_replication_factors(reading: &mut Importer<'_>, one: &StartingBroker<'_
         let topics = "topics without settings of their own";
         let is_capped = one.broker.broker.caps_min_isr();
         let place = (location, one.name());
-        check_min_insync_replicas(reading, place, topics, least, factor, is_capped);
+        check_min_insync_replicas(importer, place, topics, least, factor, is_capped);
         // The setting also holds for `__consumer_offsets`, to which commits are written with
         // acks=all (`GroupCoordinator.offsetsTopicConfigs` does not override it).
         if factor_of(offsets) <= brokers {
             let factor = u32::try_from(factor_of(offsets)).unwrap_or(u32::MAX);
             let topics = "the offsets of consumer groups";
-            check_min_insync_replicas(reading, place, topics, least, factor, is_capped);
+            check_min_insync_replicas(importer, place, topics, least, factor, is_capped);
         }
     }
 }
 
 /// K15. `is_capped`: see [`crate::Broker::caps_min_isr`].
 pub(in crate::import) fn check_min_insync_replicas(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     (location, node): (&Location, &str),
     topics: &str,
     least: u32,
@@ -217,12 +224,12 @@ pub(in crate::import) fn check_min_insync_replicas(
     let replicas = if factor == 1 { "replica" } else { "replicas" };
     let message =
         format!("{topics}: {factor} {replicas}, and min.insync.replicas is {least}: {effect}");
-    reading.report(Warning, "K15", location, node, message, help);
+    importer.report(Warning, "K15", location, node, message, help);
 }
 
 /// K20: the topics that the start scripts of containers create.
 pub(super) fn created_topics(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
     all: &BrokerSet<'_>,
 ) -> Vec<Topic> {
@@ -235,7 +242,7 @@ pub(super) fn created_topics(
             let config = starting.map(|one| &one.config);
             if let Some((reason, help)) = creation_failure(broker, config, wanted, count) {
                 let message = format!("topic `{name}` is not created: {reason}");
-                reading.report(Warning, "K20", &wanted.span, "", message, help);
+                importer.report(Warning, "K20", &wanted.span, "", message, help);
             } else if topics.iter().all(|topic| topic.name != *name) {
                 topics.push(wanted.topic.clone());
             }
@@ -251,7 +258,8 @@ fn creation_failure(
     wanted: &AutoCreateTopic,
     brokers: usize,
 ) -> Option<(String, &'static str)> {
-    let (name, port) = (broker.name(), &wanted.required_port);
+    let name = broker.name();
+    let port = &wanted.required_port;
     let replicas = usize::try_from(wanted.topic.replication_factor).unwrap_or_default();
     let Some(config) = config else {
         return Some((format!("{name} never starts"), "see why it does not start"));

@@ -30,9 +30,9 @@ const OTHER_PROGRAMS: &str = "connect-distributed connect-standalone cub kafka-a
                               zookeeper-shell";
 
 /// The program that the service runs instead of the server; `None` if it may still run the server.
-pub(super) fn other_program(reading: &mut Importer<'_>, node: &YamlNode) -> Option<String> {
+pub(super) fn other_program(importer: &mut Importer<'_>, node: &YamlNode) -> Option<String> {
     let [entrypoint, command] =
-        ["entrypoint", "command"].map(|field| field_text(reading, node, field));
+        ["entrypoint", "command"].map(|field| field_text(importer, node, field));
     let script = format!("{entrypoint} {command}");
     if SERVER_COMMANDS.split(' ').any(|server| script.contains(server)) {
         return None;
@@ -44,9 +44,9 @@ pub(super) fn other_program(reading: &mut Importer<'_>, node: &YamlNode) -> Opti
 }
 
 /// The text of a field, which may be a string or a list.
-fn field_text(reading: &mut Importer<'_>, node: &YamlNode, field: &str) -> String {
+fn field_text(importer: &mut Importer<'_>, node: &YamlNode, field: &str) -> String {
     let parts = node.get(field).map_or(&[][..], |value| value.one_or_many());
-    parts.iter().filter_map(|part| text_of(reading, part)).collect::<Vec<_>>().join(" ")
+    parts.iter().filter_map(|part| text_of(importer, part)).collect::<Vec<_>>().join(" ")
 }
 
 /// The `entrypoint` and `command` of a service.
@@ -58,10 +58,14 @@ struct ShellScript {
 }
 
 impl ShellScript {
-    fn read(reading: &mut Importer<'_>, node: &YamlNode, environment: &[Variable]) -> Option<Self> {
+    fn read(
+        importer: &mut Importer<'_>,
+        node: &YamlNode,
+        environment: &[Variable],
+    ) -> Option<Self> {
         let span = node.get("command").or(node.get("entrypoint"))?.span.clone();
         let text =
-            ["entrypoint", "command"].map(|field| field_text(reading, node, field)).join(" ");
+            ["entrypoint", "command"].map(|field| field_text(importer, node, field)).join(" ");
         let variable = |name: &str| {
             environment.iter().find(|one| one.name == name).map(|variable| variable.value.clone())
         };
@@ -84,7 +88,8 @@ impl ShellScript {
     /// The settings that `echo`, `sed` and here-documents write to a file, and whether they replace
     /// it. `None` if it is changed in another way.
     fn lines_written_to(&self, file: &str) -> Option<(Vec<(String, String)>, bool)> {
-        let (mut lines, mut is_replaced) = (Vec::new(), false);
+        let mut lines = Vec::new();
+        let mut is_replaced = false;
         let mut commands = self.commands.iter();
         while let Some(words) = commands.next() {
             let is_file =
@@ -93,7 +98,8 @@ impl ShellScript {
             let redirection =
                 words[at.saturating_sub(1)..=at].iter().find(|one| one.starts_with('>'));
             if redirection.is_some_and(|word| !word.starts_with(">>")) {
-                (lines, is_replaced) = (Vec::new(), true);
+                lines = Vec::new();
+                is_replaced = true;
             }
             let line = words.join(" ");
             match (&*words[0], redirection) {
@@ -137,11 +143,11 @@ fn setting_in(line: &str) -> Option<(String, String)> {
 /// The servers that the service starts with `kafka-server-start.sh` and
 /// `zookeeper-server-start.sh`, unless the scripts of its image configure them.
 pub(super) fn script_starts(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     node: &YamlNode,
     environment: &[Variable],
 ) -> Vec<ScriptStart> {
-    let script = ShellScript::read(reading, node, environment);
+    let script = ShellScript::read(importer, node, environment);
     let Some(script) = script.filter(|one| !one.text.contains("docker/configure")) else {
         return Vec::new();
     };
@@ -175,11 +181,11 @@ pub(super) fn script_starts(
 }
 
 pub(super) fn format_command(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     node: &YamlNode,
     environment: &[Variable],
 ) -> Option<FormatCommand> {
-    let ShellScript { text, commands, span } = ShellScript::read(reading, node, environment)?;
+    let ShellScript { text, commands, span } = ShellScript::read(importer, node, environment)?;
     let mut formats = commands
         .iter()
         .filter(|words| runs(words, "kafka-storage") && words.iter().any(|word| word == "format"));
@@ -212,7 +218,7 @@ pub(super) fn format_command(
         || ["if ", "rm ", "||"].iter().any(|guard| before.contains(guard));
     let file = value(["-c", "--config"]).unwrap_or_default();
     Some(FormatCommand {
-        arguments: FormatArguments { cluster_id, voters, location: Some(reading.location(&span)) },
+        arguments: FormatArguments { cluster_id, voters, location: Some(importer.location(&span)) },
         config_file: file.trim_start_matches("./").to_owned(),
         fails_if_formatted: !is_guarded && next.starts_with("&&"),
     })
@@ -251,24 +257,24 @@ pub(super) fn split_words(script: &str) -> Vec<Vec<String>> {
 }
 
 /// V02. Also records the topics that the commands create.
-pub(super) fn check_commands(reading: &mut Importer<'_>, service: &Service) {
+pub(super) fn check_commands(importer: &mut Importer<'_>, service: &Service) {
     if service.image.server != Server::Kafka || service.inactive.is_some() {
         return;
     }
     let version = service.image.kafka_version();
     let node = &service.node;
     for field in ["entrypoint", "command"] {
-        for command in split_commands(&field_text(reading, node, field)) {
+        for command in split_commands(&field_text(importer, node, field)) {
             let span = node.get(field).map_or(&service.span, |field| &field.span);
-            check_tool_options(reading, service, span, version, &command);
+            check_tool_options(importer, service, span, version, &command);
             if service.other_program.is_some() {
-                read_created_topic(reading, service, span, &command);
+                read_created_topic(importer, service, span, &command);
             }
         }
     }
     if let Some(check) = node.get("healthcheck") {
-        for command in split_commands(&field_text(reading, check, "test")) {
-            check_tool_options(reading, service, &check.span, version, &command);
+        for command in split_commands(&field_text(importer, check, "test")) {
+            check_tool_options(importer, service, &check.span, version, &command);
         }
     }
 }
@@ -289,7 +295,7 @@ fn runs(command: &[String], tool: &str) -> bool {
 
 /// V02: an option that the tools of this version do not support.
 fn check_tool_options(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &Service,
     span: &Range<usize>,
     version: Version,
@@ -314,12 +320,12 @@ fn check_tool_options(
         () => return,
     };
     let message = format!("{tool} of Kafka {version} says `{option} is not a recognized option`");
-    reading.report(Warning, "V02", span, &service.name, message, help);
+    importer.report(Warning, "V02", span, &service.name, message, help);
 }
 
 /// Reads `kafka-topics --create` in a script. Commands that contain variables are ignored.
 fn read_created_topic(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &Service,
     span: &Range<usize>,
     command: &[String],
@@ -340,11 +346,12 @@ fn read_created_topic(
         let reason = "the topic is not created in the simulation: its name, partitions or replicas \
                       are not known";
         let name = name.map_or("", |name| name);
-        return reading.ignore(&service.name, "kafka-topics --create", name, span, reason);
+        return importer.ignore(&service.name, "kafka-topics --create", name, span, reason);
     };
     let options = command.windows(3).filter(|words| words[0] == "--config");
     let config = options.map(|words| (words[1].clone(), words[2].clone())).collect();
-    let (name, assignment) = (name.clone(), SortedMap::new());
+    let name = name.clone();
+    let assignment = SortedMap::new();
     let topic = Topic { name, partitions, replication_factor, assignment, config };
-    reading.created_topics.push(Located { value: topic, span: span.clone() });
+    importer.created_topics.push(Located { value: topic, span: span.clone() });
 }

@@ -11,19 +11,19 @@ use crate::model::{Container, RestartPolicy};
 /// `restart` and `stop_grace_period`. `deploy.restart_policy` overrides `restart`
 /// (`getRestartPolicy` in Compose).
 pub(super) fn read_container(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &str,
     node: &YamlNode,
 ) -> Container {
     let mut container = Container::default();
     if let Some(policy) = node.get("deploy").and_then(|deploy| deploy.get("restart_policy")) {
-        let mut read = |name: &str| policy.get(name).and_then(|value| text_of(reading, value));
+        let mut read = |name: &str| policy.get(name).and_then(|value| text_of(importer, value));
         let condition = read("condition").unwrap_or_else(|| "any".to_owned());
         let max_retries = read("max_attempts").and_then(|count| count.trim().parse().ok());
         container.restart_policy =
             restart_policy(&condition, max_retries.unwrap_or(0)).unwrap_or_default();
     } else if let Some(value) = node.get("restart")
-        && let Some(text) = text_of(reading, value)
+        && let Some(text) = text_of(importer, value)
     {
         let (name, count) = text.split_once(':').unwrap_or((&text, "0"));
         container.restart_policy = restart_policy(name, count.trim().parse().unwrap_or(0))
@@ -31,11 +31,11 @@ pub(super) fn read_container(
                 let message =
                     format!("`restart: {text}` is not a restart policy: Docker refuses it");
                 let help = "write `no`, `always`, `unless-stopped` or `on-failure`";
-                reading.report(Warning, "N07", &value.span, service, message, help);
+                importer.report(Warning, "N07", &value.span, service, message, help);
                 RestartPolicy::No
             });
     }
-    let grace_period = node.get("stop_grace_period").and_then(|value| text_of(reading, value));
+    let grace_period = node.get("stop_grace_period").and_then(|value| text_of(importer, value));
     if let Some(period) = grace_period.and_then(|text| parse_duration(&text)) {
         container.stop_grace_period = period;
     }
@@ -53,7 +53,8 @@ fn restart_policy(name: &str, max_retries: u64) -> Option<RestartPolicy> {
 
 /// `1m30s`, with the units `us`, `ms`, `s`, `m` and `h`.
 fn parse_duration(text: &str) -> Option<Duration> {
-    let (mut rest, mut total) = (text.trim(), Duration::ZERO);
+    let mut rest = text.trim();
+    let mut total = Duration::ZERO;
     while !rest.is_empty() {
         let digits = rest.find(|letter: char| !letter.is_ascii_digit())?;
         let (number, unit) = rest.split_at(digits);

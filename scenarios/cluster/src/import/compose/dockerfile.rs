@@ -24,24 +24,26 @@ const SERVER_VARIABLES: [&str; 5] = ["ALLOW_", "CONFLUENT_", "KAFKA_", "ZOO", "B
 
 /// Reads the Dockerfile of `build:`. `None` if the service is not built, or the Dockerfile cannot
 /// be read.
-pub(super) fn read_build(reading: &mut Importer<'_>, node: &YamlNode) -> Option<BuiltImage> {
+pub(super) fn read_build(importer: &mut Importer<'_>, node: &YamlNode) -> Option<BuiltImage> {
     let build = node.get("build").filter(|build| !build.is_null())?;
-    let mut read = |field: &str| build.get(field).and_then(|value| text_of(reading, value));
-    let (context, dockerfile, target) = (read("context"), read("dockerfile"), read("target"));
-    let context = context.or_else(|| text_of(reading, build)).unwrap_or_else(|| ".".to_owned());
+    let mut read = |field: &str| build.get(field).and_then(|value| text_of(importer, value));
+    let context = read("context");
+    let dockerfile = read("dockerfile");
+    let target = read("target");
+    let context = context.or_else(|| text_of(importer, build)).unwrap_or_else(|| ".".to_owned());
     let dockerfile = dockerfile.unwrap_or_else(|| "Dockerfile".to_owned());
-    let name = reading.path_beside(&format!("{}/{dockerfile}", context.trim_end_matches('/')));
-    let text = reading.read(&name)?;
+    let name = importer.path_beside(&format!("{}/{dockerfile}", context.trim_end_matches('/')));
+    let text = importer.read(&name)?;
     let mut arguments = SortedMap::new();
     let args = build.get("args");
     for (key, value) in args.map_or(&[][..], |args| args.entries()) {
-        arguments.extend(text_of(reading, value).map(|value| (key.text.to_string(), value)));
+        arguments.extend(text_of(importer, value).map(|value| (key.text.to_string(), value)));
     }
     for item in args.map_or(&[][..], |args| args.items()) {
-        let text = text_of(reading, item).unwrap_or_default();
+        let text = text_of(importer, item).unwrap_or_default();
         arguments.extend(text.split_once('=').map(|(name, value)| (name.into(), value.into())));
     }
-    let base = reading.add_file(&name, &text);
+    let base = importer.add_file(&name, &text);
     let dockerfile = Dockerfile { text: &text, base, arguments };
     dockerfile.read(target.as_deref())
 }

@@ -13,44 +13,45 @@ const NOT_IN_SHELL: &str = "no value: Compose takes it from the shell, where it 
 
 /// In file order.
 pub(super) fn read_environment(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &str,
     node: &YamlNode,
     of_image: Vec<Variable>,
 ) -> Vec<Variable> {
     let variables = of_image.into_iter().map(|variable| (variable.name.clone(), variable));
     let mut variables: SortedMap<String, Variable> = variables.collect();
-    read_env_files(reading, service, node, &mut variables);
-    let mut set = |reading: &mut Importer<'_>, variable: Variable| {
+    read_env_files(importer, service, node, &mut variables);
+    let mut set = |importer: &mut Importer<'_>, variable: Variable| {
         if let Some(old) = variables.insert(variable.name.clone(), variable) {
             let reason = "`environment` sets it again and wins";
-            reading.ignore(service, &old.name, &old.value, &old.span, reason);
+            importer.ignore(service, &old.name, &old.value, &old.span, reason);
         }
     };
     for (key, value) in node.entries_of("environment") {
-        check_yaml_type(reading, service, value);
-        let (name, span) = (key.text.to_string(), key.span.clone());
+        check_yaml_type(importer, service, value);
+        let name = key.text.to_string();
+        let span = key.span.clone();
         if value.is_null() {
-            match reading.variable(&name) {
-                Some(value) => set(reading, Variable { name, value, span }),
-                None => reading.ignore(service, &name, "", &span, NOT_IN_SHELL),
+            match importer.variable(&name) {
+                Some(value) => set(importer, Variable { name, value, span }),
+                None => importer.ignore(service, &name, "", &span, NOT_IN_SHELL),
             }
-        } else if let Some(value) = text_of(reading, value) {
-            set(reading, Variable { name, value, span });
+        } else if let Some(value) = text_of(importer, value) {
+            set(importer, Variable { name, value, span });
         } else if value.text().is_none() {
             let message = format!("the value of `{name}` is not text or a number");
             let help = "write text, with quotes if necessary";
-            reading.refuse("Y05", &value.span, message, "a list or a mapping", help);
+            importer.refuse("Y05", &value.span, message, "a list or a mapping", help);
         }
     }
     for item in node.items_of("environment") {
-        let Some(text) = text_of(reading, item) else { continue };
+        let Some(text) = text_of(importer, item) else { continue };
         let Some((name, value)) = text.split_once('=') else {
-            match reading.variable(&text) {
+            match importer.variable(&text) {
                 Some(value) => {
-                    set(reading, Variable { name: text, value, span: item.span.clone() });
+                    set(importer, Variable { name: text, value, span: item.span.clone() });
                 }
-                None => reading.ignore(service, &text, "", &item.span, NOT_IN_SHELL),
+                None => importer.ignore(service, &text, "", &item.span, NOT_IN_SHELL),
             }
             continue;
         };
@@ -58,10 +59,12 @@ pub(super) fn read_environment(
         if let Some(bare) = quoted('"').or(quoted('\'')) {
             let message = format!("the quotes in `{text}` are part of the value");
             let help = format!("write `{name}={bare}`");
-            reading.report(Warning, "Y05", &item.span, service, message, help);
+            importer.report(Warning, "Y05", &item.span, service, message, help);
         }
-        let (name, value, span) = (name.trim().to_owned(), value.to_owned(), item.span.clone());
-        set(reading, Variable { name, value, span });
+        let name = name.trim().to_owned();
+        let value = value.to_owned();
+        let span = item.span.clone();
+        set(importer, Variable { name, value, span });
     }
     let mut variables: Vec<Variable> = variables.into_values().collect();
     variables.sort_by_key(|variable| variable.span.start);
@@ -69,14 +72,14 @@ pub(super) fn read_environment(
 }
 
 /// Y05: unquoted text that YAML parses as another type.
-fn check_yaml_type(reading: &mut Importer<'_>, service: &str, node: &YamlNode) {
+fn check_yaml_type(importer: &mut Importer<'_>, service: &str, node: &YamlNode) {
     const BOOLEANS: [&str; 8] = ["yes", "no", "on", "off", "true", "false", "y", "n"];
     let YamlValue::Scalar { text, plain: true } = &node.value else { return };
     let is_digits = text.bytes().all(|byte| byte.is_ascii_digit());
     let is_hex = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_hexdigit());
     if BOOLEANS.contains(&text.to_lowercase().as_str()) {
         let message = format!("`{text}` without quotes is a boolean: Compose 1.x refuses it");
-        return reading.remark(Information, "Y05", &node.span, service, message);
+        return importer.remark(Information, "Y05", &node.span, service, message);
     }
     let message = if text.len() > 1 && text.starts_with('0') && is_digits {
         format!("`{text}` without quotes is a number in YAML and may lose its leading zeros")
@@ -85,11 +88,11 @@ fn check_yaml_type(reading: &mut Importer<'_>, service: &str, node: &YamlNode) {
     } else {
         return;
     };
-    reading.report(Warning, "Y05", &node.span, service, message, format!("write \"{text}\""));
+    importer.report(Warning, "Y05", &node.span, service, message, format!("write \"{text}\""));
 }
 
 fn read_env_files(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &str,
     node: &YamlNode,
     variables: &mut SortedMap<String, Variable>,
@@ -97,38 +100,38 @@ fn read_env_files(
     let listed = node.get("env_file").filter(|files| !files.is_null());
     for file in listed.map_or(&[][..], |files| files.one_or_many()) {
         let path = file.get("path").unwrap_or(file);
-        let Some(name) = text_of(reading, path) else { continue };
-        let full_name = reading.path_beside(&name);
-        if let Some(text) = reading.read(&full_name) {
-            read_env_file(reading, service, &full_name, &text, variables);
+        let Some(name) = text_of(importer, path) else { continue };
+        let full_name = importer.path_beside(&name);
+        if let Some(text) = importer.read(&full_name) {
+            read_env_file(importer, service, &full_name, &text, variables);
         } else if file.get_text("required") == Some("false") {
-            reading.ignore(service, "env_file", &name, &path.span, "missing, and not required");
+            importer.ignore(service, "env_file", &name, &path.span, "missing, and not required");
         } else {
             let message = format!(
                 "`env_file: {name}` cannot be read: its variables are missing, and Compose would \
                  not start the service"
             );
             let help = "put the file where the compose file looks for it";
-            reading.report(Warning, "Y06", &path.span, service, message, help);
+            importer.report(Warning, "Y06", &path.span, service, message, help);
         }
     }
 }
 
 fn read_env_file(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &str,
     name: &str,
     text: &str,
     variables: &mut SortedMap<String, Variable>,
 ) {
-    let base = reading.add_file(name, text);
+    let base = importer.add_file(name, text);
     let mut known: SortedMap<String, String> = SortedMap::new();
     for line in parse_env_lines(text) {
         let span = line.span.start + base..line.span.end + base;
         let Some(value) = line.value else {
             match line.name.as_str() {
-                "" => reading.ignore(service, &text[line.span], "", &span, "not a variable"),
-                name => reading.ignore(service, name, "", &span, NOT_IN_SHELL),
+                "" => importer.ignore(service, &text[line.span], "", &span, "not a variable"),
+                name => importer.ignore(service, name, "", &span, NOT_IN_SHELL),
             }
             continue;
         };
@@ -137,7 +140,7 @@ fn read_env_file(
             // A dollar sign that does not start a variable is kept.
             false => {
                 let known =
-                    |name: &str| known.get(name).cloned().or_else(|| reading.variable(name));
+                    |name: &str| known.get(name).cloned().or_else(|| importer.variable(name));
                 interpolate(&value, &known).map_or(value, |(text, _)| text)
             }
         };
@@ -145,7 +148,7 @@ fn read_env_file(
         let variable = Variable { name: line.name.clone(), value, span };
         if let Some(old) = variables.insert(line.name, variable) {
             let reason = "a later line of an `env_file` wins";
-            reading.ignore(service, &old.name, &old.value, &old.span, reason);
+            importer.ignore(service, &old.name, &old.value, &old.span, reason);
         }
     }
 }

@@ -20,7 +20,7 @@ const COMMANDS: [&str; 2] = ["command", "entrypoint"];
 const EXTENSION: &str = "an extension: Compose does not read it";
 
 /// Records the fields of a simulated service that have no effect. Reports unknown fields (Y03).
-pub(super) fn check_service_fields(reading: &mut Importer<'_>, service: &Service) {
+pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Service) {
     for (key, value) in service.node.entries() {
         let name = &*key.text;
         let known = known_fields().find(|(known, _)| *known == name).map(|(_, reason)| reason);
@@ -28,7 +28,7 @@ pub(super) fn check_service_fields(reading: &mut Importer<'_>, service: &Service
             Some("read") => {}
             Some(_) if !service.script_starts.is_empty() && COMMANDS.contains(&name) => {}
             Some(reason) if service.is_deployed() => {
-                reading.ignore(&service.name, name, single_word(value), &key.span, reason);
+                importer.ignore(&service.name, name, single_word(value), &key.span, reason);
             }
             Some(_) => {}
             None => {
@@ -38,7 +38,7 @@ pub(super) fn check_service_fields(reading: &mut Importer<'_>, service: &Service
                 );
                 let help = did_you_mean(name, known_fields().map(|(name, _)| name));
                 let help = help.unwrap_or("correct it, or start its name with `x-`".to_owned());
-                reading.refuse("Y03", &key.span, message, "additional property", help);
+                importer.refuse("Y03", &key.span, message, "additional property", help);
             }
         }
     }
@@ -46,18 +46,18 @@ pub(super) fn check_service_fields(reading: &mut Importer<'_>, service: &Service
         return;
     }
     if let Some(span) = service.unknown_build.as_ref().filter(|_| !service.image.text.is_empty()) {
-        reading.ignore(&service.name, "build", "", span, "its Dockerfile cannot be read");
+        importer.ignore(&service.name, "build", "", span, "its Dockerfile cannot be read");
     }
     for name in COMMANDS.into_iter().filter(|_| service.script_starts.is_empty()) {
         if let Some((key, _)) = service.node.entry(name).filter(|(_, value)| !value.is_null()) {
             let message = format!("`{name}` is assumed to start the server as the image does");
-            reading.remark(Information, "F06", &key.span, &service.name, message);
+            importer.remark(Information, "F06", &key.span, &service.name, message);
         }
     }
     for (key, value) in service.node.entries_of("deploy") {
         if !matches!(&*key.text, "replicas" | "restart_policy") {
             let name = format!("deploy.{}", key.text);
-            reading.ignore(&service.name, &name, single_word(value), &key.span, "not modelled");
+            importer.ignore(&service.name, &name, single_word(value), &key.span, "not modelled");
         }
     }
 }
@@ -70,7 +70,7 @@ fn single_word(node: &YamlNode) -> &str {
 
 /// Records the top-level keys that have no effect, and reports unknown ones. The usual mistake is a
 /// service outside of `services:`.
-pub(super) fn check_top_level(reading: &mut Importer<'_>, root: &YamlNode) {
+pub(super) fn check_top_level(importer: &mut Importer<'_>, root: &YamlNode) {
     for (key, value) in root.entries() {
         let name = &*key.text;
         let reason = match name {
@@ -92,17 +92,17 @@ pub(super) fn check_top_level(reading: &mut Importer<'_>, root: &YamlNode) {
                 };
                 let message =
                     format!("`{name}` is {message} at the top level: Compose refuses it there");
-                reading.refuse("Y03", &key.span, message, "additional property", help);
+                importer.refuse("Y03", &key.span, message, "additional property", help);
                 continue;
             }
         };
-        reading.ignore("", name, single_word(value), &key.span, reason);
+        importer.ignore("", name, single_word(value), &key.span, reason);
     }
     for section in ["networks", "volumes"] {
         for (name, settings) in root.entries_of(section) {
             for (key, value) in settings.entries() {
                 let field = format!("{section}.{}.{}", name.text, key.text);
-                reading.ignore("", &field, single_word(value), &key.span, "not modelled");
+                importer.ignore("", &field, single_word(value), &key.span, "not modelled");
             }
         }
     }

@@ -27,15 +27,15 @@ const KEYS_MERGED_BY_NAME: [&str; 7] =
 
 /// Reads compose files with all files they refer to. Later files override earlier ones.
 pub(in crate::import) fn load_compose_files(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     files: &[&Source],
 ) -> Option<Rc<YamlNode>> {
     let mut bases: Vec<usize> =
-        files.iter().map(|file| reading.add_file(&file.name, &file.text)).collect();
+        files.iter().map(|file| importer.add_file(&file.name, &file.text)).collect();
     if let [only] = files {
-        bases.extend(add_default_override(reading, &only.name));
+        bases.extend(add_default_override(importer, &only.name));
     }
-    let mut merger = Merger { reading, merged_nodes: 0, files: SortedMap::new() };
+    let mut merger = Merger { importer, merged_nodes: 0, files: SortedMap::new() };
     let mut root = merger.parse(bases[0])?;
     for base in &bases[1..] {
         let above = merger.parse(*base)?;
@@ -46,23 +46,23 @@ pub(in crate::import) fn load_compose_files(
     let root = merger.resolve_extends(&ComposeFile { root, ..main });
     if merger.merged_nodes > MERGED_NODES_MAX {
         let message = format!("the files expand to more than {MERGED_NODES_MAX} values");
-        reading.refuse("Y00", &(0..0), message, "", "use fewer `extends` and `include`");
+        importer.refuse("Y00", &(0..0), message, "", "use fewer `extends` and `include`");
         return None;
     }
     Some(root)
 }
 
 /// F06: the override file that Compose reads automatically.
-fn add_default_override(reading: &mut Importer<'_>, main: &str) -> Option<usize> {
+fn add_default_override(importer: &mut Importer<'_>, main: &str) -> Option<usize> {
     let (stem, extension) = Path::new(main).file_name()?.to_str()?.rsplit_once('.')?;
     if !matches!(stem, "docker-compose" | "compose") || !matches!(extension, "yml" | "yaml") {
         return None;
     }
-    let name = reading.path_beside(&format!("{stem}.override.{extension}"));
-    let base = reading.read(&name).map(|text| reading.add_file(&name, &text))?;
+    let name = importer.path_beside(&format!("{stem}.override.{extension}"));
+    let base = importer.read(&name).map(|text| importer.add_file(&name, &text))?;
     let message = format!("`{name}` is read too, as Compose does on its own");
     let help = "move it away if you do not want it";
-    reading.report(Information, "F06", &(base..base), "", message, help);
+    importer.report(Information, "F06", &(base..base), "", message, help);
     Some(base)
 }
 
@@ -75,7 +75,7 @@ struct ComposeFile {
 }
 
 struct Merger<'r, 'a> {
-    reading: &'r mut Importer<'a>,
+    importer: &'r mut Importer<'a>,
     merged_nodes: usize,
     /// Files by path, relative to the first file; `None` if a file is invalid.
     files: SortedMap<String, Option<ComposeFile>>,
@@ -84,10 +84,10 @@ struct Merger<'r, 'a> {
 impl Merger<'_, '_> {
     /// F06: parses a file. Compose merges its documents like separate files (compose-go #451).
     fn parse(&mut self, base: usize) -> Option<Rc<YamlNode>> {
-        let documents = parse_file(self.reading, base)?;
+        let documents = parse_file(self.importer, base)?;
         if let [_, second, ..] = documents.as_slice() {
             let message = "`---` begins another document: Compose merges them like several files";
-            self.reading.remark(Information, "F06", &second.span, "", message);
+            self.importer.remark(Information, "F06", &second.span, "", message);
         }
         documents.into_iter().reduce(|below, above| self.merge("", &below, &above))
     }
@@ -156,22 +156,23 @@ impl Merger<'_, '_> {
         path: &str,
         span: &Range<usize>,
     ) -> Option<ComposeFile> {
-        let place = match path.starts_with('/') {
-            true => path.to_owned(),
-            false => normalize_path(&Path::new(&from.folder).join(path).display().to_string()),
+        let place = if path.starts_with('/') {
+            path.to_owned()
+        } else {
+            normalize_path(&Path::new(&from.folder).join(path).display().to_string())
         };
         if let Some(known) = self.files.get(&place) {
             return known.clone();
         }
-        let name = self.reading.path_beside(&place);
-        let file = if let Some(text) = self.reading.read(&name) {
-            let base = self.reading.add_file(&name, &text);
+        let name = self.importer.path_beside(&place);
+        let file = if let Some(text) = self.importer.read(&name) {
+            let base = self.importer.add_file(&name, &text);
             let folder = Path::new(&place).parent().unwrap_or(Path::new("")).display().to_string();
             self.parse(base).map(|root| ComposeFile { name, folder, root })
         } else {
             let help = "put it there, or give the output of `docker compose config` instead";
             let message = format!("`{name}` cannot be read");
-            self.reading.refuse("F01", span, message, "this file", help);
+            self.importer.refuse("F01", span, message, "this file", help);
             None
         };
         self.files.insert(place, file.clone());
@@ -183,11 +184,11 @@ impl Merger<'_, '_> {
         let mut root = file.root.clone();
         for item in file.root.items_of("include") {
             for path in item.get("path").unwrap_or(item).one_or_many() {
-                let Some(text) = text_of(self.reading, path) else { continue };
+                let Some(text) = text_of(self.importer, path) else { continue };
                 let other = self.load_file(file, &text, &path.span)?;
                 if depth == 0 || other.name == file.name {
                     let message = format!("`{}` includes itself", other.name);
-                    self.reading.refuse("N01", &path.span, message, "here", "remove it");
+                    self.importer.refuse("N01", &path.span, message, "here", "remove it");
                     return None;
                 }
                 let included = self.resolve_includes(&other, depth - 1)?;
@@ -228,7 +229,7 @@ impl Merger<'_, '_> {
             if let Some((key, _)) = new.entries().iter().find(is_duplicate) {
                 let message = format!("`{}` is defined here and in {name}", key.text);
                 let help = "rename one of them, or merge the files with `-f`";
-                self.reading.refuse("Y04", span, message, "conflicts", help);
+                self.importer.refuse("Y04", span, message, "conflicts", help);
             }
             entries[place].1 = self.merge_mappings(&old, new);
         }
@@ -248,9 +249,9 @@ impl Merger<'_, '_> {
     ) -> Rc<YamlNode> {
         let Some(extends) = service.get("extends") else { return service.clone() };
         let name = extends.get("service").unwrap_or(extends);
-        let Some(wanted) = text_of(self.reading, name) else { return service.clone() };
+        let Some(wanted) = text_of(self.importer, name) else { return service.clone() };
         let path = extends.get("file");
-        let other = match path.and_then(|path| Some((text_of(self.reading, path)?, path))) {
+        let other = match path.and_then(|path| Some((text_of(self.importer, path)?, path))) {
             Some((text, path)) => self.load_file(file, &text, &path.span),
             None => Some(file.clone()),
         };
@@ -259,7 +260,7 @@ impl Merger<'_, '_> {
         if seen.contains(&place) || seen.len() >= DEPTH_MAX || self.merged_nodes > MERGED_NODES_MAX
         {
             let message = format!("service `{wanted}` extends itself");
-            self.reading.refuse("N01", &name.span, message, "here", "remove it");
+            self.importer.refuse("N01", &name.span, message, "here", "remove it");
             return service.clone();
         }
         seen.push(place);
@@ -268,7 +269,7 @@ impl Merger<'_, '_> {
             let message = format!("{} has no service `{wanted}` to extend", other.name);
             let known: Vec<&str> = services.iter().map(|(key, _)| &*key.text).collect();
             let help = format!("it has {}", join_names(&known));
-            self.reading.refuse("N01", &name.span, message, "undefined service", help);
+            self.importer.refuse("N01", &name.span, message, "undefined service", help);
             return service.clone();
         };
         let base = self.resolve_service(&other, base, seen);
@@ -287,7 +288,8 @@ fn is_reset(node: &YamlNode) -> bool {
 fn list_to_mapping(node: &Rc<YamlNode>) -> Rc<YamlNode> {
     let YamlValue::List(items) = &node.value else { return node.clone() };
     let entry = |item: &Rc<YamlNode>| {
-        let (text, span) = (item.text()?, item.span.clone());
+        let text = item.text()?;
+        let span = item.span.clone();
         let (name, value, is_null) = match text.split_once('=') {
             Some((name, value)) => (name, value, false),
             None => (text, "", true),

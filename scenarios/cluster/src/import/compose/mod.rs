@@ -161,27 +161,27 @@ impl Service {
 }
 
 /// Reads all services. Anything that Compose rejects is added to `reading.errors`.
-pub(super) fn read_services(reading: &mut Importer<'_>, root: &YamlNode) -> Vec<Service> {
-    fields::check_top_level(reading, root);
+pub(super) fn read_services(importer: &mut Importer<'_>, root: &YamlNode) -> Vec<Service> {
+    fields::check_top_level(importer, root);
     let nodes = root.entries_of("services");
     let mut services: Vec<Service> =
-        nodes.iter().map(|(key, node)| read_service(reading, root, key, node)).collect();
+        nodes.iter().map(|(key, node)| read_service(importer, root, key, node)).collect();
     for index in 0..services.len() {
         services[index].startup_failure =
-            relations::check_depends_on(reading, &services[index], &services);
-        relations::check_restart_policy(reading, &services[index]);
-        commands::check_commands(reading, &services[index]);
-        fields::check_service_fields(reading, &services[index]);
+            relations::check_depends_on(importer, &services[index], &services);
+        relations::check_restart_policy(importer, &services[index]);
+        commands::check_commands(importer, &services[index]);
+        fields::check_service_fields(importer, &services[index]);
     }
-    relations::apply_links(reading, &mut services);
-    let mut services = relations::expand_replicas(reading, services);
-    relations::check_conflicts(reading, &mut services);
+    relations::apply_links(importer, &mut services);
+    let mut services = relations::expand_replicas(importer, services);
+    relations::check_conflicts(importer, &mut services);
     relations::choose_host_ports(&mut services);
     services
 }
 
 fn read_service(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     root: &YamlNode,
     key: &YamlKey,
     node: &Rc<YamlNode>,
@@ -189,20 +189,21 @@ fn read_service(
     let name = key.text.to_string();
     if !node.is_null() && node.entries().is_empty() {
         let message = format!("service `{name}` is not a mapping");
-        reading.refuse("Y03", &node.span, message, "here", "give it at least an `image:`");
+        importer.refuse("Y03", &node.span, message, "here", "give it at least an `image:`");
     }
-    let mode = node.get("network_mode").and_then(|mode| text_of(reading, mode));
+    let mode = node.get("network_mode").and_then(|mode| text_of(importer, mode));
     let uses_host_network = mode.as_deref() == Some("host");
     if let (Some(mode), false) = (&mode, uses_host_network) {
         let message =
             format!("`network_mode: {mode}` is not modelled: the default network is used");
         let help = "use `networks:`, or `network_mode: host`";
-        reading.report(Warning, "N01", &key.span, &name, message, help);
+        importer.report(Warning, "N01", &key.span, &name, message, help);
     }
-    let mut read = |field: &str| node.get(field).and_then(|node| located_text(reading, node));
-    let (image, container_name, hostname) =
-        (read("image"), read("container_name"), read("hostname"));
-    let built = dockerfile::read_build(reading, node);
+    let mut read = |field: &str| node.get(field).and_then(|node| located_text(importer, node));
+    let image = read("image");
+    let container_name = read("container_name");
+    let hostname = read("hostname");
+    let built = dockerfile::read_build(importer, node);
     let build = node.entry("build").filter(|(_, build)| !build.is_null());
     let unknown_build = build.filter(|_| built.is_none()).map(|(key, _)| key.span.clone());
     let image_span = match (&built, build, &image) {
@@ -215,20 +216,21 @@ fn read_service(
         None => Image::parse(image.as_ref().map_or("", |image| &image.value)),
     };
     let of_image = built.map(|built| built.variables).unwrap_or_default();
-    let environment = environment::read_environment(reading, &name, node, of_image);
-    let script_starts = commands::script_starts(reading, node, &environment);
+    let environment = environment::read_environment(importer, &name, node, of_image);
+    let script_starts = commands::script_starts(importer, node, &environment);
     let service = Service {
-        format_command: commands::format_command(reading, node, &environment),
+        format_command: commands::format_command(importer, node, &environment),
         environment,
-        networks: match uses_host_network {
-            true => Vec::new(),
-            false => networking::read_networks(reading, root, node),
+        networks: if uses_host_network {
+            Vec::new()
+        } else {
+            networking::read_networks(importer, root, node)
         },
-        ports: networking::read_ports(reading, &name, node),
-        mounts: networking::read_mounts(reading, root, node),
-        container: container::read_container(reading, &name, node),
-        inactive: relations::missing_profile(reading, node),
-        other_program: commands::other_program(reading, node),
+        ports: networking::read_ports(importer, &name, node),
+        mounts: networking::read_mounts(importer, root, node),
+        container: container::read_container(importer, &name, node),
+        inactive: relations::missing_profile(importer, node),
+        other_program: commands::other_program(importer, node),
         server: match script_starts.as_slice() {
             // The name of an image is not enough to know what is in it.
             [] if image.vendor == Vendor::Unknown => Server::Other,
@@ -248,20 +250,21 @@ fn read_service(
         hostname,
         startup_failure: None,
     };
-    check_image(reading, &service);
+    check_image(importer, &service);
     service
 }
 
 /// Y06, V03: image references that Docker rejects, and images that cannot be pulled.
-fn check_image(reading: &mut Importer<'_>, service: &Service) {
-    let (image, span) = (&service.image, &service.image_span);
+fn check_image(importer: &mut Importer<'_>, service: &Service) {
+    let image = &service.image;
+    let span = &service.image_span;
     if image.is_malformed() {
         let message = format!("`{}` is not an image: invalid reference format", image.text);
         let help = "a variable in it is empty: set it with `export`, with `--env`, or in `.env`";
-        let span = empty_variable(reading, span).unwrap_or(span.clone());
-        return reading.refuse("Y06", &span, message, "Docker refuses it", help);
+        let span = empty_variable(importer, span).unwrap_or(span.clone());
+        return importer.refuse("Y06", &span, message, "Docker refuses it", help);
     }
     if let Some((message, help)) = image.replacement().filter(|_| service.inactive.is_none()) {
-        reading.report_unsimulated("V03", span, &service.name, message, help);
+        importer.report_unsimulated("V03", span, &service.name, message, help);
     }
 }

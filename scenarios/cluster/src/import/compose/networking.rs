@@ -15,20 +15,20 @@ const RANGE_MAX: u16 = 100;
 
 /// Short form (`8080:80`, `127.0.0.1:8080:80/tcp`, ranges) and long form.
 pub(super) fn read_ports(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &str,
     node: &YamlNode,
 ) -> Vec<PortMapping> {
     let mut ports = Vec::new();
     for item in node.items_of("ports") {
-        let text = text_of(reading, item.get("target").unwrap_or(item));
+        let text = text_of(importer, item.get("target").unwrap_or(item));
         let Some(text) = text else { continue };
         let (host, container) = match text.split('/').next().unwrap_or_default().rsplit_once(':') {
             _ if let Some(published) = item.get("published") => {
-                (text_of(reading, published), text.as_str())
+                (text_of(importer, published), text.as_str())
             }
             Some((host, container)) => {
-                check_sexagesimal(reading, service, item, host, container);
+                check_sexagesimal(importer, service, item, host, container);
                 let host = host.rsplit(':').next().filter(|host| !host.is_empty());
                 (host.map(str::to_owned), container)
             }
@@ -39,7 +39,7 @@ pub(super) fn read_ports(
             None => {
                 let message = format!("`{text}` is not a port");
                 let help = "write `\"HOST:CONTAINER\"`, both numbers up to 65535";
-                reading.refuse("N05", &item.span, message, "here", help);
+                importer.refuse("N05", &item.span, message, "here", help);
             }
         }
     }
@@ -74,7 +74,7 @@ fn expand_port_range(
 
 /// Y05: YAML 1.1 reads `22:22` as a number in base 60 if the right part is below 60.
 fn check_sexagesimal(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &str,
     item: &YamlNode,
     host: &str,
@@ -84,37 +84,37 @@ fn check_sexagesimal(
     let is_digits = !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_digit());
     if is_digits && container.parse::<u16>().is_ok_and(|port| port < 60) {
         let message = format!("`{text}` without quotes is a number in base 60 in YAML 1.1");
-        reading.report(Warning, "Y05", &item.span, service, message, format!("write \"{text}\""));
+        importer.report(Warning, "Y05", &item.span, service, message, format!("write \"{text}\""));
     }
 }
 
 /// Short form (`data:/data:ro`, `./data:/data`, `/data`) and long form.
 pub(super) fn read_mounts(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     root: &YamlNode,
     node: &YamlNode,
 ) -> Vec<Mount> {
     let mut mounts = Vec::new();
     for item in node.items_of("volumes") {
         let span = item.span.clone();
-        let text = text_of(reading, item.get("target").unwrap_or(item));
+        let text = text_of(importer, item.get("target").unwrap_or(item));
         let Some(text) = text else { continue };
         let (source, target) = match item.get("target") {
-            Some(_) => (item.get("source").and_then(|source| text_of(reading, source)), &*text),
+            Some(_) => (item.get("source").and_then(|source| text_of(importer, source)), &*text),
             None => {
                 let (source, target) = split_mount(&text);
                 (source.map(str::to_owned), target)
             }
         };
         if text.starts_with('<') {
-            report_placeholder(reading, &span);
+            report_placeholder(importer, &span);
         }
         let is_volume = |source: &&String| {
             source.starts_with(|letter: char| letter.is_ascii_alphanumeric())
                 && !source.contains(['/', '\\'])
         };
         if let Some(volume) = source.as_ref().filter(is_volume) {
-            check_declared(reading, root, "volumes", volume, &span);
+            check_declared(importer, root, "volumes", volume, &span);
         }
         let target = target.trim_end_matches('/').to_owned();
         mounts.push(Mount { source, target, span });
@@ -142,7 +142,7 @@ fn split_mount(text: &str) -> (Option<&str>, &str) {
 
 /// A list of names, or a mapping from names to aliases. The default is the default network.
 pub(super) fn read_networks(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     root: &YamlNode,
     node: &YamlNode,
 ) -> Vec<NetworkAttachment> {
@@ -151,16 +151,16 @@ pub(super) fn read_networks(
     };
     let mut attached = Vec::new();
     for item in listed.items() {
-        if let Some(network) = text_of(reading, item) {
-            check_declared(reading, root, "networks", &network, &item.span);
+        if let Some(network) = text_of(importer, item) {
+            check_declared(importer, root, "networks", &network, &item.span);
             attached.push(NetworkAttachment { network, aliases: Vec::new() });
         }
     }
     for (key, settings) in listed.entries() {
-        check_declared(reading, root, "networks", &key.text, &key.span);
+        check_declared(importer, root, "networks", &key.text, &key.span);
         // A fixed address counts as an additional name, because it may appear in connect strings.
         let names = settings.items_of("aliases").iter().chain(settings.get("ipv4_address"));
-        let aliases = names.filter_map(|alias| text_of(reading, alias)).collect();
+        let aliases = names.filter_map(|alias| text_of(importer, alias)).collect();
         attached.push(NetworkAttachment { network: key.text.to_string(), aliases });
     }
     attached
@@ -168,7 +168,7 @@ pub(super) fn read_networks(
 
 /// N01: a network or volume that is not declared in the file.
 fn check_declared(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     root: &YamlNode,
     section: &str,
     name: &str,
@@ -181,5 +181,5 @@ fn check_declared(
     let kind = section.trim_end_matches('s');
     let path = if kind == "volume" { format!(", or write `./{name}`") } else { String::new() };
     let help = format!("add `{section}: {{ {name}: }}` at the top level{path}");
-    reading.refuse("N01", span, format!("{kind} `{name}` is not declared"), "undefined", help);
+    importer.refuse("N01", span, format!("{kind} `{name}` is not declared"), "undefined", help);
 }

@@ -17,7 +17,7 @@ const REPLICAS_MAX: usize = 16;
 
 /// N01, N06. Returns the reason why Compose would not start the service.
 pub(super) fn check_depends_on(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &Service,
     services: &[Service],
 ) -> Option<String> {
@@ -30,7 +30,7 @@ pub(super) fn check_depends_on(
         .iter()
         .map(|(key, settings)| (&*key.text, &key.span, settings.get_text("condition")));
     for (name, span, condition) in items.chain(keys) {
-        let Some(index) = find_service(reading, service, name, span, services) else { continue };
+        let Some(index) = find_service(importer, service, name, span, services) else { continue };
         if condition != Some("service_healthy") {
             only_ordered = only_ordered.or(services[index].has_server().then_some(span));
         } else if !has_healthcheck(&services[index].node) {
@@ -39,20 +39,20 @@ pub(super) fn check_depends_on(
                  starts it"
             );
             let help = format!("give {name} a `healthcheck:`, or wait for `service_started`");
-            reading.report(Error, "N06", span, &service.name, message, help);
+            importer.report(Error, "N06", span, &service.name, message, help);
             failure = Some(format!("dependency failed to start: {name} has no healthcheck"));
         }
     }
     if let Some(span) = only_ordered.filter(|_| service.is_deployed()) {
         let message = "`depends_on` does not wait until the other services are ready";
-        reading.remark(Information, "N06", span, &service.name, message);
+        importer.remark(Information, "N06", span, &service.name, message);
     }
     failure
 }
 
 /// N01: the location of a reference to another service.
 fn find_service(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     from: &Service,
     name: &str,
     span: &Range<usize>,
@@ -63,7 +63,7 @@ fn find_service(
         let message = format!("service `{}` refers to `{name}`, which does not exist", from.name);
         let known: Vec<&str> = services.iter().map(|service| &*service.name).collect();
         let help = format!("the services are {}", join_names(&known));
-        reading.refuse("N01", span, message, "undefined service", help);
+        importer.refuse("N01", span, message, "undefined service", help);
     }
     found
 }
@@ -75,24 +75,24 @@ fn has_healthcheck(node: &YamlNode) -> bool {
 }
 
 /// N07
-pub(super) fn check_restart_policy(reading: &mut Importer<'_>, service: &Service) {
+pub(super) fn check_restart_policy(importer: &mut Importer<'_>, service: &Service) {
     if service.server != Server::Kafka || !service.is_deployed() {
         return;
     }
     if service.container.restart_policy == RestartPolicy::No {
         let message = "stays down when it exits: no `restart:`";
-        reading.remark(Warning, "N07", &service.span, &service.name, message);
+        importer.remark(Warning, "N07", &service.span, &service.name, message);
     }
 }
 
 /// `links`: an additional name for the linked service, on the networks of both.
-pub(super) fn apply_links(reading: &mut Importer<'_>, services: &mut [Service]) {
+pub(super) fn apply_links(importer: &mut Importer<'_>, services: &mut [Service]) {
     for index in 0..services.len() {
         let service = services[index].clone();
         for item in service.node.items_of("links") {
-            let Some(text) = text_of(reading, item) else { continue };
+            let Some(text) = text_of(importer, item) else { continue };
             let (name, alias) = text.split_once(':').unwrap_or((&text, &text));
-            let Some(linked) = find_service(reading, &service, name, &item.span, services) else {
+            let Some(linked) = find_service(importer, &service, name, &item.span, services) else {
                 continue;
             };
             for network in &mut services[linked].networks {
@@ -107,18 +107,18 @@ pub(super) fn apply_links(reading: &mut Importer<'_>, services: &mut [Service]) 
                      services can use it too"
                 );
                 let help = "use the name of the service instead of a link";
-                reading.report(Information, "N03", &item.span, &service.name, message, help);
+                importer.report(Information, "N03", &item.span, &service.name, message, help);
             }
         }
     }
 }
 
 /// Replaces each service by its replicas. N08 if the replicas would conflict.
-pub(super) fn expand_replicas(reading: &mut Importer<'_>, services: Vec<Service>) -> Vec<Service> {
+pub(super) fn expand_replicas(importer: &mut Importer<'_>, services: Vec<Service>) -> Vec<Service> {
     let names: Vec<String> = services.iter().map(|service| service.name.clone()).collect();
     let mut expanded = Vec::new();
     for mut service in services {
-        match replica_count(reading, &service) {
+        match replica_count(importer, &service) {
             0 => {
                 service.inactive.get_or_insert("it is scaled to 0".to_owned());
                 expanded.push(service);
@@ -130,16 +130,16 @@ pub(super) fn expand_replicas(reading: &mut Importer<'_>, services: Vec<Service>
     expanded
 }
 
-fn replica_count(reading: &mut Importer<'_>, service: &Service) -> usize {
+fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
     let deployed = service.node.get("deploy").and_then(|deploy| deploy.get("replicas"));
     let Some(scale) = service.node.get("scale").or(deployed) else { return 1 };
-    let text = text_of(reading, scale).unwrap_or_default();
+    let text = text_of(importer, scale).unwrap_or_default();
     let count = match text.trim().parse::<usize>() {
         Ok(count) if count < 2 || !service.has_server() => return count.min(1),
         Ok(count) => count,
         Err(_) => {
             let message = format!("`{text}` is not a number of replicas");
-            reading.refuse("N08", &scale.span, message, "here", "write a number");
+            importer.refuse("N08", &scale.span, message, "here", "write a number");
             return 1;
         }
     };
@@ -168,7 +168,7 @@ fn replica_count(reading: &mut Importer<'_>, service: &Service) -> usize {
         return count;
     };
     let message = format!("{count} replicas of `{}` {problem}", service.name);
-    reading.refuse("N08", &scale.span, message, "more than one", help);
+    importer.refuse("N08", &scale.span, message, "more than one", help);
     1
 }
 
@@ -184,7 +184,7 @@ fn replica(service: &Service, number: usize, names: &[String]) -> Service {
 }
 
 /// N05, N08: a container whose host port or name is already in use does not start.
-pub(super) fn check_conflicts(reading: &mut Importer<'_>, services: &mut [Service]) {
+pub(super) fn check_conflicts(importer: &mut Importer<'_>, services: &mut [Service]) {
     let mut ports: SortedMap<u16, String> = SortedMap::new();
     let mut names: SortedMap<String, String> = SortedMap::new();
     for service in services.iter_mut().filter(|service| service.inactive.is_none()) {
@@ -194,7 +194,7 @@ pub(super) fn check_conflicts(reading: &mut Importer<'_>, services: &mut [Servic
             if *first != service.name {
                 let message = format!("host port {host_port} is already allocated by {first}");
                 let help = format!("publish another one: `\"PORT:{}\"`", port.container_port);
-                reading.report(Error, "N05", &port.span, &service.name, message, help);
+                importer.report(Error, "N05", &port.span, &service.name, message, help);
                 service.startup_failure = Some(format!("port is already allocated: {host_port}"));
             }
         }
@@ -203,7 +203,7 @@ pub(super) fn check_conflicts(reading: &mut Importer<'_>, services: &mut [Servic
         if *first != service.name {
             let message = format!("container name `{}` is already in use by {first}", name.value);
             let help = "give each container its own name, or none";
-            reading.refuse("N08", &name.span, message, "again", help);
+            importer.refuse("N08", &name.span, message, "again", help);
         }
     }
 }
@@ -226,8 +226,8 @@ pub(super) fn choose_host_ports(services: &mut [Service]) {
 }
 
 /// The reason why the service is not started by default. `COMPOSE_PROFILES` activates profiles.
-pub(super) fn missing_profile(reading: &Importer<'_>, node: &YamlNode) -> Option<String> {
-    let active = reading.variable("COMPOSE_PROFILES").unwrap_or_default();
+pub(super) fn missing_profile(importer: &Importer<'_>, node: &YamlNode) -> Option<String> {
+    let active = importer.variable("COMPOSE_PROFILES").unwrap_or_default();
     let is_active =
         |profile: &str| active.split(',').any(|one| ["*", profile].contains(&one.trim()));
     let profiles: Vec<&str> =

@@ -59,18 +59,19 @@ fn write_server_list(script: &mut StartScript<'_, '_>, list: &Variable) {
             let help = "write `zk-1:2888:3888,zk-2:2888:3888`, or `zk-1:2888:3888::1` with its id";
             script.fail("Z07", &list.span, &message, help);
         } else if entries.len() > 1 {
-            let value = match script.version.is_at_least(3, 5) {
-                true => format!("{address};{port}"),
-                false => address.to_owned(),
+            let value = if script.version.is_at_least(3, 5) {
+                format!("{address};{port}")
+            } else {
+                address.to_owned()
             };
-            let origin = script.reading.origin(&list.span);
+            let origin = script.importer.origin(&list.span);
             script.properties.push(Property::new(&format!("server.{id}"), &value, origin));
         }
     }
     if let [only] = entries.as_slice() {
         let message = format!("`{only}` is the only server in the list: it runs standalone");
         let service = &script.service.name;
-        script.reading.remark(Information, "Z03", &list.span, service, message);
+        script.importer.remark(Information, "Z03", &list.span, service, message);
     }
 }
 
@@ -82,7 +83,7 @@ fn check_data_mount(script: &mut StartScript<'_, '_>) {
     let is_folder = |mount: &&Mount| mount.source.as_ref().is_some_and(|path| path.contains('/'));
     if let Some(mount) = mount.filter(is_folder) {
         let message = "the image runs as user 1001: it exits if the mounted folder belongs to root";
-        script.reading.remark(Information, "Z12", &mount.span, &service.name, message);
+        script.importer.remark(Information, "Z12", &mount.span, &service.name, message);
     }
 }
 
@@ -219,7 +220,7 @@ fn read_prefixed_variables(script: &mut StartScript<'_, '_>) {
                 format!("bitnami/kafka does not read `{}`: it has no effect", variable.name);
             let help = format!("write KAFKA_CFG_{name}");
             let service = &script.service.name;
-            script.reading.report(Warning, "K04", &variable.span, service, message, help);
+            script.importer.report(Warning, "K04", &variable.span, service, message, help);
             script.ignore(variable, "bitnami/kafka reads it only with CFG");
         }
     }

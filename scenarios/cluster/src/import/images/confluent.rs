@@ -57,14 +57,14 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     script.set_myid("ZOOKEEPER_SERVER_ID", None);
     if script.line("tickTime").is_none() {
         let message = "tickTime is 3000 by default: sessions of 6 s to 60 s";
-        script.reading.remark(Information, "Z10", &service.image_span, &service.name, message);
+        script.importer.remark(Information, "Z10", &service.image_span, &service.name, message);
     }
     let logs = service.variable("LOG_DIR");
     let is_mounted = |logs: &&Variable| service.mounts.iter().any(|one| one.target == logs.value);
     if let Some(logs) = logs.filter(is_mounted) {
         let message = "LOG_DIR is for log4j and GC logs, not for ZooKeeper's data";
         let help = "mount volumes at /var/lib/zookeeper/data and /var/lib/zookeeper/log";
-        script.reading.report(Warning, "Z12", &logs.span, &service.name, message, help);
+        script.importer.report(Warning, "Z12", &logs.span, &service.name, message, help);
     }
     script.report_unused_variables(&["confluentinc/cp-zookeeper"]);
     let folders = &["/var/lib/zookeeper/data", "/var/lib/zookeeper/log"];
@@ -78,7 +78,7 @@ fn add_numbered_lines(script: &mut StartScript<'_, '_>, variable: &Variable, key
             Some((id, value)) if key == "server" => (id.to_owned(), value),
             _ => ((index + 1).to_string(), part),
         };
-        let origin = script.reading.origin(&variable.span);
+        let origin = script.importer.origin(&variable.span);
         script.properties.push(Property::new(&format!("{key}.{id}"), value, origin));
     }
 }
@@ -96,7 +96,8 @@ pub(super) fn check_dedicated_controller(script: &mut StartScript<'_, '_>) {
 
 /// K02. The scripts know KRaft since 7.4, and nothing else since 8.0.
 fn check_required_variables(script: &mut StartScript<'_, '_>) {
-    let (service, version) = (script.service, script.version);
+    let service = script.service;
+    let version = script.version;
     let roles = script.value_or("KAFKA_PROCESS_ROLES", "");
     let advertised = ("KAFKA_ADVERTISED_LISTENERS", "");
     let cluster_id = ("CLUSTER_ID", " on all nodes to one result of `kafka-storage random-uuid`");

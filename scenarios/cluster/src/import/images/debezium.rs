@@ -39,14 +39,15 @@ fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
     let Some(count) = count.parse().ok().filter(|count| *count <= SERVERS_MAX) else {
         let message = format!("SERVER_COUNT is `{count}`, which is not a number of servers");
         let help = "write how many servers the ensemble has";
-        return script.reading.report(Error, "Z07", span, &service.name, message, help);
+        return script.importer.report(Error, "Z07", span, &service.name, message, help);
     };
     for number in 1..=count {
-        let host = match number.to_string() == id {
-            true => "0.0.0.0".to_owned(),
-            false => format!("zookeeper-{number}"),
+        let host = if number.to_string() == id {
+            "0.0.0.0".to_owned()
+        } else {
+            format!("zookeeper-{number}")
         };
-        let origin = script.reading.origin(span);
+        let origin = script.importer.origin(span);
         let value = format!("{host}:2888:3888");
         script.properties.push(Property::new(&format!("server.{number}"), &value, origin));
     }
@@ -59,7 +60,7 @@ fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
             format!("the other servers look for it at `{name}`, which the image prescribes");
         let help = format!("call the service `{name}`, or give it that alias");
         let span = &service.image_span;
-        script.reading.report(Error, "N03", span, &service.name, message, help);
+        script.importer.report(Error, "N03", span, &service.name, message, help);
     }
 }
 
@@ -85,7 +86,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
                 name => format!("write {name}"),
             };
             let service = &script.service.name;
-            script.reading.report(Warning, "K18", &variable.span, service, message, help);
+            script.importer.report(Warning, "K18", &variable.span, service, message, help);
             script.ignore(variable, "debezium/kafka overwrites it");
         }
     }

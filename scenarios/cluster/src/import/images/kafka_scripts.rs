@@ -17,7 +17,7 @@ use crate::import::storage_tool::VotersArgument;
 /// # Errors
 /// The reason why the service is not simulated.
 pub(super) fn start(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &Service,
 ) -> Result<ContainerServers, String> {
     let mut servers = ContainerServers::default();
@@ -26,7 +26,7 @@ pub(super) fn start(
         let kafka = service.image.kafka_version();
         if start.server == Server::ZooKeeper {
             let version = kafka.bundled_zookeeper();
-            let mut script = StartScript::new(reading, service, version);
+            let mut script = StartScript::new(importer, service, version);
             read_configuration(&mut script, start, "zookeeper.properties");
             let folders: Vec<String> = ["dataDir", "dataLogDir"]
                 .iter()
@@ -43,9 +43,9 @@ pub(super) fn start(
             || kafka.is_at_least(4, 0)
             || start.config_file.contains("kraft/")
         {
-            servers.broker = Some(start_kraft_node(reading, service, start)?);
+            servers.broker = Some(start_kraft_node(importer, service, start)?);
         } else {
-            let mut script = StartScript::new(reading, service, kafka);
+            let mut script = StartScript::new(importer, service, kafka);
             read_configuration(&mut script, start, "server.properties");
             servers.broker = Some(script.into_broker(&[]));
         }
@@ -55,11 +55,12 @@ pub(super) fn start(
 
 /// K30, K32. Returns the reason if the node is not simulated.
 fn start_kraft_node(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &Service,
     start: &ScriptStart,
 ) -> Result<ImportedBroker, String> {
-    let (file, span) = (start.config_file.as_str(), &start.span);
+    let file = start.config_file.as_str();
+    let span = &start.span;
     let (folder, name) = file.rsplit_once('/').unwrap_or_default();
     let is_in_kraft_folder = folder.ends_with("/kraft");
     let version = match service.image.kafka_version() {
@@ -67,7 +68,7 @@ fn start_kraft_node(
         _ if is_in_kraft_folder => Version::assumed(3, 9, 1),
         _ => Version::LATEST_KAFKA,
     };
-    let mut script = StartScript::new(reading, service, version);
+    let mut script = StartScript::new(importer, service, version);
     if start.written_lines.is_none() {
         return Err(format!("what its command writes to `{file}` is not known"));
     }
@@ -111,7 +112,7 @@ fn start_kraft_node(
             let message = "the container only starts once: `kafka-storage format` fails on a \
                            formatted disk. In the simulation it starts again";
             let help = "add --ignore-formatted, with a cluster id that does not change";
-            script.reading.report(Warning, "K32", span, &service.name, message, help);
+            script.importer.report(Warning, "K32", span, &service.name, message, help);
         }
     } else if service.mounts.is_empty() && !service.image.text.is_empty() {
         let help = "run `kafka-storage.sh format` before `kafka-server-start.sh`";
@@ -131,7 +132,7 @@ fn read_configuration(
         if !file.ends_with(shipped) {
             let message = format!("`{file}` is in the image: its settings are not known");
             let help = "mount the file, to simulate it";
-            script.reading.report(Error, "F07", &start.span, &service.name, message, help);
+            script.importer.report(Error, "F07", &start.span, &service.name, message, help);
         }
         script.copy_shipped_file(shipped);
     }
@@ -157,9 +158,10 @@ fn apply_overrides(script: &mut StartScript<'_, '_>, start: &ScriptStart) {
         script.set_at(key, value, span);
     }
     for variable in service.environment.iter().filter(|one| !start.variables.contains(&one.name)) {
-        let reason = match is_about_java(&variable.name) {
-            true => "Java options, time zone and logging are not modelled",
-            false => "the scripts of Kafka make no setting of it",
+        let reason = if is_about_java(&variable.name) {
+            "Java options, time zone and logging are not modelled"
+        } else {
+            "the scripts of Kafka make no setting of it"
         };
         script.ignore(variable, reason);
     }

@@ -12,9 +12,9 @@ use crate::import::image::Version;
 use crate::import::imported::ImportedZooKeeper;
 use crate::import::importer::Importer;
 
-pub(super) fn start(reading: &mut Importer<'_>, service: &Service) -> ContainerServers {
+pub(super) fn start(importer: &mut Importer<'_>, service: &Service) -> ContainerServers {
     let version = service.image.kafka_version();
-    let mut script = StartScript::new(reading, service, version);
+    let mut script = StartScript::new(importer, service, version);
     let zookeeper = run_zookeeper(&mut script);
     let zookeeper_port = script.value_or("ZK_PORT", "2181");
     let port = script.value_or("BROKER_PORT", "9092");
@@ -31,13 +31,14 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
     let port = script.variable("ZK_PORT");
     script.set_from_or("clientPort", port, "2181");
     script.set_prefixed("ZOOKEEPER_", |_| false, |name| name.replace('_', "."));
-    let version = match script.version.is_at_least(3, 0) {
-        true => Version::assumed(3, 6, 3),
-        false => Version::assumed(3, 5, 8),
+    let version = if script.version.is_at_least(3, 0) {
+        Version::assumed(3, 6, 3)
+    } else {
+        Version::assumed(3, 5, 8)
     };
     let release = version.zookeeper_release();
     if let Some(message) = version.difference("ZooKeeper", release.name()) {
-        script.reading.remark(Information, "V01", &service.image_span, &service.name, message);
+        script.importer.remark(Information, "V01", &service.image_span, &service.name, message);
     }
     script.check_storage(&["/data/zookeeper"], &["/data"]);
     ImportedZooKeeper {
@@ -51,7 +52,7 @@ fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
             startup_failure: service.startup_failure.clone(),
             container: None,
         },
-        location: script.reading.location(&service.image_span),
+        location: script.importer.location(&service.image_span),
         storage: std::mem::take(&mut script.storage),
     }
 }

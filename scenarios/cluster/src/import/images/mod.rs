@@ -34,7 +34,7 @@ pub(super) struct ContainerServers {
 /// # Errors
 /// The reason why the service is not simulated.
 pub(super) fn start_container(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &Service,
 ) -> Result<ContainerServers, String> {
     let image = &service.image;
@@ -42,30 +42,30 @@ pub(super) fn start_container(
         return Err(reason.clone());
     }
     if !service.script_starts.is_empty() {
-        return kafka_scripts::start(reading, service)
-            .inspect_err(|reason| report_unknown_broker(reading, service, reason));
+        return kafka_scripts::start(importer, service)
+            .inspect_err(|reason| report_unknown_broker(importer, service, reason));
     }
     if image.text.is_empty() {
         let reason = match service.unknown_build {
             Some(_) => "its Dockerfile cannot be read",
             None => "it names no image",
         };
-        report_unknown_broker(reading, service, reason);
+        report_unknown_broker(importer, service, reason);
         return Err(reason.to_owned());
     }
     match (image.server, &service.other_program) {
         (Server::Other, _) => {
-            report_unknown_broker(reading, service, "its image is not known");
+            report_unknown_broker(importer, service, "its image is not known");
             Err(format!("{} is not part of the cluster", image.text))
         }
-        (Server::Both, _) => Ok(lenses::start(reading, service)),
+        (Server::Both, _) => Ok(lenses::start(importer, service)),
         (_, Some(program)) => Err(program.clone()),
         (Server::ZooKeeper, _) => {
-            let zookeeper = Some(start_zookeeper(reading, service)?);
+            let zookeeper = Some(start_zookeeper(importer, service)?);
             Ok(ContainerServers { zookeeper, broker: None })
         }
         (Server::Kafka, _) => {
-            let broker = Some(start_broker(reading, service)?);
+            let broker = Some(start_broker(importer, service)?);
             Ok(ContainerServers { zookeeper: None, broker })
         }
     }
@@ -75,7 +75,7 @@ pub(super) const UNKNOWN_BROKER_HELP: &str =
     "give its Dockerfile, its `server.properties`, or the image that it is based on";
 
 /// F07: a service that is a broker according to its variables, but cannot be simulated.
-fn report_unknown_broker(reading: &mut Importer<'_>, service: &Service, reason: &str) {
+fn report_unknown_broker(importer: &mut Importer<'_>, service: &Service, reason: &str) {
     let settings = [
         "KAFKA_ADVERTISED_HOST_NAME",
         "KAFKA_ADVERTISED_LISTENERS",
@@ -92,14 +92,14 @@ fn report_unknown_broker(reading: &mut Importer<'_>, service: &Service, reason: 
     if (is_broker || is_called_kafka) && service.other_program.is_none() {
         let span = connect.map_or(&service.image_span, |connect| &connect.span);
         let message = format!("it is a broker, and cannot be simulated: {reason}");
-        reading.report(Error, "F07", span, &service.name, message, UNKNOWN_BROKER_HELP);
+        importer.report(Error, "F07", span, &service.name, message, UNKNOWN_BROKER_HELP);
         let unknown = || (service.name.clone(), reason.to_owned(), span.clone());
-        reading.unknown_broker.get_or_insert_with(unknown);
+        importer.unknown_broker.get_or_insert_with(unknown);
     }
 }
 
 fn start_zookeeper(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     service: &Service,
 ) -> Result<ImportedZooKeeper, String> {
     let version = service.image.zookeeper_version();
@@ -113,12 +113,12 @@ fn start_zookeeper(
             return Err(format!("the variables of {} are not known", service.image.text));
         }
     };
-    let mut script = StartScript::new(reading, service, version);
+    let mut script = StartScript::new(importer, service, version);
     run(&mut script);
     Ok(script.into_zookeeper())
 }
 
-fn start_broker(reading: &mut Importer<'_>, service: &Service) -> Result<ImportedBroker, String> {
+fn start_broker(importer: &mut Importer<'_>, service: &Service) -> Result<ImportedBroker, String> {
     let version = service.image.kafka_version();
     let (run, volumes): (fn(&mut StartScript<'_, '_>), &[&str]) = match service.image.vendor {
         Vendor::Official => (
@@ -134,21 +134,21 @@ fn start_broker(reading: &mut Importer<'_>, service: &Service) -> Result<Importe
         }
         Vendor::Wurstmeister => (wurstmeister::run_broker, &["/kafka"]),
         Vendor::Lenses | Vendor::Unknown => {
-            report_unknown_broker(reading, service, "its image is not known");
+            report_unknown_broker(importer, service, "its image is not known");
             return Err(format!("the variables of {} are not known", service.image.text));
         }
     };
     let commands = ["KAFKA_NODE_ID_COMMAND", "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND"];
     if let Some(variable) = service.first_variable(&commands) {
         let reason = format!("{} is not executed", variable.name);
-        report_unknown_broker(reading, service, &reason);
+        report_unknown_broker(importer, service, &reason);
         return Err(reason);
     }
     let has_roles = service.first_variable(&ROLE_VARIABLES).is_some();
     if !has_roles && service.image.vendor != Vendor::Debezium && runs_unknown_script(service) {
         return Err("it has no settings of a broker, and a command of its own".to_owned());
     }
-    let mut script = StartScript::new(reading, service, version);
+    let mut script = StartScript::new(importer, service, version);
     // Debezium's image ignores the connect string, and starts a KRaft node.
     if version.is_at_least(4, 0)
         && !has_roles

@@ -39,7 +39,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
 fn add_words_as_lines(script: &mut StartScript<'_, '_>, name: &str) {
     let Some(variable) = script.variable(name) else { return };
     for entry in variable.value.split_whitespace().flat_map(properties::parse) {
-        let origin = script.reading.origin(&variable.span);
+        let origin = script.importer.origin(&variable.span);
         script.properties.push(Property::new(&entry.key, &entry.value, origin));
     }
 }
@@ -56,12 +56,11 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         script.remove_keys(&["controller.quorum."]);
         script.set_default("controller.quorum.voters", "1@localhost:9093");
     } else if !script.has("process.roles") {
-        let message = match is_mounted || script.has("zookeeper.connect") {
-            true => "the image only starts KRaft nodes, and process.roles is not set",
-            false => {
-                "with any KAFKA_ variable the image's own configuration is not used, so \
+        let message = if is_mounted || script.has("zookeeper.connect") {
+            "the image only starts KRaft nodes, and process.roles is not set"
+        } else {
+            "with any KAFKA_ variable the image's own configuration is not used, so \
                  process.roles is not set"
-            }
         };
         let help = "set KAFKA_PROCESS_ROLES, KAFKA_NODE_ID, KAFKA_CONTROLLER_QUORUM_VOTERS, \
                     KAFKA_CONTROLLER_LISTENER_NAMES and the listeners";

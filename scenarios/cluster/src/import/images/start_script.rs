@@ -17,7 +17,7 @@ use crate::model::{Broker, MYID, Property, Topic, ZooKeeper};
 use crate::nearest::misspelt_key;
 
 pub(super) struct StartScript<'r, 'a> {
-    pub reading: &'r mut Importer<'a>,
+    pub importer: &'r mut Importer<'a>,
     pub service: &'r Service,
     pub version: Version,
     pub properties: Vec<Property>,
@@ -67,9 +67,9 @@ pub(super) fn is_yes(variable: Option<&Variable>) -> bool {
 }
 
 impl<'r, 'a> StartScript<'r, 'a> {
-    pub fn new(reading: &'r mut Importer<'a>, service: &'r Service, version: Version) -> Self {
+    pub fn new(importer: &'r mut Importer<'a>, service: &'r Service, version: Version) -> Self {
         Self {
-            reading,
+            importer,
             service,
             version,
             properties: Vec::new(),
@@ -125,13 +125,13 @@ impl<'r, 'a> StartScript<'r, 'a> {
 
     /// Writes a line with a value from this location.
     pub fn set_at(&mut self, key: &str, value: &str, span: &Range<usize>) {
-        self.set(key, value, self.reading.origin(span));
+        self.set(key, value, self.importer.origin(span));
     }
 
     /// Writes a line with the value of a variable, and marks it as read.
     pub fn set_from(&mut self, key: &str, value: &str, variable: &'r Variable) {
         self.read_variables.insert(&variable.name);
-        self.set(key, value, self.reading.origin(&variable.span));
+        self.set(key, value, self.importer.origin(&variable.span));
     }
 
     /// Writes a line with the value of the variable if it is set, or else with the default.
@@ -215,11 +215,12 @@ impl<'r, 'a> StartScript<'r, 'a> {
             return self.format.clone_from(&command.arguments);
         }
         if !self.service.has_own_scripts() {
-            (self.format.cluster_id, self.format.voters) = (default, VotersArgument::Missing);
+            self.format.cluster_id = default;
+            self.format.voters = VotersArgument::Missing;
         }
         if let Some(variable) = variable {
             self.format.cluster_id = ClusterIdArgument::Given(variable.value.trim().to_owned());
-            self.format.location = Some(self.reading.location(&variable.span));
+            self.format.location = Some(self.importer.location(&variable.span));
         }
     }
 
@@ -245,7 +246,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         let variable = self.variable(name);
         let value = variable.map(|variable| &*variable.value).or(default);
         let origin = match variable {
-            Some(variable) => self.reading.origin(&variable.span),
+            Some(variable) => self.importer.origin(&variable.span),
             None => self.image_origin(None),
         };
         self.myid = value.map(|value| Property::new(MYID, value, origin));
@@ -266,7 +267,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         let Some(text) = text else {
             let message = format!("`{name}` is mounted over {path} and cannot be read");
             let help = "put the file where it is mounted from";
-            self.reading.refuse("F01", &span, message, "this mount", help);
+            self.importer.refuse("F01", &span, message, "this mount", help);
             return true;
         };
         let line = |entry: properties::Entry| {
@@ -295,10 +296,10 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 }
                 _ => return None,
             };
-            Some((self.reading.path_beside(&source), mount.span.clone()))
+            Some((self.importer.path_beside(&source), mount.span.clone()))
         };
         let (name, span) = self.service.mounts.iter().find_map(source)?;
-        let text = self.reading.read(&name);
+        let text = self.importer.read(&name);
         Some((name, text, span))
     }
 
@@ -312,7 +313,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
     ) {
         if self.exit.is_none() {
             let finding = format!("the container exits with code 1: {message}");
-            self.reading.report(Error, rule, span, &self.service.name, finding, help);
+            self.importer.report(Error, rule, span, &self.service.name, finding, help);
             self.exit = Some(format!("exit 1: {message}"));
         }
     }
@@ -329,14 +330,16 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 let message = format!("`{item}` is not a topic: kafka-topics.sh refuses it");
                 let help = "write name:partitions:replicas, as `orders:3:2`";
                 let service = &self.service.name;
-                self.reading.report(Warning, "K20", &variable.span, service, message, help);
+                self.importer.report(Warning, "K20", &variable.span, service, message, help);
                 continue;
             };
             let policy = parts.next().filter(|policy| !policy.is_empty());
             let policy = policy.map(|policy| ("cleanup.policy".to_owned(), policy.to_owned()));
-            let (assignment, config) = (SortedMap::new(), policy.into_iter().collect());
+            let assignment = SortedMap::new();
+            let config = policy.into_iter().collect();
             let topic = Topic { name, partitions, replication_factor, assignment, config };
-            let (span, required_port) = (variable.span.clone(), port.to_owned());
+            let span = variable.span.clone();
+            let required_port = port.to_owned();
             let needs_zookeeper = self.service.image.vendor == Vendor::Wurstmeister;
             self.topics.push(AutoCreateTopic { topic, span, required_port, needs_zookeeper });
         }
@@ -346,7 +349,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
     pub fn ignore(&mut self, variable: &'r Variable, reason: &str) {
         self.read_variables.insert(&variable.name);
         let Variable { name, value, span } = variable;
-        self.reading.ignore(&self.service.name, name, value, span, reason);
+        self.importer.ignore(&self.service.name, name, value, span, reason);
     }
 
     /// Records the variables that the script has not read. Warns about those that were probably
@@ -385,16 +388,16 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 _ => continue,
             };
             let message = format!("{repository} does not read `{name}`: it has no effect");
-            self.reading.report(Warning, rule, &variable.span, &self.service.name, message, help);
+            self.importer.report(Warning, rule, &variable.span, &self.service.name, message, help);
         }
     }
 
     /// Determines whether these folders of a ZooKeeper server outlive the container.
     /// `image_volumes` are the folders that the image declares as volumes.
     pub fn check_storage(&mut self, folders: &[&str], image_volumes: &[&str]) {
-        let reading = &*self.reading;
+        let importer = &*self.importer;
         self.storage = Storage::of(folders, &self.service.mounts, image_volumes, |mount| {
-            reading.location(&mount.span)
+            importer.location(&mount.span)
         });
     }
 
@@ -402,7 +405,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
     fn report_version(&mut self, software: &str, simulated: &str) {
         if let Some(message) = self.version.difference(software, simulated) {
             let Service { image_span, name, .. } = self.service;
-            self.reading.remark(Information, "V01", image_span, name, message);
+            self.importer.remark(Information, "V01", image_span, name, message);
         }
     }
 
@@ -418,7 +421,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
             startup_failure: self.service.startup_failure.clone().or(self.exit),
             container: None,
         };
-        let location = self.reading.location(&self.service.image_span);
+        let location = self.importer.location(&self.service.image_span);
         ImportedZooKeeper { zookeeper, location, storage: self.storage }
     }
 
@@ -442,7 +445,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         };
         ImportedBroker {
             broker,
-            location: self.reading.location(&service.image_span),
+            location: self.importer.location(&service.image_span),
             version: self.version,
             format: self.format,
             ports: service.ports.clone(),
@@ -480,7 +483,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 );
                 let help = "use KAFKA_LISTENERS and KAFKA_ADVERTISED_LISTENERS";
                 let service = &self.service.name;
-                self.reading.report(Error, "K19", &variable.span, service, message, help);
+                self.importer.report(Error, "K19", &variable.span, service, message, help);
             }
         }
         self.properties.retain(|line| !outdated.contains(&&*line.key));

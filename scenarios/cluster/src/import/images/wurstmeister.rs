@@ -21,7 +21,7 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
             let message =
                 format!("the image does not read {}: the mount has no effect", mount.target);
             let help = format!("mount below {home}: the version is part of the path");
-            script.reading.report(Error, "Z01", &mount.span, &service.name, message, help);
+            script.importer.report(Error, "Z01", &mount.span, &service.name, message, help);
         }
     }
     if !script.read_mounted_config(&format!("{home}/conf/zoo.cfg")) {
@@ -35,12 +35,12 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
                        whatever they say";
         let help =
             "use the image `zookeeper` with ZOO_MY_ID and ZOO_SERVERS, or mount zoo.cfg and myid";
-        script.reading.report(Error, "Z01", &first.span, &service.name, message, help);
+        script.importer.report(Error, "Z01", &first.span, &service.name, message, help);
     }
     let is_port = |one: &&Variable| one.name.ends_with("CLIENT_PORT") && one.value != "2181";
     if let Some(port) = service.environment.iter().find(is_port) {
         let message = format!("`{}` has no effect: the client port stays 2181", port.name);
-        script.reading.remark(Warning, "Z08", &port.span, &service.name, message);
+        script.importer.remark(Warning, "Z08", &port.span, &service.name, message);
     }
     for variable in &service.environment {
         script.ignore(variable, "wurstmeister/zookeeper reads no variables");
@@ -77,7 +77,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         if let Some(command) = command {
             let message = "BROKER_ID_COMMAND is not executed: the cluster generates the id";
             let help = "set KAFKA_BROKER_ID to simulate with the real id";
-            script.reading.report(Warning, "K11", &command.span, &service.name, message, help);
+            script.importer.report(Warning, "K11", &command.span, &service.name, message, help);
         }
         script.set_default("broker.id", "-1");
     }
@@ -109,12 +109,12 @@ fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
     if let Some(mapping) = mapping.filter(|mapping| mapping.is_chosen_by_docker) {
         let chosen = mapping.host_port.unwrap_or_default();
         let message = format!("it advertises the port that Docker picks for {port}, here {chosen}");
-        script.reading.remark(Information, "K08", &mapping.span, &service.name, message);
+        script.importer.remark(Information, "K08", &mapping.span, &service.name, message);
     }
     let published = published_port(script, port).unwrap_or_else(|| {
         let message = format!("it advertises the port that Docker publishes for {port}: none is");
         let help = format!("publish it: `\"{port}:{port}\"`, or `\"{port}\"`");
-        script.reading.report(Warning, "K08", &socket.span, &service.name, message, help);
+        script.importer.report(Warning, "K08", &socket.span, &service.name, message, help);
         port.to_owned()
     });
     script.set_default("advertised.port", &published);
@@ -147,7 +147,7 @@ fn substitute_commands(
             output => format!("{name} is not executed: `{output}` is used as its output"),
         };
         let help = "write the value itself to simulate with it";
-        script.reading.report(Warning, "Y06", &command.span, &service.name, message, help);
+        script.importer.report(Warning, "Y06", &command.span, &service.name, message, help);
         outputs.push((pattern, output.clone()));
     }
     outputs

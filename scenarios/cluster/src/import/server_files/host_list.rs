@@ -58,8 +58,9 @@ impl HostList {
 
 /// Returns `kafka-1` for `kafka-1.example.org`. A numeric address has no labels.
 pub(super) fn first_label(host: &str) -> &str {
-    match host.chars().any(|letter| letter.is_ascii_alphabetic()) {
-        true => host.split('.').next().unwrap_or_default(),
-        false => host,
+    if host.chars().any(|letter| letter.is_ascii_alphabetic()) {
+        host.split('.').next().unwrap_or_default()
+    } else {
+        host
     }
 }

@@ -22,7 +22,7 @@ use zoo_cfg::ZooCfg;
 const NAME_HELP: &str = "give the files of all servers of the ensemble";
 
 pub(super) fn import_server_files(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     zookeepers: &[&Source],
     brokers: &[&Source],
 ) -> Cluster {
@@ -30,9 +30,9 @@ pub(super) fn import_server_files(
     let mut hosts = HostList::default();
     let brokers: Vec<ServerProperties<'_>> = brokers
         .iter()
-        .map(|source| ServerProperties { file: PropertiesFile::read(reading, source) })
+        .map(|source| ServerProperties { file: PropertiesFile::read(importer, source) })
         .collect();
-    let servers = place_zookeepers(reading, &mut hosts, zookeepers, &brokers);
+    let servers = place_zookeepers(importer, &mut hosts, zookeepers, &brokers);
     let places = place_brokers(&mut hosts, &servers, &brokers);
     let mut nodes = ImportedNodes::default();
     for (config, place) in &servers {
@@ -45,15 +45,16 @@ pub(super) fn import_server_files(
         } else {
             host.to_owned()
         };
-        let zookeeper = config.import(reading, &unused_name(&nodes, &[name]), host);
+        let zookeeper = config.import(importer, &unused_name(&nodes, &[name]), host);
         nodes.zookeepers.push(zookeeper);
     }
-    assume_members(reading, &mut nodes.zookeepers, &|_| true, &mut |address| {
+    assume_members(importer, &mut nodes.zookeepers, &|_| true, &mut |address| {
         let place = hosts.find_or_add(address);
         let host = hosts.name(place).to_owned();
-        let name = match places.contains(&place) && !host.starts_with("zookeeper") {
-            true => format!("{host}-zookeeper"),
-            false => host.clone(),
+        let name = if places.contains(&place) && !host.starts_with("zookeeper") {
+            format!("{host}-zookeeper")
+        } else {
+            host.clone()
         };
         (host, name)
     });
@@ -66,7 +67,7 @@ pub(super) fn import_server_files(
         {
             names.insert(0, format!("{host}-kafka"));
         }
-        let broker = file.import(reading, &unused_name(&nodes, &names), host);
+        let broker = file.import(importer, &unused_name(&nodes, &names), host);
         nodes.brokers.push(broker);
     }
     add_controller_addresses(&mut hosts, &nodes, &places);
@@ -75,12 +76,12 @@ pub(super) fn import_server_files(
     let known =
         HostList { hosts: of_controllers.map(|(_, at)| hosts.hosts[*at].clone()).collect() };
     let is_elsewhere = |address: &str| known.find_by_alias(address).is_none();
-    assume_controllers(reading, &mut nodes.brokers, &is_elsewhere, &mut |address| {
+    assume_controllers(importer, &mut nodes.brokers, &is_elsewhere, &mut |address| {
         let place = hosts.find_or_add(address);
         (hosts.name(place).to_owned(), hosts.name(place).to_owned())
     });
     if nodes.lacks_zookeeper() {
-        nodes.zookeepers = assume_ensemble(reading, &nodes.brokers, &mut |address| {
+        nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
             let place = hosts.find_or_add(address);
             (hosts.name(place).to_owned(), sanitize_name(first_label(address)))
         });
@@ -88,13 +89,13 @@ pub(super) fn import_server_files(
     if nodes.lacks_zookeeper() {
         let error = file_error("F03", first_name, "there is no ZooKeeper in these files");
         let help = "give the `zoo.cfg` or `zookeeper.properties` of each server too".to_owned();
-        reading.errors.push(Diagnostic { help: Some(help), ..error });
+        importer.errors.push(Diagnostic { help: Some(help), ..error });
     }
     if hosts.hosts.len() == 1 {
         nodes.published_ports = brokers::ports_on_docker_host(&nodes.brokers);
     }
     nodes.hosts = hosts.hosts;
-    build_cluster(reading, nodes, None, NAME_HELP)
+    build_cluster(importer, nodes, None, NAME_HELP)
 }
 
 /// Adds the addresses that controllers only have as voters or bootstrap servers. Bootstrap servers
@@ -117,7 +118,7 @@ fn add_controller_addresses(hosts: &mut HostList, nodes: &ImportedNodes, places:
 
 /// Reads the files of the ZooKeeper servers and assigns them to machines.
 fn place_zookeepers<'s>(
-    reading: &mut Importer<'_>,
+    importer: &mut Importer<'_>,
     hosts: &mut HostList,
     sources: &[&'s Source],
     brokers: &[ServerProperties<'_>],
@@ -125,7 +126,7 @@ fn place_zookeepers<'s>(
     let files = sources.len() + brokers.len();
     let mut servers: Vec<(ZooCfg<'_>, usize)> = Vec::new();
     for (index, source) in sources.iter().enumerate() {
-        let config = ZooCfg::read(reading, source, sources.len() == 1);
+        let config = ZooCfg::read(importer, source, sources.len() == 1);
         let name = config.name_without_files().or_else(|| name_in_connect_strings(brokers));
         if let Some(address) = name.filter(|_| sources.len() == 1 && !config.has_own_name()) {
             let host = hosts.find_or_add(address);

@@ -18,8 +18,8 @@ pub(super) struct PropertiesFile<'s> {
 }
 
 impl<'s> PropertiesFile<'s> {
-    pub fn read(reading: &mut Importer<'_>, source: &'s Source) -> Self {
-        let base = reading.add_file(&source.name, &source.text);
+    pub fn read(importer: &mut Importer<'_>, source: &'s Source) -> Self {
+        let base = importer.add_file(&source.name, &source.text);
         let entry = |entry: Entry| Entry {
             key: entry.key.trim().to_owned(),
             value: entry.value.trim().to_owned(),
@@ -39,9 +39,9 @@ impl<'s> PropertiesFile<'s> {
         self.entry(key).map(|entry| &*entry.value)
     }
 
-    pub fn properties(&self, reading: &Importer<'_>) -> Vec<Property> {
+    pub fn properties(&self, importer: &Importer<'_>) -> Vec<Property> {
         let property =
-            |entry: &Entry| Property::new(&entry.key, &entry.value, reading.origin(&entry.span));
+            |entry: &Entry| Property::new(&entry.key, &entry.value, importer.origin(&entry.span));
         self.entries.iter().map(property).collect()
     }
 

@@ -103,29 +103,29 @@ impl ServerProperties<'_> {
     }
 
     /// K13, V01
-    pub fn import(&self, reading: &mut Importer<'_>, name: &str, host: &str) -> ImportedBroker {
-        let version = self.detect_version(reading, name);
+    pub fn import(&self, importer: &mut Importer<'_>, name: &str, host: &str) -> ImportedBroker {
+        let version = self.detect_version(importer, name);
         let mut folders = self.file.entries.iter().filter(|entry| {
             matches!(entry.key.as_str(), "log.dirs" | "log.dir") && entry.value.starts_with("/tmp")
         });
         if let Some(entry) = folders.next() {
             let message = format!("{} is {}: a reboot may empty it", entry.key, entry.value);
-            reading.remark(Warning, "K13", &entry.span, name, message);
+            importer.remark(Warning, "K13", &entry.span, name, message);
         }
         let broker = Broker {
             host: host.to_owned(),
-            properties: self.file.properties(reading),
+            properties: self.file.properties(importer),
             ..Broker::new(name, version.kafka_release())
         };
-        let format = self.read_meta_properties(reading).unwrap_or_default();
-        let location = reading.location(&self.file.start);
+        let format = self.read_meta_properties(importer).unwrap_or_default();
+        let location = importer.location(&self.file.start);
         ImportedBroker { format, ..ImportedBroker::on_machine(broker, location, version) }
     }
 
     /// The cluster id in a `meta.properties` beside the file.
-    fn read_meta_properties(&self, reading: &Importer<'_>) -> Option<FormatArguments> {
+    fn read_meta_properties(&self, importer: &Importer<'_>) -> Option<FormatArguments> {
         let path = join_path(&self.file.source.name, "meta.properties");
-        let entries = properties::parse(&reading.read(&path)?);
+        let entries = properties::parse(&importer.read(&path)?);
         let entry = entries.iter().find(|entry| entry.key == "cluster.id")?;
         Some(FormatArguments {
             cluster_id: ClusterIdArgument::Given(entry.value.trim().to_owned()),
@@ -134,7 +134,7 @@ impl ServerProperties<'_> {
         })
     }
 
-    fn detect_version(&self, reading: &mut Importer<'_>, name: &str) -> Version {
+    fn detect_version(&self, importer: &mut Importer<'_>, name: &str) -> Version {
         let protocol = self.file.entry("inter.broker.protocol.version");
         let numbers = protocol.map_or("", |entry| &entry.value).split(['.', '-']);
         let numbers: Vec<u32> = numbers.map_while(|number| number.parse().ok()).collect();
@@ -157,7 +157,7 @@ impl ServerProperties<'_> {
             None => (&self.file.start, String::new()),
         };
         let message = format!("the file has no version{protocol}: simulated as Kafka {release}");
-        reading.remark(Information, "V01", span, name, message);
+        importer.remark(Information, "V01", span, name, message);
         version
     }
 }

@@ -51,19 +51,19 @@ fn path_names(file: &PropertiesFile<'_>) -> [String; 2] {
 }
 
 impl<'s> ZooCfg<'s> {
-    pub fn read(reading: &mut Importer<'_>, source: &'s Source, is_only_file: bool) -> Self {
-        let file = PropertiesFile::read(reading, source);
-        let (myid, is_first_of_all) = match find_myid(reading, &file) {
+    pub fn read(importer: &mut Importer<'_>, source: &'s Source, is_only_file: bool) -> Self {
+        let file = PropertiesFile::read(importer, source);
+        let (myid, is_first_of_all) = match find_myid(importer, &file) {
             Some(myid) => (Some(myid), false),
             None if server_lines(&file).count() < 2 => (None, false),
             None if is_only_file => {
                 let first = server_lines(&file).next();
                 let myid = first
-                    .map(|line| Property::new(MYID, line.id, reading.origin(&line.entry.span)));
+                    .map(|line| Property::new(MYID, line.id, importer.origin(&line.entry.span)));
                 (myid, true)
             }
             None => {
-                refuse_unknown_server(reading, &file);
+                refuse_unknown_server(importer, &file);
                 (None, false)
             }
         };
@@ -116,7 +116,7 @@ impl<'s> ZooCfg<'s> {
         Some(host).filter(|host| !is_loopback(host) && !is_wildcard(host))
     }
 
-    pub fn import(&self, reading: &mut Importer<'_>, name: &str, host: &str) -> ImportedZooKeeper {
+    pub fn import(&self, importer: &mut Importer<'_>, name: &str, host: &str) -> ImportedZooKeeper {
         let file = &self.file;
         let is_dynamic = file.get("standaloneEnabled").is_some()
             || file.get("reconfigEnabled").is_some()
@@ -127,42 +127,43 @@ impl<'s> ZooCfg<'s> {
         let message = format!(
             "the file has no version, and the syntax of ZooKeeper {version}: simulated as {release}"
         );
-        reading.remark(Information, "V01", &file.start, name, message);
+        importer.remark(Information, "V01", &file.start, name, message);
         if file.get("tickTime").is_none() {
             let message = "tickTime is 3000 by default: sessions of 6 s to 60 s";
-            reading.remark(Information, "Z10", &file.start, name, message);
+            importer.remark(Information, "Z10", &file.start, name, message);
         }
         if let Some(data) = file.entry("dataDir").filter(|entry| entry.value.starts_with("/tmp")) {
             let message = format!("dataDir is {}: a reboot may empty it", data.value);
-            reading.remark(Warning, "Z12", &data.span, name, message);
+            importer.remark(Warning, "Z12", &data.span, name, message);
         }
         let zookeeper = ZooKeeper {
             name: name.to_owned(),
             host: host.to_owned(),
             myid: self.myid.clone(),
-            properties: file.properties(reading),
+            properties: file.properties(importer),
             release,
             syntax,
             startup_failure: None,
             container: None,
         };
-        let (location, storage) = (reading.location(&file.start), Storage::default());
+        let location = importer.location(&file.start);
+        let storage = Storage::default();
         ImportedZooKeeper { zookeeper, location, storage }
     }
 }
 
 /// F05. The id is taken from the `myid` file, or else from the `server.N` line whose host matches
 /// the name of the folder or file, or else from the number in the file name.
-fn find_myid(reading: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<Property> {
+fn find_myid(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<Property> {
     let path = join_path(&file.source.name, "myid");
-    if let Some(text) = reading.read(&path) {
+    if let Some(text) = importer.read(&path) {
         let origin = Origin::File(Location::line(&path, 1));
         return Some(Property::new(MYID, text.lines().next().unwrap_or_default(), origin));
     }
     let names = path_names(file);
     let is_own = |line: &ServerLine<'_>| names.iter().any(|name| is_called(line.host, name));
     if let Some(line) = server_lines(file).find(is_own) {
-        return Some(Property::new(MYID, line.id, reading.origin(&line.entry.span)));
+        return Some(Property::new(MYID, line.id, importer.origin(&line.entry.span)));
     }
     if server_lines(file).count() < 2 {
         return None;
@@ -171,7 +172,7 @@ fn find_myid(reading: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<Pr
     let number = &stem[stem.trim_end_matches(|letter: char| letter.is_ascii_digit()).len()..];
     if server_lines(file).any(|line| line.id == number) {
         let message = format!("no `myid` beside it: assumed to be server {number} as in its name");
-        reading.remark(Information, "F05", &file.start, "", message);
+        importer.remark(Information, "F05", &file.start, "", message);
         let origin = Origin::Derived("assumed: the number in the file's name".to_owned());
         return Some(Property::new(MYID, number, origin));
     }
@@ -179,9 +180,9 @@ fn find_myid(reading: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<Pr
 }
 
 /// Z05
-fn refuse_unknown_server(reading: &mut Importer<'_>, file: &PropertiesFile<'_>) {
+fn refuse_unknown_server(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) {
     let Some(first) = server_lines(file).next() else { return };
     let message = "cannot tell which of these servers the file belongs to";
     let help = "put a file `myid` with the id beside it, or name its folder like its host";
-    reading.refuse("Z05", &first.entry.span, message, "one of these", help);
+    importer.refuse("Z05", &first.entry.span, message, "one of these", help);
 }

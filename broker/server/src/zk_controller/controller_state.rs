@@ -111,7 +111,8 @@ impl ControllerState {
     pub fn write(&self, operation: MultiOp) -> Request {
         assert!(self.is_active, "a broker that is not the controller writes its znodes");
         if self.is_fenced() {
-            let (path, version) = (CONTROLLER_EPOCH.into(), self.context.epoch_zk_version);
+            let path = CONTROLLER_EPOCH.into();
+            let version = self.context.epoch_zk_version;
             return Request::Multi(vec![MultiOp::Check { path, version }, operation]);
         }
         requests::write(operation)

@@ -9,12 +9,12 @@ use machine::defect;
 use zookeeper::error_code::BAD_VERSION;
 
 use super::ControllerOutput;
-use super::controller_broker_request_batch::wire_ids;
 use super::controller_context::{ControllerContext, LeaderIsrAndVersion};
 use super::controller_state::{ControllerState, write_result};
 use super::partition_state_machine::{check_controller_epoch, set_state};
 use crate::event::BrokerEvent;
 use crate::replica::RequestId;
+use crate::wire_lists::wire_ids;
 use crate::zk::znode::TopicPartitionState;
 
 pub fn process_alter_partition(
@@ -23,8 +23,10 @@ pub fn process_alter_partition(
     request: &m::AlterPartitionRequest,
     version: i16,
 ) {
-    let (context, mut response) = (&controller.context, m::AlterPartitionResponse::default());
-    let (mut writes, mut changes) = (Vec::new(), Vec::new());
+    let context = &controller.context;
+    let mut response = m::AlterPartitionResponse::default();
+    let mut writes = Vec::new();
+    let mut changes = Vec::new();
     for topic in &request.topics {
         let topic_name = match version {
             ..2 => Some(topic.topic_name.as_str().into()),
@@ -46,9 +48,10 @@ pub fn process_alter_partition(
             match checked {
                 Err(code) => result.error_code = code,
                 Ok((LeaderIsrAndVersion { state, version }, name)) => {
-                    (result.leader_id, result.leader_epoch) =
-                        (state.leader.0.into(), state.leader_epoch.0);
-                    (result.isr, result.partition_epoch) = (wire_ids(&isr), *version);
+                    result.leader_id = state.leader.0.into();
+                    result.leader_epoch = state.leader_epoch.0;
+                    result.isr = wire_ids(&isr);
+                    result.partition_epoch = *version;
                     if isr != state.isr {
                         let state =
                             TopicPartitionState { controller_epoch: context.epoch, isr, ..*state };

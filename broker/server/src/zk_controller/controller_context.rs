@@ -202,7 +202,8 @@ impl ControllerContext {
             return false;
         }
         let replicas = assignment.iter().map(|replica| (*replica, ReplicaState::New)).collect();
-        let (assignment, state) = (assignment.to_vec(), PartitionState::New);
+        let assignment = assignment.to_vec();
+        let state = PartitionState::New;
         let new = PartitionContext { assignment, leadership: None, state, replicas };
         self.partitions.insert(partition.clone(), new).is_none()
     }
@@ -245,12 +246,14 @@ impl ControllerContext {
     /// ones.
     pub fn initialize_states(&mut self) -> (Vec<PartitionAndReplica>, Vec<PartitionAndReplica>) {
         let mut partitions = std::mem::take(&mut self.partitions);
-        let (mut online, mut offline) = (Vec::new(), Vec::new());
+        let mut online = Vec::new();
+        let mut offline = Vec::new();
         for (name, partition) in &mut partitions {
             for broker in &partition.assignment {
-                let (state, replicas) = match self.is_replica_online(*broker, name) {
-                    true => (ReplicaState::Online, &mut online),
-                    false => (ReplicaState::DeletionIneligible, &mut offline),
+                let (state, replicas) = if self.is_replica_online(*broker, name) {
+                    (ReplicaState::Online, &mut online)
+                } else {
+                    (ReplicaState::DeletionIneligible, &mut offline)
                 };
                 partition.replicas.insert(*broker, state);
                 replicas.push((*broker, name.clone()));

@@ -69,7 +69,8 @@ fn remove_replica_from_isr(
 ) {
     controller.event.request(get_states(&partitions), move |controller, replies, _| {
         let epoch = controller.context.epoch;
-        let (mut writes, mut states) = (Vec::new(), Vec::new());
+        let mut writes = Vec::new();
+        let mut states = Vec::new();
         for (name, reply) in partitions.into_iter().zip(replies) {
             let Some((state, version)) = partition_state(reply) else { continue };
             // Do not overwrite the state written by a later controller.

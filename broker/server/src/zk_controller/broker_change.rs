@@ -78,7 +78,8 @@ pub fn process_broker_change(
     let mut take = |set: &SortedSet<BrokerId>| -> LiveBrokers {
         set.iter().filter_map(|id| found.remove_entry(id)).collect()
     };
-    let (new, restarted) = (take(&new), take(&bounced));
+    let new = take(&new);
+    let restarted = take(&bounced);
     add_channels(controller, &new);
     add_channels(controller, &restarted);
     let event = &mut controller.event;
@@ -211,14 +212,16 @@ pub fn process_controlled_shutdown(
     controller: &mut ControllerState,
     request: &m::ControlledShutdownRequest,
 ) -> Result<(), i16> {
-    let (broker, epoch) = (BrokerId(request.broker_id.0), BrokerEpoch(request.broker_epoch));
+    let broker = BrokerId(request.broker_id.0);
+    let epoch = BrokerEpoch(request.broker_epoch);
     let context = &mut controller.context;
     let live = context.live_brokers.get(&broker).ok_or(error::BROKER_NOT_AVAILABLE)?;
     if epoch != BrokerEpoch::UNKNOWN && epoch < live.epoch {
         return Err(error::STALE_BROKER_EPOCH);
     }
     context.shutting_down_brokers.insert(broker);
-    let (mut led, mut followed) = (Vec::new(), Vec::new());
+    let mut led = Vec::new();
+    let mut followed = Vec::new();
     for (name, partition) in &context.partitions {
         if let Some(known) = &partition.leadership
             && partition.assignment.len() > 1

@@ -21,6 +21,7 @@ use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
 use crate::mechanism::BrokerEpochCheck;
 use crate::metadata_cache::LEADER_DURING_DELETION;
+use crate::wire_lists::{group_by_topic, wire_ids};
 
 /// The requests to be sent, as of when they were added.
 #[derive(Debug, Default)]
@@ -78,9 +79,10 @@ impl ControllerBrokerRequestBatch {
             let Some(LeaderIsrAndVersion { state, version }) = &known.leadership else { continue };
             let is_offline = |id: &&BrokerId| !context.is_replica_online(**id, name);
             let offline = known.assignment.iter().filter(is_offline).map(|id| wire_id(*id));
-            let (leader, epoch, version) = match context.is_queued_for_deletion(&name.topic) {
-                true => (LEADER_DURING_DELETION, 0, 0),
-                false => (state.leader, state.leader_epoch.0, *version),
+            let (leader, epoch, version) = if context.is_queued_for_deletion(&name.topic) {
+                (LEADER_DURING_DELETION, 0, 0)
+            } else {
+                (state.leader, state.leader_epoch.0, *version)
             };
             let metadata = UpdateMetadataPartitionState::default()
                 .with_partition_index(name.partition)
@@ -108,7 +110,8 @@ impl ControllerBrokerRequestBatch {
         channels: &mut ChannelManager,
         cx: &mut BrokerContext<'_>,
     ) {
-        let (controller, epoch) = (wire_id(config.id), context.epoch.0);
+        let controller = wire_id(config.id);
+        let epoch = context.epoch.0;
         let mut send = |broker, request: &dyn Fn(i64) -> Request| {
             let Some(live) = context.live_brokers.get(&broker) else { return };
             let broker_epoch = match config.mechanisms.broker_epoch {
@@ -180,20 +183,6 @@ impl ControllerBrokerRequestBatch {
     }
 }
 
-/// Groups values by topic. They must be in the order of their partitions.
-pub fn group_by_topic<T>(
-    partitions: impl IntoIterator<Item = (TopicPartition, T)>,
-) -> impl Iterator<Item = (m::TopicName, Vec<T>)> {
-    let mut topics: Vec<(m::TopicName, Vec<T>)> = Vec::new();
-    for (TopicPartition { topic, .. }, item) in partitions {
-        match topics.last_mut() {
-            Some((last, items)) if **last == *topic => items.push(item),
-            _ => topics.push((m::TopicName(topic.to_string().into()), vec![item])),
-        }
-    }
-    topics.into_iter()
-}
-
 fn live_leader(
     id: BrokerId,
     live: &LiveBroker,
@@ -235,8 +224,4 @@ fn security_protocol(name: &str) -> i16 {
 
 fn wire_id(id: BrokerId) -> m::BrokerId {
     m::BrokerId(id.0)
-}
-
-pub fn wire_ids(ids: &[BrokerId]) -> Vec<m::BrokerId> {
-    ids.iter().map(|id| wire_id(*id)).collect()
 }

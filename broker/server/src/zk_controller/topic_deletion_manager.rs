@@ -52,7 +52,9 @@ pub fn process_topic_deletion(controller: &mut ControllerState, is_failover: boo
 /// Completes, retries or starts deletions, where possible. Reassignments are completed first.
 pub fn resume_deletions(controller: &mut ControllerState, _: &mut BrokerContext<'_>) {
     let context = &controller.context;
-    let (mut complete, mut retry, mut begin) = (Vec::new(), Vec::new(), Vec::new());
+    let mut complete = Vec::new();
+    let mut retry = Vec::new();
+    let mut begin = Vec::new();
     for topic in &context.topics_to_be_deleted {
         if context.partitions_being_reassigned.keys().any(|name| name.topic == *topic) {
             continue;
@@ -162,7 +164,8 @@ pub fn process_stop_replica_response(
     broker: BrokerId,
     response: &m::StopReplicaResponse,
 ) {
-    let (mut deleted, mut failed) = (Vec::new(), Vec::new());
+    let mut deleted = Vec::new();
+    let mut failed = Vec::new();
     for partition in &response.partition_errors {
         let name = TopicPartition::new(partition.topic_name.as_str(), partition.partition_index);
         if controller.context.is_queued_for_deletion(&name.topic) {

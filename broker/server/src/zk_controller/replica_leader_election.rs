@@ -44,9 +44,10 @@ pub fn process_replica_leader_election(
             }
         }
     }
-    let strategy = match unclean {
-        false => ElectionStrategy::Preferred,
-        true => ElectionStrategy::Offline { unclean_allowed: true },
+    let strategy = if unclean {
+        ElectionStrategy::Offline { unclean_allowed: true }
+    } else {
+        ElectionStrategy::Preferred
     };
     move_partitions_online(controller, electable, strategy);
     controller.event.then(|controller, _| {

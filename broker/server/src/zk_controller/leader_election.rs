@@ -35,7 +35,8 @@ impl ElectionResult {
         old: &TopicPartitionState,
         controller_epoch: ControllerEpoch,
     ) -> TopicPartitionState {
-        let (leader, leader_epoch) = (self.leader, next_epoch(old.leader_epoch));
+        let leader = self.leader;
+        let leader_epoch = next_epoch(old.leader_epoch);
         TopicPartitionState { controller_epoch, leader, leader_epoch, isr: self.isr.clone() }
     }
 }
@@ -74,7 +75,8 @@ pub fn elect_preferred_replica(
     online: impl Fn(BrokerId) -> bool,
 ) -> Option<ElectionResult> {
     let leader = *assignment.first().filter(|id| online(**id) && isr.contains(id))?;
-    let (isr, live_replicas) = (isr.to_vec(), assignment.to_vec());
+    let isr = isr.to_vec();
+    let live_replicas = assignment.to_vec();
     Some(ElectionResult { leader, isr, live_replicas, reason: StateChangeReason::Preferred })
 }
 
@@ -132,7 +134,8 @@ mod tests {
     }
 
     fn state(leader: i32, isr: &[i32]) -> TopicPartitionState {
-        let (controller_epoch, leader_epoch) = (ControllerEpoch(1), LeaderEpoch(4));
+        let controller_epoch = ControllerEpoch(1);
+        let leader_epoch = LeaderEpoch(4);
         TopicPartitionState {
             controller_epoch,
             leader: BrokerId(leader),
@@ -146,7 +149,8 @@ mod tests {
         use StateChangeReason::*;
         let assignment = ids(&[3, 1, 2]);
         let elect = |strategy, isr: &[i32], offline: &[i32]| {
-            let (isr, online) = (ids(isr), |id: BrokerId| !offline.contains(&id.0));
+            let isr = ids(isr);
+            let online = |id: BrokerId| !offline.contains(&id.0);
             let result = match strategy {
                 Offline => elect_for_offline_partition(&assignment, &isr, false, online),
                 Unclean => elect_for_offline_partition(&assignment, &isr, true, online),

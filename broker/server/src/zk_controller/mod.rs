@@ -37,11 +37,9 @@ use crate::zk::{KafkaZkClient, ZkError};
 use controller_state::ControllerState;
 use event_in_progress::ReplyDisposition;
 
-pub use controller_broker_request_batch::{group_by_topic, wire_ids};
 pub use controller_event::{
     ControllerEvent, ElectLeadersOperation, ElectLeadersResults, elect_leaders_response,
 };
-pub use partition_reassignment::reassignments_response;
 
 /// The outputs of the controller, which the broker handles.
 #[derive(Clone, Debug, PartialEq)]

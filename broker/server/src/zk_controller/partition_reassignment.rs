@@ -32,7 +32,6 @@ use zookeeper::error_code::BAD_VERSION;
 use zookeeper::wire::client::MAX_REQUEST_FRAME;
 
 use super::ControllerOutput;
-use super::controller_broker_request_batch::{group_by_topic, wire_ids};
 use super::controller_context::{ControllerContext, PartitionState, ReplicaState};
 use super::controller_state::{ControllerState, write_result};
 use super::leader_election::{ElectionStrategy, next_epoch};
@@ -44,6 +43,7 @@ use super::replica_state_machine::move_replicas_offline;
 use super::topic_deletion_manager::resume_deletions;
 use crate::event::{BrokerContext, BrokerEvent, Reassignment, StateChangeReason};
 use crate::replica::RequestId;
+use crate::wire_lists::reassignments_response;
 use crate::zk::requests::{data_and_stat, get_data, set_data};
 use crate::zk::znode;
 
@@ -144,32 +144,6 @@ pub fn list_reassignments(
     });
     let response = reassignments_response(request, ongoing.collect());
     respond(controller, id, response.into());
-}
-
-/// Lists the requested ones of these partitions: all their replicas, the new ones and the old ones.
-pub fn reassignments_response(
-    request: &m::ListPartitionReassignmentsRequest,
-    ongoing: Vec<(TopicPartition, [&[BrokerId]; 3])>,
-) -> m::ListPartitionReassignmentsResponse {
-    let ongoing = ongoing.into_iter().filter(|(name, _)| {
-        request.topics.as_ref().is_none_or(|topics| {
-            let mut topics = topics.iter().filter(|topic| *topic.name.0 == *name.topic);
-            topics.any(|topic| topic.partition_indexes.contains(&name.partition))
-        })
-    });
-    let partitions = ongoing.map(|(name, [replicas, adding, removing])| {
-        let partition = OngoingPartitionReassignment::default()
-            .with_partition_index(name.partition)
-            .with_replicas(wire_ids(replicas))
-            .with_adding_replicas(wire_ids(adding))
-            .with_removing_replicas(wire_ids(removing));
-        (name, partition)
-    });
-    let topics = group_by_topic(partitions).map(|(name, partitions)| {
-        OngoingTopicReassignment::default().with_name(name).with_partitions(partitions)
-    });
-    let response = m::ListPartitionReassignmentsResponse::default().with_topics(topics.collect());
-    response.with_error_message(None)
 }
 
 fn respond(controller: &mut ControllerState, id: RequestId, response: Response) {

@@ -10,9 +10,9 @@ use m::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 
 use super::ControllerOutput;
-use super::controller_broker_request_batch::group_by_topic;
 use crate::metadata_cache::MetadataCache;
 use crate::replica::RequestId;
+use crate::wire_lists::group_by_topic;
 use crate::zk::znode;
 
 #[derive(Clone, Debug, PartialEq)]

@@ -14,7 +14,7 @@ use crate::log::Log;
 use crate::replica::PartitionView;
 
 /// A Kafka broker, a KRaft controller, or both.
-pub struct Broker {
+pub struct KafkaProcess {
     config: KafkaConfig,
     /// `None` before the start and after the exit.
     server: Option<Box<dyn ControlPlane>>,
@@ -40,7 +40,7 @@ pub struct BrokerView {
     pub partitions: Vec<PartitionView>,
 }
 
-impl Broker {
+impl KafkaProcess {
     pub fn new(config: KafkaConfig) -> Self {
         Self { config, server: None, control_plane_wake: None, next_wake: None }
     }
@@ -67,7 +67,7 @@ impl Broker {
     }
 }
 
-impl Machine for Broker {
+impl Machine for KafkaProcess {
     type Event = BrokerEvent;
     type View = BrokerView;
 
@@ -149,7 +149,8 @@ fn handle_outputs(server: &mut dyn ControlPlane, cx: &mut BrokerContext<'_>) -> 
 
 fn view_of(server: &dyn ControlPlane) -> BrokerView {
     let broker = server.broker();
-    let (id, partitions) = (broker.config.id, broker.replica_manager.view());
+    let id = broker.config.id;
+    let partitions = broker.replica_manager.view();
     let is_follower = |at: &&PartitionView| at.leader.is_some() && at.leader != id;
     BrokerView {
         id,

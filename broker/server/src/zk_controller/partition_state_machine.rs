@@ -71,12 +71,14 @@ pub fn move_partitions_online(
 /// The first live replica becomes the leader, and all live replicas form the ISR. A partition
 /// without a live replica stays new (`initializeLeaderAndIsrForPartitions`).
 fn initialize_leaders(controller: &mut ControllerState, partitions: &[TopicPartition]) {
-    let (context, controller_epoch) = (&controller.context, controller.context.epoch);
+    let context = &controller.context;
+    let controller_epoch = controller.context.epoch;
     let initial_state = |name: &TopicPartition| {
         let online = |id: &&BrokerId| context.is_replica_online(**id, name);
         let assignment = &context.partitions.get(name)?.assignment;
         let isr: Vec<_> = assignment.iter().filter(online).copied().collect();
-        let (leader, leader_epoch) = (*isr.first()?, LeaderEpoch(0));
+        let leader = *isr.first()?;
+        let leader_epoch = LeaderEpoch(0);
         Some((name.clone(), TopicPartitionState { controller_epoch, leader, leader_epoch, isr }))
     };
     let states: Vec<_> = partitions.iter().filter_map(initial_state).collect();
@@ -163,7 +165,8 @@ fn write_elected_leaders(
     strategy: ElectionStrategy,
     is_unclean_allowed: impl Fn(&str) -> bool,
 ) {
-    let (mut writes, mut elected) = (Vec::new(), Vec::new());
+    let mut writes = Vec::new();
+    let mut elected = Vec::new();
     for (name, state, version) in states {
         let unclean = is_unclean_allowed(&name.topic);
         match elect_leader(controller, &name, &state.isr, strategy, unclean) {

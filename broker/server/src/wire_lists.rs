@@ -1,0 +1,51 @@
+//! Lists of partitions and brokers in the form of Kafka's messages, for both kinds of controller.
+
+use kafka_protocol::messages as m;
+use kafka_protocol::messages::list_partition_reassignments_response::{
+    OngoingPartitionReassignment, OngoingTopicReassignment,
+};
+use kafka_wire::id::{BrokerId, TopicPartition};
+
+/// Groups values by topic. They must be in the order of their partitions.
+pub fn group_by_topic<T>(
+    partitions: impl IntoIterator<Item = (TopicPartition, T)>,
+) -> impl Iterator<Item = (m::TopicName, Vec<T>)> {
+    let mut topics: Vec<(m::TopicName, Vec<T>)> = Vec::new();
+    for (TopicPartition { topic, .. }, item) in partitions {
+        match topics.last_mut() {
+            Some((last, items)) if **last == *topic => items.push(item),
+            _ => topics.push((m::TopicName(topic.to_string().into()), vec![item])),
+        }
+    }
+    topics.into_iter()
+}
+
+pub fn wire_ids(ids: &[BrokerId]) -> Vec<m::BrokerId> {
+    ids.iter().map(|id| m::BrokerId(id.0)).collect()
+}
+
+/// Lists the requested ones of these partitions: all their replicas, the new ones and the old ones.
+pub fn reassignments_response(
+    request: &m::ListPartitionReassignmentsRequest,
+    ongoing: Vec<(TopicPartition, [&[BrokerId]; 3])>,
+) -> m::ListPartitionReassignmentsResponse {
+    let ongoing = ongoing.into_iter().filter(|(name, _)| {
+        request.topics.as_ref().is_none_or(|topics| {
+            let mut topics = topics.iter().filter(|topic| *topic.name.0 == *name.topic);
+            topics.any(|topic| topic.partition_indexes.contains(&name.partition))
+        })
+    });
+    let partitions = ongoing.map(|(name, [replicas, adding, removing])| {
+        let partition = OngoingPartitionReassignment::default()
+            .with_partition_index(name.partition)
+            .with_replicas(wire_ids(replicas))
+            .with_adding_replicas(wire_ids(adding))
+            .with_removing_replicas(wire_ids(removing));
+        (name, partition)
+    });
+    let topics = group_by_topic(partitions).map(|(name, partitions)| {
+        OngoingTopicReassignment::default().with_name(name).with_partitions(partitions)
+    });
+    let response = m::ListPartitionReassignmentsResponse::default().with_topics(topics.collect());
+    response.with_error_message(None)
+}
