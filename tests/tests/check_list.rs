@@ -1,4 +1,4 @@
-//! `scenarios/CHECKS.md` is generated from the declarations of the checks. With
+//! `docs/reference/checks.md` is generated from the declarations of the checks. With
 //! `INSTA_UPDATE=always` the test writes it.
 
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ fn the_page_lists_every_check() {
     let mut page = String::from(
         "# Checks\n\n\
          Every run is judged by all of these. `rehearsal explain-code NAME` prints one of them.\n\
-         This page is generated from their declarations in `scenarios/checks`.\n",
+         This page is generated from their declarations in `scenarios/crates/checks`.\n",
     );
     page += "\nA check does not apply to a node, a partition or the cluster while one of its exemptions does.\n\
         Reports say when that was.\n\n| exemption | reason |\n|---|---|\n";
@@ -47,5 +47,5 @@ fn the_page_lists_every_check() {
             page += &format!("\n[A scenario in which it fails](failing/{name}.toml)\n");
         }
     }
-    assert_generated("scenarios/CHECKS.md", &page);
+    assert_generated("docs/reference/checks.md", &page);
 }

@@ -1,5 +1,5 @@
 //! Known behaviours of Kafka are recognised by their causes, and hide nothing else.
-//! `scenarios/failing/SWEEP.md` is generated here; with `INSTA_UPDATE=always` the test writes it.
+//! `docs/reference/known-behaviours.md` is generated here; with `INSTA_UPDATE=always` the test writes it.
 
 use std::fs;
 
@@ -177,7 +177,7 @@ last in-sync replica is lost, a ZooKeeper server that refuses a file with a torn
 that [knows only lost brokers](../library/client-knows-only-lost-brokers.toml).
 
 `rehearsal explain-code NAME` prints one entry. This page is generated from
-`scenarios/language/src/known_behaviour.rs`.
+`scenarios/crates/language/src/known_behaviour.rs`.
 ";
 
 #[test]
@@ -193,5 +193,5 @@ fn the_page_lists_every_behaviour() {
         }
         page += &format!("- **scenario**: [{}]({scenario}.toml)\n", check_named(scenario));
     }
-    assert_generated("scenarios/failing/SWEEP.md", &page);
+    assert_generated("docs/reference/known-behaviours.md", &page);
 }

@@ -103,7 +103,7 @@ fn is_as_expected(expected: &str, values: &[u64]) -> bool {
 
 #[test]
 fn seventeen_failures_end_as_the_rules_of_each_platform_say() {
-    let readme = root().join("scenarios/platforms/README.md");
+    let readme = root().join("docs/explanation/zookeeper-and-kraft.md");
     let committed = fs::read_to_string(&readme).expect("it is there");
     let mut page = committed.split("\n## 1.").next().unwrap_or_default().to_owned();
     let mut wrong = Vec::new();

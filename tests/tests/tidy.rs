@@ -81,23 +81,23 @@ const CRATES: [(&str, &str, &[&str]); 17] = [
     ("kraft", "coordinator/kraft", &["machine", "kafka-wire"]),
     ("broker", "broker/server", &["machine", "zookeeper", "kafka-wire", "kraft"]),
     ("reports", "reports", &[]),
-    ("cluster", "scenarios/cluster", &["protocols", "reports"]),
-    ("scenario", "scenarios/language", &["protocols", "reports", "cluster"]),
+    ("cluster", "scenarios/crates/cluster", &["protocols", "reports"]),
+    ("scenario", "scenarios/crates/language", &["protocols", "reports", "cluster"]),
     // The model of what clients may expect knows no server.
-    ("guarantees", "scenarios/guarantees", &["machine", "kafka-wire", "kafka-client"]),
+    ("guarantees", "scenarios/crates/guarantees", &["machine", "kafka-wire", "kafka-client"]),
     (
         "checks",
-        "scenarios/checks",
+        "scenarios/crates/checks",
         &["protocols", "reports", "sim", "cluster", "scenario", "guarantees"],
     ),
     (
         "rehearsal",
-        "scenarios/run",
+        "scenarios/crates/run",
         &["protocols", "reports", "sim", "guest", "cluster", "scenario", "guarantees", "checks"],
     ),
     (
         "rehearsal-cli",
-        "scenarios/cli",
+        "scenarios/crates/cli",
         &["protocols", "reports", "sim", "live", "cluster", "scenario", "rehearsal"],
     ),
     (
@@ -435,7 +435,12 @@ fn every_defect_has_a_failing_scenario() {
 #[test]
 fn only_environments_reach_the_outside() {
     let outside = ["tokio::", "madsim::", "std::net", "std::thread"];
-    for folder in ["sim/world", "scenarios/cluster", "scenarios/language", "scenarios/checks"] {
+    for folder in [
+        "sim/world",
+        "scenarios/crates/cluster",
+        "scenarios/crates/language",
+        "scenarios/crates/checks",
+    ] {
         let found = mentions(&format!("{folder}/src"), &outside);
         assert_none("sockets, threads or a runtime in simulated code", found);
     }

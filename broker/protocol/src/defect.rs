@@ -242,7 +242,7 @@ machine::declare_defects! {
     /// The leader of a group does not ask for a rebalance when it learns of new partitions.
     IgnoresNewPartitions,
 
-    // Bugs of released versions (scenarios/failing/HISTORY.md)
+    // Bugs of released versions (docs/reference/historical-bugs.md)
     /// Before 0.8.2: a leader does not read its ISR back after BADVERSION. If the reply to a
     /// successful update is lost, it never changes the ISR again in this epoch.
     Kafka1382 = "kafka-1382",

@@ -103,7 +103,7 @@ machine::declare_defects! {
     /// After a reconnect, watches fire although their znodes have not changed.
     SetWatchesFiresAll,
 
-    // Bugs of released versions (scenarios/failing/HISTORY.md)
+    // Bugs of released versions (docs/reference/historical-bugs.md)
     /// Fixed for 3.4.0: a follower writes `currentEpoch` at UPTODATE, after it has acknowledged
     /// NEWLEADER.
     Zookeeper1282 = "zookeeper-1282",

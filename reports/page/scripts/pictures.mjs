@@ -67,7 +67,7 @@ async function library() {
   let text =
     "# The library in pictures\n\n" +
     "Each scenario of the library with seed 1. Grey works, and orange does not;\n" +
-    "[reports/README.md](../../reports/README.md) explains the rest. `rehearsal ui NAME` lets you\n" +
+    "[docs/reference/reports.md](../../reports/README.md) explains the rest. `rehearsal ui NAME` lets you\n" +
     "step into one. `npm run pictures` in `reports/page` makes this folder: do not edit it.\n";
   for (const line of rehearsal(["list", "--json"]).trim().split("\n")) {
     const { name, summary } = JSON.parse(line);

@@ -2,7 +2,7 @@
 //! load, with 3 to 9 servers.
 //!
 //! Run with `cargo bench -p benchmarks --bench ensembles`. Results and how to read them:
-//! `reports/benchmarks.md`.
+//! `docs/explanation/benchmarks.md`.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use rehearsal::runner::{self, RunObserver};

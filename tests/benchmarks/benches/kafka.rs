@@ -3,7 +3,7 @@
 //! partitions.
 //!
 //! Run with `cargo bench -p benchmarks --bench kafka`. Results and how to read them:
-//! `reports/benchmarks.md`.
+//! `docs/explanation/benchmarks.md`.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
 //! Which check catches which defect: injects every defect and every historical behaviour into runs
-//! with random faults, and writes `scenarios/failing/DEFECTS.md`.
+//! with random faults, and writes `docs/reference/defects.md`.
 //!
 //! ```text
 //! cargo run --release --bin defects                      writes the table
@@ -404,7 +404,7 @@ fn main() -> ExitCode {
     let seeds = parse_seeds(&seeds).expect("seeds are written as 1..100");
     let only = option("--only").unwrap_or_default();
     let data = root().join("tests/defects.json");
-    let report = root().join("scenarios/failing/DEFECTS.md");
+    let report = root().join("docs/reference/defects.md");
     let known = fs::read_to_string(&data).unwrap_or_else(|_| "{}".to_owned());
     let mut table: Detections = serde_json::from_str(&known).expect("written by this program");
     let all = Defect::all();

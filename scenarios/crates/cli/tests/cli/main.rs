@@ -1,0 +1,309 @@
+//! End-to-end tests of the command: its output on stdout and stderr, and its exit codes.
+
+mod chaos;
+mod cluster;
+mod files;
+mod help;
+mod html;
+mod learn;
+mod many_runs;
+mod readme;
+mod up;
+mod what_if;
+
+use std::io::{BufRead, BufReader};
+use std::net::{TcpListener, TcpStream};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+use serde_json::Value;
+
+/// A short scenario with one ensemble, which passes.
+const STEADY: &str = r#"
+name = "steady"
+about = "Nothing happens."
+duration = "10s"
+cluster = { zookeeper = 3 }
+clients = [ { id = "w1", write = { path = "/app", every = "100ms" } } ]
+
+[expect]
+eventually = [ { condition = "zk.quorum", by = "8s" } ]
+"#;
+
+/// A compose file that cannot be parsed.
+const TABS: &str = "scenarios/clusters/confluent-tabs/docker-compose.yml";
+
+/// The root of the repository: the working directory of all commands.
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
+}
+
+/// The exit code and output of a command.
+struct Finished {
+    code: Option<i32>,
+    out: String,
+    err: String,
+}
+
+/// The command with a clean environment, as if it was started by name and not by cargo.
+fn command(args: &[&str]) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_rehearsal"));
+    command.arg0("rehearsal").args(args).current_dir(root()).stdin(Stdio::null());
+    for variable in ["CARGO", "COLUMNS", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE"] {
+        command.env_remove(variable);
+    }
+    command
+}
+
+fn rehearsal(args: &[&str]) -> Finished {
+    run(&mut command(args))
+}
+
+fn run(command: &mut Command) -> Finished {
+    let Output { status, stdout, stderr } = command.output().expect("the command starts");
+    let text = |bytes| String::from_utf8(bytes).expect("it is text");
+    Finished { code: status.code(), out: text(stdout), err: text(stderr) }
+}
+
+/// Writes a scenario to a temporary folder. Returns the folder and the scenario's path.
+fn scenario(text: &str) -> (tempfile::TempDir, String) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("scenario.toml");
+    std::fs::write(&file, text).expect("the scenario is written");
+    (folder, file.display().to_string())
+}
+
+fn json_lines(text: &str) -> Vec<Value> {
+    text.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect()
+}
+
+fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no `{part}` in:\n{text}");
+    }
+}
+
+#[test]
+fn wrong_usage_exits_3() {
+    let what_if =
+        |options: &[&'static str]| [&["what-if", what_if::CORRECTED][..], options].concat();
+    let wrong = [
+        vec![],
+        vec!["run"],
+        vec!["rum"],
+        vec!["run", "steady-state", "--seeds", "5..1"],
+        vec!["run", "steady-state", "--seeds", "1..x"],
+        vec!["run", "steady-state", "--seed", "1", "--seeds", "1..2"],
+        vec!["run", "steady-state", "--json", "--quiet"],
+        vec!["run", "steady-state", "--seeds", "1..2", "--trace", "never-written.jsonl"],
+        vec!["run", "steady-state", "--seeds", "1..2", "--html", "never-written.html"],
+        vec!["run", "no-such-file.toml"],
+        vec!["run", "steady-state", "--cluster", "no-such-file.yml"],
+        vec!["up", "--zookeepers", "0"],
+        vec!["ui", "no-such-scenario"],
+        vec!["ui", TABS],
+        vec!["learn", "scenarios/library"],
+        vec!["cluster"],
+        vec!["cluster", "no-such-file.yml"],
+        vec!["cluster", TABS],
+        vec!["completions", "dish"],
+        what_if(&["--then", "zk-1"]),
+        what_if(&["--lose", "zk-9"]),
+        what_if(&["--lose", "zk-1", "--how", "shout"]),
+        what_if(&["--lose", "zk-1", "--topic", "a:b"]),
+        what_if(&["--lose", "zk-1", "--back", "soon"]),
+        what_if(&["cluster.toml", "--lose", "zk-1"]),
+        vec!["what-if", "no-such.toml", "--lose", "zk-1"],
+    ];
+    for args in wrong {
+        let output = rehearsal(&args);
+        assert_eq!((output.code, output.out.as_str()), (Some(3), ""), "{args:?}: {}", output.err);
+        assert!(!output.err.is_empty(), "{args:?} prints nothing");
+    }
+    assert!(!root().join("never-written.jsonl").exists());
+}
+
+#[test]
+fn errors_in_files_are_shown_with_their_places() {
+    let (_folder, file) = scenario(&STEADY.replace("duration =", "duratoin ="));
+    let output = rehearsal(&["run", &file]);
+    assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
+    assert_has(&output.err, &["scenario.toml:4:1", "duratoin", "did you mean `duration`?"]);
+    let output = rehearsal(&["run", "steady-state", "--cluster", TABS]);
+    assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
+    assert_has(&output.err, &["docker-compose.yml:4:1", "tab", "help:", "spaces"]);
+}
+
+#[test]
+fn a_run_on_files_with_errors_never_passes() {
+    let (_folder, file) = scenario(STEADY);
+    let cluster = "scenarios/clusters/wurstmeister-three-by-mistake/docker-compose.yml";
+    let output = rehearsal(&["run", &file, "--cluster", cluster]);
+    assert_eq!(output.code, Some(1), "{}", output.out);
+    assert_has(&output.err, &["Z01", "K01", &format!("rehearsal cluster {cluster}")]);
+    assert!(output.out.starts_with("FAIL  steady  seed 1\n"), "{}", output.out);
+    assert_has(&output.out, &["Z01 at 0.000 s", "docker-compose.yml:9:7"]);
+    let command = format!("  rehearsal run {file} --seed 1 --cluster {cluster}\n");
+    assert!(output.out.ends_with(&command), "{}", output.out);
+}
+
+#[test]
+fn a_run_answers_first_and_shows_everything_on_demand() {
+    let cluster = "scenarios/clusters/wurstmeister-corrected/docker-compose.yml";
+    let args = ["run", "lose-the-leader-broker", "--cluster", cluster];
+    let mut narrow = command(&args);
+    let output = run(narrow.env("COLUMNS", "80"));
+    assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
+    assert!(output.out.starts_with("PASS  lose-the-leader-broker  seed 1\nOK: "), "{}", output.out);
+    assert_has(
+        &output.out,
+        &["Clients were interrupted", "produce(p1)", "Decisive events", "! down"],
+    );
+    assert!(output.out.lines().count() <= 50, "{}", output.out);
+    let widest = output.out.lines().rev().skip(1).map(|line| line.chars().count()).max();
+    assert!(widest <= Some(80), "{widest:?} columns:\n{}", output.out);
+    let output = rehearsal(&[&args[..], &["--verbose"]].concat());
+    let parts = ["Expectations", "Timeline", "At the end", "Statistics", "zookeeper-3"];
+    assert_has(&output.out, &parts);
+}
+
+#[test]
+fn runs_as_json() {
+    let (_folder, file) = scenario(STEADY);
+    let output = rehearsal(&["run", &file, "--seeds", "3..4", "--json"]);
+    assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
+    let runs = json_lines(&output.out);
+    assert_eq!(runs.len(), 2);
+    for (run, seed) in runs.iter().zip(3..) {
+        assert_eq!((&run["scenario"], &run["seed"]), (&"steady".into(), &seed.into()));
+        assert_eq!(run["verdict"], "pass");
+        assert_eq!(run["fingerprint"].as_str().map(str::len), Some(16));
+        for list in ["violations", "outages", "steps"] {
+            assert_eq!(run[list].as_array().map(Vec::len), Some(0), "{list}");
+        }
+        let statistics = &run["statistics"];
+        assert_eq!(statistics["simulated_seconds"], 10.0);
+        for key in ["events", "cpu_seconds", "events_per_cpu_second", "peak_memory_bytes"] {
+            assert!(statistics[key].as_f64().is_some_and(|number| number > 0.0), "{key}");
+        }
+    }
+    assert_ne!(runs[0]["fingerprint"], runs[1]["fingerprint"]);
+}
+
+#[test]
+fn a_failure_exits_1_and_is_repeated_by_its_command() {
+    let (_folder, file) = scenario(
+        &STEADY
+            .replace("condition = \"zk.quorum\"", "condition = \"not zk.quorum and zk-1 is down\""),
+    );
+    let output = rehearsal(&["run", &file, "--seed", "5", "--quiet"]);
+    assert_eq!((output.code, output.out.lines().count()), (Some(1), 1), "{}", output.out);
+    assert_has(&output.out, &["FAIL  steady  seed 5", "expect at"]);
+    let again = output.err.trim().strip_prefix("run it again: rehearsal ").expect("a command");
+    let second = rehearsal(&[&again.split(' ').collect::<Vec<_>>()[..], &["--verbose"]].concat());
+    assert_eq!(second.code, Some(1));
+    let fingerprint = output.out.split("  ").nth(3).expect("a fingerprint");
+    assert_has(&second.out, &[fingerprint, "What failed", "eventually"]);
+}
+
+#[test]
+fn a_failed_assertion_is_a_finding_of_its_run() {
+    const FILE: &str = "scenarios/failing/panic--leads-without-votes.toml";
+    let folder = tempfile::tempdir().expect("a folder");
+    let shrunk = folder.path().join("shrunk.toml").display().to_string();
+    let finding = ["an assertion of controller-", "quorum_state.rs:"];
+    for (args, code, parts) in [
+        (&["run", FILE, "--seed", "2"][..], 1, &finding[..]),
+        (&["run", FILE, "--seed", "2"], 1, &["--seed 2"]),
+        (&["explain", FILE], 0, &finding),
+        (&["sweep", FILE, "--as-written", "--seeds", "1..3"], 1, &["panic", "3 runs"]),
+        (&["shrink", FILE, "--output", &shrunk], 1, &finding),
+        (&["run", &shrunk], 1, &finding),
+    ] {
+        let output = rehearsal(args);
+        let text = output.out + &output.err;
+        assert_eq!(output.code, Some(code), "{args:?}: {text}");
+        assert_has(&text.split_whitespace().collect::<Vec<_>>().join(" "), parts);
+        assert!(!text.contains("panicked"), "{text}");
+    }
+    let shrunk = std::fs::read_to_string(shrunk).expect("it was written");
+    assert_eq!(shrunk.matches("do = ").count(), 1, "{shrunk}");
+    let run = &json_lines(&rehearsal(&["run", FILE, "--json"]).out)[0];
+    assert_eq!(run["violations"].as_array().map(Vec::len), Some(1), "the run ends there");
+}
+
+#[test]
+fn a_mark_that_no_run_reaches_is_inconclusive() {
+    let (_folder, file) =
+        scenario(&STEADY.replace("[expect]", "[expect]\nsometimes = [\"session-expired\"]"));
+    let output = rehearsal(&["run", &file, "--seeds", "1..2", "--twice"]);
+    assert_eq!(output.code, Some(2), "{}{}", output.err, output.out);
+    assert_has(&output.out, &["INCONCLUSIVE  2 runs: 2 passed; 1 mark never reached", "NEVER"]);
+    let one = rehearsal(&["run", &file]);
+    assert_eq!(one.code, Some(0), "one seed is not judged by marks: {}", one.out);
+}
+
+#[test]
+fn a_trace_begins_with_its_version() {
+    let (folder, file) = scenario(STEADY);
+    let trace = folder.path().join("trace.jsonl");
+    let output = rehearsal(&["run", &file, "--trace", &trace.display().to_string()]);
+    assert_eq!(output.code, Some(0), "{}{}", output.err, output.out);
+    let lines = json_lines(&std::fs::read_to_string(trace).expect("the trace is written"));
+    assert_eq!(lines[0]["format"], "rehearsal-trace");
+    assert_eq!((&lines[0]["version"], &lines[0]["seed"]), (&1.into(), &1.into()));
+    assert!(lines.len() > 100);
+}
+
+#[test]
+fn up_prints_addresses_and_serves_until_sigterm() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let data = folder.path().display().to_string();
+    let mut child = Command::new(env!("CARGO_BIN_EXE_rehearsal"))
+        .args(["up", "--zookeepers", "1", "--brokers", "0", "--data", &data])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .expect("the command starts");
+    let out = BufReader::new(child.stdout.take().expect("it is piped"));
+    let lines: Vec<String> = out.lines().map(|line| line.expect("it is text")).take(3).collect();
+    assert_has(&lines[0], &["zk-1  127.0.0.1:", "zk-1/data"]);
+    let address = lines[2].strip_prefix("connect  ").expect("what clients connect to");
+    // As `echo ruok | nc` does, the client ends its direction before it reads.
+    let mut stream = TcpStream::connect(address).expect("the server listens");
+    std::io::Write::write_all(&mut stream, b"ruok\n").expect("the server reads");
+    stream.shutdown(std::net::Shutdown::Write).expect("the connection is open");
+    assert_eq!(std::io::read_to_string(stream).expect("the server answers"), "imok");
+    let id = child.id().to_string();
+    let killed = Command::new("kill").args(["-TERM", &id]).status().expect("kill is there");
+    assert!(killed.success());
+    assert_eq!(child.wait().expect("it ends").code(), Some(0));
+}
+
+#[test]
+fn what_keeps_up_from_starting_is_reported() {
+    let output = run(command(&["up"]).env("RUST_LOG", "info,sim=loud"));
+    assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
+    assert_has(&output.err, &["error: RUST_LOG", "`sim=loud`", "help: write a level"]);
+    let folder = tempfile::tempdir().expect("a folder");
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let port = taken.local_addr().expect("it is bound").port().to_string();
+    let data = folder.path().display().to_string();
+    let args = ["up", "--zookeepers", "1", "--brokers", "0", "--port", &port, "--data", &data];
+    let output = rehearsal(&args);
+    assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
+    assert_has(&output.err, &["error: cannot use 127.0.0.1:", &port]);
+}
+
+#[test]
+fn endless_and_empty_scenarios_are_refused() {
+    let output = rehearsal(&["run", "/dev/zero"]);
+    assert_eq!(output.code, Some(3));
+    assert_has(&output.err, &["`/dev/zero` is longer than 1024 KiB"]);
+    let text = "name = \"nothing\"\nduration = \"0s\"\n[cluster]\nzookeeper = 1\n";
+    let (_folder, file) = scenario(text);
+    let output = rehearsal(&["run", &file]);
+    assert_eq!(output.code, Some(3));
+    assert_has(&output.err, &["scenario.toml:2:", "a scenario of no length tests nothing"]);
+}

@@ -1,0 +1,225 @@
+//! What Kafka guarantees, seen from outside. [`KafkaModel`] is written from Kafka's documentation
+//! and the KIPs. It is fed with what clients and admin tools asked and were answered, and compares
+//! that with what a client has read back. It shares no code with the servers, and gets none of
+//! their events.
+//!
+//! A request without a successful answer may take effect at any later time, or never. So the model
+//! knows which values are possible, not which one is there. `docs/explanation/guarantees.md` lists the
+//! guarantees of the documentation, each with its check.
+
+mod finding;
+mod groups;
+mod keys;
+mod logs;
+mod operations;
+mod pipelines;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod topics;
+
+use std::sync::Arc;
+
+use kafka_client::Command;
+use kafka_client::cluster_contents::ClusterContents;
+use kafka_client::event::KafkaClientEvent;
+use kafka_wire::id::{BrokerId, TopicPartition, TransactionResult};
+use machine::{Duration, Instant, SortedMap};
+
+pub use finding::{Finding, Guarantee, Subject};
+use groups::Groups;
+use logs::Logs;
+use operations::{OperationId, Operations};
+use pipelines::Pipelines;
+pub use settings::ServerProperties;
+use topics::Topics;
+
+/// A client, with all its processes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClientId(pub u32);
+
+/// An admin command that takes longer may have been sent twice by a broker that forwards it, and
+/// so may one whose tool has lost a connection. The first copy can still be executed after the tool
+/// has exited.
+pub const SINGLE_ATTEMPT_TIME: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub struct KafkaModel {
+    operations: Operations,
+    topics: Topics,
+    logs: Logs,
+    groups: Groups,
+    pipelines: Pipelines,
+    processes: SortedMap<ClientId, ClientProcess>,
+}
+
+/// What the running process of a client has under way.
+#[derive(Debug, Default)]
+struct ClientProcess {
+    /// The command of an admin tool, or the last OffsetCommit of a member.
+    request: Option<OperationId>,
+    has_abandoned_request: bool,
+    /// The current or next transaction of a transactional producer.
+    transaction: Option<OperationId>,
+    join_sent_at: Instant,
+    /// Until when its heartbeats keep a member in its group.
+    session_end: Option<Instant>,
+}
+
+impl KafkaModel {
+    pub fn new(properties: ServerProperties) -> Self {
+        Self { topics: Topics::new(properties), ..Self::default() }
+    }
+
+    /// A process of a client starts. It will ask for the metadata of these topics.
+    pub fn client_started<'a>(&mut self, client: ClientId, topics: impl Iterator<Item = &'a str>) {
+        self.processes.remove(&client);
+        self.pipelines.client_started(client);
+        for topic in topics {
+            self.topics.client_uses(topic);
+        }
+    }
+
+    /// Notes an event of a client. Returns the guarantees that it contradicts.
+    #[inline]
+    pub fn observe(
+        &mut self,
+        now: Instant,
+        client: ClientId,
+        event: &KafkaClientEvent,
+    ) -> Vec<Finding> {
+        use KafkaClientEvent::*;
+        match event {
+            Produced { partition, batch, bytes, .. } => {
+                let transaction = self.processes.get(&client).and_then(|it| it.transaction);
+                self.logs.produced(partition, client, *batch, bytes, transaction);
+            }
+            Acknowledged { partition, batch, base, records, acks, .. } => {
+                self.logs.acknowledged(partition, client, *batch, *base, *acks, now);
+                self.pipelines.acknowledged(partition, client, *batch, *base, *records);
+            }
+            Offered { .. } | Sent { .. } | Consumed { .. } | FetchedNothing { .. } => {}
+            _ => return self.observe_rare(now, client, event),
+        }
+        Vec::new()
+    }
+
+    #[inline(never)]
+    fn observe_rare(
+        &mut self,
+        now: Instant,
+        client: ClientId,
+        event: &KafkaClientEvent,
+    ) -> Vec<Finding> {
+        use KafkaClientEvent::*;
+        let Self { operations, topics, logs, groups, pipelines, processes } = self;
+        let process = processes.entry(client).or_default();
+        match event {
+            Retrying { partition, batch, .. } => logs.retried(partition, client, *batch),
+            TransactionsInitialized { .. } => {
+                process.transaction = Some(operations.prepare(now));
+            }
+            TransactionEnding { result } => {
+                let transaction = process.transaction.expect("transactions were initialised");
+                operations.set_requested(transaction, *result == TransactionResult::Commit);
+            }
+            TransactionEnded { result } => {
+                let transaction = process.transaction.replace(operations.prepare(now));
+                if *result == TransactionResult::Commit {
+                    operations.succeeded(transaction.expect("transactions were initialised"), now);
+                }
+            }
+            Processed { source, offset, to, number } => {
+                if let Some(transaction) = process.transaction {
+                    pipelines.processed(client, source, *offset, to, *number, transaction);
+                }
+            }
+            CommitSent(commit) if commit.is_transactional => {
+                let transaction = process.transaction.expect("transactions were initialised");
+                groups.commit_sent(commit, transaction);
+                pipelines.commit_sent(commit);
+            }
+            CommitSent(commit) => {
+                groups.commit_sent(commit, *process.request.insert(operations.request(now)));
+            }
+            CommitAcknowledged => {
+                operations.succeeded(process.request.take().expect("a commit was sent"), now);
+            }
+            JoinGroupSent { .. } => {
+                process.join_sent_at = now;
+                process.session_end = None;
+            }
+            HeartbeatAccepted { session_left } => process.session_end = Some(now + *session_left),
+            GroupRequestRejected { group, code, .. } => {
+                return groups::judge_rejection(group, *code, &mut process.session_end, now);
+            }
+            OffsetFetched { group, partition, offset } => {
+                pipelines.offset_fetched(client, group, partition, *offset);
+                return groups.judge_fetch(
+                    group,
+                    partition,
+                    *offset,
+                    process.join_sent_at,
+                    operations,
+                );
+            }
+            PositionSet { partition, offset, reset } => {
+                pipelines.position_set(client, partition, *offset, *reset);
+            }
+            AdminCommandStarted { command, .. } => {
+                let operation = *process.request.insert(operations.request(now));
+                topics.command_sent(command, operation);
+                if let Command::DeleteGroup { group } = &**command {
+                    // The marker of a transaction that has ended may bring offsets back, so the
+                    // success of this command promises nothing.
+                    let has_transactions = groups.has_transactions(group);
+                    let deletion =
+                        if has_transactions { operations.request(now) } else { operation };
+                    groups.deletion_sent(group, deletion);
+                }
+            }
+            AdminRequestAbandoned => process.has_abandoned_request = true,
+            AdminCommandFinished { result, .. } if result.exit_code == 0 => {
+                let operation = process.request.take().expect("the command has started");
+                operations.succeeded(operation, now);
+                if process.has_abandoned_request
+                    || now > operations.requested_at(operation) + SINGLE_ATTEMPT_TIME
+                {
+                    operations.may_repeat(operation);
+                }
+            }
+            ReadBack(contents) => {
+                let operation = process.request.expect("the command has started");
+                let started_at = operations.requested_at(operation);
+                return self.compare(contents, started_at);
+            }
+            _ => {}
+        }
+        Vec::new()
+    }
+
+    /// Judges the replicas of a partition at any moment, for example when they are assigned.
+    pub fn judge_replicas(
+        &self,
+        topic: &Arc<str>,
+        number: i32,
+        replicas: &[BrokerId],
+    ) -> Option<Finding> {
+        let partition = TopicPartition::new(topic.clone(), number);
+        self.topics.judge_replication_factor(&partition, replicas, &self.operations)
+    }
+
+    /// Compares what a client has read, beginning at `started_at`, with all that is known.
+    fn compare(&self, contents: &ClusterContents, started_at: Instant) -> Vec<Finding> {
+        let Self { operations, topics, logs, groups, pipelines, .. } = self;
+        let read = operations.read_at(started_at);
+        let mut findings = topics.compare(contents, read);
+        for (partition, fetched) in &contents.logs {
+            let rules = topics.log_rules(&partition.topic, read);
+            findings.extend(logs.compare(partition, fetched, &rules, contents.wall_ms, read));
+        }
+        findings.extend(groups.compare(contents, topics, read));
+        findings.extend(pipelines.compare(contents, topics, groups, read));
+        findings
+    }
+}

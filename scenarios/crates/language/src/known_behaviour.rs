@@ -1,0 +1,421 @@
+//! Behaviours of Kafka and ZooKeeper that break a check although the simulation is faithful. Each
+//! has a name, by which reports tell it and `[expect]` accepts it. `checks::known` recognises them
+//! in a run, and `docs/reference/known-behaviours.md` is generated from this file.
+
+use serde::{Deserialize, Serialize};
+
+/// What reports and documents say about a known behaviour.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KnownDescription {
+    /// `hanging-transaction`
+    pub name: &'static str,
+    pub what_happens: &'static str,
+    /// The simulated releases that have it.
+    pub affects: &'static str,
+    /// The ticket, the KIP or the Java method.
+    pub source: &'static str,
+    pub avoided_by: &'static str,
+    /// The real releases on which it was reproduced. Empty if it was only read in the source.
+    pub seen_on: &'static [&'static str],
+}
+
+macro_rules! known_behaviours {
+    ($($variant:ident { $($field:ident: $value:expr,)+ })+) => {
+        /// A rule or a bug of a release that breaks a check.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        pub enum KnownBehaviour {
+            $($variant,)+
+        }
+
+        impl KnownBehaviour {
+            pub const ALL: &[Self] = &[$(Self::$variant,)+];
+
+            pub fn description(self) -> &'static KnownDescription {
+                match self {
+                    $(Self::$variant => &KnownDescription { $($field: $value,)+ },)+
+                }
+            }
+        }
+    };
+}
+
+impl KnownBehaviour {
+    pub fn name(self) -> &'static str {
+        self.description().name
+    }
+
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|behaviour| behaviour.name() == name)
+    }
+}
+
+known_behaviours! {
+    // -- eligible leader replicas
+
+    EligibleWithoutLog {
+        name: "eligible-without-log",
+        what_happens: "A reassignment leaves fewer in-sync replicas than min.insync.replicas, so \
+            the replica that it removes becomes an eligible leader replica. Its broker deletes the \
+            log. If a later reassignment adds that broker again, it can be elected without any \
+            records, and the whole partition is lost.",
+        affects: "Kafka 4.1 with eligible leader replicas",
+        source: "PartitionChangeBuilder.maybePopulateTargetElr",
+        avoided_by: "Lower min.insync.replicas before a partition is reassigned to fewer replicas \
+            than that.",
+        seen_on: &["4.1.2", "4.4.0"],
+    }
+    RemovedReplicaBlocksElection {
+        name: "removed-replica-blocks-election",
+        what_happens: "A reassignment leaves fewer in-sync replicas than min.insync.replicas, so \
+            the replica that it removes becomes an eligible leader replica. It cannot be elected, \
+            but while it is listed, the last known leader is not elected either. After an unclean \
+            shutdown of the remaining replicas, the partition has no leader.",
+        affects: "Kafka 4.1 with eligible leader replicas",
+        source: "PartitionChangeBuilder.maybePopulateTargetElr and canElectLastKnownLeader",
+        avoided_by: "Keep min.insync.replicas at or below the number of replicas. An unclean \
+            election gives the partition a leader, and may lose records.",
+        seen_on: &[],
+    }
+    MinIsrChangeErasesElr {
+        name: "min-isr-change-erases-elr",
+        what_happens: "A change of min.insync.replicas erases the eligible leader replicas and the \
+            last known leader, also of a partition that has no leader. When its replicas are back, \
+            none of them is elected.",
+        affects: "Kafka 4.1 with eligible leader replicas",
+        source: "TopicDelta.maybeClearElr",
+        avoided_by: "Change min.insync.replicas only while all partitions have a leader. An \
+            unclean election gives the partition a leader, and may lose records.",
+        seen_on: &["4.1.2", "4.4.0"],
+    }
+
+    MinIsrRaisedBehindLeader {
+        name: "min-isr-raised-behind-leader",
+        what_happens: "The controller applies a higher min.insync.replicas before a leader has \
+            read it. A follower that leaves the ISR then becomes an eligible leader replica, while \
+            the leader goes on committing records without it.",
+        affects: "Kafka 4.1 with eligible leader replicas",
+        source: "PartitionChangeBuilder.maybePopulateTargetElr, Partition.maybeIncrementLeaderHW",
+        avoided_by: "Raise min.insync.replicas only while all replicas are healthy and in sync.",
+        seen_on: &[],
+    }
+
+    // -- the KRaft quorum
+
+    BrokerAheadOfQuorum {
+        name: "broker-ahead-of-quorum",
+        what_happens: "A broker learns an epoch from a controller that is then lost, and the \
+            others elect a leader in an earlier epoch. The broker ignores that leader. It gets no \
+            metadata, and is fenced.",
+        affects: "Kafka with KRaft, above all 3.9, whose lone voters keep raising their epoch",
+        source: "KafkaRaftClient.maybeHandleCommonResponse",
+        avoided_by: "It ends when the quorum has reached that epoch: bring the lost controller \
+            back.",
+        seen_on: &[],
+    }
+
+    // -- the controller with ZooKeeper
+
+    EpochReusedAfterPowerLoss {
+        name: "epoch-reused-after-power-loss",
+        what_happens: "A new controller keeps the epoch of a leader that is registered. If that \
+            leader has lost the end of its log with the power, it writes these offsets again in \
+            the same epoch, and its followers keep other records there.",
+        affects: "Kafka with ZooKeeper",
+        source: "PartitionStateMachine.initializePartitionState",
+        avoided_by: "KRaft. With ZooKeeper, after all brokers were down, start a broker that has \
+            lost power only when there is a controller.",
+        seen_on: &[],
+    }
+    FirstStateAbandoned {
+        name: "first-state-abandoned",
+        what_happens: "The controller gives up a new partition if its state znode exists already, \
+            as it does after a lost reply. No broker is told to lead the partition.",
+        affects: "Kafka with ZooKeeper",
+        source: "ZkPartitionStateMachine.initializeLeaderAndIsrForPartitions",
+        avoided_by: "KRaft. With ZooKeeper, the next controller repairs it.",
+        seen_on: &[],
+    }
+    CancellationRemovesLastReplica {
+        name: "cancellation-removes-last-replica",
+        what_happens: "The cancellation of a reassignment deletes the new replicas, even if no \
+            other replica is in sync. The partition then has no leader.",
+        affects: "Kafka with ZooKeeper",
+        source: "KAFKA-14808",
+        avoided_by: "Cancel or replace a reassignment only while one of the original replicas is \
+            in sync.",
+        seen_on: &[],
+    }
+    ReassignmentNotResumed {
+        name: "reassignment-not-resumed",
+        what_happens: "When a broker starts, the controller resumes the reassignments to it, but \
+            not those away from it. If the first ISR of a partition is formed then, and has all \
+            new replicas, the reassignment is never completed.",
+        affects: "Kafka with ZooKeeper",
+        source: "KafkaController.onBrokerStartup",
+        avoided_by: "Reassign only partitions that have had a leader. The next controller \
+            completes the reassignment.",
+        seen_on: &[],
+    }
+    StrayLeader {
+        name: "stray-leader",
+        what_happens: "The controller sends StopReplica only to brokers that are alive, and never \
+            repeats it. A leader that is cut off while its partition is moved away still believes \
+            that it leads, and gives its consumers empty answers.",
+        affects: "Kafka with ZooKeeper",
+        source: "KIP-550",
+        avoided_by: "Restart a broker that has missed a reassignment. Consumers find the new \
+            leader after metadata.max.age.ms, five minutes by default.",
+        seen_on: &[],
+    }
+    IsrExpansionUnnoticed {
+        name: "isr-expansion-unnoticed",
+        what_happens: "A leader adds a follower to the ISR in ZooKeeper, and loses its session before \
+            the reply. It goes on committing without that follower, which can now be elected.",
+        affects: "Kafka 2.3 and 2.5",
+        source: "KIP-497, ReplicationUtils.updateLeaderAndIsr",
+        avoided_by: "Kafka 2.7 or later, whose leaders also wait for the replicas that they have \
+            proposed.",
+        seen_on: &[],
+    }
+    RepeatedIsrWrite {
+        name: "repeated-isr-write",
+        what_happens: "The controller writes the ISR that a leader has proposed, and ZooKeeper's \
+            reply is lost. It repeats the write, takes its own for a conflict, and refuses the \
+            proposal. The leader does not change that ISR again in its epoch, and the other \
+            brokers do not learn of it.",
+        affects: "Kafka 2.8 and 3.9 with ZooKeeper",
+        source: "KafkaController.processAlterIsr",
+        avoided_by: "KRaft. With ZooKeeper, a new leader epoch repairs it: restart the leader.",
+        seen_on: &[],
+    }
+    ConcurrentPartitionIncrease {
+        name: "concurrent-partition-increase",
+        what_happens: "A request for more partitions replaces the assignment of the topic, \
+            whatever has happened since it was read. Of two requests, the later one can remove or \
+            move the partitions of the other.",
+        affects: "Kafka 2.3 to 3.9 with ZooKeeper",
+        source: "KafkaZkClient.setTopicAssignment",
+        avoided_by: "Let one change of a topic's partitions end before the next one begins.",
+        seen_on: &[],
+    }
+
+    // -- replicas
+
+    MinIsrLoweredTooLate {
+        name: "min-isr-lowered-too-late",
+        what_happens: "A lower min.insync.replicas does not advance the high watermark until a \
+            follower fetches from a new offset. The records that were waiting for a larger ISR go \
+            on waiting until their request times out.",
+        affects: "Kafka 3.9 and later",
+        source: "Partition.updateFollowerFetchState",
+        avoided_by: "A shorter request.timeout.ms of the producer ends the wait sooner.",
+        seen_on: &["3.9.1"],
+    }
+    HighWatermarkAwaitsLostFollower {
+        name: "high-watermark-awaits-lost-follower",
+        what_happens: "The high watermark also waits for a follower outside the ISR that has \
+            caught up recently. If that follower is gone, the leader looks again only when another \
+            one fetches from a new offset. Records wait until their request times out.",
+        affects: "all releases",
+        source: "Partition.maybeIncrementLeaderHW and updateFollowerFetchState",
+        avoided_by: "A shorter request.timeout.ms of the producer ends the wait sooner.",
+        seen_on: &[],
+    }
+    FollowerJoinsInOldEpoch {
+        name: "follower-joins-in-old-epoch",
+        what_happens: "A leader does not check the leader epoch in incremental fetches. A follower \
+            that has missed a new epoch goes on fetching, and is added to the ISR.",
+        affects: "Kafka 2.3",
+        source: "KAFKA-9338",
+        avoided_by: "Kafka 2.5 or later.",
+        seen_on: &[],
+    }
+    EmptyEpochStallsFollower {
+        name: "empty-epoch-stalls-follower",
+        what_happens: "A former leader that appended nothing keeps its empty epoch when it \
+            truncates. It asks for the end of that epoch again and again, and copies nothing.",
+        affects: "Kafka 2.3 and 2.5",
+        source: "KAFKA-10706",
+        avoided_by: "Kafka 2.6.1 or later.",
+        seen_on: &[],
+    }
+    NewerBrokerEpochRejected {
+        name: "newer-broker-epoch-rejected",
+        what_happens: "A broker rejects the controller's requests for a registration of which it \
+            has not heard yet. They are not repeated, so it lacks roles and metadata.",
+        affects: "Kafka 2.3 and 2.5",
+        source: "KAFKA-9839",
+        avoided_by: "Kafka 2.5.1 or later. Before that, a restart of the broker repairs it.",
+        seen_on: &[],
+    }
+    FollowerMissesTombstone {
+        name: "follower-misses-tombstone",
+        what_happens: "The cleaner removes a tombstone after delete.retention.ms, also if a \
+            follower has not copied it. That follower keeps the deleted value, and serves it when \
+            it leads.",
+        affects: "all releases",
+        source: "Cleaner.cleanSegments, and the documentation of delete.retention.ms",
+        avoided_by: "Empty the disk of a broker that was away for longer than \
+            delete.retention.ms, which is one day by default.",
+        seen_on: &[],
+    }
+
+    // -- idempotent producers and transactions
+
+    SnapshotHasOnlyLastBatch {
+        name: "snapshot-has-only-last-batch",
+        what_happens: "A snapshot of producers has only the last batch of each. A broker that has \
+            loaded one takes the retry of an earlier batch for out of order. The producer begins a \
+            new epoch, and writes these batches again.",
+        affects: "all releases",
+        source: "ProducerStateManager.writeSnapshot",
+        avoided_by: "max.in.flight.requests.per.connection=1.",
+        seen_on: &["3.9.1", "4.4.0"],
+    }
+    ProducerForgottenInRestart {
+        name: "producer-forgotten-in-restart",
+        what_happens: "A broker that loads its producers ignores a snapshot at the log start \
+            offset. It forgets a producer whose records have all expired, and appends the retry of \
+            such a batch again.",
+        affects: "all releases",
+        source: "ProducerStateManager.truncateAndReload",
+        avoided_by: "A retention that is longer than delivery.timeout.ms.",
+        seen_on: &[],
+    }
+    ProducerForgottenWithRecords {
+        name: "producer-forgotten-with-records",
+        what_happens: "A broker forgets a producer when retention deletes its last record. If the \
+            producer is still retrying that batch, it is appended again.",
+        affects: "Kafka 2.3",
+        source: "KAFKA-7190",
+        avoided_by: "Kafka 2.4 or later, or a retention that is longer than delivery.timeout.ms.",
+        seen_on: &[],
+    }
+    FirstBatchOvertaken {
+        name: "first-batch-overtaken",
+        what_happens: "A leader accepts any sequence number from a producer that it does not know. \
+            The batches that were overtaken are refused until they expire, or are written behind \
+            the later ones.",
+        affects: "Kafka 2.5 and later",
+        source: "KAFKA-15591",
+        avoided_by: "max.in.flight.requests.per.connection=1.",
+        seen_on: &[],
+    }
+    HangingTransaction {
+        name: "hanging-transaction",
+        what_happens: "Kafka does not sync its logs. A power loss can take a marker, or the \
+            coordinator's record of a transaction. So can two quick changes of the \
+            coordinator, since a new one also loads records that are not committed. The \
+            transaction then stays open, and consumers with read_committed do not get beyond it, \
+            or it ends together with the producer's next one.",
+        affects: "all releases",
+        source: "KIP-664, TransactionStateManager.loadTransactionMetadata",
+        avoided_by: "Replicas that do not lose power together. `kafka-transactions.sh \
+            find-hanging` and `abort` repair it.",
+        seen_on: &[],
+    }
+    LateEndOfTransaction {
+        name: "late-end-of-transaction",
+        what_happens: "An EndTxn that its producer has given up and repeated arrives late, and ends \
+            the producer's next transaction. That one can be committed in part, or although the \
+            application aborts it.",
+        affects: "Kafka up to 3.9, and 4.x without transaction.version=2, which is not simulated",
+        source: "KAFKA-17754, KIP-890",
+        avoided_by: "Kafka 4.0 or later with transaction.version=2, and clients of that age.",
+        seen_on: &[],
+    }
+
+    // -- connections of clients
+
+    SilentBrokersBlockMetadata {
+        name: "silent-brokers-block-metadata",
+        what_happens: "A client asks for metadata where it has or is opening a connection. Two \
+            brokers that do not answer can keep it from a third one for minutes.",
+        affects: "the Java client",
+        source: "NetworkClient.leastLoadedNode",
+        avoided_by: "Restart the client. It does not happen if the addresses of lost brokers \
+            refuse connections.",
+        seen_on: &[],
+    }
+    NoConnectionTimeout {
+        name: "no-connection-timeout",
+        what_happens: "A client has no timeout for opening a connection. It waits for a silent \
+            broker until the operating system gives up, after 127 s on Linux.",
+        affects: "the Java client of Kafka 2.3 and 2.5",
+        source: "KIP-601",
+        avoided_by: "A client of Kafka 2.7 or later, which has socket.connection.setup.timeout.ms.",
+        seen_on: &[],
+    }
+    NewPartitionsUnnoticed {
+        name: "new-partitions-unnoticed",
+        what_happens: "A consumer gets its metadata from a broker that has not heard of the new \
+            partitions of its topic yet. It does not ask again while no request fails, and reads \
+            nothing of them for up to five minutes. Static members that restart get their old \
+            assignment, and leave new partitions unread until the next rebalance.",
+        affects: "the Java client",
+        source: "Metadata.timeToNextUpdate, KAFKA-13435",
+        avoided_by: "A shorter metadata.max.age.ms. For static members, a rebalance.",
+        seen_on: &[],
+    }
+    AcksZeroMissesNewLeader {
+        name: "acks-zero-misses-new-leader",
+        what_happens: "A producer with acks=0 gets no answers, so it does not notice that its \
+            leader has become silent. It loses all that it sends until the socket's buffer is \
+            full, and then waits for request.timeout.ms.",
+        affects: "the Java client",
+        source: "the documentation of the producer's setting acks",
+        avoided_by: "acks=1 or acks=all. A shorter metadata.max.age.ms ends it sooner.",
+        seen_on: &[],
+    }
+    JoinWaitsForDeadCoordinator {
+        name: "join-waits-for-dead-coordinator",
+        what_happens: "A consumer waits for the answer to JoinGroup for max.poll.interval.ms and \
+            5 s more. If the coordinator vanishes in a rebalance without closing the connection, \
+            the consumer reads nothing for that long.",
+        affects: "the Java client",
+        source: "AbstractCoordinator.sendJoinGroupRequest",
+        avoided_by: "A max.poll.interval.ms below the default of five minutes shortens the wait.",
+        seen_on: &[],
+    }
+
+    // -- ZooKeeper
+
+    UnsyncedSnapshotLost {
+        name: "unsynced-snapshot-lost",
+        what_happens: "A ZooKeeper follower keeps what it got from its leader only in a snapshot, \
+            which it does not sync. After a power loss it starts with a gap in its history.",
+        affects: "ZooKeeper 3.4",
+        source: "ZOOKEEPER-2872",
+        avoided_by: "ZooKeeper 3.6.3 or later.",
+        seen_on: &[],
+    }
+    EpochEnteredBeforeHistory {
+        name: "epoch-entered-before-history",
+        what_happens: "A ZooKeeper follower stores a new epoch before the leader's transactions \
+            are on its disk. After a crash it has the epoch without them, and can win an election \
+            against servers that have more.",
+        affects: "ZooKeeper 3.4.14 and 3.6.3",
+        source: "ZOOKEEPER-3911, ZOOKEEPER-4643",
+        avoided_by: "ZooKeeper 3.9.3 or later.",
+        seen_on: &[],
+    }
+    EpochRenameUndone {
+        name: "epoch-rename-undone",
+        what_happens: "A ZooKeeper server replaces its epoch files by renaming, and does not sync \
+            the directory. After a power loss it can start with an earlier epoch than it has \
+            promised.",
+        affects: "all releases of ZooKeeper",
+        source: "AtomicFileOutputStream.close",
+        avoided_by: "A file system that makes renames durable at once (the mount option dirsync).",
+        seen_on: &[],
+    }
+    EmptyLogStopsZookeeper {
+        name: "empty-log-stops-zookeeper",
+        what_happens: "A full disk or a power loss leaves a transaction log without a header. The \
+            ZooKeeper server then exits at every start.",
+        affects: "ZooKeeper up to 3.9",
+        source: "ZOOKEEPER-2332",
+        avoided_by: "Remove the empty file, and start the server again.",
+        seen_on: &[],
+    }
+}

@@ -1,0 +1,85 @@
+//! Opening and running scenarios, and the errors reported when a scenario fails.
+
+use rehearsal::{Scenario, ScenarioError, Verdict};
+
+const LIBRARY: &str = "../../library/lose-the-leader.toml";
+
+/// This expectation fails: there is no quorum during a leader election.
+const TOO_MUCH: &str = r#"
+name     = "expects-too-much"
+duration = "20s"
+cluster  = { zookeeper = 3 }
+timeline = { steps = [{ id = "down", at = "5s", do = "kill", nodes = "zk.leader" }] }
+expect   = { never = [{ that = "not zk.quorum", during = "3s..end" }] }
+"#;
+
+fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no `{part}` in:\n{text}");
+    }
+}
+
+#[test]
+fn a_file_of_the_library_holds_and_can_be_repeated() -> Result<(), ScenarioError> {
+    let runs = Scenario::open(LIBRARY)?.seeds(1..=2).assert_holds();
+    assert_eq!(runs.iter().map(|run| run.seed).collect::<Vec<_>>(), [1, 2]);
+    let again = Scenario::open(LIBRARY)?.seed(2).run()?;
+    assert_eq!(runs[1].fingerprint, again[0].fingerprint);
+    assert_has(&runs[0].timeline(), &["   0.001 s   zk-2", " ! "]);
+    Ok(())
+}
+
+#[test]
+fn a_failure_says_why_and_how_to_repeat_it() -> Result<(), ScenarioError> {
+    let failure = Scenario::parse(TOO_MUCH)?.seeds(4..=9).holds().expect_err("nobody leads");
+    assert_has(
+        &failure.to_string(),
+        &[
+            "FAIL  expects-too-much  seed 4\n",
+            "expect at 5.000 s",
+            "    observed  never `not zk.quorum`",
+            "    leading up to it\n",
+            "5.000s ! down kill zk-3\n",
+            "REHEARSAL_SEED=4 cargo test holds::a_failure_says_why_and_how_to_repeat_it\n",
+        ],
+    );
+    assert_eq!(failure.seed(), Some(4));
+    assert!(failure.is_broken());
+    Ok(())
+}
+
+#[test]
+fn the_command_line_that_repeats_it_is_shown_where_there_is_one() -> Result<(), ScenarioError> {
+    let compose = "../../clusters/wurstmeister-three-by-mistake/docker-compose.yml";
+    let file = "../../library/lose-two-of-three-zookeepers.toml";
+    let failure = Scenario::open(file)?.on(compose).seed(3).holds().expect_err("no ensemble");
+    let command = format!("  rehearsal run {file} --seed 3 --cluster {compose}\n");
+    assert_has(&failure.to_string(), &["REHEARSAL_SEED=3 cargo test holds::", &command]);
+    let run = failure.run().expect("it has run");
+    assert_eq!(run.verdict, Verdict::Fail);
+    assert_eq!(run.violations[0].check, "Z01", "what is wrong with the files comes first");
+    Ok(())
+}
+
+#[test]
+fn errors_are_shown_with_their_places() {
+    let missing = Scenario::open("../../library/no-such-file.toml").expect_err("it is not there");
+    assert_has(&missing.to_string(), &["cannot read `../../library/no-such-file.toml`", "help: "]);
+    let errors = Scenario::parse("name = \"x\"\nduration = 5\ncluster = { zookeper = 3 }\n");
+    let errors = errors.expect_err("three errors");
+    assert_eq!(errors.diagnostics().len(), 3);
+    assert_has(
+        &errors.to_string(),
+        &["scenario:2:12", "scenario:3:13", "did you mean `zookeeper`?"],
+    );
+    let cluster = Scenario::open(LIBRARY).expect("it is there").on("no-such-compose.yml");
+    let failure = cluster.holds().expect_err("the cluster is not there");
+    assert_has(&failure.to_string(), &["no-such-compose.yml"]);
+    assert!(failure.run().is_none() && !failure.is_broken());
+}
+
+#[test]
+#[should_panic(expected = "REHEARSAL_SEED=1 cargo test holds::a_panic_names_the_test")]
+fn a_panic_names_the_test_and_the_seed() {
+    Scenario::parse(TOO_MUCH).expect("it is a scenario").assert_holds();
+}
