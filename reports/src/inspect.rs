@@ -1,4 +1,4 @@
-//! The report of `rehearsal cluster`: the state of the cluster in a simulation without failures,
+//! The report of `rehearsal check`: the state of the cluster in a simulation without failures,
 //! the problems in its files, and the origin of every setting.
 //!
 //! The data is in [`Inspection`] and can be shown as text ([`text`]) or as JSON ([`json`]).
@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::origin::{Location, Origin};
 use crate::style::Paint;
 
-/// Field names are those of `rehearsal cluster --json`. New fields may be added.
+/// Field names are those of `rehearsal check --json`. New fields may be added.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Inspection {
     /// The files that describe the cluster.
@@ -207,7 +207,7 @@ impl Severity {
 /// A problem or remark about the files of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// The code of the rule (`Z01`), explained by `rehearsal explain-code`.
+    /// The code of the rule (`Z01`), explained by `rehearsal explain`.
     pub rule: &'static str,
     pub severity: Severity,
     pub location: Location,

@@ -52,7 +52,8 @@ impl PlatformTable {
         let is_its = |column: &PlatformColumn| run.platform.as_ref() == Some(&column.platform);
         let Some(place) = self.columns.iter().position(is_its) else { return };
         let column = &mut self.columns[place];
-        if let Some(reason) = first_reason(run).filter(|_| !column.verdicts.contains(&run.verdict))
+        if let Some(reason) = first_reason(run)
+            && !column.verdicts.contains(&run.verdict)
         {
             column.notes.push(format!("seed {}: {reason}", run.seed));
         }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::known::{KnownBehaviourInfo, UNEXPLAINED};
 use crate::run::{Run, Verdict};
@@ -36,7 +37,7 @@ pub struct SweptRun {
 
 impl From<&Run> for SweptRun {
     fn from(run: &Run) -> Self {
-        let first = run.main_violation().filter(|_| !run.violations.is_empty());
+        let first = if run.violations.is_empty() { None } else { run.main_violation() };
         let undecided = || run.inconclusive_reasons.first().map(|why| (String::new(), why.clone()));
         let failure = first.map(|one| (one.check.clone(), one.message.clone())).or_else(undecided);
         let known_failure = first.and_then(|one| one.kind.known()).map(|known| known.name.clone());
@@ -137,6 +138,27 @@ impl SweepSummary {
         }
     }
 
+    /// Adds a failure that belongs to no single run, such as a mark that none has reached.
+    pub fn add_failure_of_all(&mut self, check: &str, message: String) {
+        let simplest = SweptRun {
+            scenario: "all runs".to_owned(),
+            seed: 0,
+            verdict: Verdict::Fail,
+            fingerprint: String::new(),
+            story: message.clone(),
+            failure: Some((check.to_owned(), message.clone())),
+            known_failure: None,
+            report_command: None,
+            known: Vec::new(),
+            marks: Vec::new(),
+            events: 0,
+            simulated_seconds: 0.0,
+            cpu_seconds: 0.0,
+            reproduce: String::new(),
+        };
+        self.failures.insert(message, RunGroup::new(&simplest));
+    }
+
     pub fn runs(&self) -> u64 {
         self.runs
     }
@@ -210,6 +232,41 @@ impl SweepSummary {
         text
     }
 
+    /// The answer for programs, on one line.
+    pub fn to_json(&self) -> String {
+        let failure = |group: &&RunGroup| {
+            let run = &group.simplest;
+            let (check, message) = run.failure.clone().unwrap_or_default();
+            json!({
+                "check": check,
+                "message": message,
+                "known_behaviour": run.known_failure,
+                "runs": group.runs,
+                "seeds": group.seeds,
+                "reproduce": run.reproduce,
+                "shrink": run.report_command,
+            })
+        };
+        let known = |(behaviour, group): &&(KnownBehaviourInfo, RunGroup)| {
+            json!({
+                "behaviour": behaviour,
+                "runs": group.runs,
+                "seeds": group.seeds,
+                "reproduce": group.simplest.reproduce,
+            })
+        };
+        let summary = json!({
+            "verdict": self.verdict(),
+            "runs": self.runs,
+            "failed_runs": self.failed_runs(),
+            "failures": self.groups().iter().map(failure).collect::<Vec<_>>(),
+            "known_behaviours": self.known.sorted().iter().map(known).collect::<Vec<_>>(),
+            "simulated_seconds": self.simulated_seconds,
+            "cpu_seconds": self.cpu_seconds,
+        });
+        summary.to_string()
+    }
+
     /// The answer in Markdown, for pull requests and job summaries.
     pub fn markdown(&self) -> String {
         let mut text = format!("### rehearsal: {}\n\n", self.bound());
@@ -264,7 +321,7 @@ impl SweepSummary {
         let time = self.cpu_seconds;
         let mut text = format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite \
-             name=\"rehearsal sweep\" tests=\"{tests}\" failures=\"{failures}\" \
+             name=\"rehearsal\" tests=\"{tests}\" failures=\"{failures}\" \
              skipped=\"{skipped}\" time=\"{time:.3}\">\n"
         );
         for group in self.groups() {

@@ -98,7 +98,9 @@ fn paragraphs(columns: &[String], rows: &[Vec<String>], style: &Style) -> String
     let mut previous = None;
     for row in rows {
         let first = row.first().filter(|cell| !cell.is_empty());
-        if let Some(first) = first.filter(|_| first != previous) {
+        if first != previous
+            && let Some(first) = first
+        {
             text.push_str(&style.wrap_after("  ", first));
         }
         previous = first;

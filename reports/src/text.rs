@@ -134,7 +134,7 @@ pub(crate) fn verdict_text(verdict: Verdict, style: &Style) -> String {
 
 /// The reason why a run did not pass.
 pub(crate) fn first_reason(run: &Run) -> Option<String> {
-    let failed = run.main_violation().filter(|_| !run.violations.is_empty());
+    let failed = if run.violations.is_empty() { None } else { run.main_violation() };
     let failed = failed.map(|v| format!("{} at {}: {}", v.check, format_seconds(v.at), v.message));
     failed.or_else(|| run.inconclusive_reasons.first().cloned())
 }

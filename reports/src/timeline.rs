@@ -229,10 +229,10 @@ impl Timeline {
         let mut open = BinaryHeap::from([from]);
         while let Some(step) = open.pop() {
             let links = self.steps.get((step as usize).wrapping_sub(1));
-            let Some(StepLinks { cause, notable_before }) = links.filter(|_| seen.insert(step))
-            else {
+            let Some(StepLinks { cause, notable_before }) = links else { continue };
+            if !seen.insert(step) {
                 continue;
-            };
+            }
             if wanted.contains(&step) && found.insert(step) && found.len() == max {
                 break;
             }

@@ -40,7 +40,9 @@ class Cluster:
     def __init__(self, binary, *options, prefix=()):
         self.binary, self.folder = binary, tempfile.TemporaryDirectory()
         if self.kraft:
-            options = ["--kraft", *(one.replace("zookeepers", "controllers") for one in options)]
+            options = [one.replace("zookeepers", "controllers") for one in options]
+        elif "--zookeepers" not in options:
+            options = ["--zookeepers", "3", *options]
         self.command = [*prefix, binary, "up", "--data", self.folder.name, *options]
         self.start()
 

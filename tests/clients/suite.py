@@ -194,7 +194,7 @@ def results():
 def main():
     parser = argparse.ArgumentParser(prog="tests/clients/run", description=__doc__)
     parser.add_argument("binary", nargs="?", type=Path, default=DEFAULT_BINARY)
-    parser.add_argument("--kraft", action="store_true", help="test `rehearsal up --kraft`")
+    parser.add_argument("--kraft", action="store_true", help="test KRaft instead of ZooKeeper")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--only", action="append", choices=JOBS, help="run this job; repeatable")
     choice.add_argument("--write", action="store_true", help="write RESULTS.md")

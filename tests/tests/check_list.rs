@@ -19,7 +19,7 @@ fn the_page_lists_every_check() {
     let failing = scenarios("failing");
     let mut page = String::from(
         "# Checks\n\n\
-         Every run is judged by all of these. `rehearsal explain-code NAME` prints one of them.\n\
+         Every run is judged by all of these. `rehearsal explain NAME` prints one of them.\n\
          This page is generated from their declarations in `scenarios/crates/checks`.\n",
     );
     page += "\nA check does not apply to a node, a partition or the cluster while one of its exemptions does.\n\

@@ -38,7 +38,7 @@ fn negligible_faults() -> Vec<(ActionKind, Option<ActionKind>)> {
 }
 
 /// Adds a fault of the node with this number, before the story begins.
-fn add_fault(plan: &mut Plan, (kind, undo): &(ActionKind, Option<ActionKind>), number: usize) {
+fn add_fault(plan: &mut Plan, kind: &ActionKind, undo: Option<&ActionKind>, number: usize) {
     let nodes: Vec<_> = plan.cluster_nodes().cloned().collect();
     let has_peers = matches!(kind, ActionKind::Latency { .. } | ActionKind::Loss { .. });
     let action = |kind: &ActionKind| Action {
@@ -51,7 +51,7 @@ fn add_fault(plan: &mut Plan, (kind, undo): &(ActionKind, Option<ActionKind>), n
         repetition: 1,
         trigger: Trigger::At(Instant::ZERO + Duration::from_millis(900)),
         action: action(kind),
-        undo: undo.as_ref().map(|undo| (MILLISECOND, action(undo))),
+        undo: undo.map(|undo| (MILLISECOND, action(undo))),
         is_best_effort: true,
     };
     plan.steps.push(step);
@@ -68,15 +68,15 @@ fn a_negligible_fault_hides_no_failure() {
         let cluster = script.build_cluster(None).expect("it defines its own cluster");
         let count = if is_thorough() { faults.len() } else { 1 };
         for number in index..index + count {
-            let fault = &faults[number % faults.len()];
+            let (kind, undo) = &faults[number % faults.len()];
             let fails = |seed| {
                 let mut plan = plan::make_plan(&script, &cluster, seed);
-                add_fault(&mut plan, fault, number);
+                add_fault(&mut plan, kind, undo.as_ref(), number);
                 let run = runner::run(&plan, &cluster, &mut RunObserver::default());
                 run.violations.iter().any(|one| one.check == check_named(stem(&path)))
             };
             if !script.seed.into_iter().chain(1..=SEEDS_MAX).any(fails) {
-                hidden.push(format!("{}: {} on node {number}", stem(&path), fault.0));
+                hidden.push(format!("{}: {kind} on node {number}", stem(&path)));
             }
         }
     }

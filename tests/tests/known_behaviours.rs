@@ -176,7 +176,7 @@ What cannot recover by design fails no run either, and is named in its report: a
 last in-sync replica is lost, a ZooKeeper server that refuses a file with a torn write, or a client
 that [knows only lost brokers](../library/client-knows-only-lost-brokers.toml).
 
-`rehearsal explain-code NAME` prints one entry. This page is generated from
+`rehearsal explain NAME` prints one entry. This page is generated from
 `scenarios/crates/language/src/known_behaviour.rs`.
 ";
 

@@ -74,9 +74,11 @@ fn the_library_plays_on_the_other_kind_of_quorum() {
         let platform = if own.is_kraft() { "kafka-3.9-zookeeper" } else { "kafka-4.1-kraft" };
         let Some(run) = run_on(path, platform, 1) else { continue };
         assert_ne!(run.verdict, Verdict::Fail, "{}: {}", run.title(), problems(&run));
-        for line in run.timeline.iter().filter(|_| !own.is_kraft()) {
-            let text = format!("{} {}", line.message, line.rule.unwrap_or_default());
-            assert!(!text.contains("ZooKeeper") && !text.contains("znode"), "{text}");
+        if !own.is_kraft() {
+            for line in run.timeline.iter() {
+                let text = format!("{} {}", line.message, line.rule.unwrap_or_default());
+                assert!(!text.contains("ZooKeeper") && !text.contains("znode"), "{text}");
+            }
         }
         played += 1;
     }

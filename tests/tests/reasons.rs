@@ -12,9 +12,10 @@ use rehearsal::chaos::ChaosSource;
 use rehearsal::runner::{self, RunObserver};
 use rehearsal::{Platform, diagnosis};
 use reports::diagnosis::{Cause, Subject};
+use reports::explain::Explanation;
 use reports::run::{Outage, Run};
 use reports::style::Style;
-use reports::{explain, html, text};
+use reports::{html, text};
 use scenario::action::ActionKind;
 use scenario::client::ClientWorkload;
 use scenario::plan::{self, Plan};
@@ -88,7 +89,8 @@ fn assert_same_words(run: &Run, context: &str) {
     let Some(main) = run.main_subject().and_then(|subject| run.diagnosis(subject)) else { return };
     let style = Style { colour: false, width: 160 };
     let page = html::page(run).expect("its story was recorded");
-    let explanation = explain::explain(run, None, &style).expect("there is something to explain");
+    let explanation =
+        Explanation::of(run, None).expect("there is something to explain").render(&style);
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
     for report in [text::answer(run, &style), explanation, page] {
         for (_, line) in main.lines(run) {

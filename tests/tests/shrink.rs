@@ -20,10 +20,10 @@ fn run(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Run {
 }
 
 /// Shrinks a run, and runs the result as a file in another directory. Returns its text.
-fn assert_same_failure((script, cluster): (ScenarioFile, Cluster), seed: u64) -> String {
-    let before = run(&script, &cluster, seed);
+fn assert_same_failure(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> String {
+    let before = run(script, cluster, seed);
     let before = before.main_violation().expect("the run has a violation");
-    let text = shrink(&script, &cluster, seed, &mut |_| {}).expect("it fails").text;
+    let text = shrink(script, cluster, seed, &mut |_| {}).expect("it fails").text;
     let (script, cluster) = load(&text, "elsewhere/shrunk.toml");
     let after = run(&script, &cluster, script.seed.expect("it has its seed"));
     assert_eq!(
@@ -41,7 +41,8 @@ fn random_runs_with_a_defect() {
         "[cluster]\nkafka-mechanisms = { injected-defects = [\"answers-wrong-offset\"] }\n";
     for seed in seeds_or(1..=2) {
         let (drawn, _) = ChaosSource::Default.draw(seed).expect("the default needs no files");
-        assert_same_failure(load(&drawn.source.replacen("[cluster]\n", defect, 1), "chaos"), seed);
+        let (script, cluster) = load(&drawn.source.replacen("[cluster]\n", defect, 1), "chaos");
+        assert_same_failure(&script, &cluster, seed);
     }
 }
 
@@ -50,7 +51,8 @@ fn a_run_that_passes_with_a_known_behaviour() {
     let path =
         root().join("scenarios/failing/isr-has-committed-records--eligible-without-a-log.toml");
     let source = fs::read_to_string(path).expect("it is text") + "known = [\"*\"]\n";
-    assert_same_failure(load(&source, "known"), 1);
+    let (script, cluster) = load(&source, "known");
+    assert_same_failure(&script, &cluster, 1);
 }
 
 /// The topic is the scenario's, but looks like one of the imported cluster once that is built.
@@ -67,5 +69,6 @@ fn an_imported_cluster_loses_a_topic_and_what_is_expected_of_it() {
         finally = ["offline-partitions = 1"]
     "#;
     let file = root().join("scenarios/clusters/imported.toml").display().to_string();
-    assert!(!assert_same_failure(load(source, &file), 1).contains("orders"));
+    let (script, cluster) = load(source, &file);
+    assert!(!assert_same_failure(&script, &cluster, 1).contains("orders"));
 }

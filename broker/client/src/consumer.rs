@@ -259,7 +259,7 @@ impl Consumer {
         }
         let is_backing_off = assigned.backoff_until > cx.now();
         let is_fetching = matches!(assigned.fetch_state, FetchState::Fetching(_));
-        let broker = leader.filter(|_| is_fetching && !is_backing_off);
+        let broker = if is_fetching && !is_backing_off { leader } else { None };
         let former = std::mem::replace(&mut assigned.session_broker, broker);
         if former != broker
             && let Some(session) = former.and_then(|former| self.sessions.get_mut(&former))
@@ -521,8 +521,8 @@ impl Consumer {
                     let partition = answer.partition_index;
                     if let Some(at) = partitions.iter().position(|asked| *asked == partition) {
                         partitions.swap_remove(at);
-                        let offset = (answer.leader_epoch, answer.offset);
-                        self.handle_offset(partition, answer.error_code, offset, cx);
+                        let epoch = answer.leader_epoch;
+                        self.handle_offset(partition, answer.error_code, epoch, answer.offset, cx);
                     }
                 }
                 self.back_off_all(partitions, cx);
@@ -535,8 +535,9 @@ impl Consumer {
                     let partition = answer.partition;
                     if let Some(at) = partitions.iter().position(|asked| *asked == partition) {
                         partitions.swap_remove(at);
-                        let end = (answer.leader_epoch, answer.end_offset);
-                        self.handle_epoch_end(partition, answer.error_code, end, cx);
+                        let epoch = answer.leader_epoch;
+                        let end = answer.end_offset;
+                        self.handle_epoch_end(partition, answer.error_code, epoch, end, cx);
                     }
                 }
                 self.back_off_all(partitions, cx);
@@ -740,7 +741,8 @@ impl Consumer {
         &mut self,
         partition: i32,
         code: i16,
-        (epoch, offset): (i32, i64),
+        epoch: i32,
+        offset: i64,
         cx: &mut Cx<'_>,
     ) {
         if code != error::NONE || offset < 0 {
@@ -760,7 +762,8 @@ impl Consumer {
         &mut self,
         partition: i32,
         code: i16,
-        (epoch, end): (i32, i64),
+        epoch: i32,
+        end: i64,
         cx: &mut Cx<'_>,
     ) {
         if code != error::NONE {

@@ -131,7 +131,7 @@ impl Metadata {
     }
 
     pub fn next_update_at(&self) -> Instant {
-        let expires = self.last_successful_refresh.filter(|_| !self.update_requested);
+        let expires = if self.update_requested { None } else { self.last_successful_refresh };
         self.backoff_until.max(expires.map_or(Instant::ZERO, |at| at + self.max_age))
     }
 

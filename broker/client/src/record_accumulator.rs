@@ -162,7 +162,10 @@ impl RecordAccumulator {
 
     /// When the first batch of a queue may be sent; `None` if another one must complete first.
     pub fn ready_at(&self, partition: i32, metadata: &Metadata) -> Option<Instant> {
-        let queue = self.queues.get(&partition).filter(|_| !self.muted.contains(&partition))?;
+        let queue = self.queues.get(&partition)?;
+        if self.muted.contains(&partition) {
+            return None;
+        }
         let first = queue.front()?;
         // `RecordAccumulator.shouldStopDrainBatchesForPartition`
         if self.config.idempotent && first.attempts > 0 && !self.is_oldest(first) {

@@ -78,7 +78,10 @@ impl Uuid {
 
     pub fn parse(text: &str) -> Option<Self> {
         let digit = |letter: &u8| Some(BASE64.iter().position(|known| known == letter)? as u128);
-        let (last, rest) = text.as_bytes().split_last().filter(|_| text.len() == 22)?;
+        if text.len() != 22 {
+            return None;
+        }
+        let (last, rest) = text.as_bytes().split_last()?;
         let high = rest.iter().try_fold(0, |value, letter| Some(value << 6 | digit(letter)?))?;
         Some(Self(high << 2 | digit(last)? >> 4))
     }
@@ -192,8 +195,11 @@ impl FromStr for TopicPartition {
     fn from_str(text: &str) -> Result<Self, ParseTopicPartitionError> {
         let (topic, partition) = text.rsplit_once('-').ok_or(ParseTopicPartitionError)?;
         let is_number = partition.bytes().all(|digit| digit.is_ascii_digit());
-        let partition = partition.parse().ok().filter(|_| is_number && !topic.is_empty());
-        Ok(Self::new(topic, partition.ok_or(ParseTopicPartitionError)?))
+        if !is_number || topic.is_empty() {
+            return Err(ParseTopicPartitionError);
+        }
+        let partition = partition.parse().map_err(|_| ParseTopicPartitionError)?;
+        Ok(Self::new(topic, partition))
     }
 }
 

@@ -221,7 +221,10 @@ impl EndTransactionMarker {
 
     /// The marker in the batch with which `bytes` begin, if that is a control batch.
     pub fn read(header: &RecordBatchHeader, bytes: &[u8]) -> Option<Self> {
-        let batch = bytes.get(..header.size).filter(|_| header.is_control())?;
+        if !header.is_control() {
+            return None;
+        }
+        let batch = bytes.get(..header.size)?;
         let (_, Record { key, value, .. }) =
             read_records(&Bytes::copy_from_slice(batch)).ok()?.pop()?;
         let result = match key?.get(2..4)? {

@@ -385,7 +385,9 @@ fn report(change: MetadataChange, controller_epoch: ControllerEpoch, cx: &mut Br
         let change = Reassignment { adding, removing }.into();
         cx.emit(BrokerEvent::ReassignmentStarted { partition: name.clone(), target, change });
     }
-    if let Some(reason) = reason.filter(|_| (was.leader, &was.isr) != (now.leader, &now.isr)) {
+    if let Some(reason) = reason
+        && (was.leader != now.leader || was.isr != now.isr)
+    {
         cx.emit(BrokerEvent::LeaderAndIsrWritten {
             partition: name.clone(),
             controller_epoch,

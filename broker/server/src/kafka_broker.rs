@@ -39,7 +39,7 @@ pub fn become_leader_time(cx: &mut BrokerContext<'_>) -> Duration {
 }
 
 /// Kafka's message for a listener that cannot be opened.
-pub fn bind_failure((at, error): &(Endpoint, ListenError)) -> String {
+pub fn bind_failure(at: &Endpoint, error: ListenError) -> String {
     let reason = match error {
         ListenError::AddressInUse => "Address already in use",
         ListenError::AddressNotAvailable => "Cannot assign requested address",

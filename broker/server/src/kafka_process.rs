@@ -84,7 +84,9 @@ impl Machine for KafkaProcess {
         }
         loop {
             if broker.has_exited {
-                return (self.server, self.next_wake) = (None, None);
+                self.server = None;
+                self.next_wake = None;
+                return;
             }
             let mut is_busy = broker.handle_replica_events(cx);
             if broker.control_plane_changed {

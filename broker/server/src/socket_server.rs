@@ -436,7 +436,8 @@ impl SocketServer {
             Ok(Some(frame)) => frame,
             Err(_) => return self.close(conn, cx),
         };
-        if let Some(raft_requests) = self.raft_requests.as_mut().filter(|_| is_raft_request(&frame))
+        if let Some(raft_requests) = self.raft_requests.as_mut()
+            && is_raft_request(&frame)
         {
             *state = ConnectionState::Muted;
             self.last_request_id += 1;

@@ -93,7 +93,8 @@ impl FaultyDisk {
         let index = self.rng.below(self.pending.len() as u64) as usize;
         let (ticket, response) = self.pending.remove(index);
         let Response::Synced(content) = response else { return Some(Input::DiskReady { ticket }) };
-        if let Some((path, bytes)) = content.filter(|_| self.fails.is_none())
+        if let Some((path, bytes)) = content
+            && self.fails.is_none()
             // An older sync does not overwrite the result of a newer one.
             && self.durable.get(&path).is_none_or(|(newest, _)| *newest < ticket.0)
             && self.files().contains_key(&path)

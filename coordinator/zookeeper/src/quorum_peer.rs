@@ -366,7 +366,8 @@ impl RunningPeer {
     /// Looks for a leader again, once the threads of the last role have ended.
     fn return_to_election(&mut self, cx: &mut Cx) {
         self.role = Role::Looking;
-        let shutdown = RoleChangeTimes::draw(self.server.config.role_change_times.shutdown, cx);
+        let (low, high) = self.server.config.role_change_times.shutdown;
+        let shutdown = RoleChangeTimes::draw(low, high, cx);
         self.next_role = Some((cx.now() + shutdown, NextRole::Looking));
     }
 
@@ -377,8 +378,8 @@ impl RunningPeer {
         }
         let times = self.server.config.role_change_times;
         let is_own = leader == self.server.config.id;
-        let times = if is_own { times.start_leading } else { times.start_following };
-        let start = RoleChangeTimes::draw(times, cx);
+        let (low, high) = if is_own { times.start_leading } else { times.start_following };
+        let start = RoleChangeTimes::draw(low, high, cx);
         self.next_role = Some((cx.now() + start, NextRole::Elected(leader)));
     }
 

@@ -1,15 +1,12 @@
-// Makes everything in `scenarios/pictures`: the screenshots of the README, and a page with the
-// timeline of each scenario of the library. `npm run pictures`
+// Makes the screenshots in `docs/pictures`. `npm run pictures`
 
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
 import { rehearsal, root, serve, startBrowser } from "./programs.mjs";
 
 const WIDTH = 1180;
-const folder = join(root, "scenarios/pictures");
-rmSync(folder, { recursive: true, force: true });
-mkdirSync(folder);
+const folder = join(root, "docs/pictures");
 
 const browser = await startBrowser();
 const viewport = { width: WIDTH, height: 1000 };
@@ -18,7 +15,6 @@ await page.setContent(reportOf("lose-two-of-three-zookeepers-then-a-leader-broke
 await screenshot("report", ".panels");
 await livePage();
 await lesson();
-await library();
 await browser.close();
 
 function reportOf(scenario) {
@@ -41,7 +37,7 @@ async function livePage() {
   const { url, stop } = await serve(["ui"]);
   const click = (name) => page.getByRole("button", { name }).first().click();
   await page.goto(url);
-  for (const [done, node] of [/^zk-\d: leads/, /leads orders-0$/].entries()) {
+  for (const [done, node] of [/^controller-\d: (leads|active|is)/, /leads orders-0$/].entries()) {
     for (let tens = 0; tens < 3; tens++) await click("Ten seconds later");
     await click(node);
     await click(/^Kill$/);
@@ -61,35 +57,4 @@ async function lesson() {
   await page.locator(".next").click();
   await screenshot("learn", ".legend + .hint");
   stop();
-}
-
-async function library() {
-  let text =
-    "# The library in pictures\n\n" +
-    "Each scenario of the library with seed 1. Grey works, and orange does not;\n" +
-    "[docs/reference/reports.md](../../reports/README.md) explains the rest. `rehearsal ui NAME` lets you\n" +
-    "step into one. `npm run pictures` in `reports/page` makes this folder: do not edit it.\n";
-  for (const line of rehearsal(["list", "--json"]).trim().split("\n")) {
-    const { name, summary } = JSON.parse(line);
-    const { headline, svg } = await page.evaluate(extract, reportOf(name));
-    writeFileSync(join(folder, `${name}.svg`), `${svg}\n`);
-    const paragraph = summary.replace(/(.{1,100})(?: |$)/g, "$1\n");
-    text += `\n## [${name}](../library/${name}.toml)\n\n${paragraph}\n![${headline}](${name}.svg)\n`;
-  }
-  writeFileSync(join(folder, "README.md"), text);
-}
-
-/** The picture that a report has without JavaScript, with the styles that it needs. */
-function extract(html) {
-  const report = new DOMParser().parseFromString(html, "text/html");
-  const svg = report.querySelector("svg");
-  const isNeeded = ({ selectorText }) =>
-    selectorText === ":root" || (selectorText && svg.querySelector(selectorText));
-  const rules = [...report.styleSheets[0].cssRules].filter(isNeeded);
-  const style = report.createElementNS(svg.namespaceURI, "style");
-  style.textContent = rules.map((rule) => rule.cssText).join("");
-  svg.prepend(style);
-  svg.setAttribute("style", "background: white; font-family: Helvetica, Arial, sans-serif");
-  const headline = report.querySelector("h1").textContent;
-  return { headline, svg: new XMLSerializer().serializeToString(svg) };
 }

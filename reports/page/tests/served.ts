@@ -5,10 +5,10 @@ import { test as base, expect, type Locator, type Page } from "@playwright/test"
 import { serve } from "../scripts/programs.mjs";
 
 /** Each test begins on the page of its own server, and fails if a script of the page does. */
-export function testOf(command: string) {
+export function testOf(...command: string[]) {
   return base.extend({
     page: async ({ page }, use) => {
-      const { url, stop } = await serve([command]);
+      const { url, stop } = await serve(command);
       const errors: Error[] = [];
       page.on("pageerror", (error) => errors.push(error));
       await page.goto(url);

@@ -48,16 +48,18 @@ fn on_platform(
 /// The basic words that a text uses, as a note in the margin.
 pub fn beside(text: &str, is_kraft: bool) -> String {
     let basic = BASIC.map(|entry| on_platform(entry, is_kraft));
-    let used: String = basic.iter().filter(|(word, _)| text.contains(word)).map(entry).collect();
+    let used = basic.iter().filter(|(word, _)| text.contains(word));
+    let used: String = used.map(|(word, meaning)| entry(word, meaning)).collect();
     let more = if used.is_empty() { "" } else { "<p><a href=\"#words\">More words</a></p>" };
     format!("<aside>{used}{more}</aside>")
 }
 
 pub fn all(is_kraft: bool) -> String {
-    let entries = BASIC.into_iter().chain(FURTHER).map(|one| entry(&on_platform(one, is_kraft)));
+    let entries = BASIC.into_iter().chain(FURTHER).map(|one| on_platform(one, is_kraft));
+    let entries = entries.map(|(word, meaning)| entry(word, meaning));
     format!("<div>{}</div>", entries.collect::<String>())
 }
 
-fn entry((word, meaning): &(&str, &str)) -> String {
+fn entry(word: &str, meaning: &str) -> String {
     format!("<p><b>{word}</b>: {meaning}</p>")
 }

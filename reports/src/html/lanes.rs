@@ -55,7 +55,7 @@ pub struct Bar {
 }
 
 impl Bar {
-    fn new((from, to): (u64, u64), look: &'static str, text: impl Into<String>) -> Self {
+    fn new(from: u64, to: u64, look: &'static str, text: impl Into<String>) -> Self {
         Self { from, to, look, text: text.into(), ..Self::default() }
     }
 
@@ -97,14 +97,14 @@ pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     lanes.extend(partitions.into_iter().map(|one| partition(one, story)));
     lanes.extend((more > 0).then(|| lane("Partitions", format!("and {more} more"), Vec::new())));
     let losses = story.partitions.iter().flat_map(|partition| {
-        let mark = |loss: &Loss| Bar::new((loss.at, loss.at), "failure", &partition.name);
+        let mark = |loss: &Loss| Bar::new(loss.at, loss.at, "failure", &partition.name);
         partition.losses.iter().map(mark)
     });
     let mut losses: Vec<_> = losses.collect();
     losses.sort_by_key(|loss| loss.from);
     lanes.extend((!losses.is_empty()).then(|| lane("Lost records", "", losses)));
     if !run.violations.is_empty() {
-        let failure = |at: u64, check: &str| Bar::new((at, at), "failure", check);
+        let failure = |at: u64, check: &str| Bar::new(at, at, "failure", check);
         let failures = run.violations.iter().map(|one| failure(one.at, &one.check));
         lanes.push(lane("Failed checks", "", failures.collect()));
     }
@@ -130,14 +130,15 @@ fn importance(partition: &Partition, end: u64) -> impl Ord + use<> {
 
 /// Steps that break something last until it is repaired. Those that overlap get lanes of their own.
 fn steps(story: &Story) -> Vec<Lane> {
-    let (mut lanes, mut others): (Vec<Vec<Bar>>, Vec<Bar>) = (Vec::new(), Vec::new());
+    let mut lanes: Vec<Vec<Bar>> = Vec::new();
+    let mut others: Vec<Bar> = Vec::new();
     for step in &story.steps {
         let look = match step.kind {
             StepKind::Process | StepKind::Network | StepKind::Condition => "fault",
             StepKind::Repair => "repair",
             StepKind::Command => "command",
         };
-        let bar = Bar::new((step.at, step.until), look, &step.action);
+        let bar = Bar::new(step.at, step.until, look, &step.action);
         if look != "fault" {
             others.push(bar);
             continue;
@@ -161,8 +162,8 @@ fn split_at_repairs(mut bar: Bar, step: &Step, story: &Story) -> Vec<Bar> {
         left.retain(|node| !restart.nodes.contains(node));
         if step.kind == StepKind::Process && (1..before).contains(&left.len()) {
             bars.push(Bar { to: restart.at, ..bar });
-            bar = Bar::new((restart.at, step.until), "fault", "still down: {0}")
-                .with(left.join(", "));
+            bar =
+                Bar::new(restart.at, step.until, "fault", "still down: {0}").with(left.join(", "));
         }
     }
     bars.push(bar);
@@ -189,14 +190,14 @@ fn clients(run: &Run, story: &Story) -> Vec<Lane> {
 /// From the first success of a client to the end.
 fn works(row: &ClientRow<'_>, story: &Story) -> Option<Bar> {
     let known = story.clients.iter().find(|one| one.operation == row.operation)?;
-    Some(Bar::new((story.samples[known.done.first_change()?], story.end), "works", ""))
+    Some(Bar::new(story.samples[known.done.first_change()?], story.end, "works", ""))
 }
 
 fn stopped(outage: &Outage, run: &Run, story: &Story) -> Bar {
     let to = outage.to.unwrap_or(story.end);
     let look = if run.is_failure(outage) { "unexpected" } else { "stopped" };
     let text = if outage.to.is_some() { "stopped {0}" } else { "stopped {0}, to the end" };
-    Bar::new((outage.from, to), look, text).with(format_length(to - outage.from))
+    Bar::new(outage.from, to, look, text).with(format_length(to - outage.from))
 }
 
 fn client(row: &ClientRow<'_>, run: &Run, story: &Story) -> Vec<Bar> {
@@ -204,7 +205,7 @@ fn client(row: &ClientRow<'_>, run: &Run, story: &Story) -> Vec<Bar> {
     let expected = known.into_iter().flat_map(|one| &one.expected);
     // "At any time" says nothing.
     let expected = expected.filter(|(from, to)| *from > 0 || *to < story.end);
-    let expected = expected.map(|times| Bar::new(*times, "expected", ""));
+    let expected = expected.map(|(from, to)| Bar::new(*from, *to, "expected", ""));
     let outages = row.outages.iter().map(|outage| stopped(outage, run, story));
     works(row, story).into_iter().chain(expected).chain(outages).collect()
 }
@@ -247,10 +248,10 @@ fn quorum(ensemble: &Ensemble, story: &Story) -> Vec<Bar> {
     for (from, to, state) in ensemble.state.intervals(story.end) {
         let within = changes.iter().copied().filter(|at| from < *at && *at < to);
         for at in std::iter::once(from).chain(within) {
-            let bar = |look, text| Bar::new((at, to), look, text).with(state.up).with(state.voters);
+            let bar = |look, text| Bar::new(at, to, look, text).with(state.up).with(state.voters);
             let bar = match (state.leader, leaders(at)) {
                 (Some(_), _) => bar("works", "{0} of {1}"),
-                (None, count @ 2..) => Bar::new((at, to), "no-quorum", "{0} leaders").with(count),
+                (None, count @ 2..) => Bar::new(at, to, "no-quorum", "{0} leaders").with(count),
                 (None, _) if state.is_quorum => bar("electing", "no leader"),
                 (None, _) => bar("no-quorum", "no quorum: {0} of {1}"),
             };
@@ -277,7 +278,7 @@ fn server(server: &Server, end: u64) -> Vec<Bar> {
             ServerState::Leading => ("leads", "leads, epoch {0}"),
             ServerState::Standalone => ("leads", "standalone"),
         };
-        Bar::new((from, to), look, text).with(server.epoch.at(from).unwrap_or(&0))
+        Bar::new(from, to, look, text).with(server.epoch.at(from).unwrap_or(&0))
     });
     bars.collect()
 }
@@ -292,13 +293,13 @@ fn broker(broker: &Broker, story: &Story) -> Vec<Bar> {
             BrokerState::Serving => ("works", ""),
             BrokerState::Stopping => ("starting", "stops"),
         };
-        Bar::new((from, to), look, text)
+        Bar::new(from, to, look, text)
     });
     let controls = broker.controller_epoch.intervals(end).filter(|(.., epoch)| epoch.is_some());
-    let controls = controls.map(|(from, to, _)| Bar::new((from, to), "leads", "controller"));
+    let controls = controls.map(|(from, to, _)| Bar::new(from, to, "leads", "controller"));
     let session = if story.is_kraft { "unfenced" } else { "session in ZooKeeper" };
     let sessions = broker.registered.intervals(end).filter(|(.., is_registered)| **is_registered);
-    let sessions = sessions.map(|(from, to, _)| Bar::new((from, to), "session", session));
+    let sessions = sessions.map(|(from, to, _)| Bar::new(from, to, "session", session));
     states.chain(controls).chain(sessions).collect()
 }
 
@@ -315,7 +316,8 @@ fn partition(partition: &Partition, story: &Story) -> Lane {
         for (since, until, served_by) in
             served.filter(|(since, until, _)| *since < to && *until > from)
         {
-            let times = (from.max(since), to.min(until));
+            let from = from.max(since);
+            let to = to.min(until);
             let leader = index(state.leader);
             let name = leader.map_or("none", |index| &story.brokers[index].name);
             let (look, text) = match served_by {
@@ -323,7 +325,7 @@ fn partition(partition: &Partition, story: &Story) -> Lane {
                 _ => ("leaderless", "no leader answers"),
             };
             let height = Some(state.isr.len() as f64 / replicas);
-            let bar = Bar::new(times, look, text).with(name).with(state.epoch);
+            let bar = Bar::new(from, to, look, text).with(name).with(state.epoch);
             bars.push(Bar { broker: leader, height, ..bar });
         }
     }

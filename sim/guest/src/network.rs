@@ -169,7 +169,7 @@ impl Endpoint {
 
 impl StreamState {
     fn open_conn(&self) -> Option<Conn> {
-        self.conn.filter(|_| self.closed.is_none())
+        if self.closed.is_none() { self.conn } else { None }
     }
 
     fn close(&mut self, reason: CloseReason) {

@@ -56,7 +56,8 @@ fn find<T, Q: Ord + ?Sized>(items: &[T], key: &Q, key_of: impl Fn(&T) -> &Q) -> 
     items.iter().position(|item| key_of(item) == key)
 }
 
-fn key_of_entry<K: Borrow<Q>, V, Q: ?Sized>((key, _): &(K, V)) -> &Q {
+fn key_of_entry<K: Borrow<Q>, V, Q: ?Sized>(entry: &(K, V)) -> &Q {
+    let (key, _) = entry;
     key.borrow()
 }
 

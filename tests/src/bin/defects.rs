@@ -199,17 +199,19 @@ fn parse(source: &str) -> (ScenarioFile, Cluster) {
 }
 
 fn failed_checks(seed: u64, defects: &[&Defect]) -> BTreeSet<String> {
-    run(draw(seed, defects), seed, defects)
+    let (scenario, cluster) = draw(seed, defects);
+    run(&scenario, &cluster, seed, defects)
 }
 
 /// Returns the checks that fail. Known behaviours count if these are historical defects.
 fn run(
-    (scenario, cluster): (ScenarioFile, Cluster),
+    scenario: &ScenarioFile,
+    cluster: &Cluster,
     seed: u64,
     defects: &[&Defect],
 ) -> BTreeSet<String> {
-    let plan = plan::make_plan(&scenario, &cluster, seed);
-    let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+    let plan = plan::make_plan(scenario, cluster, seed);
+    let run = runner::run(&plan, cluster, &mut RunObserver::default());
     let counts_known = defects.iter().all(|defect| defect.is_historical);
     let all = run.violations.into_iter().chain(run.accepted);
     all.filter(|one| counts_known || one.kind.known().is_none()).map(|one| one.check).collect()
@@ -218,9 +220,11 @@ fn run(
 /// Those of the defects that this seed catches.
 fn detect(seed: u64, defects: &[&Defect]) -> Detections {
     let checks = failed_checks(seed, defects);
-    if !defects.iter().any(|one| one.is_caught_by(&checks))
-        || !run(draw_without(seed, defects), seed, defects).is_empty()
-    {
+    if !defects.iter().any(|one| one.is_caught_by(&checks)) {
+        return Detections::new();
+    }
+    let (scenario, cluster) = draw_without(seed, defects);
+    if !run(&scenario, &cluster, seed, defects).is_empty() {
         return Detections::new();
     }
     isolate(seed, defects, checks)
@@ -245,7 +249,9 @@ fn detect_with_own_clients(defect: &Defect, seeds: RangeInclusive<u64>) -> Optio
     let failed = |source: &str, seed| {
         let (scenario, cluster) = parse(source);
         let drawn = ChaosSource::Scenario(scenario.into(), cluster.into()).draw(seed);
-        drawn.map(|drawn| run(drawn, seed, &[defect])).unwrap_or_default()
+        drawn
+            .map(|(scenario, cluster)| run(&scenario, &cluster, seed, &[defect]))
+            .unwrap_or_default()
     };
     let mut runs = seeds.map(|seed| (seed, failed(with, seed)));
     let (seed, checks) = runs

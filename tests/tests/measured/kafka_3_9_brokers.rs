@@ -12,7 +12,9 @@ use super::measured_run::{MeasuredRun, is_near, seeds};
 
 /// Lets `fault` happen to broker 1. Returns each of the values of all runs, the smallest first.
 fn measure<const N: usize>(
-    (quorum, seconds, other_step): (&str, u32, &str),
+    quorum: &str,
+    seconds: u32,
+    other_step: &str,
     fault: &str,
     values: fn(&MeasuredRun) -> [u64; N],
 ) -> [Vec<u64>; N] {
@@ -79,7 +81,7 @@ fn assert_like(values: &[u64], [least_ms, median_ms, most_ms]: [u64; 3]) {
 
 #[test]
 fn a_killed_leader_is_fenced_when_its_session_ends() {
-    let [fenced, learned, all, one] = measure(("controllers", 34, ""), r#"do = "kill""#, |run| {
+    let [fenced, learned, all, one] = measure("controllers", 34, "", r#"do = "kill""#, |run| {
         let fenced = fenced_after(run);
         let leads = time_of!(run, BrokerEvent::BecameLeader { .. });
         [fenced, leads - fenced, silence(run, "safe"), silence(run, "fast")]
@@ -95,7 +97,7 @@ fn a_killed_leader_is_fenced_when_its_session_ends() {
 
 #[test]
 fn a_leader_that_stops_politely_costs_a_second() {
-    let [leads, all, one, done] = measure(("controllers", 25, ""), r#"do = "stop""#, |run| {
+    let [leads, all, one, done] = measure("controllers", 25, "", r#"do = "stop""#, |run| {
         let leads = time_of!(run, BrokerEvent::BecameLeader { .. });
         let done = time_of!(run, BrokerEvent::ControlledShutdownDone { .. });
         [leads, silence(run, "safe"), silence(run, "fast"), done]
@@ -112,7 +114,7 @@ fn a_leader_that_stops_politely_costs_a_second() {
 #[test]
 fn a_paused_leader_keeps_its_clients_and_loses_their_queue() {
     let [fenced, all, one, lost] =
-        measure(("controllers", 44, ""), r#"do = "pause", for = "20s""#, |run| {
+        measure("controllers", 44, "", r#"do = "pause", for = "20s""#, |run| {
             let lost = run.run.losses.iter().map(|loss| loss.records).sum();
             [fenced_after(run), silence(run, "safe"), silence(run, "fast"), lost]
         });
@@ -124,7 +126,7 @@ fn a_paused_leader_keeps_its_clients_and_loses_their_queue() {
 
 #[test]
 fn a_restart_inside_the_old_session_is_refused_less_and_less_often() {
-    let pauses: [_; 4] = measure(("controllers", 34, ""), r#"do = "kill", for = "100ms""#, |run| {
+    let pauses: [_; 4] = measure("controllers", 34, "", r#"do = "kill", for = "100ms""#, |run| {
         assert!(time_of!(run, BrokerEvent::Registered { .. }) > fenced_after(run));
         let refusals = run.brokers.since(0).filter_map(|(at, _, event)| match event {
             BrokerEvent::RegistrationFailed {
@@ -148,10 +150,10 @@ fn a_killed_leader_costs_up_to_twenty_one_seconds_with_zookeeper() {
     let contact = "{ at = 'fault - 300ms', do = 'alter-config', topic = 'all', \
                    config = { 'retention.ms' = -1 } }";
     let silences = |run: &MeasuredRun| [silence(run, "safe"), silence(run, "fast")];
-    let [all, one] = measure(("zookeeper", 46, contact), r#"do = "kill""#, silences);
+    let [all, one] = measure("zookeeper", 46, contact, r#"do = "kill""#, silences);
     assert_like(&all, [20_750, 21_070, 21_390]);
     assert_like(&one, [20_540, 20_880, 21_220]);
-    let [idle, _] = measure(("zookeeper", 46, ""), r#"do = "kill""#, silences);
+    let [idle, _] = measure("zookeeper", 46, "", r#"do = "kill""#, silences);
     assert!(idle[0] > 12_000_000 && is_near(idle[idle.len() - 1], 21_070), "{idle:?}");
     assert!(is_near(idle[idle.len() / 2], 21_070), "{idle:?}");
 }

@@ -40,7 +40,9 @@ steps = [
 ]
 
 [expect]
-outage = [{{ of = "produce(p1)", opens = "down..down + 1s", closes = "down + 4s..down + 13s" }}]
+outage = [
+  {{ operation = "produce(p1)", begins = "down..down + 1s", ends = "down + 4s..down + 13s" }},
+]
 "#
     );
     scenario(3, 45, &topics, &rest)

@@ -50,7 +50,8 @@ impl<E> Events<E> {
 pub fn scenario(brokers: u32, seconds: u32, cluster: &str, rest: &str) -> String {
     format!(
         "name = \"measured\"\nduration = \"{seconds}s\"\n[cluster]\nzookeeper = 3\n\
-         zookeeper-version = \"3.4.6\"\nbrokers = {brokers}\nkafka = \"2.3\"\n{cluster}\n{rest}\n"
+         zookeeper-version = \"3.4.6\"\nbrokers = {brokers}\nkafka-version = \"2.3\"\n\
+         {cluster}\n{rest}\n"
     )
 }
 

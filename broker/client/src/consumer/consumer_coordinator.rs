@@ -205,10 +205,12 @@ impl ConsumerCoordinator {
     /// due already waits for a connection.
     pub fn wake_at(&self, now: Instant) -> Instant {
         let expires = self.last_response + self.config.session_timeout;
-        let while_stable = [self.next_heartbeat, self.next_commit, expires];
-        let while_stable = while_stable.into_iter().filter(|_| self.is_stable());
-        let times = while_stable.chain([self.retry_at]).filter(|at| *at > now);
-        times.min().unwrap_or(Instant::NEVER)
+        let times: &[Instant] = if self.is_stable() {
+            &[self.next_heartbeat, self.next_commit, expires, self.retry_at]
+        } else {
+            &[self.retry_at]
+        };
+        times.iter().copied().filter(|at| *at > now).min().unwrap_or(Instant::NEVER)
     }
 
     /// Whether the coordinator has not answered for `session.timeout.ms`.

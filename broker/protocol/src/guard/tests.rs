@@ -168,7 +168,8 @@ proptest! {
 /// Reads random messages with our own type and with the generated one `G`, compares the content,
 /// and lets the generated type read what ours has written.
 fn agrees<O: Message + PartialEq + std::fmt::Debug, G: Decodable>(
-    (direction, api): (Direction, Api),
+    direction: Direction,
+    api: Api,
     rng: &mut TestRng,
     to_own: impl Fn(G, i16) -> O,
 ) {
@@ -193,7 +194,7 @@ proptest! {
     #[test]
     fn own_messages_agree_with_the_generated_ones(seed in any::<[u8; 32]>()) {
         let rng = &mut TestRng::from_seed(prop::test_runner::RngAlgorithm::ChaCha, &seed);
-        agrees((Direction::Request, Api::Produce), rng, |read: m::ProduceRequest, _| {
+        agrees(Direction::Request, Api::Produce, rng, |read: m::ProduceRequest, _| {
             let topics = read.topic_data.into_iter();
             let partitions = topics.flat_map(|topic| {
                 let name = topic.name;
@@ -207,7 +208,7 @@ proptest! {
             let timeout_ms = read.timeout_ms;
             ProduceRequest { acks, timeout_ms, partitions: partitions.collect() }
         });
-        agrees((Direction::Response, Api::Produce), rng, |read: m::ProduceResponse, _| {
+        agrees(Direction::Response, Api::Produce, rng, |read: m::ProduceResponse, _| {
             let topics = read.responses.into_iter();
             let partitions = topics.flat_map(|topic| {
                 let name = topic.name;
@@ -221,7 +222,7 @@ proptest! {
             });
             ProduceResponse { partitions: partitions.collect() }
         });
-        agrees((Direction::Request, Api::Fetch), rng, |read: m::FetchRequest, _| {
+        agrees(Direction::Request, Api::Fetch, rng, |read: m::FetchRequest, _| {
             let partitions = read.topics.into_iter().flat_map(|topic| {
                 let name = topic.topic;
                 topic.partitions.into_iter().map(move |one| FetchPartition {
@@ -250,7 +251,7 @@ proptest! {
                 ..FetchRequest::default()
             }
         });
-        agrees((Direction::Response, Api::Fetch), rng, |read: m::FetchResponse, version| {
+        agrees(Direction::Response, Api::Fetch, rng, |read: m::FetchResponse, version| {
             let partitions = read.responses.into_iter().flat_map(|topic| {
                 let name = topic.topic;
                 topic.partitions.into_iter().map(move |one| PartitionData {
@@ -261,12 +262,14 @@ proptest! {
                     log_start_offset: Offset(one.log_start_offset),
                     last_stable_offset: Offset(one.last_stable_offset),
                     diverging_epoch: None,
-                    aborted_transactions: one.aborted_transactions.filter(|_| version >= 4).map(
-                        |aborted| {
+                    aborted_transactions: match one.aborted_transactions {
+                        Some(aborted) if version >= 4 => {
                             let all = aborted.iter();
-                            all.map(|it| (it.producer_id.0, Offset(it.first_offset))).collect()
-                        },
-                    ),
+                            let all = all.map(|it| (it.producer_id.0, Offset(it.first_offset)));
+                            Some(all.collect())
+                        }
+                        _ => None,
+                    },
                     records: one.records.unwrap_or_default(),
                 })
             });

@@ -107,7 +107,7 @@ impl NewPartitions {
                 }
                 let found = data_and_stat(&reply);
                 let version =
-                    found.filter(|_| self.is_conditional).map_or(-1, |(_, it)| it.version);
+                    if self.is_conditional { found.map_or(-1, |(_, it)| it.version) } else { -1 };
                 let existing = found.and_then(|(json, _)| znode::topic_from_json(json));
                 let mut existing = existing.unwrap_or_default();
                 if let Some(written) = written.filter(|written| *written == existing) {

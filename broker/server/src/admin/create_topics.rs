@@ -197,7 +197,8 @@ pub fn create_topic(topic: AutoCreatedTopic, config: Arc<KafkaConfig>) -> Operat
         let racks = RackAwareMode::Safe;
         match assign_new_topic(&brokers, partitions, factor, racks, context.cx) {
             Ok(assignment) => {
-                let (config, release) = (overrides, config.release);
+                let release = config.release;
+                let config = overrides;
                 let id = new_topic_id(release, context.cx);
                 NewTopic { name, id, config, assignment, validate_only: false, release }.create()
             }
@@ -279,11 +280,8 @@ impl NewTopic {
 }
 
 /// Since version 5 (KIP-525), the response also describes the new topic.
-fn topic_result(
-    (name, result): ResourceResult,
-    version: i16,
-    config: &KafkaConfig,
-) -> CreatableTopicResult {
+fn topic_result(topic: ResourceResult, version: i16, config: &KafkaConfig) -> CreatableTopicResult {
+    let (name, result) = topic;
     let (code, message) = error_and_message(&result);
     let mut response = CreatableTopicResult::default()
         .with_name(m::TopicName(name.into()))

@@ -119,7 +119,8 @@ fn create_if_allowed(name: &str, allowed: bool, context: &mut RequestContext<'_,
 
 /// The entry of a topic that is not in the metadata cache: either it has just been created and has
 /// no leaders yet, or its creation has failed.
-fn missing_topic((name, result): ResourceResult) -> MetadataResponseTopic {
+fn missing_topic(topic: ResourceResult) -> MetadataResponseTopic {
+    let (name, result) = topic;
     let code = match error_and_message(&result).0 {
         error::NONE | error::TOPIC_ALREADY_EXISTS => error::LEADER_NOT_AVAILABLE,
         error::COORDINATOR_NOT_AVAILABLE => error::INVALID_REPLICATION_FACTOR,

@@ -86,7 +86,7 @@ impl BrokerProperties {
 
     fn value(&self, name: &str) -> Option<&str> {
         let key = keys::broker_key(name)?;
-        let given = self.originals.get(name).filter(|_| key.exists_in(self.release));
+        let given = if key.exists_in(self.release) { self.originals.get(name) } else { None };
         given.map(String::as_str).or(key.default(self.release))
     }
 

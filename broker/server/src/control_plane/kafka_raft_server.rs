@@ -226,7 +226,9 @@ impl KafkaRaftServer {
     ) -> Result<(), Malformed> {
         match output {
             RaftOutput::Initialized => match self.controller.as_mut().map(|it| it.start(cx)) {
-                Some(Err(error)) => self.fail_startup(bind_failure(&error), cx),
+                Some(Err((endpoint, error))) => {
+                    self.fail_startup(bind_failure(&endpoint, error), cx)
+                }
                 _ if self.roles.broker => self.start_broker(cx),
                 _ => self.state = ProcessStatus::Started,
             },
@@ -321,7 +323,7 @@ impl KafkaRaftServer {
                 self.state = ProcessStatus::Started;
                 match self.broker.socket_server.bind(cx) {
                     Ok(()) => self.broker.start_serving(cx),
-                    Err(error) => self.fail_startup(bind_failure(&error), cx),
+                    Err((endpoint, error)) => self.fail_startup(bind_failure(&endpoint, error), cx),
                 }
             }
             _ => return false,

@@ -83,7 +83,10 @@ impl NodeToControllerChannelManager {
                 });
                 match response.filter(|response| !is_not_controller(response)) {
                     None => self.disconnect(cx),
-                    response => (self.response, self.deadline) = (response, None),
+                    response => {
+                        self.response = response;
+                        self.deadline = None;
+                    }
                 }
             }
             _ => {}

@@ -331,7 +331,7 @@ impl ControllerApis<'_> {
                 AlterableConfig::default().with_name(it.name.clone()).with_value(it.value.clone())
             });
             let changes: Vec<_> = changes.collect();
-            let outcome = self.alter_config((kind, name), false, &changes, body.validate_only);
+            let outcome = self.alter_config(kind, name, false, &changes, body.validate_only);
             let mut result = m::alter_configs_response::AlterConfigsResourceResponse::default();
             (result.error_code, result.error_message) = error_and_message(&outcome);
             result.with_resource_type(kind).with_resource_name(name.clone())
@@ -345,7 +345,7 @@ impl ControllerApis<'_> {
             let kind = resource.resource_type;
             let name = &resource.resource_name;
             let outcome =
-                self.alter_config((kind, name), true, &resource.configs, body.validate_only);
+                self.alter_config(kind, name, true, &resource.configs, body.validate_only);
             let mut result = AlterConfigsResourceResponse::default().with_resource_type(kind);
             (result.error_code, result.error_message) = error_and_message(&outcome);
             result.with_resource_name(name.clone())
@@ -355,7 +355,8 @@ impl ControllerApis<'_> {
 
     fn alter_config(
         &mut self,
-        (resource_type, topic): (i8, &str),
+        resource_type: i8,
+        topic: &str,
         keeps_others: bool,
         changes: &[AlterableConfig],
         validate_only: bool,

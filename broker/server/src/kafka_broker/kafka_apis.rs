@@ -155,12 +155,11 @@ impl KafkaBroker {
         cx: &mut BrokerContext<'_>,
     ) {
         if *partition.topic == *TRANSACTION_STATE {
-            match self.replica_manager.leader_epoch(partition).filter(|_| is_leader) {
-                Some(epoch) => {
-                    self.transaction_coordinator.leader_elected(partition.partition, epoch);
-                    self.transaction_coordinator.load(&self.replica_manager, cx);
-                }
-                None => self.transaction_coordinator.leader_resigned(partition.partition),
+            if is_leader && let Some(epoch) = self.replica_manager.leader_epoch(partition) {
+                self.transaction_coordinator.leader_elected(partition.partition, epoch);
+                self.transaction_coordinator.load(&self.replica_manager, cx);
+            } else {
+                self.transaction_coordinator.leader_resigned(partition.partition);
             }
         } else if is_leader {
             self.group_coordinator.leader_elected(partition.partition);

@@ -38,7 +38,10 @@ pub(super) fn parse_segment_file(name: &str) -> Option<(Offset, &str)> {
 /// The replica whose directory has this name, `topic-partition`.
 pub(super) fn parse_log_dir(name: &str) -> Option<TopicPartition> {
     // The metadata log belongs to the Raft client.
-    name.parse().ok().filter(|_| name != "__cluster_metadata-0")
+    if name == "__cluster_metadata-0" {
+        return None;
+    }
+    name.parse().ok()
 }
 
 /// The replica whose files are in this directory, `topic-partition.<32 hex digits>-delete`.

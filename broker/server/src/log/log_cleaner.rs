@@ -310,7 +310,8 @@ impl Cleaner {
 
 impl RecordFilter {
     /// If the map is full after this batch, the rest of the log is left to the next pass.
-    fn add_keys(&mut self, (header, bytes, is_aborted): &SourceBatch) -> Result<(), LogError> {
+    fn add_keys(&mut self, batch: &SourceBatch) -> Result<(), LogError> {
+        let (header, bytes, is_aborted) = batch;
         if header.is_control() || *is_aborted || header.base_offset >= self.end {
             return Ok(());
         }
@@ -330,10 +331,11 @@ impl RecordFilter {
     /// What remains of a batch (`Cleaner.cleanInto`). One that `is_needed` may become empty.
     fn apply(
         &mut self,
-        (header, bytes, is_aborted): SourceBatch,
+        batch: SourceBatch,
         is_needed: bool,
         log: &Log,
     ) -> Result<Option<Bytes>, LogError> {
+        let (header, bytes, is_aborted) = batch;
         let is_expired = header.last_offset() < log.first_dirty_offset
             && Some(header.max_timestamp) <= self.delete_horizon_ms;
         if header.is_control() {

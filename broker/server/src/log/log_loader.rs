@@ -338,7 +338,7 @@ impl LogLoader {
         }
         let start = self.segments.front().map_or(Offset::ZERO, |first| first.base_offset);
         let start = start.max(self.checkpoints.log_start_offset);
-        let range = (start, self.log_end_offset);
+        let range = start..self.log_end_offset;
         let without_producers = self.without_producers;
         let indexed = self.unindexed_markers.unwrap_or(self.log_end_offset);
         let partition = &self.partition;
@@ -363,11 +363,12 @@ impl LogLoader {
         log.topic_id = self.topic_id;
         log.log_start_offset = log.log_start_offset.max(checkpoints.log_start_offset);
         log.log_end_offset = end;
-        log.recovery_point = match checkpoints.clean_shutdown {
-            true => end,
+        log.recovery_point = if checkpoints.clean_shutdown {
+            end
+        } else {
             // The last segment may have been truncated after the checkpoint, so assume that none of
             // it is synced.
-            false => checkpoints.recovery_point.min(active),
+            checkpoints.recovery_point.min(active)
         };
         log.recovery_point = log.recovery_point.min(truncated_segment.unwrap_or(end));
         log.flush_requested_offset = log.recovery_point;

@@ -543,7 +543,8 @@ impl LogManager {
     /// share of dirty bytes (`LogCleanerManager.grabFilthiestCompactedLog`).
     fn clean_logs(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         if let Some((id, cleaner)) = &mut self.cleaner {
-            let (id, log) = (*id, self.logs[id.0].as_mut());
+            let id = *id;
+            let log = self.logs[id.0].as_mut();
             let is_done = log.map_or(Ok(true), |log| cleaner.clean_slice(log, cx));
             self.collect_manager_work(id);
             if !is_done? {
@@ -778,7 +779,9 @@ impl LogManager {
                         return Ok(false);
                     }
                     let log = loader.current_log.take();
-                    if let Some(log) = log.filter(|_| matches!(progress, LogLoadProgress::Loaded)) {
+                    if let Some(log) = log
+                        && matches!(progress, LogLoadProgress::Loaded)
+                    {
                         loader.truncated |= log.has_truncated();
                         let (log, recovered) = log.into_log(cx);
                         // Add the log at once, because responses to its disk requests may arrive
@@ -853,11 +856,10 @@ impl LogManager {
         let path = format!("{}/{name}", self.log_dir);
         let files = cx.disk().list(&path)?;
         let is_unfinished = files.iter().any(|file| file == files::UNFINISHED_RENAME_FILE);
-        match files::parse_deleted_log_dir(name).filter(|_| is_unfinished) {
-            Some(partition) => {
-                self.finish_log_dir_rename(&format!("{}/{partition}", self.log_dir), &path, cx)
-            }
-            None => self.schedule_dir_deletion(&path, cx),
+        if is_unfinished && let Some(partition) = files::parse_deleted_log_dir(name) {
+            self.finish_log_dir_rename(&format!("{}/{partition}", self.log_dir), &path, cx)
+        } else {
+            self.schedule_dir_deletion(&path, cx)
         }
     }
 

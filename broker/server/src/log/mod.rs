@@ -921,10 +921,11 @@ impl Log {
         if self.producer_state_manager.is_loaded(self.log_end_offset) {
             return Ok(());
         }
-        let range = (self.log_start_offset, self.log_end_offset);
+        let end = self.log_end_offset;
+        let range = self.log_start_offset..end;
         let partition = &self.partition;
         let segments = &mut self.segments;
-        self.producer_state_manager.load(partition, segments, range, None, range.1, cx)?;
+        self.producer_state_manager.load(partition, segments, range, None, end, cx)?;
         self.take_producer_snapshot(cx);
         Ok(())
     }

@@ -8,6 +8,7 @@
 //! batches after it are read again. With transactions, this follows every truncation.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition, TransactionResult};
@@ -301,16 +302,16 @@ impl ProducerStateManager {
         &mut self,
         partition: &TopicPartition,
         segments: &mut VecDeque<LogSegment>,
-        (log_start, log_end): (Offset, Offset),
+        log_range: Range<Offset>,
         without_producers: Option<Offset>,
         indexed: Offset,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), DiskError> {
+        let Range { start: log_start, end: log_end } = log_range;
         let from = match self.end {
             Some(end) => end,
             None => {
-                let range = (log_start, indexed.min(log_end));
-                let snapshot = self.load_snapshot(segments, range, cx)?;
+                let snapshot = self.load_snapshot(segments, log_start, indexed.min(log_end), cx)?;
                 let partition = partition.clone();
                 cx.emit(BrokerEvent::ProducerStateLoaded { partition, snapshot, log_start });
                 snapshot.unwrap_or(log_start)
@@ -347,7 +348,8 @@ impl ProducerStateManager {
     fn load_snapshot(
         &mut self,
         segments: &VecDeque<LogSegment>,
-        (log_start, log_end): (Offset, Offset),
+        log_start: Offset,
+        log_end: Offset,
         cx: &mut BrokerContext<'_>,
     ) -> Result<Option<Offset>, DiskError> {
         self.producers.clear();

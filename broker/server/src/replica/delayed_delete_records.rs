@@ -60,7 +60,8 @@ impl DelayedDeleteRecords {
             let result = &mut topic.partitions[partition];
             match low_watermark(&topic.name, result.partition_index, replicas) {
                 Ok(low) if low >= required => {
-                    (result.low_watermark, result.error_code) = (low.0, error::NONE)
+                    result.low_watermark = low.0;
+                    result.error_code = error::NONE;
                 }
                 Ok(_) if now < self.deadline => return false,
                 Ok(low) => result.low_watermark = low.0,

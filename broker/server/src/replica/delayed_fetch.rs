@@ -15,6 +15,7 @@ use machine::{DiskError, Duration, WallTime, defect};
 
 use super::fetch_session::{CachedPartition, FetchSession};
 use super::hosted_partitions::{HostedPartitions, LocalReplicas, PartitionIndex};
+use super::partition::FetchLimit;
 use super::{BlockedOn, RequestError, RequestId, report_rejection};
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
@@ -128,7 +129,8 @@ impl DelayedFetch {
         id: RequestId,
         request: &FetchRequest,
         version: i16,
-        (session, session_epoch): (u64, i32),
+        session: u64,
+        session_epoch: i32,
         config: &KafkaConfig,
         fetch_time: WallTime,
     ) -> Self {
@@ -181,8 +183,10 @@ impl DelayedFetch {
                 replicas.partitions.index_of(&partition.topic_name, partition.partition)
             });
             // The first batch of a response may exceed the size limits.
-            let limit =
-                (self.max_bytes.saturating_sub(results.total_bytes), results.total_bytes == 0);
+            let limit = FetchLimit {
+                max_bytes: self.max_bytes.saturating_sub(results.total_bytes),
+                min_one_batch: results.total_bytes == 0,
+            };
             results.partitions.extend(std::iter::once_with(|| LogReadResult::new(entry, index)));
             let result = results.partitions.last_mut().expect("it was just added");
             match self.read_partition(result, partition, limit, replicas, cx) {
@@ -206,7 +210,7 @@ impl DelayedFetch {
         &self,
         result: &mut LogReadResult,
         cached: &CachedPartition,
-        (max_bytes, min_one_batch): (usize, bool),
+        limit: FetchLimit,
         replicas: LocalReplicas<'_>,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), RequestError> {
@@ -235,14 +239,20 @@ impl DelayedFetch {
             cx.emit(BrokerEvent::OutdatedFetchAccepted { partition, follower });
         }
         if let Some(diverging) =
-            partition.diverging_epoch((cached.last_fetched_epoch, cached.fetch_offset), log)?
+            partition.diverging_epoch(cached.last_fetched_epoch, cached.fetch_offset, log)?
         {
             result.diverging_epoch = Some(Box::new(diverging));
             return Ok(());
         }
-        let limit = (max_bytes.min(cached.max_bytes), min_one_batch);
-        let reader = (self.replica_id, self.read_committed);
-        let records = partition.fetch_records(log, reader, cached.fetch_offset, limit, cx)?;
+        let limit = FetchLimit { max_bytes: limit.max_bytes.min(cached.max_bytes), ..limit };
+        let records = partition.fetch_records(
+            log,
+            self.replica_id,
+            self.read_committed,
+            cached.fetch_offset,
+            limit,
+            cx,
+        )?;
         if self.read_committed {
             let batches = records.as_ref().and_then(|it| record_batch::split_batches(it).ok());
             let end = batches.and_then(|batches| Some(batches.last()?.0.next_offset()));
@@ -330,9 +340,14 @@ impl DelayedFetch {
                 defect!(cx, Kafka8400 if result.error != error::NONE => {
                     let unknown = Offset::UNKNOWN;
                     let never = machine::WallTime::default();
-                    let offsets = (unknown, unknown);
-                    let replica = (self.replica_id, self.replica_epoch);
-                    partition.update_follower_fetch_state(replica, offsets, never, unknown);
+                    partition.update_follower_fetch_state(
+                        self.replica_id,
+                        self.replica_epoch,
+                        unknown,
+                        unknown,
+                        never,
+                        unknown,
+                    );
                 });
             }
             if self.full_response || has_changes {

@@ -130,7 +130,8 @@ impl DelayedProduce {
 
     /// Handles a watched key that was reached or has failed. Returns whether the request can be
     /// completed.
-    pub fn complete_partition(&mut self, (index, offset): ProduceWatchKey, error: i16) -> bool {
+    pub fn complete_partition(&mut self, key: ProduceWatchKey, error: i16) -> bool {
+        let (index, offset) = key;
         for status in &mut self.partitions {
             if status.index == Some(index) && status.required_offset() == offset {
                 status.acks_pending = false;
@@ -164,7 +165,7 @@ impl DelayedProduce {
         for status in &self.partitions {
             let is_acknowledged = status.error == error::NONE;
             let partition = status.index.and_then(|index| partitions.get(index));
-            if let Some(partition) = partition.filter(|_| is_acknowledged) {
+            if is_acknowledged && let Some(partition) = partition {
                 let in_sync = partition.leader().map_or(0, |leader| leader.isr.len());
                 cx.emit(BrokerEvent::ProduceAcknowledged {
                     partition: partition.id.clone(),

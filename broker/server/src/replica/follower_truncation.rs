@@ -48,7 +48,8 @@ pub(super) fn start_truncation(
 /// follower's own log.
 pub(super) fn offset_truncation_state(
     high_watermark: Offset,
-    (epoch, end): (LeaderEpoch, Offset),
+    epoch: LeaderEpoch,
+    end: Offset,
     end_of: impl FnOnce(LeaderEpoch) -> (LeaderEpoch, Offset),
     log_end: Offset,
 ) -> OffsetTruncationState {
@@ -149,12 +150,13 @@ mod tests {
                     }
                     TruncationStart::FetchEpochEndOffset(epoch) => epoch,
                 };
-                let mut response = leader.end_offset_for(epoch);
+                let (mut leader_epoch, leader_end) = leader.end_offset_for(epoch);
                 if mechanism != Truncation::ByLeaderEpochRepeated {
-                    response.0 = LeaderEpoch::UNKNOWN;
+                    leader_epoch = LeaderEpoch::UNKNOWN;
                 }
                 let end_of = |epoch| self.end_offset_for(epoch);
-                let state = offset_truncation_state(high_watermark, response, end_of, end);
+                let state =
+                    offset_truncation_state(high_watermark, leader_epoch, leader_end, end_of, end);
                 self.truncate(state.offset);
                 if state.truncation_completed {
                     break;

@@ -52,11 +52,19 @@ impl OffsetLookup {
     ) -> Result<Response, BlockedOn> {
         match &self.query {
             OffsetQuery::ListOffsets(request) => {
-                let reader = (request.replica_id.0 < 0, request.isolation_level == 1);
+                let is_client = request.replica_id.0 < 0;
+                let read_committed = request.isolation_level == 1;
                 let mut topics = Vec::with_capacity(request.topics.len());
                 for topic in &request.topics {
                     let partitions = topic.partitions.iter().map(|requested| {
-                        let found = find_offset(&topic.name, requested, reader, replicas, cx);
+                        let found = find_offset(
+                            &topic.name,
+                            requested,
+                            is_client,
+                            read_committed,
+                            replicas,
+                            cx,
+                        );
                         let found = code_or_blocked(found)?;
                         Ok(self.partition_offset(requested.partition_index, found))
                     });
@@ -158,7 +166,8 @@ fn find_leader<'a>(
 fn find_offset(
     topic: &str,
     requested: &ListOffsetsPartition,
-    (is_client, read_committed): (bool, bool),
+    is_client: bool,
+    read_committed: bool,
     replicas: LocalReplicas<'_>,
     cx: &mut BrokerContext<'_>,
 ) -> Result<Option<TimestampAndOffset>, RequestError> {

@@ -31,6 +31,14 @@ use crate::log::{AppendOrigin, Log, LogAppendInfo, LogError, LogId};
 use crate::mechanism::{EmptyEpoch, FetchFencing, HighWatermarkUnderMinIsr, IsrExpand, IsrWrite};
 use crate::metadata_cache::MetadataCache;
 
+/// How much a fetch may read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FetchLimit {
+    pub max_bytes: usize,
+    /// Whether a first batch that exceeds `max_bytes` is returned.
+    pub min_one_batch: bool,
+}
+
 #[derive(Debug)]
 pub(super) struct Partition {
     pub id: TopicPartition,
@@ -263,7 +271,8 @@ impl Partition {
     #[inline]
     pub fn diverging_epoch(
         &self,
-        (last_epoch, from): (LeaderEpoch, Offset),
+        last_epoch: LeaderEpoch,
+        from: Offset,
         log: &Log,
     ) -> Result<Option<(LeaderEpoch, Offset)>, i16> {
         if last_epoch == LeaderEpoch::UNKNOWN
@@ -339,16 +348,17 @@ impl Partition {
 
     /// Reads records for a follower, up to the log end offset, or for a consumer, up to the high
     /// watermark or the last stable offset (`Partition.readRecords`). `None` if there are none yet.
-    /// A first batch that exceeds `max_bytes` is returned only if `min_one_batch` is set.
     #[inline]
     pub fn fetch_records(
         &self,
         log: &Log,
-        (replica, read_committed): (BrokerId, bool),
+        replica: BrokerId,
+        read_committed: bool,
         mut from: Offset,
-        (max_bytes, min_one_batch): (usize, bool),
+        limit: FetchLimit,
         cx: &mut BrokerContext<'_>,
     ) -> Result<Option<Bytes>, LogError> {
+        let FetchLimit { max_bytes, min_one_batch } = limit;
         if from < log.log_start_offset() || from > log.log_end_offset() {
             return Err(LogError::OutOfRange);
         }
@@ -409,8 +419,10 @@ impl Partition {
     /// Returns whether the follower's log end offset has changed.
     pub fn update_follower_fetch_state(
         &mut self,
-        (replica, broker_epoch): (BrokerId, BrokerEpoch),
-        (log_start, from): (Offset, Offset),
+        replica: BrokerId,
+        broker_epoch: BrokerEpoch,
+        log_start: Offset,
+        from: Offset,
         at: WallTime,
         log_end: Offset,
     ) -> bool {
@@ -455,7 +467,10 @@ impl Partition {
         let max_lag = self.config.replica_lag_max;
         let (mut committed, mut awaited) =
             committed_offset(leader, log_end, || cx.wall_time(), max_lag, is_eligible);
-        defect!(cx, CommitsWithoutFollowers => (committed, awaited) = (log_end, None));
+        defect!(cx, CommitsWithoutFollowers => {
+            committed = log_end;
+            awaited = None;
+        });
         defect!(cx, Kafka4485 => {
             let now = || cx.wall_time();
             (committed, awaited) = committed_offset(leader, log_end, now, max_lag, |_| false);

@@ -680,12 +680,13 @@ impl ReplicaFetcher {
         leaders_end: (LeaderEpoch, Offset),
         fx: &mut FetcherContext<'_, '_>,
     ) {
+        let (epoch, end) = leaders_end;
         let Some(partition) = fx.partitions.get(index) else { return };
         let log = fx.log_manager.log(partition.log);
         let high_watermark = self.partition_states[&index].position.fetch_offset;
         let end_of = |epoch| log.end_offset_for_epoch(epoch);
         let state =
-            offset_truncation_state(high_watermark, leaders_end, end_of, log.log_end_offset());
+            offset_truncation_state(high_watermark, epoch, end, end_of, log.log_end_offset());
         if self.config.mechanisms.empty_epoch == EmptyEpoch::Kept
             && !state.truncation_completed
             && state.offset == log.log_end_offset()

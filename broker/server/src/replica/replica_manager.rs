@@ -178,7 +178,7 @@ impl ReplicaManager {
             self.delayed_produces.next_deadline(),
             self.delayed_fetches.next_deadline(),
             self.delayed_delete_records.first().map(|delayed| delayed.deadline),
-            self.next_isr_shrink.filter(|_| self.isr_shrink_position.is_none()),
+            if self.isr_shrink_position.is_none() { self.next_isr_shrink } else { None },
             // When to report them.
             self.blocked_partitions.values().min().copied(),
         ])
@@ -240,13 +240,15 @@ impl ReplicaManager {
             &mut aborted,
             ctx.cx,
         );
-        aborted.into_iter().for_each(|aborted| self.abort_fetch(aborted, ctx));
+        for (aborted_id, code) in aborted {
+            self.abort_fetch(aborted_id, code, ctx);
+        }
         match session {
             Ok(key) => {
                 let epoch = self.fetch_sessions.get(key).map_or(0, |session| session.epoch);
                 let config = &self.config;
                 let now = ctx.cx.wall_time();
-                let fetch = DelayedFetch::new(id, request, version, (key, epoch), config, now);
+                let fetch = DelayedFetch::new(id, request, version, key, epoch, config, now);
                 self.fetch_messages(fetch, ctx);
             }
             Err(code) => ctx.respond(id, failed_fetch(code)),
@@ -689,7 +691,7 @@ impl ReplicaManager {
         let acks = produce.acks;
         let is_internal = produce.id.is_internal();
         while let Some(status) = produce.next_partition() {
-            match self.append_to_local_log(status, (acks, is_internal), ctx) {
+            match self.append_to_local_log(status, acks, is_internal, ctx) {
                 Ok(()) => {}
                 Err(RequestError::Code(code)) => status.error = code,
                 Err(RequestError::LogDirFailed(error)) => {
@@ -724,7 +726,8 @@ impl ReplicaManager {
     fn append_to_local_log(
         &mut self,
         status: &mut ProducePartitionStatus,
-        (acks, is_internal): (i16, bool),
+        acks: i16,
+        is_internal: bool,
         ctx: &mut RequestContext<'_, '_>,
     ) -> Result<(), RequestError> {
         if status.index.is_some() {
@@ -947,7 +950,6 @@ impl ReplicaManager {
         for result in results.partitions.iter().filter(|result| result.is_valid_position()) {
             let Some(session) = self.fetch_sessions.get(fetch.session) else { break };
             let cached = session.partition(result.entry);
-            let offsets = (cached.log_start_offset, cached.fetch_offset);
             let Some(index) = result.index else { continue };
             let Some(partition) = self.partitions.get_mut(index) else { continue };
             let replica = fetch.replica_id;
@@ -955,8 +957,10 @@ impl ReplicaManager {
             let end = log.log_end_offset();
             let high_watermark = log.high_watermark();
             let has_moved = partition.update_follower_fetch_state(
-                (replica, fetch.replica_epoch),
-                offsets,
+                replica,
+                fetch.replica_epoch,
+                cached.log_start_offset,
+                cached.fetch_offset,
                 fetch.fetch_time,
                 end,
             );
@@ -1016,7 +1020,9 @@ impl ReplicaManager {
         }
         // Watch partitions that did not exist when the session was created.
         for result in &results.partitions {
-            if let Some(index) = result.index.filter(|_| !result.is_watched) {
+            if !result.is_watched
+                && let Some(index) = result.index
+            {
                 self.fetch_sessions.watch(fetch.session, result.entry, index);
             }
         }
@@ -1028,13 +1034,13 @@ impl ReplicaManager {
             fetch.fill_response(response, results, session, &mut self.partitions, ctx.cx);
         }
         let is_over = !session.is_incremental() || session.is_empty();
-        if is_over && let Some(aborted) = self.fetch_sessions.close(fetch.session) {
-            self.abort_fetch(aborted, ctx);
+        if is_over && let Some((id, code)) = self.fetch_sessions.close(fetch.session) {
+            self.abort_fetch(id, code, ctx);
         }
     }
 
     /// The session of a delayed fetch was closed, or has a new epoch: responds with an error.
-    fn abort_fetch(&mut self, (id, code): (RequestId, i16), ctx: &mut RequestContext<'_, '_>) {
+    fn abort_fetch(&mut self, id: RequestId, code: i16, ctx: &mut RequestContext<'_, '_>) {
         self.delayed_fetches.remove(id);
         ctx.respond(id, failed_fetch(code));
     }
@@ -1206,7 +1212,8 @@ impl ReplicaManager {
                         self.stop_partition(topic, *number, true, ctx)?;
                     }
                     let index = self.get_or_create_partition(
-                        (topic, decision.topic_id),
+                        topic,
+                        decision.topic_id,
                         *number,
                         config,
                         ctx,
@@ -1234,7 +1241,8 @@ impl ReplicaManager {
 
     fn get_or_create_partition(
         &mut self,
-        (topic, topic_id): (&str, Uuid),
+        topic: &str,
+        topic_id: Uuid,
         number: i32,
         config: &Arc<TopicConfig>,
         ctx: &mut RequestContext<'_, '_>,
@@ -1288,7 +1296,9 @@ impl ReplicaManager {
             self.partition_changed(index, PartitionChange::Role);
             let listener = &self.config.inter_broker_listener;
             let address = ctx.metadata.broker_address(leader, listener);
-            if let Some(address) = address.filter(|_| !self.shutting_down) {
+            if !self.shutting_down
+                && let Some(address) = address
+            {
                 self.with_fetchers(ctx, |fetchers, fx| {
                     fetchers.add_fetcher_for_partition(leader, &address, index, fx);
                 });
@@ -1330,7 +1340,7 @@ impl ReplicaManager {
             let is_leader = false;
             ctx.events.push(ReplicaEvent::InternalLeadershipChanged { partition, is_leader });
         }
-        if let Some(index) = index.filter(|_| delete) {
+        if delete && let Some(index) = index {
             self.fail_delayed_produces(index, ctx);
             self.partition_changed(index, PartitionChange::Role);
             self.partitions.remove(index);

@@ -235,9 +235,10 @@ impl ControllerContext {
     /// valid.
     pub fn transition_replica(
         &mut self,
-        (broker, partition): &PartitionAndReplica,
+        replica: &PartitionAndReplica,
         next: ReplicaState,
     ) -> Option<ReplicaState> {
+        let (broker, partition) = replica;
         let state = self.partitions.get_mut(partition)?.replicas.get_mut(broker)?;
         state.can_transition_to(next).then(|| std::mem::replace(state, next))
     }

@@ -165,8 +165,10 @@ impl ElectLeadersOperation {
             let ids = topic.partitions.iter();
             partitions.extend(ids.map(|id| TopicPartition::new(name.clone(), *id)));
         }
-        for (topic, known) in metadata.topics.iter().filter(|_| all_partitions) {
-            partitions.extend(known.keys().map(|id| TopicPartition::new(topic.clone(), *id)));
+        if all_partitions {
+            for (topic, known) in &metadata.topics {
+                partitions.extend(known.keys().map(|id| TopicPartition::new(topic.clone(), *id)));
+            }
         }
         let timeout_ms = u64::try_from(request.timeout_ms).unwrap_or_default();
         let deadline = now + Duration::from_millis(timeout_ms);

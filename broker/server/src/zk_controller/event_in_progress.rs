@@ -130,7 +130,7 @@ impl<C> EventInProgress<C> {
             Ok(response) => *reply = Some(Ok(response)),
             Err(ZkError::ErrorCode(code)) => *reply = Some(Err(code)),
             Err(ZkError::SessionExpired) => {
-                if let Some(requests) = self.retained.as_ref().filter(|_| repeat) {
+                if repeat && let Some(requests) = &self.retained {
                     self.outbox.push((number, requests[index].clone()));
                 }
                 return ReplyDisposition::SessionExpired;

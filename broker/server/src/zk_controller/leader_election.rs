@@ -60,10 +60,11 @@ pub fn elect_for_offline_partition(
     let live_replicas = select(assignment, &online);
     let (leader, isr, reason) = match live_replicas.iter().find(|id| isr.contains(id)) {
         Some(leader) => (*leader, select(isr, online), StateChangeReason::Offline),
-        None => {
-            let leader = *live_replicas.first().filter(|_| unclean)?;
+        None if unclean => {
+            let leader = *live_replicas.first()?;
             (leader, vec![leader], StateChangeReason::Unclean)
         }
+        None => return None,
     };
     Some(ElectionResult { leader, isr, live_replicas, reason })
 }

@@ -24,9 +24,6 @@ use kafka_wire::{Response, error};
 use m::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
-use m::list_partition_reassignments_response::{
-    OngoingPartitionReassignment, OngoingTopicReassignment,
-};
 use machine::{SortedMap, SortedSet, defect};
 use zookeeper::error_code::BAD_VERSION;
 use zookeeper::wire::client::MAX_REQUEST_FRAME;

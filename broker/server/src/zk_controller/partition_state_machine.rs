@@ -53,7 +53,8 @@ pub fn move_partitions_online(
     partitions: Vec<TopicPartition>,
     strategy: ElectionStrategy,
 ) {
-    let (mut new, mut others) = (Vec::new(), Vec::new());
+    let mut new = Vec::new();
+    let mut others = Vec::new();
     for name in partitions {
         match controller.context.partitions.get(&name).map(|partition| partition.state) {
             Some(PartitionState::New) => new.push(name),

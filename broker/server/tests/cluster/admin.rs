@@ -484,7 +484,10 @@ fn every_advertised_version_is_served() {
     let versions = kafka_wire::api_versions::ApiVersionRanges::for_release(table::V2_5);
     for range in call!(cluster, 1, ApiVersions 0, m::ApiVersionsRequest::default()).api_keys {
         // Produce has acks=0 here, and no response.
-        for version in (range.min_version..=range.max_version).filter(|_| range.api_key > 0) {
+        if range.api_key == 0 {
+            continue;
+        }
+        for version in range.min_version..=range.max_version {
             let header = [range.api_key, version, 0, 0, 0].map(i16::to_be_bytes).concat();
             let decoded = [0, 1].into_iter().find_map(|byte| {
                 let frame = [&header[..], &[byte; 100]].concat();

@@ -139,7 +139,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     fn elect_leader(&self) -> (BrokerId, Option<StateChangeReason>) {
         let PartitionRegistration { replicas, isr, elr, last_known_elr, leader, .. } = &self.target;
         let is_preferred = self.election == LeaderElectionType::Preferred;
-        let preferred = replicas.first().filter(|_| is_preferred);
+        let preferred = if is_preferred { replicas.first() } else { None };
         let in_order = preferred.into_iter().chain([leader]).chain(replicas);
         let acceptable: Vec<_> = in_order.copied().filter(|id| self.is_acceptable(*id)).collect();
         let (mut allowed, mut exception) = match (&isr[..], &elr[..]) {

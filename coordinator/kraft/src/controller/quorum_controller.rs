@@ -109,7 +109,9 @@ impl QuorumController {
         let is_needed = |is_unclean| {
             is_periodic || image.partitions().any(|(_, one)| needs_election(one, is_unclean))
         };
-        if let Some(interval) = config.imbalance_check_interval.filter(|_| is_needed(false)) {
+        if let Some(interval) = config.imbalance_check_interval
+            && is_needed(false)
+        {
             schedule(&mut self.preferred_election_at, interval);
         }
         if is_needed(true) {

@@ -161,9 +161,12 @@ macro_rules! metadata_records {
                     $($key => Flexible::read(reader).map(Self::$name),)*
                     _ => None,
                 };
-                record.filter(|_| reader.bytes.is_empty()).ok_or_else(|| {
-                    Malformed::new(format!("cannot read a metadata record of type {key}"))
-                })
+                if let Some(record) = record
+                    && reader.bytes.is_empty()
+                {
+                    return Ok(record);
+                }
+                Err(Malformed::new(format!("cannot read a metadata record of type {key}")))
             }
 
             /// In the version that a cluster with or without eligible leader replicas writes.

@@ -433,7 +433,7 @@ impl KafkaRaftClient {
     ) {
         let LeaderIdAndEpoch { leader_id: leader, leader_epoch: epoch } = current;
         let is_newer = epoch > self.quorum.epoch();
-        let known = self.quorum.leader_id().filter(|_| !is_newer);
+        let known = if is_newer { None } else { self.quorum.leader_id() };
         let is_local = leader == self.config.node_id;
         if leader.is_some() && known != Some(leader) && (known.is_some() || is_local) {
             return self.io.fail(format!(
@@ -441,8 +441,12 @@ impl KafkaRaftClient {
                  inconsistent with the quorum-state of this node"
             ));
         }
-        let address = address.map(Arc::from).or_else(|| self.log.voters().address(leader));
-        match address.filter(|_| leader.is_some() && !is_local) {
+        let address = if leader.is_some() && !is_local {
+            address.map(Arc::from).or_else(|| self.log.voters().address(leader))
+        } else {
+            None
+        };
+        match address {
             Some(address) if is_newer || self.quorum.leader_address().is_none() => {
                 self.transition(RaftTransition::Follower(epoch, leader, address), cx);
             }
@@ -1198,12 +1202,13 @@ impl KafkaRaftClient {
             (&mut self.voter_change, &self.quorum.state)
             && let Some(voter) = change.unconfirmed_voter.take_if(|it| *it.address == *source)
         {
-            let problem = match has_answered {
-                true if leader.is_caught_up(voter.key, wall_ms(cx)) => {
-                    return self.append_voters([self.log.voters().nodes(), &[voter]].concat(), cx);
-                }
-                true => "The new voter has not caught up with the leader.",
-                false => "The new voter does not answer.",
+            if has_answered && leader.is_caught_up(voter.key, wall_ms(cx)) {
+                return self.append_voters([self.log.voters().nodes(), &[voter]].concat(), cx);
+            }
+            let problem = if has_answered {
+                "The new voter has not caught up with the leader."
+            } else {
+                "The new voter does not answer."
             };
             self.complete_voter_change(error::REQUEST_TIMED_OUT, Some(problem.into()));
         }

@@ -370,7 +370,9 @@ impl QuorumState {
             }
             RaftTransition::Follower(epoch, leader, address) => {
                 self.enter_epoch(epoch);
-                self.election.voted = self.election.voted.filter(|_| self.has_pre_vote());
+                if !self.has_pre_vote() {
+                    self.election.voted = None;
+                }
                 self.election.leader = Some(leader);
                 self.leader_address = Some(address);
                 self.state = EpochState::Follower(FollowerState::default());

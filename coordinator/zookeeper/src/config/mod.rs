@@ -98,7 +98,7 @@ impl RoleChangeTimes {
     };
 
     /// A random time between the shortest and the longest one.
-    pub(crate) fn draw((low, high): (Duration, Duration), cx: &mut Cx) -> Duration {
+    pub(crate) fn draw(low: Duration, high: Duration, cx: &mut Cx) -> Duration {
         if high == Duration::ZERO {
             return high;
         }

@@ -293,8 +293,9 @@ impl ConfigDraft<'_> {
             let servers = self.servers.iter();
             config.servers =
                 servers.filter_map(|(id, line)| Some((*id, line.quorum_server()?))).collect();
-            let own = config.servers.get_mut(&config.id).filter(|_| self.listens_on_all_addresses);
-            if let Some(own) = own {
+            if self.listens_on_all_addresses
+                && let Some(own) = config.servers.get_mut(&config.id)
+            {
                 "0.0.0.0".clone_into(&mut own.host);
             }
         }

@@ -24,8 +24,11 @@ pub fn join(parent: &str, name: &str) -> Arc<str> {
 pub fn validate(path: &str) -> Result<(), (usize, &'static str)> {
     let forbidden = |c: char| c.is_control() || matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{fff0}'..);
     let names = path.strip_prefix('/').ok_or((0, "a path must begin with /"))?;
+    if names.is_empty() {
+        return Ok(());
+    }
     let mut at = 1;
-    for name in names.split('/').filter(|_| !names.is_empty()) {
+    for name in names.split('/') {
         match name {
             "" => return Err((at, "a path must not have an empty name in it, or end with /")),
             "." | ".." => return Err((at, "a path must not have . or .. in it")),

@@ -92,7 +92,7 @@ impl WatchManager {
         }
         if event_type != EventType::NodeChildrenChanged {
             watchers.append(&mut data.remove(path).unwrap_or_default());
-            let mut next = Some(path).filter(|_| !recursive.is_empty());
+            let mut next = if recursive.is_empty() { None } else { Some(path) };
             while let Some(path) = next {
                 watchers.extend(recursive.get(path).into_iter().flatten());
                 next = path::split(path).map(|(parent, _)| parent);

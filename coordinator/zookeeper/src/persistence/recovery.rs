@@ -148,7 +148,9 @@ impl Recovery {
                 }
                 RecoveryPhase::SyncSnapshot => {
                     self.stage = RecoveryPhase::SyncLog;
-                    if let Some(zxid) = self.snapshot_zxid.filter(|_| self.force_sync) {
+                    if self.force_sync
+                        && let Some(zxid) = self.snapshot_zxid
+                    {
                         let path = self.paths.snapshot_path(zxid);
                         return Err(Pause::sync_file(&path, syncing, cx));
                     }
@@ -156,7 +158,9 @@ impl Recovery {
                 }
                 RecoveryPhase::SyncLog => {
                     self.stage = RecoveryPhase::SyncDirectory;
-                    if let Some(first) = self.last_log.filter(|_| self.force_sync) {
+                    if self.force_sync
+                        && let Some(first) = self.last_log
+                    {
                         return Err(Pause::sync_file(&self.paths.log_path(first), syncing, cx));
                     }
                     continue;
@@ -345,10 +349,12 @@ fn check_epochs(
     current: Epoch,
 ) -> Result<(Epoch, Epoch), Pause> {
     let accepted = accepted.unwrap_or(last);
-    let newer = match () {
-        () if last > accepted => format!("last transaction, of epoch {last}"),
-        () if current > accepted => format!("current epoch {current}"),
-        () => return Ok((accepted, current)),
+    let newer = if last > accepted {
+        format!("last transaction, of epoch {last}")
+    } else if current > accepted {
+        format!("current epoch {current}")
+    } else {
+        return Ok((accepted, current));
     };
     Err(Pause::unreadable(format!("the accepted epoch {accepted} is older than the {newer}")))
 }

@@ -155,7 +155,8 @@ impl FileTxnLog {
         let bytes = txn_log_format::encode_entry(&entry.bytes);
         cx.disk().append(&file.path, &bytes).or_pause("writing the transaction log")?;
         file.length += bytes.len() as u64;
-        let (file, end_offset) = (file.path.clone(), file.length);
+        let end_offset = file.length;
+        let file = file.path.clone();
         // Like ZooKeeper, this logs a transaction again that was logged before. Recovery skips the
         // second copy.
         self.last_logged_zxid = self.last_logged_zxid.max(zxid);

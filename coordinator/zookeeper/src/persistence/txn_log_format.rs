@@ -93,10 +93,12 @@ impl TxnLogReader {
         if !self.header_read {
             let is_short = self.buffer.len() < HEADER_LEN;
             if is_short || self.buffer[..8] != file_header()[..8] {
-                return match is_short || self.is_blank() {
-                    false => Err(LogCorruption::WrongHeader),
-                    true if self.end_of_file => Err(LogCorruption::ShortHeader),
-                    true => Ok(NextEntry::NeedsMoreBytes),
+                return if !is_short && !self.is_blank() {
+                    Err(LogCorruption::WrongHeader)
+                } else if self.end_of_file {
+                    Err(LogCorruption::ShortHeader)
+                } else {
+                    Ok(NextEntry::NeedsMoreBytes)
                 };
             }
             self.skip(HEADER_LEN);

@@ -92,7 +92,7 @@ pub fn fixup_acl(acl: &[Acl], identities: &[Identity]) -> Result<Arc<[Acl]>, i32
 /// passwords (ZOOKEEPER-1392).
 pub fn mask_digests(acl: &[Acl]) -> Arc<[Acl]> {
     let masked = acl.iter().map(|entry| {
-        let user = entry.id.split(':').next().filter(|_| &*entry.scheme == "digest");
+        let user = if &*entry.scheme == "digest" { entry.id.split(':').next() } else { None };
         let id = user.map_or(entry.id.clone(), |user| format!("{user}:x").into());
         Acl { id, ..entry.clone() }
     });
@@ -141,7 +141,11 @@ fn sha1(message: &[u8]) -> [u8; 20] {
             };
             let next = a.rotate_left(5).wrapping_add(mixed).wrapping_add(e);
             let next = next.wrapping_add(constant).wrapping_add(*word);
-            (a, b, c, d, e) = (next, a, b.rotate_left(30), c, d);
+            e = d;
+            d = c;
+            c = b.rotate_left(30);
+            b = a;
+            a = next;
         }
         for (word, mixed) in state.iter_mut().zip([a, b, c, d, e]) {
             *word = word.wrapping_add(mixed);

@@ -76,9 +76,12 @@ pub fn process_read(
 
 /// `AuthenticationProvider.getUserName`
 fn user_of(identity: &Identity) -> Identity {
-    match identity.id.split_once(':').filter(|_| &*identity.scheme == "digest") {
-        Some((user, _)) => Identity { scheme: identity.scheme.clone(), id: user.into() },
-        None => identity.clone(),
+    if &*identity.scheme == "digest"
+        && let Some((user, _)) = identity.id.split_once(':')
+    {
+        Identity { scheme: identity.scheme.clone(), id: user.into() }
+    } else {
+        identity.clone()
     }
 }
 
@@ -161,13 +164,14 @@ pub fn write_response(request: &Request, outcome: Result<TxnEffect, i32>) -> Res
             let Request::Multi(requests) = request else {
                 return Err(error_code::MARSHALLING_ERROR);
             };
-            Response::Multi(requests.iter().zip(parts).map(multi_result).collect())
+            let results = requests.iter().zip(parts);
+            Response::Multi(results.map(|(request, part)| multi_result(request, part)).collect())
         }
         TxnEffect::Deleted | TxnEffect::Done => Response::Empty,
     })
 }
 
-fn multi_result((request, part): (&Request, Result<TxnEffect, i32>)) -> MultiResult {
+fn multi_result(request: &Request, part: Result<TxnEffect, i32>) -> MultiResult {
     let has_stat = matches!(request, Request::CreateContainer { .. } | Request::CreateTtl { .. });
     match part {
         Err(code) => MultiResult::Error { code },

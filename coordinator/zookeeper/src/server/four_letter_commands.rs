@@ -206,7 +206,7 @@ fn connections(in_full: bool, server: &ZooKeeperServer) -> String {
         let queued = cnxn.outstanding_requests();
         text += &format!(" /{remote_host}:0[{reads}](queued={queued}");
         text += &format!(",recved={},sent={}", stats.packets_received, stats.packets_sent);
-        if let Some((session, timeout_ms)) = cnxn.session().filter(|_| in_full) {
+        if in_full && let Some((session, timeout_ms)) = cnxn.session() {
             let operation = abbreviation(last.opcode);
             let latency = stats.latency_ms;
             text += &format!(",sid={session},lop={operation},est={established_ms},to={timeout_ms}");
@@ -262,7 +262,9 @@ fn watches(word: &str, server: &ZooKeeperServer) -> String {
     let mut total = 0;
     for (kind, path, conn) in server.db.tree().watches.iter() {
         let session = server.cnxn_factory.connections().get(&conn).and_then(ServerCnxn::session);
-        if let Some((session, _)) = session.filter(|_| kind != WatchKind::Children) {
+        if kind != WatchKind::Children
+            && let Some((session, _)) = session
+        {
             *by_session.entry(session.to_string()).or_default() += &format!("\t{path}\n");
             let sessions: &mut String = by_path.entry(path.to_string()).or_default();
             *sessions += &format!("\t{session}\n");

@@ -178,8 +178,10 @@ impl PrepareContext<'_> {
         acl: &Arc<[Acl]>,
         mode: Option<(EphemeralType, bool)>,
     ) -> Result<Txn, i32> {
-        let slash = requested.rfind('/').filter(|_| !requested.contains('\0'));
-        let slash = slash.ok_or(error_code::BAD_ARGUMENTS)?;
+        if requested.contains('\0') {
+            return Err(error_code::BAD_ARGUMENTS);
+        }
+        let slash = requested.rfind('/').ok_or(error_code::BAD_ARGUMENTS)?;
         let mut acl = fixup_acl(acl, self.identities)?;
         let parent_path: Arc<str> = requested[..slash.max(1)].into();
         let mut parent = self.get_record_for_path(&parent_path)?;
@@ -216,8 +218,10 @@ impl PrepareContext<'_> {
 
     fn delete(&mut self, path: &Arc<str>, version: i32) -> Result<Txn, i32> {
         let built_in = matches!(&**path, "/" | "/zookeeper" | "/zookeeper/quota");
-        let split = path::split(path).filter(|_| !built_in && !path.contains('\0'));
-        let (parent_path, _) = split.ok_or(error_code::BAD_ARGUMENTS)?;
+        if built_in || path.contains('\0') {
+            return Err(error_code::BAD_ARGUMENTS);
+        }
+        let (parent_path, _) = path::split(path).ok_or(error_code::BAD_ARGUMENTS)?;
         let parent = self.get_record_for_path(parent_path)?;
         let node = self.get_record_for_path(path)?;
         check_acl(&parent.acl, perms::DELETE, self.identities)?;

@@ -452,9 +452,13 @@ impl ServerCnxnFactory {
         });
         if let Request::Auth { scheme, auth, .. } = &request {
             let credentials = auth.as_deref().unwrap_or_default();
-            let identity = acl::authenticate(scheme, credentials, &cnxn.remote_host);
             let has_room = cnxn.identities.len() < MAX_IDENTITIES as usize;
-            let Some(identity) = identity.filter(|_| has_room) else {
+            let identity = if has_room {
+                acl::authenticate(scheme, credentials, &cnxn.remote_host)
+            } else {
+                None
+            };
+            let Some(identity) = identity else {
                 cx.send(conn, reply_frame(xid, Zxid::ZERO, Err(error_code::AUTH_FAILED)));
                 self.refuse(conn, "its authentication failed", db, cx);
                 return Ok(());

@@ -63,7 +63,8 @@ impl Leader {
         let own = &server.config.servers[&server.config.id];
         let address = format!("{}:{}", own.host, own.quorum_port);
         cx.listen("quorum", &address).map_err(|_| RoleLost("cannot open the quorum port"))?;
-        let startup = RoleChangeTimes::draw(server.config.role_change_times.startup, cx);
+        let (low, high) = server.config.role_change_times.startup;
+        let startup = RoleChangeTimes::draw(low, high, cx);
         let mut leader = Self {
             epoch: Epoch(0),
             stage: LeaderStage::AwaitingFollowerInfo,
@@ -491,12 +492,8 @@ impl Leader {
         }
     }
 
-    fn finish_sync(
-        &self,
-        (through, session, cxid): LearnerSyncRequest,
-        server: &mut ZooKeeperServer,
-        cx: &mut Cx,
-    ) {
+    fn finish_sync(&self, sync: LearnerSyncRequest, server: &mut ZooKeeperServer, cx: &mut Cx) {
+        let (through, session, cxid) = sync;
         if through == server.config.id {
             server.cnxn_factory.finish_sync(session, cxid, &mut server.db, cx);
         } else if let Some(learner) = self.learner(through) {

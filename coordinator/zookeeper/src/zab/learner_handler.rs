@@ -99,8 +99,8 @@ impl LearnerHandler {
 
     /// Whether the follower has not acknowledged a proposal within `limit`.
     pub fn is_slow(&self, limit: Duration, now: Instant) -> bool {
-        let waiting = self.sync_limit_check.current.filter(|_| self.stage == LearnerStage::Active);
-        waiting.is_some_and(|(_, since)| since + limit <= now)
+        self.stage == LearnerStage::Active
+            && self.sync_limit_check.current.is_some_and(|(_, since)| since + limit <= now)
     }
 
     pub fn introduce(

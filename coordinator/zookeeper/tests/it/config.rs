@@ -13,8 +13,10 @@ pub fn server(me: u64, servers: u64, mechanisms: Mechanisms) -> QuorumPeerConfig
     let mut zoo_cfg = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/data\nclientPort=2181
         maxClientCnxns=2"
         .to_owned();
-    for id in (1..=servers).filter(|_| servers > 1) {
-        zoo_cfg += &format!("\nserver.{id}=zk{id}:2888:3888");
+    if servers > 1 {
+        for id in 1..=servers {
+            zoo_cfg += &format!("\nserver.{id}=zk{id}:2888:3888");
+        }
     }
     let properties = properties(&zoo_cfg);
     let myid = me.to_string();

@@ -300,8 +300,10 @@ impl CheckedStorage {
         self.written = Zxid::ZERO;
         // A leader has its own epoch.
         let is_new_epoch = last_zxid(&self.history).epoch() < self.epoch;
-        for counter in (1..=has).filter(|_| is_new_epoch) {
-            new.push(transaction(Zxid::new(self.epoch, counter), &tree_of(&new)).into());
+        if is_new_epoch {
+            for counter in 1..=has {
+                new.push(transaction(Zxid::new(self.epoch, counter), &tree_of(&new)).into());
+            }
         }
         self.storage.send(Install(tree_of(&new)));
         self.ready = false;

@@ -228,7 +228,9 @@ impl CheckSet {
             NodeEvent::ZooKeeperClient(kind) => Some(ClientEvent { node, kind }),
             _ => None,
         };
-        if let Some((server, kind)) = server.filter(|_| state.kafka.changes.is_empty()) {
+        if let Some((server, kind)) = server
+            && state.kafka.changes.is_empty()
+        {
             let event = ServerEvent { node, server, kind };
             return self.call(on_event, state, world, |check, cx| check.on_server_event(event, cx));
         }

@@ -271,8 +271,8 @@ impl Check for BatchCompletion {
             key.and_then(|key| stability.broker_stable_for(key, state))
         };
         let is_reached = |client: NodeId, id: &BrokerId| {
-            let node = kafka.node_of(*id).filter(|_| stable_for(id).is_some());
-            node.is_some_and(|node| world.has_healthy_connection(client, node))
+            let Some(node) = kafka.node_of(*id) else { return false };
+            stable_for(id).is_some() && world.has_healthy_connection(client, node)
         };
         let pairs = pending_batches(cx).filter_map(|(index, client, batch)| {
             let partition = kafka.partition(batch.partition);

@@ -26,9 +26,13 @@ impl StabilityTracker {
             return;
         }
         let leader = state.quorum_leader(world);
-        let connected = leader
-            .filter(|_| !state.kafka.may_have_lost_metadata)
-            .map_or_else(Vec::new, |leader| healthy_connected_nodes(leader, state, world));
+        let connected = if let Some(leader) = leader
+            && !state.kafka.may_have_lost_metadata
+        {
+            healthy_connected_nodes(leader, state, world)
+        } else {
+            Vec::new()
+        };
         if leader != self.quorum_leader
             || self.stable_nodes.keys().any(|one| !connected.contains(one))
         {

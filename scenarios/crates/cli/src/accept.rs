@@ -34,18 +34,15 @@ pub struct AcceptArgs {
     /// Write nothing
     #[arg(long)]
     dry_run: bool,
+    /// One JSON object on stdout: the expectations that are added
+    #[arg(long)]
+    json: bool,
     #[command(flatten)]
     target: TargetArgs,
 }
 
 pub fn accept(args: &AcceptArgs) -> Exit {
-    match accept_file(args) {
-        Ok(exit) => exit,
-        Err(error) => {
-            diagnostics::print_error(&error);
-            Exit::Unusable
-        }
-    }
+    diagnostics::exit_of(accept_file(args))
 }
 
 fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
@@ -66,7 +63,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     }
     let entries = accept::expectations_for(&loaded.script, &runs);
     if entries.is_empty() {
-        terminal::print("nothing to add: every interruption is expected already\n");
+        print_result(args, &entries, "nothing to add: every interruption is expected already\n");
         return Ok(if runs.iter().all(|run| run.violations.is_empty()) {
             Exit::Pass
         } else {
@@ -77,7 +74,9 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     if scenario::format_source(&source, file)? == source {
         text = scenario::format_source(&text, file)?;
     }
-    show_change(&source, &text);
+    if !args.json {
+        show_change(&source, &text);
+    }
     let changed = LoadedScenario { script: scenario::parse(&text, file)?, ..loaded };
     let runs = observe(&changed, &args.seeds);
     if let Some(violation) = runs.iter().flat_map(|run| &run.violations).next() {
@@ -90,8 +89,19 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     let verb = if args.dry_run { "would pass" } else { "passes" };
     let first = args.seeds.start();
     let last = args.seeds.end();
-    terminal::print(&format!("{file} {verb} with seeds {first} to {last}\n"));
+    print_result(args, &entries, &format!("{file} {verb} with seeds {first} to {last}\n"));
     Ok(Exit::Pass)
+}
+
+fn print_result(args: &AcceptArgs, added: &[String], text: &str) {
+    if args.json {
+        let is_written = !args.dry_run && !added.is_empty();
+        terminal::print_json(
+            &serde_json::json!({ "file": args.file, "added": added, "written": is_written }),
+        );
+    } else {
+        terminal::print(text);
+    }
 }
 
 fn observe(scenario: &LoadedScenario, seeds: &RangeInclusive<u64>) -> Vec<Run> {

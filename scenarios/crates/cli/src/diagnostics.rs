@@ -1,21 +1,26 @@
-//! Prints diagnostics as text or as JSON.
+//! Prints diagnostics as text or as JSON, and turns errors into exit codes.
 
-use clap::ValueEnum;
+use std::path::Path;
+
 use cluster::diagnostic::Diagnostic;
 use rehearsal::ScenarioError;
 use reports::style::Style;
 
-use crate::terminal;
+use crate::terminal::{self, Exit};
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiagnosticFormat {
-    #[default]
     Text,
     /// One object per line.
     Json,
 }
 
 impl DiagnosticFormat {
+    /// The format for a command with or without `--json`.
+    pub fn new(is_json: bool) -> Self {
+        if is_json { Self::Json } else { Self::Text }
+    }
+
     pub fn render(self, diagnostics: &[Diagnostic], style: &Style) -> String {
         match self {
             Self::Text => rehearsal::render_diagnostics(diagnostics, style),
@@ -30,4 +35,20 @@ impl DiagnosticFormat {
 
 pub fn print_error(error: &ScenarioError) {
     DiagnosticFormat::Text.print(error.diagnostics());
+}
+
+/// The exit code of a command, after printing its error if it has one.
+pub fn exit_of(result: Result<Exit, ScenarioError>) -> Exit {
+    result.unwrap_or_else(|error| {
+        print_error(&error);
+        Exit::Unusable
+    })
+}
+
+/// Writes a file that the command line has asked for.
+pub fn write_file(path: &Path, text: &str) -> Result<(), ScenarioError> {
+    std::fs::write(path, text).map_err(|error| {
+        let name = path.display().to_string();
+        ScenarioError::new(&name, format!("cannot write `{name}`: {error}"), "")
+    })
 }

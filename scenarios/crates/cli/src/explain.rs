@@ -1,121 +1,115 @@
-//! `rehearsal explain-code`: explains a check, a known behaviour, or a diagnostic code with a wrong
-//! and a right example.
+//! `rehearsal explain`: what led to a failure or an interruption in a run. Names of checks and
+//! codes go to `explain_code`.
+
+use std::path::Path;
 
 use clap::Args;
-use clap_complete::{CompletionCandidate, engine::ArgValueCandidates};
-use cluster::diagnostic::codes::{self, Rule};
-use rehearsal::check_list::{self, CheckDescription, KnownBehaviour};
-use reports::style::{Paint, Style};
+use clap_complete::engine::ArgValueCompleter;
+use machine::Duration;
+use rehearsal::runner::RunObserver;
+use rehearsal::shrink::ClusterOrigin;
+use rehearsal::{Run, ScenarioError, check_list, diagnosis, shrink, what_if};
+use reports::explain::Explanation;
+use scenario::plan;
 
+use crate::diagnostics::exit_of;
+use crate::load::LoadedScenario;
+use crate::single_run::{RunSelection, run_once};
 use crate::terminal::{self, Exit};
+use crate::{explain_code, library};
 
 const EXAMPLES: &str = "\
 Examples:
-  rehearsal explain-code E0504
-      why a scenario cannot be used
-  rehearsal explain-code Z02
-      what a finding about a cluster's files means
-  rehearsal explain-code committed-record-lost
-      what a check demands, and why
-  rehearsal explain-code hanging-transaction
-      a known behaviour of Kafka: its source, and what avoids it
-  rehearsal explain-code
+  rehearsal explain lose-the-leader-broker
+      why clients had to wait
+  rehearsal explain failure.toml
+      what led to the first failed check of a saved run
+  rehearsal explain lose-the-leader-broker --at 34s
+      what led to the state at this time
+  rehearsal explain E0504 Z02
+      what the codes of errors, warnings and findings mean
+  rehearsal explain committed-record-lost hanging-transaction
+      what a check demands, and what a known behaviour of Kafka is
+  rehearsal explain
       all codes, checks and known behaviours";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct ExplainArgs {
-    /// Names of checks or known behaviours, or codes of errors, warnings or findings; without one,
-    /// all are listed
-    #[arg(value_name = "CODE", add = ArgValueCandidates::new(all_codes))]
-    codes: Vec<String>,
+    /// A scenario or a saved run; or codes, checks and known behaviours
+    #[arg(value_name = "FILE|NAME", add = ArgValueCompleter::new(complete))]
+    names: Vec<String>,
+    #[command(flatten)]
+    run: RunSelection,
+    /// The time to explain [default: the first failed check, or else the longest interruption]
+    #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
+    at: Option<Duration>,
+    /// One JSON object for the run, or one for each name
+    #[arg(long)]
+    json: bool,
 }
 
-fn all_codes() -> Vec<CompletionCandidate> {
-    let candidate = |rule: Rule| CompletionCandidate::new(rule.code).help(Some(rule.title.into()));
-    let of_check = |check: &CheckDescription| {
-        CompletionCandidate::new(check.name).help(Some(check.rule.into()))
-    };
-    let known = KnownBehaviour::ALL.iter().map(|it| CompletionCandidate::new(it.name()));
-    codes::all_rules().map(candidate).chain(check_list::all().map(of_check)).chain(known).collect()
+fn complete(start: &std::ffi::OsStr) -> Vec<clap_complete::CompletionCandidate> {
+    let mut candidates = library::complete_scenario(start);
+    candidates.extend(explain_code::complete(start));
+    candidates
 }
 
 pub fn explain(args: &ExplainArgs) -> Exit {
-    let style = terminal::stdout_style();
-    if args.codes.is_empty() {
-        let line = |rule: Rule| style.wrap_after(&format!("{:7}", rule.code), rule.title);
-        terminal::print(&codes::all_rules().map(line).collect::<String>());
-        let line =
-            |check: &CheckDescription| style.wrap_after(&format!("{:34}", check.name), check.rule);
-        terminal::print(&format!("\n{}", check_list::all().map(line).collect::<String>()));
-        let line = |behaviour: &KnownBehaviour| {
-            let known = behaviour.description();
-            let about = format!("A known behaviour of {} ({}).", known.affects, known.source);
-            style.wrap_after(&format!("{:34}", known.name), &about)
-        };
-        terminal::print(&format!("\n{}", KnownBehaviour::ALL.iter().map(line).collect::<String>()));
-        return Exit::Pass;
+    match &args.names[..] {
+        [] if args.run.chaos => exit_of(explain_run(None, args)),
+        [file] if is_scenario(file) => exit_of(explain_run(Some(file), args)),
+        names => explain_code::explain(names, args.json),
     }
-    let mut exit = Exit::Pass;
-    let mut texts = Vec::new();
-    for code in &args.codes {
-        match codes::find_rule(code) {
-            Some(rule) => texts.push(render_rule(&rule, &style)),
-            None if let Some(check) = check_list::find(code) => {
-                texts.push(render_check(check, &style))
-            }
-            None if let Some(behaviour) = KnownBehaviour::named(code) => {
-                texts.push(render_known(behaviour, &style));
-            }
-            None => {
-                let mut similar = codes::similar_codes(code);
-                let checks = check_list::all().map(|check| check.name);
-                let names = checks.chain(KnownBehaviour::ALL.iter().map(|known| known.name()));
-                similar.extend(names.filter(|name| name.contains(code.as_str())).take(3));
-                let help = terminal::did_you_mean(&similar)
-                    .unwrap_or_else(|| "`rehearsal explain-code` lists all codes".to_owned());
-                terminal::print_error(&format!("there is no code `{code}`"), Some(&help));
-                exit = Exit::Unusable;
-            }
-        }
-    }
-    terminal::print(&texts.join("\n"));
-    exit
 }
 
-fn render_check(check: &CheckDescription, style: &Style) -> String {
-    let heading = style.paint(Paint::Bold, &format!("{} (check)", check.name));
-    let mut text = format!("{heading}\n{}", style.wrap_after("", check.rule));
-    for paragraph in check.paragraphs() {
-        text.push_str(&format!("\n{}", style.wrap_after("", &paragraph)));
-    }
-    if !check.exemptions.is_empty() {
-        text.push_str("\nIt does not apply to a node, a partition or the cluster if\n");
-    }
-    for exemption in check.exemptions {
-        text.push_str(&style.wrap_after("  - ", exemption.reason()));
-    }
-    text
+fn is_scenario(name: &str) -> bool {
+    name.contains(['.', '/']) || Path::new(name).is_file() || library::find_scenario(name).is_some()
 }
 
-fn render_known(behaviour: KnownBehaviour, style: &Style) -> String {
-    let known = check_list::describe_known(behaviour);
-    let heading = style.paint(Paint::Bold, &format!("{} (known behaviour)", known.name));
-    let about = known.render("", style);
-    let accept = style.wrap_after("", &known.how_to_accept());
-    format!("{heading}\n{about}\n{accept}")
-}
-
-fn render_rule(rule: &Rule, style: &Style) -> String {
-    let heading = format!("{} ({}): {}", rule.code, rule.severity, rule.title);
-    let mut text = style.paint(Paint::Bold, &heading) + "\n";
-    for paragraph in rule.explanation.split("\n\n") {
-        text.push_str(&format!("\n{}", style.wrap_after("", paragraph)));
-    }
-    for (word, paint, example) in
-        [("Wrong:", Paint::Failure, rule.wrong), ("Right:", Paint::Success, rule.right)]
+fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, ScenarioError> {
+    let (mut loaded, seed) = args.run.load(file)?;
+    let is_random = args.run.chaos || loaded.script.fingerprint.is_some();
+    if is_random
+        && args.at.is_none()
+        && let Some(shrunk) = shrunk(&loaded, &args.run.target.origin(), seed)
     {
-        text.push_str(&format!("\n{}\n\n{example}\n", style.paint(paint, word)));
+        loaded = shrunk;
     }
-    text
+    let run = run_with_reasons(&loaded, seed);
+    match Explanation::of(&run, args.at.map(Duration::as_micros)) {
+        explanation if args.json => terminal::print_json(&explanation),
+        Some(explanation) => terminal::print(&explanation.render(&terminal::stdout_style())),
+        None => terminal::print("nothing to explain: no client was interrupted, no check failed\n"),
+    };
+    Ok(Exit::Pass)
+}
+
+/// The few steps with which a random run breaks a guarantee; `None` if it breaks none.
+fn shrunk(loaded: &LoadedScenario, origin: &ClusterOrigin, seed: u64) -> Option<LoadedScenario> {
+    let first = run_once(loaded, seed).main_violation()?.clone();
+    if first.is_about_outages() || first.check == check_list::EXPECT.name {
+        return None;
+    }
+    let shrunk =
+        shrink::shrink_on(&loaded.script, &loaded.cluster, origin, seed, &mut |_| {}).ok()?;
+    let script = scenario::parse(&shrunk.text, &loaded.script.file).ok()?;
+    let cluster = rehearsal::TargetCluster::FromScenario.resolve(&script).ok()?;
+    let (before, after) = shrunk.steps;
+    terminal::print_to_stderr(&format!(
+        "The run was first shrunk from {before} steps to {after}; `rehearsal shrink` writes it.\n\n"
+    ));
+    Some(LoadedScenario {
+        script,
+        cluster,
+        path: loaded.path.clone(),
+        chaos: None,
+        platform: loaded.platform,
+        denies_known: false,
+    })
+}
+
+fn run_with_reasons(loaded: &LoadedScenario, seed: u64) -> Run {
+    let plan = plan::make_plan(&loaded.script, &loaded.cluster, seed);
+    diagnosis::run(&plan, &loaded.cluster, &mut RunObserver::default())
 }

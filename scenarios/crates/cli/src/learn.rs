@@ -8,10 +8,10 @@ use rehearsal::lesson::Lesson;
 use reports::html::PageData;
 use serde_json::json;
 
+use crate::diagnostics::exit_of;
 use crate::http::{Request, Response};
 use crate::library::LibraryScenario;
 use crate::load::read_text;
-use crate::story::exit_of;
 use crate::terminal::{self, Exit};
 use crate::ui::{self, ServerArgs};
 
@@ -37,6 +37,9 @@ pub struct LearnArgs {
     /// Compute all answers and compare them with the expected ones, without a browser
     #[arg(long, conflicts_with_all = ["port", "no_open"])]
     check: bool,
+    /// With --check: one JSON object for each lesson
+    #[arg(long, requires = "check")]
+    json: bool,
     /// The seed of all runs
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
@@ -48,7 +51,7 @@ pub fn learn(args: &LearnArgs) -> Exit {
     let seed = args.seed;
     exit_of(load(&args.paths).and_then(|lessons| {
         if args.check {
-            check(&lessons, seed)
+            check(&lessons, seed, args.json)
         } else {
             args.server
                 .serve(move |request| handle(&lessons, seed, request).unwrap_or_else(ui::not_found))
@@ -91,16 +94,25 @@ fn lesson_files(path: &Path) -> Vec<String> {
     if files.is_empty() { vec![path.display().to_string()] } else { files }
 }
 
-fn check(lessons: &[Lesson], seed: u64) -> Result<Exit, ScenarioError> {
+fn check(lessons: &[Lesson], seed: u64, is_json: bool) -> Result<Exit, ScenarioError> {
     let mut exit = Exit::Pass;
     for lesson in lessons {
         let (_, outcomes) = lesson.run(seed)?;
         let surprises = lesson.surprises(&outcomes);
+        if !surprises.is_empty() {
+            exit = Exit::Fail;
+        }
+        if is_json {
+            let name = &lesson.name;
+            terminal::print_json(
+                &json!({ "lesson": name, "outcomes": outcomes, "surprises": surprises }),
+            );
+            continue;
+        }
         let verdict = if surprises.is_empty() { "PASS" } else { "FAIL" };
         terminal::print(&format!("{verdict}  {}  {} answers\n", lesson.name, outcomes.len()));
         for surprise in surprises {
             terminal::print(&format!("  not as expected: {surprise}\n"));
-            exit = Exit::Fail;
         }
     }
     Ok(exit)

@@ -24,39 +24,26 @@ pub struct LibraryScenario {
 /// All scenarios of the library, sorted by name.
 const LIBRARY: &[LibraryScenario] = include!(concat!(env!("OUT_DIR"), "/library.rs"));
 
-const LIST_EXAMPLES: &str = "\
+const EXAMPLES: &str = "\
 Examples:
-  rehearsal list
+  rehearsal library
       all of them
-  rehearsal list broker lose
+  rehearsal library broker lose
       those with both words in their name or description
-  rehearsal list --json | jq -r .name
+  rehearsal library lose-the-leader-broker > mine.toml
+      one to change, and to run with `rehearsal run mine.toml`
+  rehearsal library --json | jq -r .name
       for programs: one JSON object per line";
 
 #[derive(Args, Debug)]
-#[command(after_help = LIST_EXAMPLES)]
-pub struct ListArgs {
-    /// Only scenarios with all these words in their name or description
-    #[arg(value_name = "WORD")]
+#[command(after_help = EXAMPLES)]
+pub struct LibraryArgs {
+    /// The name of a scenario, to print it; or words that its name or description must have
+    #[arg(value_name = "NAME|WORD", add = ArgValueCompleter::new(complete_name))]
     words: Vec<String>,
-    /// One JSON object per scenario: name, summary and description
+    /// One JSON object per scenario: name, summary, description and file
     #[arg(long)]
     json: bool,
-}
-
-const SHOW_EXAMPLES: &str = "\
-Examples:
-  rehearsal show lose-the-leader-broker
-      how a scenario is written
-  rehearsal show lose-the-leader-broker > mine.toml
-      to change it, and run it with `rehearsal run mine.toml`";
-
-#[derive(Args, Debug)]
-#[command(after_help = SHOW_EXAMPLES)]
-pub struct ShowArgs {
-    /// Names from the library
-    #[arg(value_name = "NAME", required = true, add = ArgValueCompleter::new(complete_name))]
-    names: Vec<String>,
 }
 
 impl LibraryScenario {
@@ -65,6 +52,16 @@ impl LibraryScenario {
         let script = scenario::parse(self.source, self.name);
         let about = script.map_or_else(|_| String::new(), |script| script.about);
         about.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    fn to_json(self) -> String {
+        let json = serde_json::json!({
+            "name": self.name,
+            "summary": self.summary(),
+            "about": self.about(),
+            "source": self.source,
+        });
+        format!("{json}\n")
     }
 
     /// The first sentence of the description.
@@ -81,8 +78,14 @@ pub fn find_scenario(name: &str) -> Option<LibraryScenario> {
     LIBRARY.iter().find(|scenario| scenario.name == name).copied()
 }
 
-/// Suggestions for an unknown name: scenarios with a similar name, or with all its words.
+/// What to try instead of an unknown name.
 pub fn suggestion(name: &str) -> String {
+    terminal::did_you_mean(&similar_names(name))
+        .unwrap_or_else(|| "`rehearsal library` shows all of them".to_owned())
+}
+
+/// Scenarios with a similar name, or with all its words.
+pub fn similar_names(name: &str) -> Vec<&'static str> {
     let name = name.strip_suffix(".toml").unwrap_or(name).to_lowercase();
     let names = || LIBRARY.iter().map(|scenario| scenario.name);
     let mut similar = nearest_names(&name, names());
@@ -91,8 +94,7 @@ pub fn suggestion(name: &str) -> String {
         similar = names().filter(|name| words.iter().all(|word| name.contains(word))).collect();
     }
     similar.truncate(3);
-    terminal::did_you_mean(&similar)
-        .unwrap_or_else(|| "`rehearsal list` shows all of them".to_owned())
+    similar
 }
 
 /// Completes the names of library scenarios.
@@ -113,7 +115,13 @@ pub fn complete_scenario(start: &OsStr) -> Vec<CompletionCandidate> {
     candidates
 }
 
-pub fn list(args: &ListArgs) -> Exit {
+pub fn library(args: &LibraryArgs) -> Exit {
+    if let [name] = &args.words[..]
+        && let Some(scenario) = find_scenario(name)
+    {
+        terminal::print(&if args.json { scenario.to_json() } else { scenario.source.to_owned() });
+        return Exit::Pass;
+    }
     let words: Vec<_> = args.words.iter().map(|word| word.to_lowercase()).collect();
     let matches = |scenario: &&LibraryScenario| {
         let text = format!("{} {}", scenario.name, scenario.about()).to_lowercase();
@@ -122,7 +130,7 @@ pub fn list(args: &ListArgs) -> Exit {
     let found: Vec<_> = LIBRARY.iter().filter(matches).collect();
     if found.is_empty() {
         let message = format!("no scenario of the library has `{}`", args.words.join(" "));
-        terminal::print_error(&message, Some("`rehearsal list` shows all of them"));
+        terminal::print_error(&message, Some(&suggestion(&args.words.join("-"))));
         return Exit::Unusable;
     }
     let style = terminal::stdout_style();
@@ -131,28 +139,12 @@ pub fn list(args: &ListArgs) -> Exit {
         let name = scenario.name;
         let summary = scenario.summary();
         if args.json {
-            let about = scenario.about();
-            let json = serde_json::json!({ "name": name, "summary": summary, "about": about });
-            return format!("{json}\n");
+            return scenario.to_json();
         }
         let line = style.wrap_after(&format!("{name:width$}  "), &summary);
         line.replacen(name, &style.paint(Paint::Bold, name), 1)
     };
     terminal::print(&found.iter().map(line).collect::<String>());
-    Exit::Pass
-}
-
-pub fn show(args: &ShowArgs) -> Exit {
-    let mut text = String::new();
-    for name in &args.names {
-        let Some(scenario) = find_scenario(name) else {
-            let message = format!("there is no scenario `{name}` in the library");
-            terminal::print_error(&message, Some(&suggestion(name)));
-            return Exit::Unusable;
-        };
-        text.push_str(scenario.source);
-    }
-    terminal::print(&text);
     Exit::Pass
 }
 
@@ -178,7 +170,7 @@ mod tests {
             ("lose-the-leader-brokr", "did you mean `lose-the-leader-broker`?"),
             ("lose-controller.toml", "did you mean `lose-the-controller`?"),
             ("steady_state", "did you mean `steady-state`?"),
-            ("zzz", "`rehearsal list` shows all of them"),
+            ("zzz", "`rehearsal library` shows all of them"),
         ] {
             assert_eq!(suggestion(wrong), right);
         }

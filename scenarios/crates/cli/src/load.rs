@@ -80,7 +80,7 @@ pub struct TargetArgs {
     cluster: Vec<PathBuf>,
     /// Move the cluster to a platform: kafka-3.9-zookeeper, kafka-4.1-kraft, … `run` compares
     /// several, separated by commas
-    #[arg(long, visible_alias = "platform", value_name = "NAME", value_delimiter = ',')]
+    #[arg(long = "platform", value_name = "NAME", value_delimiter = ',')]
     pub platforms: Vec<Platform>,
     #[command(flatten)]
     pub import: ImportArgs,
@@ -111,6 +111,11 @@ impl DenyArgs {
 impl TargetArgs {
     pub fn new(cluster: Vec<PathBuf>, import: ImportArgs) -> Self {
         Self { cluster, import, platforms: Vec::new(), denies_known: false }
+    }
+
+    /// These arguments with more files of the cluster.
+    pub fn with_files(&self, files: impl IntoIterator<Item = PathBuf>) -> Self {
+        Self { cluster: files.into_iter().chain(self.cluster.clone()).collect(), ..self.clone() }
     }
 
     /// These arguments for a single platform, or for the cluster's own.
@@ -167,7 +172,7 @@ impl TargetArgs {
         name: Option<&str>,
         imported: Option<&Cluster>,
     ) -> Result<LoadedScenario, ScenarioError> {
-        let platform = self.platform()?;
+        let mut platform = self.platform()?;
         let source = match (name, imported) {
             (Some(name), _) => {
                 let LoadedScenario { mut script, cluster, .. } =
@@ -181,7 +186,7 @@ impl TargetArgs {
                 let files = self.cluster.iter().map(|file| file.display().to_string()).collect();
                 ChaosSource::Files(files, Box::new(cluster.clone()), platform)
             }
-            (None, None) => platform.map_or(ChaosSource::Default, ChaosSource::Platform),
+            (None, None) => ChaosSource::Platform(*platform.get_or_insert(Platform::KRAFT)),
         };
         let (script, cluster) = source.draw(1)?;
         let path = name.unwrap_or_default().to_owned();
@@ -220,12 +225,12 @@ impl TargetArgs {
         let mut words = self.import.words();
         let style = terminal::stderr_style();
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));
-        words.extend(self.cluster.is_empty().then(|| quote(scenario)));
+        words.extend(self.cluster.is_empty().then(|| format!("{} --settings", quote(scenario))));
         let rules = rules.into_iter().collect::<Vec<_>>().join(", ");
         let words = words.join(" ");
         let text = format!("the cluster's files have errors ({rules}): no run on them passes\n");
         terminal::print_to_stderr(&format!(
-            "{} {text}help: rehearsal cluster {words}\n",
+            "{} {text}help: rehearsal check {words}\n",
             style.paint(Paint::Warning, "warning:")
         ));
     }
@@ -316,13 +321,13 @@ pub fn read_text(name: &str) -> Result<String, ScenarioError> {
         }
         Ok(_) if matches!(ending, Some("yml" | "yaml" | "cfg" | "properties")) => {
             let help = format!(
-                "to see what it configures: rehearsal cluster {name}; to run a scenario on it: \
+                "to see what it configures: rehearsal check {name}; to run a scenario on it: \
                  rehearsal run lose-the-leader --cluster {name}"
             );
             (format!("`{name}` is a file of a cluster, not a scenario"), help)
         }
         Ok(text) => return Ok(text),
-        Err(error) => match library::find_scenario(name).filter(|_| is_bare) {
+        Err(error) => match library::find_scenario(name) {
             Some(scenario) => return Ok(scenario.source.to_owned()),
             None if path.is_dir() => {
                 let help = format!("rehearsal run {}/*.toml", name.trim_end_matches('/'));
@@ -333,7 +338,7 @@ pub fn read_text(name: &str) -> Result<String, ScenarioError> {
                 (message, library::suggestion(name))
             }
             None => {
-                let help = "`rehearsal list` shows the scenarios that come with this command";
+                let help = "`rehearsal library` shows the scenarios that come with this command";
                 (format!("cannot read `{name}`: {error}"), help.to_owned())
             }
         },

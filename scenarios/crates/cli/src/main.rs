@@ -3,10 +3,12 @@
 
 mod accept;
 mod check;
-mod cluster;
+mod check_cluster;
+mod ci_reports;
 mod completions;
 mod diagnostics;
 mod explain;
+mod explain_code;
 mod format;
 mod http;
 mod learn;
@@ -16,7 +18,7 @@ mod manual;
 mod run;
 mod schema;
 mod shrink;
-mod story;
+mod single_run;
 mod sweep;
 mod terminal;
 mod ui;
@@ -27,7 +29,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{ColorChoice, CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{ColorChoice, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
 use terminal::{EXIT_CODES, Exit};
 
@@ -37,8 +39,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Rehearse the failures of a Kafka cluster before they happen.
 ///
-/// The logic of real servers runs in a simulated world: the same seed always gives the same run,
-/// minutes pass in milliseconds, and every guarantee is checked after every event.
+/// Our own implementation of Kafka's and ZooKeeper's servers runs in a simulated world: the same
+/// seed always gives the same run, minutes pass in milliseconds, and every guarantee is checked
+/// after every event.
 #[derive(Debug, Parser)]
 #[command(name = "rehearsal", version, max_term_width = 100, after_help = EXAMPLES)]
 #[command(after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"))]
@@ -53,103 +56,123 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Tell what clients notice when nodes of your cluster are lost
+    WhatIf(what_if::WhatIfArgs),
+    /// Find mistakes in the files of a cluster, or in scenarios
+    Check(check::CheckArgs),
     /// Run scenarios, and report what clients noticed and what failed
     Run(run::RunArgs),
-    /// Ask what happens to your cluster when nodes are lost
-    WhatIf(what_if::WhatIfArgs),
-    /// Show what your files really configure, and what is wrong with them
-    Cluster(cluster::ClusterArgs),
-    /// Watch a cluster in your browser, and break it by hand
-    Ui(ui::UiArgs),
-    /// Take short lessons about quorums and replication, in English or Korean
-    Learn(learn::LearnArgs),
-    /// List the scenarios that come with this command
-    List(library::ListArgs),
-    /// Print a scenario of the library
-    Show(library::ShowArgs),
-    /// Look for failures that nobody scripted: thousands of runs with random faults
+    /// Look for failures in thousands of runs with random faults
     Sweep(sweep::SweepArgs),
-    /// Explain what led to a failed check or an interruption
-    Explain(story::ExplainArgs),
+    /// Explain what led to a failure, or what a check or a code means
+    Explain(explain::ExplainArgs),
     /// Reduce a failing run to the few steps that matter
     Shrink(shrink::ShrinkArgs),
-    /// Repeat a saved run, and verify that it is the same
-    Replay(story::ReplayArgs),
-    /// Show the first difference between two runs
-    Diff(story::DiffArgs),
-    /// Check scenarios for mistakes, without running them
-    Check(check::CheckArgs),
-    /// Write the interruptions that clients notice into a scenario, as expectations
+    /// Write the interruptions of a run into its scenario as expected
     Accept(accept::AcceptArgs),
+    /// Take short lessons about quorums, in English or Korean
+    Learn(learn::LearnArgs),
+    /// Watch a cluster in your browser, and break it by hand
+    Ui(ui::UiArgs),
+    /// List the scenarios that come with this command, or print one
+    Library(library::LibraryArgs),
+    /// Start our servers on real ports, for your own clients
+    Up(up::UpArgs),
+    /// Kill, pause or isolate their nodes meanwhile
+    Ctl(up::CtlArgs),
     /// Format scenario files
     Fmt(format::FormatArgs),
-    /// Explain a check, or the code of an error, a warning or a finding
-    ExplainCode(explain::ExplainArgs),
     /// Print the JSON Schema of scenario files, for editors
     Schema(schema::SchemaArgs),
-    /// Start a real cluster on this computer, for your own client to talk to
-    Up(up::UpArgs),
-    /// Kill, pause or isolate nodes of that cluster while your application is connected
-    Ctl(up::CtlArgs),
     /// Print the completion script for a shell
     Completions(completions::CompletionsArgs),
     /// Print the manual page, or write all of them to a folder
     Man(manual::ManArgs),
 }
 
+/// The commands under the headings of the help. All others are only named there.
+const HEADINGS: [(&str, &[&str]); 4] = [
+    ("Ask about your cluster", &["what-if", "check"]),
+    ("Test", &["run", "sweep", "explain", "shrink", "accept"]),
+    ("Learn", &["learn", "ui", "library"]),
+    ("Run a local cluster", &["up", "ctl"]),
+];
+
 const EXAMPLES: &str = "\
 Examples:
-  rehearsal what-if docker-compose.yml --lose \"zk-2, zk-3\"
-      what clients notice, for how long, and which setting decides
-  rehearsal cluster docker-compose.yml
+  rehearsal what-if docker-compose.yml
+      what your cluster can lose, and what clients notice
+  rehearsal check docker-compose.yml
       what is wrong with your files
   rehearsal run lose-the-leader-broker
-      run a scenario of the library (`rehearsal list` shows all of them)
-  rehearsal run lose-the-leader --cluster docker-compose.yml
-      the same on your own cluster
-  rehearsal show lose-the-leader-broker > mine.toml
+      run a scenario of the library (`rehearsal library` lists them)
+  rehearsal library lose-the-leader-broker > mine.toml
       start a scenario of your own
   rehearsal help run
       everything about a command";
 
+/// The command line, with a help that lists the commands under [`HEADINGS`]. clap has headings only
+/// for options.
+fn command_line() -> clap::Command {
+    let command = Cli::command();
+    let heading = *command.get_styles().get_header();
+    let literal = *command.get_styles().get_literal();
+    let mut list = String::new();
+    for (title, names) in HEADINGS {
+        list += &format!("{heading}{title}:{heading:#}\n");
+        for name in names {
+            let about = command.find_subcommand(name).and_then(clap::Command::get_about);
+            let about = about.expect("the command exists and has a description");
+            list += &format!("  {literal}{name:9}{literal:#}{about}\n");
+        }
+        list.push('\n');
+    }
+    let mut others: Vec<_> = command.get_subcommands().map(clap::Command::get_name).collect();
+    others.retain(|name| HEADINGS.iter().all(|(_, names)| !names.contains(name)));
+    list += &format!("{heading}For editors and shells:{heading:#} {}\n", others.join(", "));
+    command.help_template(format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}\n\
+         {heading}Options:{heading:#}\n{{options}}{{after-help}}"
+    ))
+}
+
 fn main() -> ExitCode {
     completions::answer_shell(Cli::command);
     let words: Vec<OsString> = std::env::args_os().collect();
-    let Cli { command, color } = match Cli::try_parse_from(&words) {
+    let Cli { command, color } = match parse(&words) {
         Ok(cli) => cli,
         Err(error) => {
             terminal::set_colour(requested_colour(&words));
             let exit = if error.use_stderr() { Exit::Unusable } else { Exit::Pass };
             // A closed output cannot be reported anywhere.
-            let _ = explain_argument_order(error, &words).print();
+            let _ = with_hint(error, &words).print();
             return exit.into();
         }
     };
     terminal::set_colour(color);
     let exit = match &command {
-        Command::Run(args) => run::run(args),
         Command::WhatIf(args) => what_if::what_if(args),
-        Command::Cluster(args) => cluster::cluster(args),
-        Command::Ui(args) => ui::ui(args),
-        Command::Learn(args) => learn::learn(args),
-        Command::List(args) => library::list(args),
-        Command::Show(args) => library::show(args),
-        Command::Sweep(args) => sweep::sweep(args),
-        Command::Explain(args) => story::explain(args),
-        Command::Shrink(args) => shrink::shrink(args),
-        Command::Replay(args) => story::replay(args),
-        Command::Diff(args) => story::diff(args),
         Command::Check(args) => check::check(args),
+        Command::Run(args) => run::run(args),
+        Command::Sweep(args) => sweep::sweep(args),
+        Command::Explain(args) => explain::explain(args),
+        Command::Shrink(args) => shrink::shrink(args),
         Command::Accept(args) => accept::accept(args),
-        Command::Fmt(args) => format::format(args),
-        Command::ExplainCode(args) => explain::explain(args),
-        Command::Schema(args) => schema::print(args),
+        Command::Learn(args) => learn::learn(args),
+        Command::Ui(args) => ui::ui(args),
+        Command::Library(args) => library::library(args),
         Command::Up(args) => up::up(args),
         Command::Ctl(args) => up::ctl(args),
+        Command::Fmt(args) => format::format(args),
+        Command::Schema(args) => schema::print(args),
         Command::Completions(args) => completions::print(args),
         Command::Man(args) => manual::write(args, Cli::command()),
     };
     exit.into()
+}
+
+fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
+    Cli::from_arg_matches(&command_line().try_get_matches_from(words)?)
 }
 
 /// The value of `--color` in a command line that could not be parsed.
@@ -162,12 +185,17 @@ fn requested_colour(words: &[OsString]) -> ColorChoice {
     value.and_then(|value| ColorChoice::from_str(value, false).ok()).unwrap_or_default()
 }
 
-/// Adds a hint: `--cluster` takes all files that follow it, including a scenario meant to be run.
-fn explain_argument_order(mut error: clap::Error, words: &[OsString]) -> clap::Error {
-    let has_cluster = words.iter().any(|word| word == "--cluster");
-    if has_cluster && error.kind() == ErrorKind::MissingRequiredArgument {
-        let tip = ContextValue::StyledStrs(vec![load::ARGUMENT_ORDER.into()]);
-        error.insert(ContextKind::Suggested, tip);
-    }
+/// Adds a hint for two mistakes that are easy to make.
+fn with_hint(mut error: clap::Error, words: &[OsString]) -> clap::Error {
+    let has = |option: &str| words.iter().any(|word| word == option);
+    let hint = match error.kind() {
+        // It takes all files that follow it, including a scenario meant to be run.
+        ErrorKind::MissingRequiredArgument if has("--cluster") => load::ARGUMENT_ORDER,
+        ErrorKind::ArgumentConflict if has("--chaos") && has("--seeds") => {
+            "`rehearsal sweep` runs many seeds with random faults"
+        }
+        _ => return error,
+    };
+    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint.into()]));
     error
 }

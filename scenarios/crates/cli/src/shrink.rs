@@ -4,18 +4,22 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
+use clap_complete::engine::ArgValueCompleter;
 use indicatif::ProgressBar;
+use rehearsal::record;
 use rehearsal::shrink::{self, ShrinkProgress};
-use rehearsal::{ScenarioError, record};
+use serde_json::json;
 
-use crate::story::{RunSelection, exit_of};
+use crate::diagnostics::{exit_of, write_file};
+use crate::library;
+use crate::single_run::RunSelection;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
   rehearsal shrink --chaos --seed 36 > smallest.toml
       the few steps behind a failure of random faults
-  rehearsal shrink failure.toml --output smallest.toml
+  rehearsal shrink failure.toml --save smallest.toml
       the same for a saved run
   rehearsal shrink failure.toml --rust >> tests/failures.rs
       as a Rust test";
@@ -23,18 +27,26 @@ Examples:
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct ShrinkArgs {
+    /// A scenario, or a run that was saved with `run --save`
+    #[arg(value_name = "FILE", required_unless_present = "chaos")]
+    #[arg(value_hint = ValueHint::FilePath)]
+    #[arg(add = ArgValueCompleter::new(library::complete_scenario))]
+    file: Option<String>,
     #[command(flatten)]
     run: RunSelection,
     /// Write the scenario to this file instead of stdout
-    #[arg(long, short, value_name = "FILE", value_hint = ValueHint::FilePath)]
-    output: Option<PathBuf>,
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    save: Option<PathBuf>,
     /// Print a Rust test instead of a scenario
     #[arg(long)]
     rust: bool,
+    /// One JSON object on stdout: the violation, the numbers of steps, and the scenario
+    #[arg(long)]
+    json: bool,
 }
 
 pub fn shrink(args: &ShrinkArgs) -> Exit {
-    exit_of(args.run.load().and_then(|(loaded, seed)| {
+    exit_of(args.run.load(args.file.as_deref()).and_then(|(loaded, seed)| {
         let progress = ProgressBar::new_spinner();
         progress.enable_steady_tick(Duration::from_millis(200));
         let mut on_progress = |now: ShrinkProgress| {
@@ -50,14 +62,19 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
         } else {
             shrunk.text
         };
-        match &args.output {
-            None => {
-                terminal::print(&text);
-            }
-            Some(path) => std::fs::write(path, text).map_err(|error| {
-                let name = path.display().to_string();
-                ScenarioError::new(&name, format!("cannot write `{name}`: {error}"), "")
-            })?,
+        if let Some(path) = &args.save {
+            write_file(path, &text)?;
+        }
+        if args.json {
+            terminal::print_json(&json!({
+                "violation": shrunk.violation,
+                "steps_before": shrunk.steps.0,
+                "steps": shrunk.steps.1,
+                "runs": shrunk.runs,
+                "scenario": text,
+            }));
+        } else if args.save.is_none() {
+            terminal::print(&text);
         }
         let (before, after) = shrunk.steps;
         let runs = shrunk.runs;

@@ -68,8 +68,8 @@ pub fn stderr_style() -> Style {
 fn stream_style(stream: &impl RawStream) -> Style {
     let colour = AutoStream::choice(stream) != anstream::ColorChoice::Never;
     let columns = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
-    let terminal = || terminal_size::terminal_size().filter(|_| stream.is_terminal());
-    let width = columns.or_else(|| terminal().map(|(width, _)| usize::from(width.0)));
+    let terminal = if stream.is_terminal() { terminal_size::terminal_size() } else { None };
+    let width = columns.or(terminal.map(|(width, _)| usize::from(width.0)));
     Style { colour, width: width.unwrap_or(Style::default().width).min(WIDTH_MAX) }
 }
 
@@ -85,6 +85,11 @@ pub fn print(text: &str) -> bool {
             std::process::exit(Exit::Unusable as i32)
         }
     }
+}
+
+/// Prints one line of JSON.
+pub fn print_json(value: &impl serde::Serialize) -> bool {
+    print(&format!("{}\n", serde_json::to_string(value).expect("text and numbers are always JSON")))
 }
 
 pub fn print_to_stderr(text: &str) {

@@ -10,10 +10,10 @@ use rehearsal::{ScenarioError, record};
 use reports::html::{self, PageData};
 use serde_json::json;
 
+use crate::diagnostics::exit_of;
 use crate::http::{HttpServer, Request, Response};
 use crate::library;
 use crate::load::{LoadedScenario, TargetArgs};
-use crate::story::exit_of;
 use crate::terminal::{self, Exit};
 
 /// A browser keeps the language and a learner's answers for each port, so this one is tried first.
@@ -22,7 +22,9 @@ const USUAL_PORT: u16 = 9092 + 2181;
 const EXAMPLES: &str = "\
 Examples:
   rehearsal ui
-      three ZooKeepers and three brokers, with a producer and a consumer
+      three controllers and three brokers, with a producer and a consumer
+  rehearsal ui --platform kafka-3.9-zookeeper
+      the same with ZooKeeper
   rehearsal ui docker-compose.yml
       your own cluster
   rehearsal ui lose-the-leader-broker --seed 42
@@ -31,7 +33,7 @@ Examples:
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct UiArgs {
-    /// One scenario, or the files of your cluster [default: three ZooKeepers and three brokers]
+    /// One scenario, or the files of your cluster [default: three controllers and three brokers]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     #[arg(add = ArgValueCompleter::new(library::complete_scenario))]
     files: Vec<PathBuf>,
@@ -70,8 +72,9 @@ fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, ScenarioErr
             Ok(Playground { script, cluster, imported: target.files().to_vec() })
         }
         files => {
-            let platform = target.platform()?;
-            let target = TargetArgs::new([files, target.files()].concat(), target.import.clone());
+            let target = target.with_files(files.to_vec());
+            let default = target.files().is_empty().then_some(rehearsal::Platform::KRAFT);
+            let platform = target.platform()?.or(default);
             let playground = Playground::of_cluster(target.files(), target.import_cluster()?)?;
             match platform {
                 Some(platform) => playground.on_platform(platform),
@@ -100,7 +103,7 @@ pub fn handle(
                     "report": PageData::new(&run),
                     "fingerprint": run.fingerprint,
                     "command": match options {
-                        [] => format!("rehearsal replay {name}.toml"),
+                        [] => format!("rehearsal run {name}.toml"),
                         _ => format!("rehearsal run {name}.toml {}", options.join(" ")),
                     },
                     "test": record::rust_test(name, &scenario),

@@ -1,5 +1,6 @@
 //! `rehearsal what-if`: answers a question about the user's own cluster.
 
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
@@ -7,12 +8,13 @@ use cluster::secrets::mask_text;
 use machine::Duration;
 use rehearsal::ScenarioError;
 use rehearsal::runner::RunObserver;
+use rehearsal::testing::parse_seeds;
 use rehearsal::what_if::{self, FailureMode, Question, SourceCluster, TopicSpec};
 use reports::html;
 use reports::run::Verdict;
 use scenario::client::Acks;
 
-use crate::diagnostics;
+use crate::diagnostics::{exit_of, write_file};
 use crate::load::{ImportArgs, quote};
 use crate::terminal::{self, Exit};
 
@@ -42,6 +44,8 @@ Your n-th server is also called `zk-n` or `controller-n`, your n-th broker `kafk
 
 /// With more nodes there are so many pairs that each gets fewer runs.
 const FULL_TABLE_NODES_MAX: usize = 8;
+/// An answer keeps all its runs in memory.
+const SEEDS_MAX: u64 = 1_000;
 
 const CODES: &str = "\
 Exit codes:
@@ -86,22 +90,21 @@ pub struct WhatIfArgs {
     /// A machine that carries several nodes, as in h1=zk-1,kafka-1; may be given several times
     #[arg(long, value_name = "NAME=NODES", value_parser = parse_host)]
     host: Vec<(String, String)>,
-    /// The first seed
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    seed: u64,
-    /// How many runs, each with its own seed
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1000))]
-    #[arg(help = "How many runs, each with its own seed [default: 5, or 2 for large tables]")]
-    runs: Option<u64>,
+    /// A single run with this seed
+    #[arg(long, value_name = "N", conflicts_with = "seeds")]
+    seed: Option<u64>,
+    /// One run for each of these seeds [default: 1..5, or 1..2 for large tables]
+    #[arg(long, value_name = "A..B", value_parser = parse_few_seeds)]
+    seeds: Option<RangeInclusive<u64>>,
     /// Also print the scenario that was run
     #[arg(long, requires = "lose")]
     show: bool,
-    /// Print a table in Markdown, for a pull request
-    #[arg(long, conflicts_with_all = ["lose", "json"])]
-    markdown: bool,
+    /// Write the table as Markdown, for a pull request or a job summary
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with = "lose")]
+    markdown: Option<PathBuf>,
     /// Write the scenario to this file, for `rehearsal run` and your own changes
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "lose")]
-    keep: Option<PathBuf>,
+    save: Option<PathBuf>,
     /// Write the first run as a web page to look at: one file that needs no network
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "lose")]
     html: Option<PathBuf>,
@@ -114,6 +117,14 @@ fn parse_failure_mode(text: &str) -> Result<FailureMode, String> {
     let mut all = FailureMode::ALL.into_iter();
     let names = || FailureMode::ALL.map(FailureMode::name).join(", ");
     all.find(|mode| mode.name() == text).ok_or_else(|| format!("choose one of {}", names()))
+}
+
+fn parse_few_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
+    let seeds = parse_seeds(text)?;
+    if seeds.end() - seeds.start() >= SEEDS_MAX {
+        return Err(format!("give at most {SEEDS_MAX} seeds"));
+    }
+    Ok(seeds)
 }
 
 fn parse_acks(text: &str) -> Result<Acks, String> {
@@ -131,10 +142,7 @@ fn parse_host(text: &str) -> Result<(String, String), String> {
 }
 
 pub fn what_if(args: &WhatIfArgs) -> Exit {
-    answer(args).unwrap_or_else(|error| {
-        diagnostics::print_error(&error);
-        Exit::Unusable
-    })
+    exit_of(answer(args))
 }
 
 /// Tries all losses, and shows the progress on a terminal.
@@ -150,29 +158,34 @@ fn survey(
     });
     progress.finish_and_clear();
     let survey = survey?;
-    terminal::print(&if args.json {
-        format!("{}\n", serde_json::to_string(&survey).expect("text and numbers are always JSON"))
-    } else if args.markdown {
-        survey.to_markdown()
+    if args.json {
+        terminal::print_json(&survey);
     } else {
-        survey.render(&terminal::stdout_style())
-    });
+        terminal::print(&survey.render(&terminal::stdout_style()));
+    }
+    if let Some(path) = &args.markdown {
+        write_file(path, &survey.to_markdown())?;
+    }
     let has_errors = source.cluster.errors().next().is_some();
     Ok(if has_errors { Exit::Fail } else { Exit::Pass })
 }
 
 fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     let is_pipe = |file: &&PathBuf| file.as_os_str() == "-" || file.starts_with("/dev");
-    if let Some(file) = args.files.iter().find(is_pipe).filter(|_| args.keep.is_some()) {
+    if args.save.is_some()
+        && let Some(file) = args.files.iter().find(is_pipe)
+    {
         let name = file.display().to_string();
-        let message = format!("a scenario that is kept cannot read `{name}` again");
+        let message = format!("a saved scenario cannot read `{name}` again");
         return Err(ScenarioError::new(&name, message, "save its text in a file first"));
     }
     let source = what_if::read_source(&args.files, &args.import.options())?;
     let words: Vec<_> = std::env::args().skip(1).map(|word| quote(&mask_text(&word))).collect();
     let nodes = source.cluster.zookeepers.len() + source.cluster.kafka_nodes().count();
     let is_large = args.lose.is_none() && nodes > FULL_TABLE_NODES_MAX;
-    let runs = args.runs.unwrap_or(if is_large { 2 } else { 5 });
+    let seeds = args.seeds.clone().or(args.seed.map(|seed| seed..=seed));
+    let seeds = seeds.unwrap_or(if is_large { 1..=2 } else { 1..=5 });
+    let first_seed = *seeds.start();
     let mut lose: Vec<_> = args.lose.iter().chain(&args.then).cloned().collect();
     if lose.is_empty() && args.how == FailureMode::Restart {
         let servers = if source.cluster.is_kraft() { "controllers" } else { "zk.servers" };
@@ -187,30 +200,27 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         topic: args.topic.clone(),
         acks: args.acks,
         hosts: args.host.clone(),
-        seeds: args.seed..=args.seed.saturating_add(runs - 1),
+        seeds,
         command_line: format!("rehearsal {}", words.join(" ")),
     };
-    if !args.show && args.keep.is_none() && what_if::is_choice(&question, &source)? {
+    if !args.show && args.save.is_none() && what_if::is_choice(&question, &source)? {
         return survey(args, &question, &source);
     }
-    let folder = args.keep.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
-    let stem = args.keep.as_deref().and_then(Path::file_stem).and_then(|stem| stem.to_str());
+    let folder = args.save.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+    let stem = args.save.as_deref().and_then(Path::file_stem).and_then(|stem| stem.to_str());
     let name = stem.map_or_else(|| what_if::scenario_name(&question), str::to_owned);
     let answer = what_if::answer(&question, &source, folder, &name)?;
     if args.json {
-        let json = serde_json::to_string(&answer).expect("text and numbers are always JSON");
-        terminal::print(&format!("{json}\n"));
+        terminal::print_json(&answer);
     } else {
         terminal::print(&answer.render(&terminal::stdout_style()));
     }
     if args.show {
         terminal::print(&format!("\n{}", answer.scenario));
     }
-    if let Some(path) = &args.keep {
+    if let Some(path) = &args.save {
+        write_file(path, &answer.scenario)?;
         let name = path.display().to_string();
-        std::fs::write(path, &answer.scenario).map_err(|error| {
-            ScenarioError::new(&name, format!("cannot write the scenario to `{name}`: {error}"), "")
-        })?;
         terminal::print_to_stderr(&format!("\nto run it: rehearsal run {}\n", quote(&name)));
     }
     if let Some(path) = &args.html {
@@ -219,12 +229,9 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
             records_story: true,
             ..RunObserver::default()
         };
-        let run = what_if::run_answer(&answer, &source, args.seed, &mut observer)?;
+        let run = what_if::run_answer(&answer, &source, first_seed, &mut observer)?;
         let page = html::page(&run).expect("its story was recorded");
-        std::fs::write(path, page).map_err(|error| {
-            let name = path.display().to_string();
-            ScenarioError::new(&name, format!("cannot write the report to `{name}`: {error}"), "")
-        })?;
+        write_file(path, &page)?;
     }
     Ok(match answer.verdict {
         Verdict::Fail => Exit::Fail,

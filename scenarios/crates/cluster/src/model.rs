@@ -214,7 +214,7 @@ impl ZooKeeper {
     pub fn secure_client_port(&self) -> Option<u16> {
         let mut lines = self.properties.iter().rev();
         let line = lines.find(|line| line.key == "secureClientPort")?;
-        line.value.trim().parse().ok().filter(|_| self.syntax == ZooCfgSyntax::V3_5)
+        if self.syntax == ZooCfgSyntax::V3_5 { line.value.trim().parse().ok() } else { None }
     }
 
     /// # Errors
@@ -327,7 +327,9 @@ impl Broker {
             let message = format!("more than {LISTENERS_MAX} listeners cannot be simulated");
             return Err(kafka::ConfigError { key: "listeners".to_owned(), message });
         }
-        if let Some(id) = self.id().filter(|_| self.has_generated_id) {
+        if self.has_generated_id
+            && let Some(id) = self.id()
+        {
             config.id = BrokerId(id);
             config.originals.insert("broker.id".to_owned(), id.to_string());
         }
@@ -347,8 +349,8 @@ impl Broker {
 
     /// `node.id` or its synonym `broker.id`, if it is a number.
     pub fn id(&self) -> Option<i32> {
-        let node_id =
-            self.property("node.id").filter(|_| kafka::has_broker_key("node.id", self.release));
+        let knows_node_id = kafka::has_broker_key("node.id", self.release);
+        let node_id = if knows_node_id { self.property("node.id") } else { None };
         node_id.or(self.property("broker.id"))?.value.trim().parse().ok()
     }
 

@@ -188,10 +188,12 @@ impl LineScanner<'_> {
             && separator.starts_with(':')
             && separator[1..].chars().next().is_none_or(char::is_whitespace);
         let is_option = word.starts_with("--") && after.starts_with(' ');
-        let value = match () {
-            () if is_assignment || is_mapping => separator[1..].trim_start(),
-            () if is_option => after.trim_start(),
-            () => return None,
+        let value = if is_assignment || is_mapping {
+            separator[1..].trim_start()
+        } else if is_option {
+            after.trim_start()
+        } else {
+            return None;
         };
         let start = self.line.len() - value.len();
         if let Some(quote) = value.chars().next().filter(|letter| matches!(letter, '"' | '\'')) {
@@ -200,21 +202,24 @@ impl LineScanner<'_> {
         }
         let lead = before.trim_start().trim_start_matches("- ").trim_start_matches(['"', '\'']);
         let is_whole_line = (lead.is_empty() || lead == "export ") && !word.starts_with('-');
-        let end = match () {
-            () if is_mapping && before.contains('{') => value.find([',', '}']),
-            () if is_mapping || is_whole_line || word.to_lowercase().contains("jaas") => None,
-            () => value.find(|letter: char| {
+        let end = if is_mapping && before.contains('{') {
+            value.find([',', '}'])
+        } else if is_mapping || is_whole_line || word.to_lowercase().contains("jaas") {
+            None
+        } else {
+            value.find(|letter: char| {
                 letter.is_whitespace() || matches!(letter, ',' | ';' | '&' | '"' | '\'')
-            }),
+            })
         };
         Some(start..start + end.unwrap_or(value.len()))
     }
 
     /// Whether the line is the key of a secret with a value on the next lines: `KEY: |`.
     fn begins_block(&self) -> bool {
-        let Some((key, value)) = self.line.split_once(':').filter(|_| self.is_file) else {
+        if !self.is_file {
             return false;
-        };
+        }
+        let Some((key, value)) = self.line.split_once(':') else { return false };
         let key = key.trim().trim_start_matches("- ").trim_matches(['"', '\'']);
         let value = value.trim();
         is_secret(key) && (value.is_empty() || value.starts_with(['|', '>']))

@@ -323,7 +323,13 @@ fn a_log_has_what_was_acknowledged_and_nothing_that_was_not_sent() {
         (|log| log.batches[0].is_valid = false, "t-0:0 has a wrong checksum"),
         (|log| log.batches[0].crc += 1, "records that nobody has sent"),
         (|log| log.batches[1].crc = log.batches[0].crc, "one more copy of a batch"),
-        (|log| (log.end, log.batches) = (Offset::ZERO, Vec::new()), "but the log ends at 0"),
+        (
+            |log| {
+                log.end = Offset::ZERO;
+                log.batches = Vec::new();
+            },
+            "but the log ends at 0",
+        ),
     ];
     for (change, text) in broken {
         let mut story = Story::new(&[]);

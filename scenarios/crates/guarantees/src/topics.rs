@@ -182,7 +182,7 @@ impl Topics {
             numbers.filter(|number| *number >= 0).min()
         };
         let has_policy = |policy| values("cleanup.policy").iter().any(|it| it.contains(policy));
-        let limit = |key| smallest(key).filter(|_| has_policy("delete"));
+        let limit = |key| if has_policy("delete") { smallest(key) } else { None };
         let mut creations = topic.requested.creations.writes();
         let deletion =
             creations.rfind(|(operation, new)| new.is_none() && read.must_see(*operation));

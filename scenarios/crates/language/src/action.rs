@@ -354,19 +354,8 @@ pub const VERBS: [&str; 44] = [
     "force-standalone",
 ];
 
-/// Renamed keys and verbs: the current name and the previous one.
-const RENAMED: [(&str, &str); 6] = [
-    ("corrupt-packet", "tamper"),
-    ("free-disk-space", "free-disk"),
-    ("repair-disk", "mend-disk"),
-    ("free-bytes", "free"),
-    ("operations", "what"),
-    ("expect-output", "prints"),
-];
-
 /// Reads the action of a step from its keys.
 pub fn read(fields: &mut TableReader<'_>) -> Option<Action> {
-    fields.renamed = &RENAMED;
     fields.require("do", "");
     let words = VERBS.map(|verb| (verb, verb));
     let Some(verb) = fields.one_of("do", "What is done", "E0402", &words) else {

@@ -149,9 +149,11 @@ impl ClusterSection {
                 let rack = char::from(b'a' + (index % usize::from(racks)) as u8).to_string();
                 set_property(&mut node.properties, "broker.rack", &rack, "racks of the scenario");
             }
-            let is_controller = node.is_controller();
-            for (key, value) in self.controller_config.iter().filter(|_| is_controller) {
-                set_property(&mut node.properties, key, value, "controller-config of the scenario");
+            if node.is_controller() {
+                let from = "controller-config of the scenario";
+                for (key, value) in &self.controller_config {
+                    set_property(&mut node.properties, key, value, from);
+                }
             }
         }
     }
@@ -232,11 +234,6 @@ fn is_config_key(name: &str) -> bool {
 /// Reads the `[cluster]` table.
 pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let cx = fields.cx;
-    fields.renamed = &[
-        ("kafka-version", "kafka"),
-        ("zookeeper-mechanisms", "mechanisms"),
-        ("server-entries", "server-lists"),
-    ];
     let source = read_source(fields);
     let about = "Of several Kafka clusters in the files, the one with this node";
     let only = fields.text("only", about);
@@ -372,9 +369,11 @@ fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
     if fields.has("controllers") {
         return Some(ServerSource::Controllers { voters: voters?, layout });
     }
-    let keys =
-        LAYOUT_KEYS.into_iter().chain(KRAFT_KEYS.into_iter().filter(|_| !fields.has("from")));
-    for key in keys.filter(|key| fields.has(key)) {
+    let mut keys = LAYOUT_KEYS.to_vec();
+    if !fields.has("from") {
+        keys.extend(KRAFT_KEYS);
+    }
+    for key in keys.into_iter().filter(|key| fields.has(key)) {
         let message = format!("[cluster] has `{key}` but no `controllers`");
         let report = fields.cx.error("E0319", &fields.key_span(key), message);
         report.help("`controllers = 3` makes a KRaft cluster, instead of `zookeeper` or `from`");

@@ -229,7 +229,6 @@ pub enum OutageEnd {
 
 pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
     let cx = fields.cx;
-    fields.renamed = &[("allowed-losses", "loses")];
     let throughout = || json!({ "anyOf": [string(), describe("", read_throughout)] });
     let read_one = |value: Value<'_>| match value.get_ref().as_str() {
         None => TableReader::read(value, "each of `never` and `always`", cx, read_throughout),
@@ -298,7 +297,6 @@ fn all<T>(found: Vec<Option<T>>) -> Vec<T> {
 }
 
 fn read_condition(fields: &mut TableReader<'_>) -> Option<StatedCondition> {
-    fields.renamed = &[("condition", "that")];
     let text = fields.required_text("condition", "A condition")?;
     condition::parse(text, fields.cx)
 }
@@ -335,8 +333,6 @@ fn read_throughout(fields: &mut TableReader<'_>) -> Option<WindowedCondition> {
 }
 
 fn read_outage(fields: &mut TableReader<'_>) -> Option<ExpectedOutage> {
-    fields.renamed =
-        &[("operation", "of"), ("begins", "opens"), ("may-begin", "may-open"), ("ends", "closes")];
     let about = "What clients cannot do: write(w1), session(*), produce(orders)";
     fields.require("operation", "");
     let operation = fields.phrase("operation", about, "E0203", parse_client_work);
@@ -379,7 +375,6 @@ enum WrittenLoss {
 
 /// Parses `{ records = "acked(orders)", rule = "E2" }` or `{ records = "metadata", rule = "E5" }`.
 fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
-    fields.renamed = &[("records", "of"), ("rule", "by")];
     fields.require("records", "");
     let topic = fields.phrase("records", "acked(topic), or metadata", "E0203", |lexer| {
         if lexer.take_if("metadata") {

@@ -108,13 +108,6 @@ pub enum ReferenceKind {
     AnyHostsOf(u64),
 }
 
-/// A word that was renamed. The old name is still accepted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RenamedWord {
-    pub before: Located<String>,
-    pub now: String,
-}
-
 /// Formats diagnostics as text, one after the other. `colour` does not change the text itself.
 pub fn render(diagnostics: &[Diagnostic], colour: bool) -> String {
     diagnostics.iter().map(|one| one.render(colour) + "\n").collect()
@@ -128,14 +121,16 @@ pub struct FileContext {
     found: RefCell<Vec<Diagnostic>>,
     /// The names used so far.
     pub references: RefCell<Vec<NameReference>>,
-    /// The renamed words used so far.
-    pub renamed: RefCell<Vec<RenamedWord>>,
 }
 
 impl FileContext {
     pub fn new(file: &str, source: &str) -> Self {
-        let (found, references, renamed) = Default::default();
-        Self { file: file.to_string(), source: Arc::from(source), found, references, renamed }
+        Self {
+            file: file.to_string(),
+            source: Arc::from(source),
+            found: RefCell::default(),
+            references: RefCell::default(),
+        }
     }
 
     /// Parses a TOML document and reports syntax errors.
@@ -176,16 +171,6 @@ impl FileContext {
     pub fn mention(&self, kind: ReferenceKind, name: &str, span: &Span) {
         let reference = NameReference { kind, name: name.to_string(), span: span.clone() };
         self.references.borrow_mut().push(reference);
-    }
-
-    /// Records the use of a renamed word.
-    pub fn note_renamed(&self, before: &str, span: Span, now: &str) {
-        let before = Located { value: before.to_string(), span };
-        let renamed = RenamedWord { before, now: now.to_string() };
-        let mut all = self.renamed.borrow_mut();
-        if !all.iter().any(|one| one.before.span == renamed.before.span) {
-            all.push(renamed);
-        }
     }
 
     pub fn has_errors(&self) -> bool {

@@ -251,7 +251,7 @@ fn key_widths(lines: &[Line<'_>]) -> Vec<usize> {
     let mut group: Vec<usize> = Vec::new();
     let mut widest = 0;
     for (index, line) in lines.iter().enumerate() {
-        let key = line.key().filter(|_| !line.is_open());
+        let key = if line.is_open() { None } else { line.key() };
         if let Some(key) = key {
             group.push(index);
             widest = widest.max(key_text(&line.tokens[..key]).chars().count());

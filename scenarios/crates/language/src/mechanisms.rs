@@ -1,9 +1,10 @@
-//! Overrides of the mechanisms of a version (`mechanisms`, `kafka-mechanisms`).
+//! Overrides of the mechanisms of a version (`zookeeper-mechanisms`, `kafka-mechanisms`).
 //!
-//! The keywords are the serde names of [`zookeeper::mechanism`] and [`broker::mechanism`].
+//! The keywords are the serde names of [`zookeeper::mechanism`] and [`broker::mechanism`], in lower
+//! case and with hyphens.
 use std::marker::PhantomData;
 
-use machine::{SortedMap, SortedSet};
+use machine::SortedMap;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -11,58 +12,9 @@ use serde_json::{Value as Json, json};
 use crate::file_context::{FileContext, Located};
 use crate::table_reader::{TableReader, Value, entries, list, text};
 
-/// Renamed keywords, each with its former name, which is still accepted.
-const RENAMED: [(&str, &str); 22] = [
-    ("injected-defects", "mutants"),
-    ("high-watermark-propagation", "high-watermark-news"),
-    ("immediate", "at-once"),
-    ("acknowledges-before-replication", "acknowledges-before-replicated"),
-    ("decreases-high-watermark", "high-watermark-goes-back"),
-    ("shrinks-isr-without-zookeeper", "shrinks-isr-by-itself"),
-    ("accepts-stale-controller-epoch", "obeys-deposed-controllers"),
-    ("appends-rejected-batches", "appends-what-it-refuses"),
-    ("serves-batch-twice", "serves-twice"),
-    ("commits-without-followers", "commits-alone"),
-    ("removes-leader-from-isr", "leaves-itself-out"),
-    ("skips-leader-epoch-cache", "forgets-epochs"),
-    ("reuses-controller-epoch", "counts-no-controllers"),
-    ("elects-no-leader", "elects-nobody"),
-    ("reassigns-existing-partitions", "reassigns-what-is-there"),
-    ("forgets-delayed-produce", "forgets-who-waits"),
-    ("trusts-high-watermark-checkpoint", "believes-the-checkpoint"),
-    ("half-is-quorum", "half-is-enough"),
-    ("always-votes-for-itself", "stubborn-voter"),
-    ("skips-transaction-in-diff", "logs-with-a-hole"),
-    ("serves-stale-reads", "reads-overtake-writes"),
-    ("rejects-newer", "on-refusing-newer"),
-];
-
-/// The current name for one that may be a former name.
-fn scenario_word(word: &str) -> String {
-    let renamed = RENAMED.iter().find(|(_, before)| *before == word);
-    renamed.map_or_else(|| word.to_lowercase().replace('_', "-"), |(now, _)| now.to_string())
-}
-
-/// A name and its former name.
-fn all_spellings(word: &str) -> SortedSet<String> {
-    let now = scenario_word(word);
-    let before = RENAMED.iter().find(|(renamed, _)| *renamed == now);
-    let before = before.map(|(_, before)| before.to_string());
-    [word.to_string(), now].into_iter().chain(before).collect()
-}
-
-/// The name in `words` that was written here in any accepted spelling.
-fn find_word<'w>(
-    written: &Located<&str>,
-    mut words: impl Iterator<Item = &'w String>,
-    cx: &FileContext,
-) -> Option<&'w String> {
-    let now = scenario_word(written);
-    let found = words.find(|word| scenario_word(word) == now)?;
-    if now != written.value {
-        cx.note_renamed(written, written.span.clone(), &now);
-    }
-    Some(found)
+/// The keyword for a serde name: `diff-nolog` for `DIFF_NOLOG`.
+fn scenario_word(name: &str) -> String {
+    name.to_lowercase().replace('_', "-")
 }
 
 /// Overrides of a version's mechanisms, by key. Lists are appended to those of the version.
@@ -119,14 +71,13 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
 
     fn schema() -> Json {
         let property = |(key, default, words): (String, Json, Vec<String>)| {
-            let all = words.iter().flat_map(|word| all_spellings(word)).collect::<Vec<_>>();
+            let all = words.iter().map(|word| scenario_word(word)).collect::<Vec<_>>();
             let word = json!({ "enum": all });
             let schema =
                 if default.is_array() { json!({ "type": "array", "items": word }) } else { word };
-            all_spellings(&key).into_iter().map(move |key| (key, schema.clone()))
+            (scenario_word(&key), schema)
         };
-        let properties: serde_json::Map<_, _> =
-            Self::known().into_iter().flat_map(property).collect();
+        let properties: serde_json::Map<_, _> = Self::known().into_iter().map(property).collect();
         json!({ "type": "object", "additionalProperties": false, "properties": properties })
     }
 
@@ -136,14 +87,12 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
         let Some(value) = fields.value(key, about, Self::schema) else { return overrides };
         let cx = fields.cx;
         let known = Self::known();
-        let keys = known.iter().map(|(key, ..)| key);
         for (key, value) in entries(value, &format!("`{key}`"), cx) {
-            let name = find_word(&key, keys.clone(), cx);
-            let Some((name, default, words)) = known.iter().find(|(one, ..)| Some(one) == name)
-            else {
+            let found = known.iter().find(|(name, ..)| scenario_word(name) == key.value);
+            let Some((name, default, words)) = found else {
                 let message = format!("there is no mechanism `{}`", key.value);
                 let report = cx.error("E0101", &key.span, message).label("unknown key");
-                let names: Vec<_> = keys.clone().map(|name| scenario_word(name)).collect();
+                let names: Vec<_> = known.iter().map(|(name, ..)| scenario_word(name)).collect();
                 report.suggest(&key, names.iter().map(String::as_str));
                 continue;
             };
@@ -176,8 +125,7 @@ fn read_word(
     cx: &FileContext,
 ) -> Option<Json> {
     let text = text(value, &format!("`{}`", key.value), cx)?;
-    let written = Located { value: text.as_str(), span: text.span.clone() };
-    let found = find_word(&written, words.iter(), cx);
+    let found = words.iter().find(|word| scenario_word(word) == text.value);
     if found.is_none() {
         let message = format!("`{}` cannot be `{}`", key.value, text.value);
         let names: Vec<_> = words.iter().map(|word| scenario_word(word)).collect();

@@ -50,15 +50,13 @@ impl ScenarioNames {
         let topic_of = |client: &ClientEntry| {
             Some((client.id.value.clone(), client.work.topic()?.to_string()))
         };
+        let mut servers: Vec<String> = Vec::new();
+        if !cluster.is_kraft() {
+            servers.extend(cluster.zookeepers.iter().map(|server| server.name.clone()));
+        }
+        servers.extend(cluster.all_controllers().map(|node| node.name.clone()));
         let mut names = Self {
-            servers: cluster
-                .zookeepers
-                .iter()
-                .filter(|_| !cluster.is_kraft())
-                .map(|server| &server.name)
-                .chain(cluster.all_controllers().map(|node| &node.name))
-                .cloned()
-                .collect(),
+            servers,
             brokers: cluster.brokers.iter().map(|broker| broker.name.clone()).collect(),
             clients: script.clients.iter().map(|client| client.id.value.clone()).collect(),
             guests: script.guests.iter().map(|guest| guest.value.clone()).collect(),
@@ -178,7 +176,10 @@ impl ScenarioNames {
         }
         let on_topic = self.client_topics.iter().filter(|(_, topic)| topic == pattern);
         let on_topic: Vec<_> = on_topic.map(|(client, _)| client.clone()).collect();
-        self.members.get(pattern).filter(|_| on_topic.is_empty()).cloned().unwrap_or(on_topic)
+        if !on_topic.is_empty() {
+            return on_topic;
+        }
+        self.members.get(pattern).cloned().unwrap_or_default()
     }
 
     /// The hosts that match a name or pattern: those in `[hosts]`, or else those of the cluster.
@@ -509,10 +510,12 @@ impl NameChecker<'_> {
         if is_good || self.reports_no_brokers(span) {
             return;
         }
-        let message = match (nodes.is_empty(), is_pattern(name)) {
-            (true, true) => format!("no broker fits `{name}`"),
-            (true, false) => format!("no broker `{name}` in this scenario"),
-            (false, _) => format!("`{name}` is not a broker"),
+        let message = if !nodes.is_empty() {
+            format!("`{name}` is not a broker")
+        } else if is_pattern(name) {
+            format!("no broker fits `{name}`")
+        } else {
+            format!("no broker `{name}` in this scenario")
         };
         let report = self.cx.error("E0312", span, message).label("not a broker");
         report.suggest(name, self.names.brokers.iter().map(String::as_str));

@@ -11,7 +11,7 @@ use crate::chaos::{self, ChaosSection};
 use crate::client::{self, ClientEntry};
 use crate::cluster_section::{self, ClusterSection};
 use crate::expect::{self, Expectations};
-use crate::file_context::{FileContext, Located, NameReference, RenamedWord};
+use crate::file_context::{FileContext, Located, NameReference};
 use crate::step::{self, StepEntry};
 use crate::table_reader::{self, TableReader};
 use crate::{condition, group_members, names, time, time_checks};
@@ -45,7 +45,6 @@ pub struct ScenarioFile {
     pub fingerprint: Option<String>,
     /// All references to names.
     pub(crate) references: Vec<NameReference>,
-    pub(crate) renamed: Vec<RenamedWord>,
 }
 
 impl ScenarioFile {
@@ -53,16 +52,6 @@ impl ScenarioFile {
     pub fn check(&self, cluster: &Cluster) -> Vec<Diagnostic> {
         let cx = FileContext::new(&self.file, &self.source);
         names::check(self, Some(cluster), &cx);
-        cx.take_sorted()
-    }
-
-    /// Warnings about renamed words. They are still accepted.
-    pub fn renamed_words(&self) -> Vec<Diagnostic> {
-        let cx = FileContext::new(&self.file, &self.source);
-        for RenamedWord { before, now } in &self.renamed {
-            let message = format!("`{before}` is called `{now}` now");
-            cx.warn("W0609", &before.span, message).help("the old word is still understood");
-        }
         cx.take_sorted()
     }
 
@@ -156,7 +145,6 @@ pub fn parse(source: &str, file: &str) -> Result<ScenarioFile, Vec<Diagnostic>> 
     if let Some(script) = &mut script {
         group_members::expand(&mut script.clients, &mut script.steps, &cx);
         script.references = cx.references.take();
-        script.renamed = cx.renamed.take();
         names::check(script, script.build_cluster(None).as_ref(), &cx);
         time_checks::check(script, &cx);
     }
@@ -214,7 +202,7 @@ pub(crate) fn read(fields: &mut TableReader<'_>, file: &str) -> Option<ScenarioF
     let chaos = fields.table("chaos", "The random faults of `run --chaos`", chaos::read);
     let about_seed = "The seed of the run that was saved here: the default for `run`";
     let seed = fields.number("seed", about_seed, 0..=u64::MAX);
-    let about_fingerprint = "The fingerprint of that run, verified by `rehearsal replay`";
+    let about_fingerprint = "The fingerprint of that run, verified by `rehearsal run`";
     let fingerprint = fields.text("fingerprint", about_fingerprint);
     if let Some(name) = &name {
         names::check_id("scenario", name, &name.span, cx);
@@ -237,7 +225,6 @@ pub(crate) fn read(fields: &mut TableReader<'_>, file: &str) -> Option<ScenarioF
         seed,
         fingerprint: fingerprint.map(|text| text.value),
         references: Vec::new(),
-        renamed: Vec::new(),
     })
 }
 

@@ -111,7 +111,8 @@ pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
         return None;
     }
     let is_undone = action.as_ref().is_none_or(|action| action.undo("").is_some());
-    let undo_after = is_undone.then(|| fields.duration("for", "Undone after this time")).flatten();
+    let undo_after =
+        if is_undone { fields.duration("for", "Undone after this time") } else { None };
     if !is_undone && fields.has("for") {
         let message = "this cannot be undone, so it has no `for`";
         let report = fields.cx.error("E0404", &fields.value_span("for"), message);

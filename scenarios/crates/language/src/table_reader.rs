@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use machine::{Duration, SortedMap};
 use serde_json::{Map, Value as Json, json};
 use toml::Spanned;
-use toml::de::{DeString, DeTable, DeValue};
+use toml::de::{DeTable, DeValue};
 
 use crate::file_context::{DiagnosticBuilder, FileContext, Located, Span};
 use crate::lexer::{Lexer, Parse, parse_text};
@@ -31,9 +31,6 @@ pub struct TableReader<'a> {
     /// The name of the table in messages (`a step`, `[cluster]`).
     pub name: String,
     keys: Vec<&'static str>,
-    /// Renamed keys and words of this table: the current name and the previous one, which is still
-    /// accepted.
-    pub renamed: &'static [(&'static str, &'static str)],
     /// Whether unknown keys are allowed.
     is_open: bool,
     /// The schema of the keys read so far, if a schema is being generated.
@@ -56,11 +53,6 @@ pub fn describe<T>(source: &str, read: impl FnOnce(&mut TableReader<'_>) -> T) -
     reader.schema.expect("it was just set")
 }
 
-/// The previous name of this word.
-fn former_word(renamed: &[(&str, &'static str)], word: &str) -> Option<&'static str> {
-    renamed.iter().find(|(now, _)| *now == word).map(|(_, before)| *before)
-}
-
 /// The schema of a string.
 pub fn string() -> Json {
     json!({ "type": "string" })
@@ -74,7 +66,7 @@ impl<'a> TableReader<'a> {
     pub fn new(cx: &'a FileContext, table: &'a DeTable<'a>, span: Span, name: &str) -> Self {
         let name = name.to_string();
         let keys = Vec::new();
-        Self { cx, table, span, name, keys, renamed: &[], is_open: false, schema: None }
+        Self { cx, table, span, name, keys, is_open: false, schema: None }
     }
 
     /// Reads a table and reports all keys that `read` does not request.
@@ -118,38 +110,24 @@ impl<'a> TableReader<'a> {
         if let Some(table) = &mut self.schema {
             let mut schema = schema();
             schema["description"] = about.into();
-            if let Some(before) = former_word(self.renamed, key) {
-                table["properties"][before] = schema.clone();
-                table["properties"][before]["deprecated"] = true.into();
-            }
             table["properties"][key] = schema;
         }
-        let (written, value) = self.entry(key)?;
-        if written.get_ref() != key {
-            self.cx.note_renamed(written.get_ref(), written.span(), key);
-        }
-        Some(value)
-    }
-
-    /// The value at `key`, or at its previous name.
-    fn entry(&self, key: &str) -> Option<(&'a Spanned<DeString<'a>>, Value<'a>)> {
-        let before = || self.table.get_key_value(former_word(self.renamed, key)?);
-        self.table.get_key_value(key).or_else(before)
+        self.table.get(key)
     }
 
     /// The location of the key, or of the whole table if the key is missing.
     pub fn key_span(&self, key: &str) -> Span {
-        self.entry(key).map_or_else(|| self.span.clone(), |(key, _)| key.span())
+        self.table.get_key_value(key).map_or_else(|| self.span.clone(), |(key, _)| key.span())
     }
 
     /// The location of the key's value, or of the whole table if the key is missing.
     pub fn value_span(&self, key: &str) -> Span {
-        self.entry(key).map_or_else(|| self.span.clone(), |(_, value)| value.span())
+        self.table.get(key).map_or_else(|| self.span.clone(), |value| value.span())
     }
 
     /// Whether the table contains `key`. Does not count as reading it.
     pub fn has(&self, key: &str) -> bool {
-        self.entry(key).is_some()
+        self.table.contains_key(key)
     }
 
     /// Whether `key` is the only key of the table.
@@ -159,8 +137,7 @@ impl<'a> TableReader<'a> {
 
     /// Reports an error if `key` is missing. `help` describes what to write.
     pub fn require(&mut self, key: Key, help: &str) {
-        let is_renamed = former_word(self.renamed, key).is_some();
-        if let Some(schema) = self.schema.as_mut().filter(|_| !is_renamed) {
+        if let Some(schema) = &mut self.schema {
             schema["required"].as_array_mut().expect("it is a list").push(key.into());
         }
         if !self.has(key) {
@@ -256,18 +233,12 @@ impl<'a> TableReader<'a> {
         words: &[(&str, T)],
     ) -> Option<T> {
         let names = || words.iter().map(|(word, _)| *word);
-        let before = names().filter_map(|word| former_word(self.renamed, word));
-        let all: Vec<_> = names().chain(before).collect();
-        let value = self.value(key, about, || json!({ "enum": all }))?;
+        let value = self.value(key, about, || json!({ "enum": names().collect::<Vec<_>>() }))?;
         let text = text(value, &format!("`{key}`"), self.cx)?;
-        let renamed = self.renamed.iter().find(|(_, before)| *before == text.value);
-        let now = renamed.map_or(text.as_str(), |(now, _)| *now);
-        let found = words.iter().find(|(word, _)| *word == now);
+        let found = words.iter().find(|(word, _)| *word == text.as_str());
         if found.is_none() {
             let message = format!("`{key}` cannot be `{}`", text.value);
             self.cx.error(code, &text.span, message).suggest(&text, names());
-        } else if now != text.value {
-            self.cx.note_renamed(&text, text.span.clone(), now);
         }
         found.map(|(_, value)| value.clone())
     }
@@ -352,10 +323,13 @@ impl<'a> TableReader<'a> {
     }
 
     fn report_unknown_keys(self) {
-        // If both the current and the previous name of a key are present, only one of them is read.
-        let is_read = |key: &&str| self.entry(key).map(|(written, _)| written.span());
-        let read: Vec<_> = self.keys.iter().filter_map(is_read).collect();
-        for key in self.table.keys().filter(|key| !self.is_open && !read.contains(&key.span())) {
+        if self.is_open {
+            return;
+        }
+        for key in self.table.keys() {
+            if self.keys.iter().any(|read| key.get_ref() == *read) {
+                continue;
+            }
             let message = format!("{} has no key `{}`", self.name, key.get_ref());
             let report = self.cx.error("E0101", &key.span(), message).label("unknown key");
             report.suggest(key.get_ref(), self.keys.iter().copied());

@@ -1,38 +1,102 @@
-//! Runs scenario files on clusters: deterministic, checked and reproducible.
+//! Failures of a Kafka cluster in `cargo test`: deterministic, checked after every step, and
+//! repeatable by seed. The servers are this project's own implementation of Kafka's and ZooKeeper's
+//! protocols, on a simulated network, disk and clock.
 //!
-//! ```text
-//! file ─► scenario::parse ─► scenario ─► plan::make_plan(seed) ─► plan ─► deploy ─► world
-//!      ─► runner ─► events ─► history ─► checks ─► Run { verdict, fingerprint, timeline, … }
+//! ```
+//! # fn main() -> Result<(), rehearsal::ScenarioError> {
+//! use rehearsal::{Scenario, build::*};
+//!
+//! let orders = topic("orders").replication_factor(3).min_insync_replicas(2);
+//! let scenario = Scenario::builder("orders-survive-a-broker")
+//!     .duration("30s")
+//!     .cluster(cluster().controllers(3).brokers(3).topic(orders))
+//!     .client(client("shop").does(produce("orders").rate("20/s").acks("all")))
+//!     .step(kill("leader(orders-0)").at("5s"))
+//!     .build()?;
+//! scenario.seeds(1..=2).assert_holds();
+//! # Ok(())
+//! # }
 //! ```
 //!
-//! In tests, start with [`Scenario`].
+//! | | |
+//! |---|---|
+//! | [`Scenario`] | a cluster, clients, failures and expectations: from a file, a string or [`build`] |
+//! | [`tests!`] | one test for each scenario file of a folder |
+//! | [`Sim`] | a run that the test drives step by step |
+//! | [`Run`] | the result: verdict, violations, interruptions |
+//!
+//! What this documentation shows follows semantic versioning. The hidden modules, and the other
+//! `rehearsal-…` crates, serve the command `rehearsal` and may change in any release.
+//!
+//! A simulation is slow without optimisation. Put this into your `Cargo.toml`:
+//!
+//! ```toml
+//! [profile.dev.package."*"]
+//! opt-level = 1
+//! ```
 
 #![warn(missing_docs)]
 
-pub mod accept;
 pub mod build;
-pub mod chaos;
-pub mod check_list;
-pub mod deploy;
-pub mod diagnosis;
-pub mod inspect;
-pub mod lesson;
-pub mod playground;
-pub mod record;
-pub mod runner;
 mod scenario_error;
-pub mod shrink;
 mod target_cluster;
+
+#[doc(hidden)]
+pub mod accept;
+#[doc(hidden)]
+pub mod chaos;
+#[doc(hidden)]
+pub mod check_list;
+#[doc(hidden)]
+pub mod deploy;
+#[doc(hidden)]
+pub mod diagnosis;
+#[doc(hidden)]
+pub mod inspect;
+#[doc(hidden)]
+pub mod lesson;
+#[doc(hidden)]
+pub mod playground;
+#[doc(hidden)]
+pub mod record;
+#[doc(hidden)]
+pub mod runner;
+#[doc(hidden)]
+pub mod shrink;
+#[doc(hidden)]
 pub mod testing;
+#[doc(hidden)]
 pub mod what_if;
 
-pub use cluster::Cluster;
 pub use rehearsal_macros::tests;
+#[doc(inline)]
 pub use reports::run::{Run, Verdict};
-pub use scenario::platform::Platform;
-pub use scenario_error::{ScenarioError, render_diagnostics};
-pub use target_cluster::{TargetCluster, add_cluster_errors, move_to_platform};
+pub use scenario_error::ScenarioError;
+pub use target_cluster::TargetCluster;
+#[doc(inline)]
 pub use testing::{ClusterState, PassedRuns, Scenario, ScenarioFailure, Sim, TimedOut};
+
+#[doc(hidden)]
+pub use cluster::Cluster;
+#[doc(hidden)]
+pub use scenario::platform::Platform;
+#[doc(hidden)]
+pub use scenario_error::render_diagnostics;
+#[doc(hidden)]
+pub use target_cluster::{add_cluster_errors, move_to_platform};
+
+/// The types of the fields of a [`Run`].
+pub mod results {
+    #[doc(inline)]
+    pub use reports::diagnosis::Diagnosis;
+    #[doc(inline)]
+    pub use reports::not_simulated::NotSimulated;
+    #[doc(inline)]
+    pub use reports::run::{
+        AllowedLoss, ClientSummary, ExecutedStep, Outage, ReaderSummary, Statistics, Suspension,
+        Symptom, Violation, ViolationKind,
+    };
+}
 
 /// The API for [`Scenario::guest`] programs: [`Net`](guest::Net), and madsim's time, tasks and
 /// randomness. Requires the feature `guests` and `--cfg madsim`.
@@ -40,5 +104,6 @@ pub use testing::{ClusterState, PassedRuns, Scenario, ScenarioFailure, Sim, Time
 pub mod guest {
     pub use ::guest::{GuestStream, rand, task, time};
 
+    #[doc(inline)]
     pub use crate::testing::{GuestOutcome, Net};
 }

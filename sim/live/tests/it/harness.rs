@@ -135,7 +135,8 @@ impl Test {
                 world.apply(&Fault::Boot { node });
             }
             Environment::Live(cluster, folder) => {
-                let (name, root) = (name.to_owned(), folder.join(name));
+                let root = folder.join(name);
+                let name = name.to_owned();
                 let spec = NodeSpec { name, aliases: Vec::new(), root };
                 cluster.start(spec, make).expect("the node starts");
             }

@@ -549,7 +549,10 @@ impl SimDisk {
             DiskFault::FreeSpace => self.free_bytes = None,
             DiskFault::FailWrites => self.fail_writes = true,
             DiskFault::FailSyncs => self.fail_syncs = true,
-            DiskFault::Repair => (self.fail_writes, self.fail_syncs) = (false, false),
+            DiskFault::Repair => {
+                self.fail_writes = false;
+                self.fail_syncs = false;
+            }
             DiskFault::BitRot { path_contains } => self.flip_random_bit(path_contains),
             DiskFault::LyingSync(on) => self.lying_sync = *on,
             DiskFault::LoseRenames(on) => self.lose_renames = *on,

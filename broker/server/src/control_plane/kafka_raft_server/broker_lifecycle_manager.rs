@@ -101,7 +101,7 @@ impl BrokerLifecycleManager {
     }
 
     pub fn wake_at(&self) -> Option<Instant> {
-        let next = self.next_communication.filter(|_| self.channel.is_idle());
+        let next = if self.channel.is_idle() { self.next_communication } else { None };
         Instant::earliest([next, self.channel.wake_at(), self.deadline])
     }
 

@@ -137,7 +137,9 @@ impl ZkServer {
             }
             BrokerState::ConnectingToZooKeeper { chroot: false, .. } => {
                 self.state = BrokerState::CreatingTopLevelPaths;
-                self.startup_call(create_top_level_paths(), cx, Self::get_cluster_id);
+                self.startup_call(create_top_level_paths(), cx, |server, (), cx| {
+                    server.get_cluster_id(cx);
+                });
             }
             BrokerState::StartingCoordinators { .. }
             | BrokerState::AllocatingProducerIds
@@ -164,7 +166,7 @@ impl ZkServer {
         }
     }
 
-    fn get_cluster_id(&mut self, (): (), cx: &mut BrokerContext<'_>) {
+    fn get_cluster_id(&mut self, cx: &mut BrokerContext<'_>) {
         self.state = BrokerState::GettingClusterId;
         let new_id = generate_cluster_id(cx.rng("cluster-id"));
         self.startup_call(get_or_generate_cluster_id(new_id), cx, |server, id, cx| {
@@ -232,8 +234,8 @@ impl ZkServer {
         if let Some(reason) = self.meta_properties_mismatch() {
             return self.fail_startup(reason, cx);
         }
-        if let Err(error) = self.broker.socket_server.bind(cx) {
-            return self.fail_startup(bind_failure(&error), cx);
+        if let Err((endpoint, error)) = self.broker.socket_server.bind(cx) {
+            return self.fail_startup(bind_failure(&endpoint, error), cx);
         }
         self.state = BrokerState::Registering;
         let now = cx.wall_time().as_millis();

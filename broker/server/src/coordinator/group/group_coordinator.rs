@@ -278,10 +278,11 @@ impl GroupCoordinator {
     fn store_offset(
         &mut self,
         partition: i32,
-        (group, name): OffsetKey,
+        key: OffsetKey,
         offset: OffsetAndMetadata,
         cx: &mut BrokerContext<'_>,
     ) {
+        let (group, name) = key;
         let event = GroupEvent::OffsetCommitted(name.clone(), offset.offset);
         cx.emit(BrokerEvent::Group(group.as_str().into(), event));
         let new_group = || GroupMetadata::new(&group, partition);
@@ -760,8 +761,11 @@ impl GroupCoordinator {
             let is_unstable =
                 unstable.iter().flatten().any(|it| it.partition == index && *it.topic == *topic);
             let code = if is_unstable { error::UNSTABLE_OFFSET_COMMIT } else { code };
-            let offset = offsets.filter(|_| code == error::NONE && topic.len() <= MAX_NAME_LENGTH);
-            let offset = offset.and_then(|it| it.get(&TopicPartition::new(topic, index)));
+            let offset = if code == error::NONE && topic.len() <= MAX_NAME_LENGTH {
+                offsets.and_then(|it| it.get(&TopicPartition::new(topic, index)))
+            } else {
+                None
+            };
             let partition = OffsetFetchResponsePartition::default()
                 .with_partition_index(index)
                 .with_error_code(code)
@@ -920,7 +924,7 @@ impl GroupCoordinator {
 /// The members' subscriptions and assignments are known only while the group is stable.
 fn describe(group: &GroupMetadata, described: DescribedGroup) -> DescribedGroup {
     let is_stable = group.state == GroupState::Stable;
-    let protocol = group.protocol_name.as_deref().filter(|_| is_stable);
+    let protocol = if is_stable { group.protocol_name.as_deref() } else { None };
     let members = group.members.iter().map(|(id, member)| {
         let description = DescribedGroupMember::default()
             .with_member_id(text(id))

@@ -490,19 +490,20 @@ impl GroupMetadata {
     fn join_response(&self, member_id: &str) -> m::JoinGroupResponse {
         let protocol = self.protocol_name.as_deref().unwrap_or_default();
         let is_leader = self.leader.as_deref() == Some(member_id);
-        let members = self.members.iter().filter(|_| is_leader).map(|(id, member)| {
+        let members = self.members.iter().map(|(id, member)| {
             JoinGroupResponseMember::default()
                 .with_member_id(text(id))
                 .with_group_instance_id(member.instance_id.as_deref().map(text))
                 .with_metadata(member.subscription(protocol))
         });
+        let members = if is_leader { members.collect() } else { Vec::new() };
         m::JoinGroupResponse::default()
             .with_generation_id(self.generation)
             .with_protocol_type(self.protocol_type.as_deref().map(text))
             .with_protocol_name(Some(text(protocol)))
             .with_leader(text(self.leader.as_deref().unwrap_or_default()))
             .with_member_id(text(member_id))
-            .with_members(members.collect())
+            .with_members(members)
     }
 
     // -- rebalances
@@ -901,10 +902,13 @@ impl GroupMetadata {
         let protocol = self.protocol_name.as_deref().unwrap_or_default();
         let is_consumer = self.protocol_type.as_deref() == Some("consumer");
         let are_known = self.members.values().try_for_each(|member| {
+            if !is_consumer {
+                return None;
+            }
             let subscription = member.subscription(protocol);
             let mut fields = FieldReader(&subscription);
             // All versions begin with the topics.
-            let _version = fields.i16().filter(|_| is_consumer)?;
+            let _version = fields.i16()?;
             for _ in 0..fields.i32()? {
                 topics.remove(&fields.text()?);
             }

@@ -472,9 +472,10 @@ impl TransactionCoordinator {
             Request::AddPartitionsToTxn(body) => {
                 let (partitions, response) = partitions_to_add(&body, metadata);
                 let id = body.v3_and_below_transactional_id;
-                let producer = (body.v3_and_below_producer_id, body.v3_and_below_producer_epoch);
+                let producer_id = body.v3_and_below_producer_id;
+                let epoch = body.v3_and_below_producer_epoch;
                 let decision = partitions.and_then(|added| {
-                    self.decide(&id, producer, metadata, |it| {
+                    self.decide(&id, producer_id, epoch, metadata, |it| {
                         defect!(cx, KeepsTransactionStartTime if it.started_at >= 0 => {
                             return it.prepare_add_partitions(added, it.started_at);
                         });
@@ -493,17 +494,20 @@ impl TransactionCoordinator {
                     [TopicPartition::new(CONSUMER_OFFSETS, partition_for(&body.group_id, count))]
                         .into();
                 let id = body.transactional_id;
-                let producer = (body.producer_id, body.producer_epoch);
-                let decision = self
-                    .decide(&id, producer, metadata, |it| it.prepare_add_partitions(added, now));
+                let producer_id = body.producer_id;
+                let epoch = body.producer_epoch;
+                let decision = self.decide(&id, producer_id, epoch, metadata, |it| {
+                    it.prepare_add_partitions(added, now)
+                });
                 (id, decision, m::AddOffsetsToTxnResponse::default().into())
             }
             Request::EndTxn(body) => {
                 let result = TransactionResult::from_committed(body.committed);
                 let id = body.transactional_id;
-                let producer = (body.producer_id, body.producer_epoch);
+                let producer_id = body.producer_id;
+                let epoch = body.producer_epoch;
                 let mut decision =
-                    self.decide(&id, producer, metadata, |it| it.prepare_end(result));
+                    self.decide(&id, producer_id, epoch, metadata, |it| it.prepare_end(result));
                 defect!(cx, RefusesAborts => {
                 if !body.committed { decision = Err(error::INVALID_TXN_STATE); }
                 });
@@ -532,7 +536,8 @@ impl TransactionCoordinator {
     fn decide(
         &self,
         id: &str,
-        (producer_id, mut epoch): (m::ProducerId, i16),
+        producer_id: m::ProducerId,
+        mut epoch: i16,
         metadata: &MetadataCache,
         prepare: impl FnOnce(&TransactionMetadata) -> Result<Option<TransactionMetadata>, i16>,
     ) -> TxnTransition {

@@ -336,7 +336,10 @@ impl History {
     /// From when on a node has had something to lose. A broker without a metadata log has only
     /// its records.
     fn has_data_since(&self, node: NodeId) -> Instant {
-        let broker = self.kafka.broker_on(node).filter(|_| self.raft.replica(node).is_none());
+        if self.raft.replica(node).is_some() {
+            return Instant::ZERO;
+        }
+        let broker = self.kafka.broker_on(node);
         broker.map_or(Instant::ZERO, |broker| broker.first_append_at.unwrap_or(self.now))
     }
 

@@ -223,7 +223,9 @@ impl RaftState {
         self.newly_committed.clear();
         let from = self.committed.offset;
         let mut to = end;
-        while let Some(history) = self.epochs.get(&to.epoch).filter(|_| to.offset > from) {
+        while to.offset > from
+            && let Some(history) = self.epochs.get(&to.epoch)
+        {
             let range = history.count_below(from)..history.count_below(to.offset);
             self.newly_committed.extend(history.batches[range].iter().rev().cloned());
             to = history.parent;

@@ -271,7 +271,10 @@ impl TxnHistory {
                 known.log_position = known.log_position.take().or(log_position);
                 return;
             }
-            Some(known) => (known.digest, known.log_position) = (digest, log_position),
+            Some(known) => {
+                known.digest = digest;
+                known.log_position = log_position;
+            }
             None => self.0.insert(at, TxnEntry { zxid, digest, log_position, fingerprint: 0 }),
         }
         let mut fingerprint = at.checked_sub(1).map_or(0, |before| self.0[before].fingerprint);

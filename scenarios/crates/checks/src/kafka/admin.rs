@@ -186,7 +186,10 @@ impl Check for OperationCompletion {
             *self = Self { controller_epoch: kafka.controller_epoch(), ..Self::default() };
         }
         for (index, (name, topic)) in kafka.topics.iter().enumerate() {
-            for number in topic.reassignments.keys().filter(|_| topic.exists) {
+            if !topic.exists {
+                continue;
+            }
+            for number in topic.reassignments.keys() {
                 let isr = kafka.isr(name, *number);
                 let limit = time_limit(kafka);
                 let applies = cx.stability.has_stable_controller(limit, state);
@@ -411,7 +414,7 @@ impl Check for ConfigPropagation {
         let announced = |partition: PartitionKey| {
             let name = &kafka.partition(partition).name.topic;
             let topic = kafka.topics.get(name).filter(|topic| topic.is_config_announced)?;
-            topic.config.as_ref().filter(|_| !kafka.topics_to_be_deleted.contains(name))
+            if kafka.topics_to_be_deleted.contains(name) { None } else { topic.config.as_ref() }
         };
         let outdated = self.outdated.get_or_insert_with(|| {
             let outdated = self.in_effect.iter().filter_map(|(key, config)| {

@@ -201,7 +201,8 @@ impl Check for RefusalReasons {
         }
         let StateChange::BatchRefused { client, by, batch, error, number } = change else { return };
         let kafka = &cx.state.kafka;
-        let (client, Some(replica)) = (kafka.client(*client), kafka.replica(*by)) else { return };
+        let client = kafka.client(*client);
+        let Some(replica) = kafka.replica(*by) else { return };
         let is_remembered = || {
             let recent =
                 replica.log.len().saturating_sub(BATCHES_RETAINED)..batch.receiver_batches_before;

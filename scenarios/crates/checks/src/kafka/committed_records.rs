@@ -215,8 +215,10 @@ fn committed_up_to<'a>(
         _ => return None,
     };
     let partition = kafka.partition(at.partition);
-    let confirmed = partition.confirmed_leader == Some(at.broker);
-    let leader = kafka.replica(at).filter(|_| confirmed)?;
+    if partition.confirmed_leader != Some(at.broker) {
+        return None;
+    }
+    let leader = kafka.replica(at)?;
     // A new leader may not know yet what the previous one has committed.
     Some((at, leader.high_watermark.max(partition.committed.end()), leader))
 }
@@ -395,9 +397,8 @@ pub struct CommittedTruncation;
 
 impl Check for CommittedTruncation {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let (kafka, StateChange::Truncated { at, was, to, .. }) = (&cx.state.kafka, change) else {
-            return;
-        };
+        let StateChange::Truncated { at, was, to, .. } = change else { return };
+        let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let committed = &partition.committed;
         let lost_data = kafka.replica(*at).is_none_or(|replica| replica.lost_range.is_some());
@@ -445,7 +446,8 @@ impl Check for MaximalIsr {
                 self.last_isrs.insert((*partition, was.leader_epoch), was.isr.to_vec());
             }
         }
-        let (kafka, StateChange::LeaderIsrChanged(at)) = (&cx.state.kafka, change) else { return };
+        let StateChange::LeaderIsrChanged(at) = change else { return };
+        let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let Some(leader) = partition.replica(at.broker) else { return };
         if let Some(last) = self.last_isrs.get(&(at.partition, leader.epoch))
@@ -615,7 +617,8 @@ impl Check for RetentionTime {
                 // The age of a record is the broker's time minus its producer's.
                 let clocks =
                     || kafka.clients.iter().map(|it| it.node).chain([kafka.broker(at.broker).node]);
-                if let Some(age) = newest.filter(|_| leads).map(|since| now.duration_since(since))
+                if leads
+                    && let Some(age) = newest.map(|since| now.duration_since(since))
                     && let Some(retention) = kafka.retention(topic)
                     && age + APPEND_GROUPING + CLOCK_ERROR_MAX < retention
                     && kafka.knows_topic_config(at.broker, topic)

@@ -92,9 +92,10 @@ impl Check for ControllerEpochs {
         let kafka = &cx.state.kafka;
         for (index, broker) in kafka.brokers.iter().enumerate() {
             let replaced = broker.controller_epoch.filter(|it| *it < kafka.controller_epoch());
-            let Some(epoch) = replaced.filter(|_| broker.zk_connected_at.is_some()) else {
+            let Some(epoch) = replaced else { continue };
+            if broker.zk_connected_at.is_none() {
                 continue;
-            };
+            }
             let who = &broker.name;
             let limit = kafka.limits.max_failover_time();
             let stable = cx.stability.stable_for(broker.node, state).is_some_and(|it| it > limit);
@@ -216,7 +217,8 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
     let has_racks = brokers.iter().all(|(_, rack)| rack.is_some());
     let mut by_rack: SortedMap<Option<&str>, Vec<BrokerId>> = SortedMap::new();
     for (id, rack) in brokers {
-        by_rack.entry(rack.as_deref().filter(|_| has_racks)).or_default().push(*id);
+        let rack = if has_racks { rack.as_deref() } else { None };
+        by_rack.entry(rack).or_default().push(*id);
     }
     let turn =
         |turn: usize| by_rack.iter().filter_map(move |(rack, ids)| Some((*ids.get(turn)?, *rack)));

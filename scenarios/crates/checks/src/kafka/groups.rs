@@ -97,7 +97,8 @@ impl Check for GroupProgress {
                         groups.iter().filter(|it| it.id == *group).flat_map(|it| &it.offsets);
                     let found =
                         offsets.filter(|(it, _)| it == name).map(|(_, offset)| *offset).next();
-                    if let Some(lowest) = bounds.lowest.filter(|_| found < bounds.lowest)
+                    if let Some(lowest) = bounds.lowest
+                        && found < bounds.lowest
                         && loaded.confirmed_leader == Some(at.broker)
                         && intact_partition(group, cx).is_some_and(|it| it.name == loaded.name)
                     {
@@ -294,6 +295,8 @@ impl Check for OffsetRetention {
                 *known = members;
                 self.changed_at.insert((*by, group.clone()), cx.state.now);
             }
+            // Offsets that a transaction commits later belong to a new group without a history.
+            GroupEvent::Removed => _ = self.changed_at.remove(&(*by, group.clone())),
             GroupEvent::OffsetsRemoved { have_expired: true, .. } if *known > 0 => {
                 cx.fail(format!("offsets of group {group} expire although it has members"));
             }

@@ -315,7 +315,10 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &CheckContext<'_>) -> Opti
             && !partition.has_all_of(**member, leader, to)
             && !kafka.is_being_removed(partition, **member)
     };
-    let member = partition.isr.iter().find(lacks).filter(|_| to > leader.log_start)?;
+    let member = partition.isr.iter().find(lacks)?;
+    if to <= leader.log_start {
+        return None;
+    }
     let who = kafka.describe_replica(at);
     let member = &kafka.broker(*member).name;
     Some(format!(

@@ -86,9 +86,10 @@ impl Check for ReplicaLag {
         match *change {
             StateChange::Appended { at, ref batch, as_leader: true } => {
                 let Some(progress) = self.progress_of(at) else { return };
-                let Some(leader) = kafka.replica(at).filter(|_| progress.leader == at) else {
+                if progress.leader != at {
                     return;
-                };
+                }
+                let Some(leader) = kafka.replica(at) else { return };
                 let previous = progress.last_append_at.replace(now);
                 if leader.high_watermark == batch.base_offset && previous.is_some() {
                     progress.caught_up_at = previous;

@@ -37,7 +37,8 @@ pub struct ReplicaAgreement;
 
 impl Check for ReplicaAgreement {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let (kafka, StateChange::Diverged { at, from }) = (&cx.state.kafka, change) else { return };
+        let StateChange::Diverged { at, from } = change else { return };
+        let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let Some(replica) = partition.replica(at.broker) else { return };
         let newest = partition.state.as_ref().map(|state| state.leader_epoch);
@@ -78,9 +79,8 @@ pub struct LogMatching;
 
 impl Check for LogMatching {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let (kafka, StateChange::Appended { at, batch, .. }) = (&cx.state.kafka, change) else {
-            return;
-        };
+        let StateChange::Appended { at, batch, .. } = change else { return };
+        let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let base = batch.base_offset;
         let epoch = batch.epoch;
@@ -518,7 +518,8 @@ impl Check for LogDeletion {
         if let StateChange::ReassignmentStarted { at, .. } = change {
             self.reassigned.insert(*at);
         }
-        let (kafka, StateChange::ReplicaDeleted(at)) = (&cx.state.kafka, change) else { return };
+        let StateChange::ReplicaDeleted(at) = change else { return };
+        let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let broker = kafka.broker(at.broker);
         let who = &broker.name;

@@ -51,7 +51,8 @@ fn all_brokers(kafka: &KafkaState) -> Vec<NodeId> {
 }
 
 /// `orders-0:7`
-fn describe((partition, base, _): BatchKey, kafka: &KafkaState) -> String {
+fn describe(batch: BatchKey, kafka: &KafkaState) -> String {
+    let (partition, base, _) = batch;
     format!("{}:{base}", kafka.partition(partition).name)
 }
 

@@ -105,7 +105,7 @@ impl ClientConnections {
         let wait = self.metadata_wait.as_ref()?;
         let is_waiting = self.attempts.values().any(|attempt| attempt.is_awaited_for_metadata)
             || now <= wait.last_attempt_ended + RESUME_TIME;
-        wait.explain(now).filter(|_| is_waiting)
+        if is_waiting { wait.explain(now) } else { None }
     }
 }
 

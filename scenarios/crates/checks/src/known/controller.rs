@@ -180,7 +180,10 @@ impl ControllerCauses {
         name: &TopicPartition,
         kafka: &KafkaState,
     ) -> Option<KnownBehaviour> {
-        let partition = find(name, kafka).filter(|_| self.has_refused_isr(name, kafka))?;
+        let partition = find(name, kafka)?;
+        if !self.has_refused_isr(name, kafka) {
+            return None;
+        }
         let leader = partition.leader_replica()?;
         let mut awaited = leader.isr_keys.iter().chain(&partition.isr);
         let is_cause = leader.isr_keys.len() < kafka.effective_min_isr(partition)

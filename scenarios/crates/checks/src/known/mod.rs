@@ -289,8 +289,8 @@ impl Inquiry<'_> {
         let leader_of = |name: &TopicPartition| kafka.leader(&name.topic, name.partition);
         let leader = leader_of(name)?;
         let pending = kafka.client_on(client)?.pending_batches();
-        let mut names = pending.map(|batch| &kafka.partition(batch.partition).name);
-        names.find_map(|it| self.uncommitted(it).filter(|_| leader_of(it) == Some(leader)))
+        let names = pending.map(|batch| &kafka.partition(batch.partition).name);
+        names.filter(|it| leader_of(it) == Some(leader)).find_map(|it| self.uncommitted(it))
     }
 
     fn blocked_transaction(&self, producer: i64) -> Option<KnownBehaviour> {
@@ -319,7 +319,7 @@ impl Inquiry<'_> {
         let missing = replicas.iter().filter(|id| !isr.contains(id));
         let causes: Vec<_> = missing.filter_map(|id| explain(*id)).collect();
         let is_cause = replicas.len() - causes.len() < kafka.effective_min_isr(partition);
-        causes.first().copied().filter(|_| is_cause)
+        if is_cause { causes.first().copied() } else { None }
     }
 
     /// Why the leader of a partition commits nothing.

@@ -271,7 +271,8 @@ impl ReplicaCauses {
     }
 }
 
-fn find<'a>((name, node): &Replica, kafka: &'a KafkaState) -> Option<&'a ObservedReplica> {
+fn find<'a>(replica: &Replica, kafka: &'a KafkaState) -> Option<&'a ObservedReplica> {
+    let (name, node) = replica;
     kafka.replica_on(*node, &name.topic, name.partition)
 }
 

@@ -180,7 +180,8 @@ pub(super) fn reached_transactions(
 
 /// Whether the transaction that is open from `first` on had a marker, which a leader has lost in a
 /// way that Kafka allows.
-fn has_lost_marker((producer, key): Participant, first: Offset, kafka: &KafkaState) -> bool {
+fn has_lost_marker(participant: Participant, first: Offset, kafka: &KafkaState) -> bool {
+    let (producer, key) = participant;
     let Some(marker) = kafka.transactions.next_marker(producer, key, first) else { return false };
     kafka.partition(key).loss_events.iter().any(|loss| loss.from_offset <= marker)
 }

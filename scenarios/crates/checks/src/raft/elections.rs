@@ -82,8 +82,10 @@ impl RaftCheck for DurableElectionState {
             None
         } else if replica.epoch < before.epoch {
             Some(format!("went back from epoch {} to {}", before.epoch, replica.epoch))
+        } else if replica.epoch > before.epoch {
+            None
         } else {
-            let voted = before.voted.filter(|_| replica.epoch == before.epoch)?;
+            let voted = before.voted?;
             (replica.voted != Some(voted) && !has_found_leader)
                 .then(|| format!("has forgotten its vote for {voted} in epoch {}", replica.epoch))
         }

@@ -220,7 +220,8 @@ impl Check for SessionExpiry {
                     ObservedServerState::Leading { established: true, .. }
                         | ObservedServerState::Standalone
                 );
-                let Some(leader) = self.leaders.get_mut(&node).filter(|_| leads) else {
+                let leader = if leads { self.leaders.get_mut(&node) } else { None };
+                let Some(leader) = leader else {
                     return cx.fail(format!("{name} expires session {session} but does not lead"));
                 };
                 let mut owners = cx.state.clients.iter().filter(|(_, it)| it.session == *session);
@@ -313,10 +314,12 @@ impl ExpiredReplies {
             return;
         }
         let elsewhere = cx.state.ensembles.iter().any(|one| one.sessions.contains_key(&session));
-        let why = match committed.sessions.contains_key(&session) {
-            true => "nobody has closed it",
-            false if elsewhere => "it belongs to another ensemble, unknown to this server",
-            false => "there was no such session",
+        let why = if committed.sessions.contains_key(&session) {
+            "nobody has closed it"
+        } else if elsewhere {
+            "it belongs to another ensemble, unknown to this server"
+        } else {
+            "there was no such session"
         };
         let name = &server.name;
         cx.fail(format!("{name} answers that session {session} has expired, but {why}"));

@@ -154,7 +154,6 @@ impl SessionWatches {
                     self.may_fire_twice.push(path.clone());
                 }
                 let again = self.may_fire_twice.iter().position(|deleted| deleted == path);
-                let again = again.filter(|_| !data && !children);
                 data || children || again.map(|at| self.may_fire_twice.remove(at)).is_some()
             }
             _ => true,
@@ -253,9 +252,10 @@ impl PendingWatch {
         let changed = committed.first_change(path, self.registered_at, until);
         match table {
             WatchTable::Data => changed,
-            WatchTable::Children => committed
-                .first_child_change(path, self.registered_at, until)
-                .or(changed.filter(|_| !exists)),
+            WatchTable::Children => {
+                let child_changed = committed.first_child_change(path, self.registered_at, until);
+                if exists { child_changed } else { child_changed.or(changed) }
+            }
         }
     }
 }

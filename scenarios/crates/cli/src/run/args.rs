@@ -8,7 +8,7 @@ use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 use rehearsal::testing::parse_seeds;
 
-use crate::diagnostics::DiagnosticFormat;
+use crate::ci_reports::CiReportArgs;
 use crate::library;
 use crate::load::{DenyArgs, TargetArgs};
 use crate::terminal::EXIT_CODES;
@@ -16,17 +16,19 @@ use crate::terminal::EXIT_CODES;
 const EXAMPLES: &str = "\
 Examples:
   rehearsal run lose-two-of-three-zookeepers
-      a scenario of the library (`rehearsal list` shows all of them)
+      a scenario of the library (`rehearsal library` shows all of them)
   rehearsal run lose-the-leader --cluster docker-compose.yml
       on your own cluster
   rehearsal run lose-the-leader --cluster zk-1/zoo.cfg zk-2/zoo.cfg zk-3/zoo.cfg
       on the servers that these files configure
-  rehearsal run lose-the-leader-broker --platforms kafka-3.9-zookeeper,kafka-4.1-kraft
+  rehearsal run lose-the-leader-broker --platform kafka-3.9-zookeeper,kafka-4.1-kraft
       one table, with a column for each platform
   rehearsal run my-scenario.toml --seeds 1..50
       fifty runs, summed up; Ctrl-C shows what is known so far
-  rehearsal run scenarios/*.toml --seeds 1..50 --quiet
-      one line for each scenario
+  rehearsal run scenarios/*.toml --seeds 1..50 --quiet --junit rehearsal.xml
+      one line for each scenario, and a report for CI
+  rehearsal run --chaos --seed 36 --save failure.toml
+      one run of a sweep, as a file that repeats it
   rehearsal run lose-the-leader --seed 7 --json | jq .outages
       for programs: one JSON object per run, times in seconds";
 
@@ -38,20 +40,21 @@ pub struct RunArgs {
     #[arg(value_hint = ValueHint::FilePath)]
     #[arg(add = ArgValueCompleter::new(library::complete_scenario))]
     pub files: Vec<String>,
-    /// The seed of all random decisions [default: 1]
+    /// The seed of all random decisions [default: that of a saved run, or else 1]
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     pub seed: Option<u64>,
     /// Several seeds: 1..50 is fifty runs
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     pub seeds: Option<RangeInclusive<u64>>,
-    /// Random faults instead of the timeline. Without a scenario, clients are drawn as well
-    #[arg(long)]
+    /// One run of a sweep: random faults instead of the timeline. Without a scenario, the cluster
+    /// and the clients are drawn as well
+    #[arg(long, conflicts_with = "seeds")]
     pub chaos: bool,
     #[command(flatten)]
     pub target: TargetArgs,
     #[command(flatten)]
     pub deny: DenyArgs,
-    /// Run each seed twice and compare: exit code 4 if the two differ
+    /// Run each seed twice, and exit with 4 if the two differ, or differ from a saved run
     #[arg(long)]
     pub twice: bool,
     /// Runs in parallel; output does not change [default: one per core]
@@ -63,22 +66,20 @@ pub struct RunArgs {
     /// One line for each scenario
     #[arg(long, short, help_heading = OUTPUT)]
     pub quiet: bool,
-    /// One JSON object per run on stdout, and nothing else there
+    /// One JSON object per run on stdout, and nothing else there; errors in files are JSON on stderr
     #[arg(long, conflicts_with = "quiet", help_heading = OUTPUT)]
     pub json: bool,
-    /// Format of errors in files: text, or json (one object per line)
-    #[arg(long, value_name = "FORMAT", default_value = "text", help_heading = OUTPUT)]
-    #[arg(hide_possible_values = true, hide_default_value = true)]
-    pub format: DiagnosticFormat,
-    /// Save a single run as a scenario that repeats it exactly: for `replay`, `shrink`, `explain`
+    /// Save a single run as a scenario that repeats it exactly: for `run`, `shrink` and `explain`
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = OUTPUT)]
-    pub save_plan: Option<PathBuf>,
+    pub save: Option<PathBuf>,
     /// Write a single run as a web page to look at: one file that needs no network
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = OUTPUT)]
     pub html: Option<PathBuf>,
     /// Write every event of a single run, with its causes, to this file (JSON lines)
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = OUTPUT)]
     pub trace: Option<PathBuf>,
+    #[command(flatten)]
+    pub reports: CiReportArgs,
 }
 
 const OUTPUT: &str = "Output";

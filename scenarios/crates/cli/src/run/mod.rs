@@ -20,6 +20,7 @@ pub use args::RunArgs;
 pub use reproduce::{rerun_command, shrink_command};
 pub use worker::thread_cpu_micros;
 
+use crate::diagnostics::DiagnosticFormat;
 use crate::terminal::{self, Exit};
 use output::RunOutput;
 use worker::{Jobs, SkippedPlatform, WorkerEvent};
@@ -38,7 +39,7 @@ pub fn run(args: &RunArgs) -> Exit {
     match prepare(&args) {
         Ok(jobs) => run_jobs(&Arc::new(jobs)),
         Err(errors) => {
-            args.format.print(&errors);
+            DiagnosticFormat::new(args.json).print(&errors);
             Exit::Unusable
         }
     }
@@ -81,10 +82,12 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     let files = scenarios.iter().map(|one| one.path.clone()).collect();
     let args = &RunArgs { files, ..args.clone() };
     let mut trace = None;
-    for path in args.save_plan.iter().chain(&args.html).filter(|_| args.total_runs() > 1) {
-        let name = path.display().to_string();
-        let help = "give one scenario and one --seed";
-        failed.push(ScenarioError::new(&name, "only a single run can be saved", help));
+    if args.total_runs() > 1 {
+        for path in args.save.iter().chain(&args.html) {
+            let name = path.display().to_string();
+            let help = "give one scenario and one --seed";
+            failed.push(ScenarioError::new(&name, "only a single run can be saved", help));
+        }
     }
     if let Some(path) = &args.trace {
         let name = path.display().to_string();
@@ -106,7 +109,7 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     }
     if !args.quiet && !args.chaos && platforms.len() == 1 {
         let warnings = scenarios.iter().flat_map(|one| one.script.lint(&one.cluster));
-        args.format.print(&warnings.collect::<Vec<_>>());
+        DiagnosticFormat::new(args.json).print(&warnings.collect::<Vec<_>>());
     }
     if let Some(cluster) = &imported {
         args.target.print_cluster_errors(cluster, "");

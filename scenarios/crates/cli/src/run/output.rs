@@ -8,11 +8,13 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use reports::html;
 use reports::platforms::PlatformTable;
 use reports::run::{Run, Verdict};
-use reports::style::Style;
+use reports::style::{Paint, Style};
 use reports::summary::Tally;
+use reports::sweep::{SweepSummary, SweptRun};
 use reports::text;
 
 use super::worker::{FinishedRun, Jobs, SkippedPlatform};
+use crate::diagnostics;
 use crate::terminal::{self, Exit};
 
 pub struct RunOutput {
@@ -22,6 +24,8 @@ pub struct RunOutput {
     tally: Tally,
     /// With `--quiet`: the runs of the scenario that was not printed yet.
     scenario_tally: Tally,
+    /// All runs, for the reports of CI.
+    summary: SweepSummary,
     /// With several platforms: the table of each scenario, by its name.
     tables: Vec<(String, PlatformTable)>,
     finished: u64,
@@ -49,6 +53,7 @@ impl RunOutput {
             style,
             tally: Tally::default(),
             scenario_tally: Tally::default(),
+            summary: SweepSummary::default(),
             tables: Vec::new(),
             finished: 0,
             failed: 0,
@@ -76,9 +81,10 @@ impl RunOutput {
 
     /// Prints a run. Returns `false` if the output is closed.
     pub fn add_run(&mut self, finished: &FinishedRun) -> bool {
-        let FinishedRun { run, sometimes_marks, second_fingerprint, record } = finished;
+        let FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, record } =
+            finished;
         let page = self.jobs.args.html.as_ref().and_then(|_| html::page(run));
-        let files = [(&self.jobs.args.save_plan, record), (&self.jobs.args.html, &page)];
+        let files = [(&self.jobs.args.save, record), (&self.jobs.args.html, &page)];
         for (path, content) in files {
             if let (Some(path), Some(content)) = (path, content)
                 && let Err(error) = std::fs::write(path, content)
@@ -97,6 +103,10 @@ impl RunOutput {
             let help = format!("{reproduce} --twice");
             self.progress.suspend(|| terminal::print_error(&message, Some(&help)));
         }
+        if let Some(saved) = saved_fingerprint {
+            self.compare_with_saved(run, saved);
+        }
+        self.summary.add(&SweptRun::from(run));
         self.tally.add(run, sometimes_marks);
         self.failed += u64::from(run.verdict == Verdict::Fail);
         let args = &self.jobs.args;
@@ -120,6 +130,22 @@ impl RunOutput {
         } else {
             true
         }
+    }
+
+    fn compare_with_saved(&mut self, run: &Run, saved: &str) {
+        let Run { scenario, fingerprint, .. } = run;
+        let text = if fingerprint == saved {
+            format!("{scenario} is the run that was saved: it has the fingerprint {saved}\n")
+        } else {
+            self.is_nondeterministic |= self.jobs.args.twice;
+            let warning = terminal::stderr_style().paint(Paint::Warning, "warning:");
+            format!(
+                "{warning} {scenario} is not the run that was saved: its fingerprint is \
+                 {fingerprint}, not {saved}\nhelp: the file, its cluster or this program have \
+                 changed since. If that is meant, delete `fingerprint` from the file\n"
+            )
+        };
+        self.progress.suspend(|| terminal::print_to_stderr(&text));
     }
 
     /// Not all runs will be made.
@@ -168,6 +194,13 @@ impl RunOutput {
                 let cost = format!("{seconds:.2} s, {cpu:.2} s of CPU time");
                 terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.finished));
             }
+        }
+        for mark in self.tally.unreached_marks() {
+            self.summary.add_failure_of_all("sometimes", mark);
+        }
+        if let Err(error) = self.jobs.args.reports.write(&self.summary) {
+            diagnostics::print_error(&error);
+            return Exit::Unusable;
         }
         match self.tally.verdict() {
             _ if self.is_nondeterministic => Exit::NotDeterministic,

@@ -11,7 +11,7 @@ pub fn rerun_command(file: &str, seed: u64, is_chaos: bool, target: &TargetArgs)
 /// The command that reduces the same run to a file.
 pub fn shrink_command(file: &str, seed: u64, is_chaos: bool, target: &TargetArgs) -> String {
     let mut options = options_of_run(seed, is_chaos);
-    options.push("--output finding.toml".to_owned());
+    options.push("--save finding.toml".to_owned());
     let mut target = target.clone();
     target.denies_known = false;
     command("shrink", &[file.to_owned()], options, &target)

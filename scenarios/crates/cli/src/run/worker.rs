@@ -47,7 +47,9 @@ pub struct FinishedRun {
     pub sometimes_marks: Vec<String>,
     /// Set with `--twice`.
     pub second_fingerprint: Option<String>,
-    /// The file that repeats the run, with `--save-plan`.
+    /// Set if the scenario is a saved run, and no option has changed it.
+    pub saved_fingerprint: Option<String>,
+    /// The file that repeats the run, with `--save`.
     pub record: Option<String>,
 }
 
@@ -85,7 +87,13 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let (place, seed) = args.scenario_and_seed(number);
     let loaded = &jobs.scenarios[place];
     let is_given = args.seed.is_some() || args.seeds.is_some();
-    let seed = loaded.script.seed.filter(|_| !is_given && !args.chaos).unwrap_or(seed);
+    let seed = if is_given || args.chaos { seed } else { loaded.script.seed.unwrap_or(seed) };
+    let is_as_saved = loaded.script.seed == Some(seed)
+        && !args.chaos
+        && !loaded.denies_known
+        && loaded.platform.is_none()
+        && args.target.files().is_empty();
+    let saved_fingerprint = if is_as_saved { loaded.script.fingerprint.clone() } else { None };
     let (script, cluster) = loaded.at_seed(seed);
     let script = script.as_ref();
     let cluster = cluster.as_ref();
@@ -141,11 +149,9 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
         let expectations: Vec<_> = sometimes_marks.iter().map(expectation).collect();
         run.expectations.extend(expectations);
     }
-    let record = args
-        .save_plan
-        .is_some()
-        .then(|| record::record(script, cluster, &run, args.target.files()));
-    FinishedRun { run, sometimes_marks, second_fingerprint, record }
+    let record =
+        args.save.is_some().then(|| record::record(script, cluster, &run, args.target.files()));
+    FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, record }
 }
 
 fn add_cost(statistics: &mut Statistics, cpu_micros: u64) {

@@ -13,7 +13,7 @@ use reports::sweep::SweptRun;
 use super::SweepArgs;
 use crate::load::{LoadedScenario, TargetArgs};
 use crate::run::{rerun_command, shrink_command, thread_cpu_micros};
-use crate::story::run_once;
+use crate::single_run::run_once;
 use crate::terminal;
 
 /// One of so many seeds is run twice, to see that the simulator is deterministic.
@@ -69,14 +69,13 @@ impl Sweep {
     pub fn run(&self, place: usize, seed: u64) -> (SweptRun, Option<String>) {
         let loaded = &self.scenarios[place];
         let scenario = loaded.fixed_at(seed);
-        let is_chaos = loaded.chaos.is_some();
         let cpu_before = thread_cpu_micros();
         let mut run = run_once(&scenario, seed);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
         run.statistics.cpu_seconds = cpu as f64 / 1e6;
         let target = self.target.on(loaded.platform);
-        run.reproduce = rerun_command(&loaded.path, seed, is_chaos, &target);
-        run.shrink = Some(shrink_command(&loaded.path, seed, is_chaos, &target));
+        run.reproduce = rerun_command(&loaded.path, seed, true, &target);
+        run.shrink = Some(shrink_command(&loaded.path, seed, true, &target));
         run.platform = loaded.platform.map(|platform| platform.to_string());
         let repeat = || describe_difference(&run, &run_once(&scenario, seed));
         let difference = seed.is_multiple_of(REPEATED_SEEDS).then(repeat).flatten();
@@ -125,11 +124,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
             loaded.push(target.load_chaos(None, imported)?);
         }
         for name in &scenarios {
-            loaded.push(if args.as_written {
-                target.load_scenario(name, imported)?
-            } else {
-                target.load_chaos(Some(name), imported)?
-            });
+            loaded.push(target.load_chaos(Some(name), imported)?);
         }
     }
     for (place, one) in loaded.iter().enumerate() {

@@ -17,8 +17,9 @@ use rehearsal::testing::parse_seeds;
 use rehearsal::{ScenarioError, Verdict, what_if};
 use reports::sweep::SweepSummary;
 
+use crate::ci_reports::CiReportArgs;
+use crate::diagnostics::{exit_of, write_file};
 use crate::load::{DenyArgs, ImportArgs, quote};
-use crate::story::exit_of;
 use crate::terminal::{self, Exit};
 use jobs::Sweep;
 use store::SweepStore;
@@ -26,13 +27,13 @@ use store::SweepStore;
 const EXAMPLES: &str = "\
 Examples:
   rehearsal sweep
-      a thousand runs of a default cluster with random faults
-  rehearsal sweep --platform kafka-4.1-kraft
-      the same on KRaft, with quorums of different kinds and sizes
+      a thousand runs with random clusters, clients and faults, on KRaft
+  rehearsal sweep --platform kafka-3.9-zookeeper
+      the same with ZooKeeper
   rehearsal sweep docker-compose.yml --time-limit 10m
       ten minutes of random faults on your own cluster
   rehearsal sweep docker-compose.yml --deny known
-      also fail for behaviours of Kafka that are known (`rehearsal explain-code` lists them)
+      also fail for behaviours of Kafka that are known (`rehearsal explain` lists them)
   rehearsal sweep mine.toml --seeds 1..20000 --database sweep.sqlite
       the cluster and the clients of a scenario; add --resume to continue later
   rehearsal sweep --seeds 1..20000 --shard 3/8 --database shard-3.sqlite
@@ -43,13 +44,14 @@ Examples:
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct SweepArgs {
-    /// Scenarios, or the files of a cluster [default: three ZooKeepers and three brokers]
+    /// Scenarios, or the files of a cluster [default: clusters of three to five brokers]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<String>,
     #[command(flatten)]
     import: ImportArgs,
-    /// Move the cluster to these platforms: kafka-3.9-zookeeper,kafka-4.1-kraft
-    #[arg(long, visible_alias = "platform", value_name = "NAME", value_delimiter = ',')]
+    /// Move the cluster to these platforms: kafka-3.9-zookeeper,kafka-4.1-kraft [default: its own,
+    /// or else the newest with KRaft]
+    #[arg(long = "platform", value_name = "NAME", value_delimiter = ',')]
     platforms: Vec<rehearsal::Platform>,
     /// The seeds [default: 1..1000, or as many as fit into the time limit]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
@@ -57,9 +59,6 @@ pub struct SweepArgs {
     /// Stop after this time
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     time_limit: Option<machine::Duration>,
-    /// Run scenarios as they are written, without random faults
-    #[arg(long)]
-    as_written: bool,
     #[command(flatten)]
     deny: DenyArgs,
     /// Keep one row for each run in this SQLite file
@@ -82,12 +81,11 @@ pub struct SweepArgs {
     /// Runs in parallel [default: one per core]
     #[arg(long, short, value_name = "N")]
     jobs: Option<NonZeroUsize>,
-    /// Write a JUnit report
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
-    junit: Option<PathBuf>,
-    /// Write the result as Markdown
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
-    markdown: Option<PathBuf>,
+    /// One JSON object on stdout, and nothing else there
+    #[arg(long, help_heading = "Output")]
+    json: bool,
+    #[command(flatten)]
+    reports: CiReportArgs,
 }
 
 fn parse_shard(text: &str) -> Result<(u64, u64), String> {
@@ -173,23 +171,18 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
 
 /// Prints and writes the result.
 fn finish(args: &SweepArgs, summary: &SweepSummary) -> Result<Exit, ScenarioError> {
-    terminal::print(&summary.render(&terminal::stdout_style()));
-    let write = |path: &Path, text: String| {
-        let name = path.display().to_string();
-        let failed =
-            |error| ScenarioError::new(&name, format!("cannot write `{name}`: {error}"), "");
-        std::fs::write(path, text).map_err(failed)
-    };
-    if let Some(path) = &args.junit {
-        write(path, summary.junit())?;
+    if args.json {
+        terminal::print(&format!("{}\n", summary.to_json()));
+    } else {
+        terminal::print(&summary.render(&terminal::stdout_style()));
     }
-    if let Some(path) = &args.markdown {
-        write(path, summary.markdown())?;
-    }
+    args.reports.write(summary)?;
     if std::env::var_os("GITHUB_ACTIONS").is_some() {
-        terminal::print(&summary.github_annotations());
+        if !args.json {
+            terminal::print(&summary.github_annotations());
+        }
         if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY") {
-            write(Path::new(&path), summary.markdown())?;
+            write_file(Path::new(&path), &summary.markdown())?;
         }
     }
     Ok(match summary.verdict() {

@@ -35,6 +35,9 @@ pub struct CtlArgs {
     /// The `control` address that `rehearsal up` has printed; needed if you run several
     #[arg(long, value_name = "URL")]
     url: Option<String>,
+    /// One JSON object, as the HTTP interface answers
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -77,6 +80,10 @@ fn execute(args: &CtlArgs) -> Result<Exit, String> {
     if let Some(message) = json["error"].as_str() {
         terminal::print_error(message, None);
         return Ok(if matches!(status, 409 | 503) { Exit::Fail } else { Exit::Unusable });
+    }
+    if args.json {
+        terminal::print_json(&json);
+        return Ok(Exit::Pass);
     }
     let nodes = json.get_mut("nodes").map(Value::take).unwrap_or_default();
     let lines: serde_json::Result<Vec<String>> = match args.verb {

@@ -23,6 +23,8 @@ use clap::{Args, ValueHint};
 use kafka_wire::release::KafkaRelease;
 use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
 use machine::Machine;
+use rehearsal::Platform;
+use serde_json::json;
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::quorum_peer::QuorumPeer;
 
@@ -36,14 +38,12 @@ use ready::{Expected, FIRST_CONTROLLER_ID, NewTopic};
 const EXAMPLES: &str = "\
 Examples:
   rehearsal up
-      three servers and three brokers on free ports, which are printed
-  rehearsal up --kraft
-      three controllers and three brokers of Kafka 4.1, without ZooKeeper
-  rehearsal up --brokers 0 --port 2181 --data ./zk
-      ZooKeeper alone on ports 2181 to 2183, with files that survive
-  rehearsal up --kafka 2.5 --port 2181
-      servers on 2181 to 2183, brokers of Kafka 2.5 on 2184 to 2186
-  rehearsal up --zookeepers 1 --brokers 1 --kafka-port 9092 --topic orders:6
+      three controllers and three brokers on free ports, which are printed
+  rehearsal up --platform kafka-2.5-zookeeper --port 2181
+      ZooKeeper on ports 2181 to 2183, brokers of Kafka 2.5 on 2184 to 2186
+  rehearsal up --zookeepers 3 --brokers 0 --port 2181 --data ./zk
+      ZooKeeper alone, with files that survive
+  rehearsal up --controllers 1 --brokers 1 --kafka-port 9092 --topic orders:6
       the smallest cluster, with a topic of six partitions
   rehearsal up --kafka-port 9092 --host 0.0.0.0 --advertised-host host.docker.internal
       for clients in containers on this machine
@@ -56,23 +56,21 @@ or SIGTERM. `rehearsal ctl` injects faults meanwhile.";
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct UpArgs {
-    /// Number of ZooKeeper servers; a single one is standalone
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
-    zookeepers: u16,
-    /// Use KRaft controllers instead of ZooKeeper
-    #[arg(long, conflicts_with = "zookeepers")]
-    kraft: bool,
-    /// Number of KRaft controllers; implies --kraft [default: 3]
+    /// The release and its quorum: kafka-3.9-zookeeper, kafka-4.1-kraft, … [default: the newest
+    /// with KRaft; kafka-fixed-zookeeper with --zookeepers]
+    #[arg(long, value_name = "NAME")]
+    platform: Option<Platform>,
+    /// Number of KRaft controllers [default: 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]
     #[arg(conflicts_with = "zookeepers")]
     controllers: Option<u16>,
-    /// Number of Kafka brokers; 0 for ZooKeeper alone
+    /// Number of ZooKeeper servers instead; a single one is standalone [default: 3 on their
+    /// platforms]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]
+    zookeepers: Option<u16>,
+    /// Number of Kafka brokers; 0 for the quorum alone
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(0..=99))]
     brokers: u16,
-    /// The version of Kafka: 2.3, 2.5, fixed (2.5 with its known defects repaired), 2.8 or 3.9;
-    /// with KRaft 3.9, 4.0 or 4.1 [default: fixed, or 4.1 with KRaft]
-    #[arg(long, value_name = "VERSION")]
-    kafka: Option<String>,
     /// Where servers and brokers keep their files [default: a new temporary folder]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     data: Option<PathBuf>,
@@ -100,6 +98,9 @@ pub struct UpArgs {
     /// Writes the addresses to this file when the cluster can be used
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     ready_file: Option<PathBuf>,
+    /// Print nothing but one JSON object with the addresses, when the cluster can be used
+    #[arg(long)]
+    json: bool,
 }
 
 /// How long a server or broker may take to shut down before it is killed.
@@ -128,18 +129,16 @@ pub fn up(args: &UpArgs) -> Exit {
 }
 
 fn serve(args: &UpArgs) -> Result<Exit, String> {
-    let controllers = args.controllers.or(args.kraft.then_some(3));
-    let is_kraft = controllers.is_some();
-    let release = release(args.kafka.as_deref(), is_kraft)?;
+    let Platform { version: release, is_kraft } = platform(args)?;
+    let count = args.controllers.or(args.zookeepers).unwrap_or(3);
     let topics = topics(args)?;
     let folder = data_folder(args.data.as_deref())?;
     let _lock = lock_folder(&folder)?;
-    check_earlier_cluster(&folder, controllers)?;
+    check_earlier_cluster(&folder, is_kraft.then_some(count))?;
     if let Some(file) = &args.ready_file {
         ignore_missing(std::fs::remove_file(file)).map_err(|error| cannot_write(file, &error))?;
     }
-    let (prefix, count) =
-        controllers.map_or(("zk", args.zookeepers), |count| ("controller", count));
+    let prefix = if is_kraft { "controller" } else { "zk" };
     let servers: Vec<_> = (1..=count).map(|number| format!("{prefix}-{number}")).collect();
     let brokers: Vec<_> = (1..=args.brokers).map(|number| format!("kafka-{number}")).collect();
     let mut live = LiveCluster::new(Options::default());
@@ -190,7 +189,9 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
         let config = broker_config(&[&shared[..], &settings].concat(), release)?;
         start(&mut live, &folder, name, move || KafkaProcess::new(config.clone()))?;
     }
-    terminal::print(&text);
+    if !args.json {
+        terminal::print(&text);
+    }
     let advertised = |address: &SocketAddr| format!("{advertised_host}:{}", address.port());
     let connect: Vec<_> = server_addresses.iter().map(advertised).collect();
     let http = HttpServer::bind(0).map_err(|error| format!("no port is free: {error}"))?;
@@ -200,6 +201,17 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
     if !brokers.is_empty() {
         text.push_str(&format!("bootstrap  {}\n", bootstrap.join(",")));
     }
+    let ready_text = if args.json {
+        let addresses = json!({
+            "control": http.url(),
+            label: connect.join(","),
+            "bootstrap": bootstrap.join(","),
+            "data": folder.display().to_string(),
+        });
+        format!("{addresses}\n")
+    } else {
+        format!("{text}ready\n")
+    };
     let expected = Expected {
         is_kraft,
         servers: server_addresses.into_iter().map(local).collect(),
@@ -222,7 +234,7 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
         {
             report(&cannot_write(&file, &error));
         }
-        terminal::print(&format!("{text}ready\n"));
+        terminal::print(&ready_text);
     });
 
     let nodes = || brokers.iter().chain(&servers);
@@ -246,7 +258,9 @@ fn serve(args: &UpArgs) -> Result<Exit, String> {
     // Brokers first: they close their sessions.
     live.stop_all(&brokers, STOP_TIMEOUT);
     // The active controller would wait for a successor, and all have synced their logs.
-    servers.iter().filter(|_| is_kraft).for_each(|name| drop(live.kill(name)));
+    if is_kraft {
+        servers.iter().for_each(|name| drop(live.kill(name)));
+    }
     live.stop_all(&servers, STOP_TIMEOUT);
     if !was_asked {
         terminal::print_error("all servers have exited", None);
@@ -311,21 +325,19 @@ fn start_controllers(
 }
 
 /// The version of `--kafka`, if it has this mode.
-fn release(name: Option<&str>, is_kraft: bool) -> Result<&'static KafkaRelease, String> {
-    let default = if is_kraft { KafkaRelease::LATEST } else { KafkaRelease::FIXED };
-    let name = name.unwrap_or(default.name());
-    match KafkaRelease::named(name) {
-        Some(release) if is_kraft && !release.has_kraft() => {
-            Err(format!("KRaft needs --kafka {}", KafkaRelease::kraft_choices()))
+fn platform(args: &UpArgs) -> Result<Platform, String> {
+    match args.platform {
+        None if args.zookeepers.is_some() => {
+            Ok(Platform { version: KafkaRelease::FIXED, is_kraft: false })
         }
-        Some(release) if !is_kraft && !release.has_zookeeper => {
-            Err(format!("Kafka {name} has no ZooKeeper: add --kraft"))
+        None => Ok(Platform::KRAFT),
+        Some(platform) if platform.is_kraft && args.zookeepers.is_some() => {
+            Err(format!("{platform} has no ZooKeeper: write --controllers"))
         }
-        Some(release) => Ok(release),
-        None => {
-            let known = KafkaRelease::all().map(KafkaRelease::name).collect::<Vec<_>>().join(", ");
-            Err(format!("version {name} of Kafka is not simulated; choose one of {known}"))
+        Some(platform) if !platform.is_kraft && args.controllers.is_some() => {
+            Err(format!("{platform} has no KRaft controllers: write --zookeepers"))
         }
+        Some(platform) => Ok(platform),
     }
 }
 
@@ -335,7 +347,7 @@ fn check_earlier_cluster(folder: &Path, controllers: Option<u16>) -> Result<(), 
     let advice = match (1..=99).take_while(exists).last() {
         Some(count) if controllers != Some(count) => format!("start it with --controllers {count}"),
         None if controllers.is_some() && folder.join("zk-1").is_dir() => {
-            "start it with ZooKeeper".to_owned()
+            "start it with --zookeepers".to_owned()
         }
         _ => return Ok(()),
     };
@@ -505,10 +517,11 @@ fn server_config(
     ]);
     let is_ensemble = names.len() > 1;
     let [quorum, election] = PEER_PORTS;
-    let members = (1..).zip(names).filter(|_| is_ensemble);
-    settings.extend(members.map(|(number, name): (u32, _)| {
-        (format!("server.{number}"), format!("{name}:{quorum}:{election}"))
-    }));
+    if is_ensemble {
+        for (number, name) in (1..).zip(names) {
+            settings.push((format!("server.{number}"), format!("{name}:{quorum}:{election}")));
+        }
+    }
     let myid = is_ensemble.then(|| (index + 1).to_string());
     let release = zookeeper::release::ZooKeeperRelease::FIXED;
     let mechanisms = Default::default();

@@ -113,9 +113,11 @@ impl Expected {
                 return Err("a controller has not caught up".to_owned());
             }
         }
-        for server in self.servers.iter().filter(|_| !self.is_kraft) {
-            use_and_close_session(*server, SessionId::NONE, &[])
-                .map_err(|_| format!("{server} accepts no sessions"))?;
+        if !self.is_kraft {
+            for server in &self.servers {
+                use_and_close_session(*server, SessionId::NONE, &[])
+                    .map_err(|_| format!("{server} accepts no sessions"))?;
+            }
         }
         let mut controller = None;
         let mut first_leaders = None;
@@ -131,8 +133,10 @@ impl Expected {
             }
             for topic in &metadata.topics {
                 let name = topic.name.as_ref().map_or("a topic", |name| name.as_str());
-                let mut partitions = topic.partitions.iter().filter(|_| needs_full_isr);
-                if partitions.any(|one| one.isr_nodes.len() < one.replica_nodes.len()) {
+                let mut partitions = topic.partitions.iter();
+                if needs_full_isr
+                    && partitions.any(|one| one.isr_nodes.len() < one.replica_nodes.len())
+                {
                     return Err(format!("{name} has replicas that are not in sync"));
                 }
                 if topic.partitions.iter().any(|partition| partition.leader_id.0 < 0) {

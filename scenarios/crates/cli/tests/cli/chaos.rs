@@ -3,7 +3,7 @@
 
 use std::io::Read;
 
-use super::{assert_has, command, rehearsal, scenario};
+use super::{assert_has, command, json_lines, rehearsal, scenario};
 
 /// Three ZooKeeper servers with a defect: a read may miss the last write.
 const STALE_READS: &str = r#"
@@ -53,6 +53,9 @@ fn the_parts_of_a_sweep_add_up_to_the_whole() {
     }
     let combined = rehearsal(&["sweep", "--combine", &parts[0].1, &parts[1].1]);
     assert_eq!(combined.out.lines().next(), whole.out.lines().next());
+    let json = rehearsal(&["sweep", "--combine", &parts[0].1, &parts[1].1, "--json"]);
+    let json = &json_lines(&json.out)[0];
+    assert_eq!((&json["verdict"], &json["runs"]), (&"pass".into(), &9.into()));
 }
 
 #[test]
@@ -82,20 +85,21 @@ fn a_failure_is_saved_repeated_explained_and_reduced() {
     let path = |name: &str| folder.path().join(name).display().to_string();
     let saved = path("saved.toml");
     let shrunk = path("shrunk.toml");
-    let found = rehearsal(&["run", &file, "--chaos", "--seed", "3", "--save-plan", &saved]);
+    let found = rehearsal(&["run", &file, "--chaos", "--seed", "3", "--save", &saved]);
     assert_eq!(found.code, Some(1), "{}", found.out);
     assert_has(&found.out, &["consistent-znode-reads", "--chaos"]);
 
-    let replayed = rehearsal(&["replay", &saved]);
-    assert_eq!((replayed.code, replayed.err.as_str()), (Some(1), ""));
-    assert_has(
-        &rehearsal(&["explain", &saved]).out,
-        &["first shrunk", "Why consistent-znode-reads failed", "caused by   no step"],
-    );
+    let replayed = rehearsal(&["run", &saved]);
+    assert_eq!(replayed.code, Some(1));
+    assert_has(&replayed.err, &["is the run that was saved"]);
+    let explained = rehearsal(&["explain", &saved]);
+    assert_has(&explained.err, &["first shrunk"]);
+    assert_has(&explained.out, &["Why consistent-znode-reads failed", "caused by   no step"]);
 
-    let reduced = rehearsal(&["shrink", &saved, "--output", &shrunk]);
+    let reduced = rehearsal(&["shrink", &saved, "--save", &shrunk, "--json"]);
+    assert_eq!(json_lines(&reduced.out)[0]["steps"], 0);
     assert_has(&reduced.err, &["still fails with 0 of"]);
-    assert_eq!(rehearsal(&["replay", &shrunk]).code, Some(1));
+    assert_eq!(rehearsal(&["run", &shrunk, "--twice"]).code, Some(1));
     let mut text = String::new();
     let file = std::fs::File::open(&shrunk).and_then(|mut file| file.read_to_string(&mut text));
     file.expect("it was written");
@@ -104,10 +108,9 @@ fn a_failure_is_saved_repeated_explained_and_reduced() {
 
     let other = text.replace("fingerprint = \"", "fingerprint = \"0");
     std::fs::write(&shrunk, other).expect("it is writable");
-    let changed = rehearsal(&["replay", &shrunk]);
+    let changed = rehearsal(&["run", &shrunk, "--twice"]);
     assert_eq!(changed.code, Some(4), "{}", changed.out);
-    assert_has(&changed.err, &["this is not the run that was saved"]);
-    assert_has(&rehearsal(&["diff", &saved, &shrunk]).out, &["The first difference is at"]);
+    assert_has(&changed.err, &["is not the run that was saved"]);
 }
 
 /// Every use of chance has a random stream of its own.
@@ -120,12 +123,19 @@ fn without_one_fault_everything_before_it_stays_the_same() {
     let second = r#"{ id = "b", at = "12s", do = "pause", nodes = "any 1 of zk-*" }"#;
     let (_both_folder, both) = scenario(&timeline(&format!("{first}, {second}")));
     let (_one_folder, one) = scenario(&timeline(first));
-    let difference = rehearsal(&["diff", &both, &one, "--seed", "5"]);
-    assert_has(&difference.out, &["The first difference is at 12.000 s", "- ", "pause zk-"]);
+    let events_before_12_s = |file: &str| {
+        let trace = format!("{file}.jsonl");
+        rehearsal(&["run", file, "--seed", "5", "--trace", &trace]);
+        let mut steps = json_lines(&std::fs::read_to_string(trace).expect("it was written"));
+        steps.retain(|step| step["at"].as_u64().is_some_and(|at| at < 12_000_000));
+        steps
+    };
+    let events = events_before_12_s(&both);
+    assert!(events.len() > 100 && events == events_before_12_s(&one));
 }
 
 #[test]
-fn a_known_behaviour_is_named_and_fails_a_sweep_only_if_it_is_denied() {
+fn a_known_behaviour_is_named_and_fails_only_if_it_is_denied() {
     let lost = include_str!("../../../../failing/recovery--min-isr-changed-without-a-leader.toml");
     let (folder, file) = scenario(lost);
     let refused = rehearsal(&["run", &file]);
@@ -137,17 +147,17 @@ fn a_known_behaviour_is_named_and_fails_a_sweep_only_if_it_is_denied() {
     let path = |name: &str| folder.path().join(name).display().to_string();
     let junit = path("junit.xml");
     let markdown = path("sweep.md");
-    let sweep = ["sweep", &file, "--as-written", "--seeds", "1..2"];
-    let passed = rehearsal(&[&sweep[..], &["--junit", &junit, "--markdown", &markdown]].concat());
+    let twice = ["run", &file, "--seeds", "1..2"];
+    let passed = rehearsal(&[&twice[..], &["--junit", &junit, "--markdown", &markdown]].concat());
     assert_eq!(passed.code, Some(0), "{}", passed.out);
     let read = |path| std::fs::read_to_string(path).expect("it was written");
     for text in [passed.out, read(&junit), read(&markdown)] {
         let facts = ["min-isr-change-erases-elr", "maybeClearElr", "seen on real Kafka 4.1.2"];
         assert_has(&text, &facts);
     }
-    let denied = rehearsal(&[&sweep[..], &["--deny", "known"]].concat());
+    let denied = rehearsal(&[&twice[..], &["--deny", "known"]].concat());
     assert_eq!(denied.code, Some(1));
-    assert_has(&denied.out, &["2 of 2 runs failed", "--seed 1 --deny known"]);
+    assert_has(&denied.out, &["2 runs: 2 failed", "--seed 1 --deny known"]);
 }
 
 #[test]
@@ -155,9 +165,10 @@ fn a_shrunk_run_on_imported_files_runs_in_another_directory() {
     let (folder, file) = scenario(STALE_READS);
     let shrunk = folder.path().join("shrunk.toml").display().to_string();
     let cluster = "../../clusters/wurstmeister-corrected/docker-compose.yml";
-    let mut shrink = command(&["shrink", &file, "--chaos", "-o", &shrunk, "--cluster", cluster]);
+    let mut shrink =
+        command(&["shrink", &file, "--chaos", "--save", &shrunk, "--cluster", cluster]);
     let reduced = shrink.current_dir(env!("CARGO_MANIFEST_DIR")).output().expect("it starts");
     assert_has(&String::from_utf8_lossy(&reduced.stderr), &["still fails"]);
-    let replayed = command(&["replay", &shrunk]).current_dir(folder.path()).output();
+    let replayed = command(&["run", &shrunk, "--twice"]).current_dir(folder.path()).output();
     assert_eq!(replayed.expect("it starts").status.code(), Some(1));
 }

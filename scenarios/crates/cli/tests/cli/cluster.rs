@@ -1,4 +1,4 @@
-//! `rehearsal cluster`: its output and the exit code.
+//! `rehearsal check`: its output and the exit code.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use super::{STEADY, assert_has, command, rehearsal, root, run, scenario};
 #[test]
 fn a_cluster_that_works() {
     let output =
-        rehearsal(&["cluster", "scenarios/clusters/wurstmeister-corrected/docker-compose.yml"]);
+        rehearsal(&["check", "scenarios/clusters/wurstmeister-corrected/docker-compose.yml"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
     assert!(output.out.starts_with("OK: no errors found"), "{}", output.out);
     assert_has(
@@ -23,7 +23,7 @@ fn a_cluster_that_works() {
 #[test]
 fn a_cluster_with_an_error_exits_1() {
     let file = "scenarios/clusters/wurstmeister-with-listeners/docker-compose.yml";
-    let output = rehearsal(&["cluster", file, "--seed", "2"]);
+    let output = rehearsal(&["check", file, "--seed", "2"]);
     assert_eq!((output.code, output.err.as_str()), (Some(1), ""));
     assert_has(&output.out, &["3 standalone servers", "error Z02", "error K06", "help:"]);
 }
@@ -31,7 +31,7 @@ fn a_cluster_with_an_error_exits_1() {
 #[test]
 fn programs_get_one_object() {
     let file = "scenarios/clusters/debezium-one-id/docker-compose.yml";
-    let output = rehearsal(&["cluster", file, "--json"]);
+    let output = rehearsal(&["check", file, "--json"]);
     assert_eq!((output.code, output.err.as_str()), (Some(1), ""));
     assert_eq!(output.out.lines().count(), 1);
     let inspection: Value = serde_json::from_str(&output.out).expect("it is JSON");
@@ -51,17 +51,17 @@ fn programs_get_one_object() {
 fn settings_are_shown_on_request() {
     let file = "scenarios/clusters/plain-three-and-three/kafka-1/server.properties";
     let servers = "scenarios/clusters/plain-three-and-three/zk-1/zoo.cfg";
-    let relevant = rehearsal(&["cluster", file, servers, "--settings"]).out;
+    let relevant = rehearsal(&["check", file, servers, "--settings"]).out;
     assert_has(&relevant, &["min.insync.replicas", "tickTime", "server.properties:"]);
     assert!(!relevant.contains("log.cleaner.threads"), "{relevant}");
-    let all = rehearsal(&["cluster", file, servers, "--settings", "--all"]).out;
+    let all = rehearsal(&["check", file, servers, "--settings", "--all"]).out;
     assert_has(&all, &["log.cleaner.threads", "jute.maxbuffer"]);
 }
 
 #[test]
 fn a_scenario_has_a_cluster_too() {
     let (_folder, file) = scenario(STEADY);
-    let output = rehearsal(&["cluster", &file]);
+    let output = rehearsal(&["check", &file, "--settings"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
     assert_has(&output.out, &["ZooKeeper is one ensemble of 3 servers"]);
 }
@@ -70,7 +70,7 @@ fn a_scenario_has_a_cluster_too() {
 fn a_compose_file_comes_from_the_standard_input() {
     let path = root().join("scenarios/clusters/confluent-three/docker-compose.yml");
     let file = std::fs::File::open(path).expect("it is in the repository");
-    let output = run(command(&["cluster", "-"]).stdin(file));
+    let output = run(command(&["check", "-"]).stdin(file));
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
     assert_has(&output.out, &["Kafka is one cluster of 3 brokers"]);
 }
@@ -104,10 +104,10 @@ fn one_of_several_clusters_is_chosen_and_secrets_stay_secret() {
     let file = path.display().to_string();
     let release = ["--env", "RELEASE=3.6.3"];
     let with = |words: &[&str]| rehearsal(&[words, &release].concat());
-    let output = with(&["cluster", &file]);
+    let output = with(&["check", &file]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
     assert_has(&output.out, &["2 Kafka clusters: source; target", "--only source"]);
-    let question = ["what-if", &file, "--lose", "keeper-b", "--runs", "1"];
+    let question = ["what-if", &file, "--lose", "keeper-b", "--seed", "1"];
     let output = with(&question);
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
     assert_has(&output.err, &["several Kafka clusters", "`--only source` or `--only target`"]);
@@ -115,12 +115,12 @@ fn one_of_several_clusters_is_chosen_and_secrets_stay_secret() {
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
     assert_has(&output.out, &["1 ZooKeeper, 1 broker", "only = \"target\""]);
     for options in [&["--json"][..], &["--settings", "--all"]] {
-        let output = with(&[&["cluster", &file][..], options].concat());
+        let output = with(&[&["check", &file][..], options].concat());
         assert_has(&output.out, &["******"]);
         assert!(!output.out.contains("hunter2"), "{}", output.out);
     }
     std::fs::write(&path, TWO_CLUSTERS.replace("hunter2", "a$hunter2")).expect("it is written");
-    let output = with(&["cluster", &file]);
+    let output = with(&["check", &file]);
     assert_has(&output.out, &["in this secret"]);
     assert!(!output.out.contains("hunter2"), "{}", output.out);
 }
@@ -167,7 +167,8 @@ fn the_options_for_files_are_the_same_for_all_commands() {
     let output = rehearsal(&["check", &file]);
     assert_eq!(output.code, Some(3));
     assert_has(&output.out, &["required variable RELEASE is missing"]);
-    for args in [vec!["check", &file], vec!["cluster", &compose], vec!["cluster", &file]] {
+    for args in [vec!["check", &file], vec!["check", &compose], vec!["check", &file, "--settings"]]
+    {
         let output = rehearsal(&[&args[..], &options].concat());
         assert_eq!(output.code, Some(0), "{args:?}: {}{}", output.out, output.err);
         assert!(!output.out.contains("1kafka"), "{args:?}: {}", output.out);

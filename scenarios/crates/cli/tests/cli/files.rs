@@ -1,4 +1,4 @@
-//! Commands for scenario files: `check`, `fmt`, `explain-code` and `schema`; and JSON diagnostics.
+//! Commands for scenario files: `check`, `fmt`, `explain` and `schema`; and JSON diagnostics.
 
 use serde_json::Value;
 
@@ -19,22 +19,19 @@ fn check_reports_errors_and_warnings() {
     let output = rehearsal(&["check", &file]);
     assert_eq!(output.code, Some(0), "warnings do not keep it from running");
     assert_has(&output.out, &["W0601", "scenario.toml:9:31", "never holds", "from 0 to 3"]);
-    assert_eq!(
-        output.err,
-        "1 file: no errors, 1 warning\nexplained by: rehearsal explain-code W0601\n"
-    );
+    assert_eq!(output.err, "1 file: no errors, 1 warning\nexplained by: rehearsal explain W0601\n");
 
     let (_folder, file) = scenario(&STEADY.replace("zk.quorum", "zk-4 is up"));
     let output = rehearsal(&["check", &file, "no-such-file.toml"]);
     assert_eq!(output.code, Some(3));
     assert_has(&output.out, &["E0301", "did you mean", "no-such-file.toml"]);
-    assert_has(&output.err, &["2 files: 2 errors, no warnings", "explain-code E0301"]);
+    assert_has(&output.err, &["2 files: 2 errors, no warnings", "explain E0301"]);
 }
 
 #[test]
 fn check_reports_json() {
     let (_folder, file) = scenario(&STEADY.replace("zk.quorum", "zk-4 is up and zk-5 is up"));
-    let output = rehearsal(&["check", "--format", "json", &file, "missing.toml"]);
+    let output = rehearsal(&["check", "--json", &file, "missing.toml"]);
     assert_eq!((output.code, output.err.as_str()), (Some(3), ""));
     let found = json_lines(&output.out);
     assert_eq!(found.len(), 3);
@@ -52,26 +49,29 @@ fn check_reports_json() {
 #[test]
 fn a_run_prints_warnings() {
     let (_folder, file) = scenario(&with_warning());
-    let output = rehearsal(&["run", &file, "--format", "json"]);
+    let output = rehearsal(&["run", &file, "--json"]);
     assert_eq!(output.code, Some(1), "{}", output.out);
-    let warned = json_lines(&output.err);
+    let warned = json_lines(output.err.lines().next().expect("there is a warning"));
     assert_eq!((warned.len(), &warned[0]["severity"]), (1, &"warning".into()));
     let (_folder, file) = scenario(&STEADY.replace("every", "evry"));
-    let output = rehearsal(&["run", &file, "--format", "json"]);
+    let output = rehearsal(&["run", &file, "--json"]);
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
     assert_eq!(json_lines(&output.err)[0]["code"], "E0101");
 }
 
 #[test]
 fn a_code_is_explained() {
-    let output = rehearsal(&["explain-code", "e0107"]);
+    let output = rehearsal(&["explain", "e0107"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""));
     assert_has(&output.out, &["E0107 (error): a version that is not modelled", "Wrong:", "Right:"]);
-    let output = rehearsal(&["explain-code"]);
+    let output = rehearsal(&["explain"]);
     assert_has(&output.out, &["\nE0504  ", "\nW0601  ", "\nZ02    ", "\nK22    "]);
-    let output = rehearsal(&["explain-code", "E1007"]);
+    let output = rehearsal(&["explain", "E1007"]);
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
-    assert_has(&output.err, &["there is no code `E1007`", "did you mean", "`E0107`"]);
+    assert_has(
+        &output.err,
+        &["there is no scenario, code or check `E1007`", "did you mean", "`E0107`"],
+    );
 }
 
 #[test]
@@ -96,4 +96,13 @@ fn the_schema_is_json() {
     let output = rehearsal(&["schema"]);
     let schema: Value = serde_json::from_str(&output.out).expect("it is JSON");
     assert_eq!(schema["$schema"], "https://json-schema.org/draft/2020-12/schema");
+}
+
+#[test]
+fn explanations_are_json_on_request() {
+    let output = rehearsal(&["explain", "Z02", "exactly-once", "stray-leader", "--json"]);
+    let kinds: Vec<_> = json_lines(&output.out).iter().map(|one| one["kind"].clone()).collect();
+    assert_eq!(kinds, ["code", "check", "known-behaviour"]);
+    let output = rehearsal(&["explain", "lose-the-leader-broker", "--json"]);
+    assert_eq!(json_lines(&output.out)[0]["events"][0]["message"], "kill kafka-1");
 }

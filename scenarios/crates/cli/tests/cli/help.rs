@@ -4,21 +4,35 @@
 use super::{assert_has, command, json_lines, rehearsal, root, run};
 
 /// The names of all subcommands, as listed by `--help`.
-fn commands() -> Vec<String> {
+pub fn commands() -> Vec<String> {
     let help = rehearsal(&["--help"]).out;
-    let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let listed = listed.take_while(|line| !line.is_empty());
-    let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
-    names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
+    let mut names = Vec::new();
+    for line in help.lines().take_while(|line| *line != "Options:") {
+        if let Some(entry) = line.strip_prefix("  ") {
+            names.extend(entry.split(' ').next());
+        } else if let Some(others) = line.strip_prefix("For editors and shells: ") {
+            names.extend(others.split(", "));
+        }
+    }
+    names.into_iter().map(str::to_owned).collect()
+}
+
+#[test]
+fn every_command_that_answers_has_json() {
+    let without: Vec<_> = commands()
+        .into_iter()
+        .filter(|name| !rehearsal(&[name, "--help"]).out.contains("--json"))
+        .collect();
+    assert_eq!(without, ["ui", "fmt", "schema", "completions", "man"]);
 }
 
 #[test]
 fn every_command_has_help_with_examples() {
     let commands = commands();
-    for known in ["run", "list", "show", "up", "completions", "man", "help"] {
+    for known in ["run", "library", "up", "completions", "man"] {
         assert!(commands.iter().any(|command| command == known), "no {known} in {commands:?}");
     }
-    for name in commands.iter().filter(|name| *name != "help") {
+    for name in &commands {
         for args in [[name, "--help"], [name, "-h"], ["help", name]] {
             let output = rehearsal(&args);
             assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{args:?}");
@@ -34,7 +48,7 @@ fn every_command_has_help_with_examples() {
 
 #[test]
 fn help_fits_80_columns() {
-    for name in commands().iter().filter(|name| *name != "help") {
+    for name in &commands() {
         let output = run(command(&[name, "--help"]).env("COLUMNS", "80"));
         let long: Vec<_> = output.out.lines().filter(|line| line.chars().count() > 80).collect();
         assert!(long.is_empty(), "rehearsal {name} --help: {long:#?}");
@@ -66,7 +80,7 @@ fn commands_options_names_and_files_are_completed() {
     assert_eq!(completed(&["comp"]), ["completions"]);
     assert!(completed(&["run", "steady-state", "--se"]).contains(&"--seeds".to_owned()));
     assert_eq!(completed(&["run", "lose-the-c"]), ["lose-the-controller"]);
-    assert_eq!(completed(&["show", "steady"]), ["steady-state"]);
+    assert_eq!(completed(&["library", "steady"]), ["steady-state"]);
     assert_eq!(
         completed(&["run", "steady-state", "scenarios/library/steady"]),
         ["scenarios/library/steady-state.toml"]
@@ -86,7 +100,7 @@ fn manual_pages_have_the_words_of_the_help() {
     assert_eq!((output.code, output.out.as_str()), (Some(0), ""), "{}", output.err);
     let page = |name: &str| std::fs::read_to_string(pages.join(name)).expect("it is written");
     assert_eq!(page("rehearsal.1"), main.out);
-    for name in commands().iter().filter(|name| *name != "help") {
+    for name in &commands() {
         assert_has(&page(&format!("rehearsal-{name}.1")), &[".SH SYNOPSIS", ".SH EXAMPLES"]);
     }
     let output = rehearsal(&["man", "README.md"]);
@@ -96,7 +110,7 @@ fn manual_pages_have_the_words_of_the_help() {
 
 #[test]
 fn the_library_is_listed_with_first_sentences() {
-    let output = rehearsal(&["list"]);
+    let output = rehearsal(&["library"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""));
     assert_has(&output.out, &["steady-state", "Nothing happens.", "lose-two-of-three-zookeepers"]);
     assert!(output.out.lines().count() >= 15);
@@ -104,17 +118,17 @@ fn the_library_is_listed_with_first_sentences() {
 
 #[test]
 fn the_library_is_searched_by_words() {
-    let output = rehearsal(&["list", "STEADY", "kafka"]);
+    let output = rehearsal(&["library", "STEADY", "kafka"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""));
     assert!(output.out.starts_with("kafka-steady-state  "), "{}", output.out);
-    let none = rehearsal(&["list", "steady", "no-such-word"]);
+    let none = rehearsal(&["library", "steady", "no-such-word"]);
     assert_eq!((none.code, none.out.as_str()), (Some(3), ""));
     assert_has(&none.err, &["no scenario of the library has `steady no-such-word`"]);
 }
 
 #[test]
 fn the_library_is_listed_for_programs() {
-    let output = rehearsal(&["list", "--json"]);
+    let output = rehearsal(&["library", "--json"]);
     let scenarios = json_lines(&output.out);
     let steady = scenarios.iter().find(|one| one["name"] == "steady-state").expect("it is there");
     assert_eq!(steady["summary"], "Nothing happens.");
@@ -124,11 +138,11 @@ fn the_library_is_listed_for_programs() {
 
 #[test]
 fn a_scenario_of_the_library_is_shown_as_it_is() {
-    let output = rehearsal(&["show", "lose-the-leader"]);
+    let output = rehearsal(&["library", "lose-the-leader"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""));
     let file = root().join("scenarios/library/lose-the-leader.toml");
     assert_eq!(output.out, std::fs::read_to_string(file).expect("it is in the library"));
-    let output = rehearsal(&["show", "lose-the-laeder"]);
+    let output = rehearsal(&["library", "lose-the-laeder"]);
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
     assert_has(&output.err, &["`lose-the-laeder`", "did you mean `lose-the-leader`?"]);
 }
@@ -137,19 +151,20 @@ fn a_scenario_of_the_library_is_shown_as_it_is() {
 fn errors_say_what_to_try() {
     let compose = "scenarios/clusters/confluent-corrected/docker-compose.yml";
     let order = "put scenarios before --cluster";
-    let errors: [(&[&str], &[&str]); 9] = [
+    let errors: [(&[&str], &[&str]); 10] = [
         (&["run", "steady-stat"], &["did you mean `steady-state`?"]),
-        (&["run", "nothing-like-it"], &["`rehearsal list` shows all of them"]),
-        (&["run", "./nothing-like-it.toml"], &["cannot read", "`rehearsal list`"]),
+        (&["run", "nothing-like-it"], &["`rehearsal library` shows all of them"]),
+        (&["run", "./nothing-like-it.toml"], &["cannot read", "`rehearsal library`"]),
         (
             &["run", "scenarios/library/"],
             &["is a folder", "rehearsal run scenarios/library/*.toml"],
         ),
-        (&["run", compose], &["not a scenario", "rehearsal cluster"]),
+        (&["run", compose], &["not a scenario", "rehearsal check"]),
         (&["run", "--cluster", compose, "steady-state.toml"], &[order]),
         (&["run", "steady-state", "--cluster", "steady-state.toml"], &["is a scenario", order]),
         (&["run", "steady-state", "--seeds", "7"], &["as in 1..50; one alone is --seed"]),
-        (&["lits"], &["'list'"]),
+        (&["libary"], &["'library'"]),
+        (&["run", "--chaos", "--seeds", "1..9"], &["`rehearsal sweep` runs many seeds"]),
     ];
     for (args, hints) in errors {
         let output = rehearsal(args);
@@ -167,13 +182,13 @@ fn colours_are_for_terminals_unless_asked_for() {
         let output = run(&mut command);
         format!("{}{}", output.out, output.err).contains('\u{1b}')
     };
-    for args in [&["list"][..], &["help"], &["run"], &["run", "no-such.toml"]] {
+    for args in [&["library"][..], &["help"], &["run"], &["run", "no-such.toml"]] {
         let with = |colour: &'static str| [args, &["--color", colour]].concat();
         assert!(!colours(args, &[]), "{args:?}");
         assert!(!colours(args, &[("CLICOLOR_FORCE", "1"), ("NO_COLOR", "1")]), "{args:?}");
         assert!(!colours(&with("never"), &[("CLICOLOR_FORCE", "1")]), "{args:?}");
     }
-    for args in [&["list"][..], &["--help"]] {
+    for args in [&["library"][..], &["--help"]] {
         assert!(colours(args, &[("CLICOLOR_FORCE", "1")]), "{args:?}");
         assert!(colours(&[args, &["--color=always"]].concat(), &[("NO_COLOR", "1")]), "{args:?}");
     }

@@ -47,7 +47,7 @@ fn a_page_says_what_broke_and_what_would_have_helped() {
 fn a_page_answers_what_if() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("report.html").display().to_string();
-    let question = ["what-if", what_if::CORRECTED, "--lose", "zk-1", "--runs", "1"];
+    let question = ["what-if", what_if::CORRECTED, "--lose", "zk-1", "--seed", "1"];
     let output = rehearsal(&[&question[..], &["--html", &file]].concat());
     assert_eq!(output.code, Some(0), "{}", output.err);
     let page = std::fs::read_to_string(&file).expect("it was written");

@@ -2,12 +2,12 @@
 
 mod chaos;
 mod cluster;
+mod documents;
 mod files;
 mod help;
 mod html;
 mod learn;
 mod many_runs;
-mod readme;
 mod up;
 mod what_if;
 
@@ -50,7 +50,8 @@ struct Finished {
 fn command(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rehearsal"));
     command.arg0("rehearsal").args(args).current_dir(root()).stdin(Stdio::null());
-    for variable in ["CARGO", "COLUMNS", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE"] {
+    for variable in ["CARGO", "COLUMNS", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "GITHUB_ACTIONS"]
+    {
         command.env_remove(variable);
     }
     command
@@ -104,9 +105,9 @@ fn wrong_usage_exits_3() {
         vec!["ui", "no-such-scenario"],
         vec!["ui", TABS],
         vec!["learn", "scenarios/library"],
-        vec!["cluster"],
-        vec!["cluster", "no-such-file.yml"],
-        vec!["cluster", TABS],
+        vec!["check"],
+        vec!["check", "no-such-file.yml"],
+        vec!["check", TABS],
         vec!["completions", "dish"],
         what_if(&["--then", "zk-1"]),
         what_if(&["--lose", "zk-9"]),
@@ -141,7 +142,7 @@ fn a_run_on_files_with_errors_never_passes() {
     let cluster = "scenarios/clusters/wurstmeister-three-by-mistake/docker-compose.yml";
     let output = rehearsal(&["run", &file, "--cluster", cluster]);
     assert_eq!(output.code, Some(1), "{}", output.out);
-    assert_has(&output.err, &["Z01", "K01", &format!("rehearsal cluster {cluster}")]);
+    assert_has(&output.err, &["Z01", "K01", &format!("rehearsal check {cluster}")]);
     assert!(output.out.starts_with("FAIL  steady  seed 1\n"), "{}", output.out);
     assert_has(&output.out, &["Z01 at 0.000 s", "docker-compose.yml:9:7"]);
     let command = format!("  rehearsal run {file} --seed 1 --cluster {cluster}\n");
@@ -217,8 +218,8 @@ fn a_failed_assertion_is_a_finding_of_its_run() {
         (&["run", FILE, "--seed", "2"][..], 1, &finding[..]),
         (&["run", FILE, "--seed", "2"], 1, &["--seed 2"]),
         (&["explain", FILE], 0, &finding),
-        (&["sweep", FILE, "--as-written", "--seeds", "1..3"], 1, &["panic", "3 runs"]),
-        (&["shrink", FILE, "--output", &shrunk], 1, &finding),
+        (&["run", FILE, "--seeds", "1..3"], 1, &["panic", "3 runs"]),
+        (&["shrink", FILE, "--save", &shrunk], 1, &finding),
         (&["run", &shrunk], 1, &finding),
     ] {
         let output = rehearsal(args);

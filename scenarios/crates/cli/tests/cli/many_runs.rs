@@ -165,7 +165,7 @@ fn a_closed_output_ends_it_quietly() {
 
 #[test]
 fn platforms_are_columns_and_say_why_they_cannot_play() {
-    let both = "--platforms=kafka-3.9-zookeeper,kafka-4.1-kraft";
+    let both = "--platform=kafka-3.9-zookeeper,kafka-4.1-kraft";
     let last_replica = "scenarios/platforms/10-the-last-in-sync-replica-dies.toml";
     let table = rehearsal(&["run", last_replica, "steady-state", both]);
     assert_eq!(table.code, Some(0), "{}", table.err);

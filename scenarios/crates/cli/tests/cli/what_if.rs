@@ -11,8 +11,8 @@ const MISTAKEN: &str = "scenarios/clusters/wurstmeister-three-by-mistake/docker-
 fn the_answer_comes_without_the_scenario_which_can_be_kept() {
     let folder = tempfile::tempdir().expect("a folder");
     let kept = folder.path().join("two-zookeepers.toml").display().to_string();
-    let args = ["what-if", CORRECTED, "--lose", "zk-2, zk-3", "--runs", "1"];
-    let output = rehearsal(&[&args[..], &["--keep", &kept]].concat());
+    let args = ["what-if", CORRECTED, "--lose", "zk-2, zk-3", "--seed", "1"];
+    let output = rehearsal(&[&args[..], &["--save", &kept]].concat());
     assert_eq!(output.code, Some(0), "{}", output.err);
     assert_has(
         &output.out,
@@ -32,7 +32,7 @@ fn the_answer_comes_without_the_scenario_which_can_be_kept() {
 
 #[test]
 fn json_is_one_object() {
-    let args = ["what-if", CORRECTED, "--lose", "leader(orders-0)", "--runs", "1", "--json"];
+    let args = ["what-if", CORRECTED, "--lose", "leader(orders-0)", "--seed", "1", "--json"];
     let output = rehearsal(&args);
     assert_eq!(output.code, Some(0), "{}", output.err);
     let answer = &json_lines(&output.out)[0];
@@ -46,7 +46,7 @@ fn json_is_one_object() {
 
 #[test]
 fn files_with_errors_are_answered_and_exit_1() {
-    let output = rehearsal(&["what-if", MISTAKEN, "--lose", "zk-1", "--runs", "1"]);
+    let output = rehearsal(&["what-if", MISTAKEN, "--lose", "zk-1", "--seed", "1"]);
     assert_eq!(output.code, Some(1), "{}{}", output.out, output.err);
     assert_has(&output.out, &["the files have errors (", "Z01"]);
 }
@@ -58,9 +58,11 @@ fn errors_that_no_simulation_shows_are_named_too() {
     let text = "services:\n  keeper:\n    image: bitnami/zookeeper:3.8\n    \
                 environment: [ALLOW_ANONYMOUS_LOGIN=yes]\n";
     std::fs::write(&file, text).expect("it can be written");
-    for option in ["--markdown", "--lose=keeper"] {
-        let output = rehearsal(&["what-if", &file, "--runs", "1", option]);
+    let markdown = folder.path().join("answer.md");
+    for option in [&format!("--markdown={}", markdown.display()), "--lose=keeper"] {
+        let output = rehearsal(&["what-if", &file, "--seed", "1", option]);
         assert_eq!(output.code, Some(1), "{}{}", output.out, output.err);
         assert_has(&output.out, &["the files have errors (V03)"]);
     }
+    assert_has(&std::fs::read_to_string(markdown).expect("it was written"), &["(V03)"]);
 }

@@ -1,4 +1,4 @@
-//! The rules behind all diagnostic codes, for `rehearsal explain-code`.
+//! The rules behind all diagnostic codes, for `rehearsal explain`.
 //!
 //! `E` and `W` are errors and warnings about scenario files; `Y` (layout), `N` (network), `Z`
 //! (ZooKeeper), `K` (Kafka), `V` (versions) and `F` (files) are about the files of clusters. A code

@@ -56,10 +56,12 @@ pub(super) fn assume_ensemble(
         servers[..before].iter().filter(|(other, _)| *other == host).count()
     };
     let mut entries = Vec::new();
-    for (index, (host, _)) in servers.iter().enumerate().filter(|_| servers.len() > 1) {
-        let offset = same_host(host, index); // servers on one machine need ports of their own
-        let address = format!("{host}:{}:{}", 2888 + offset, 3888 + offset);
-        entries.push((format!("server.{}", index + 1), address));
+    if servers.len() > 1 {
+        for (index, (host, _)) in servers.iter().enumerate() {
+            let offset = same_host(host, index); // servers on one machine need ports of their own
+            let address = format!("{host}:{}:{}", 2888 + offset, 3888 + offset);
+            entries.push((format!("server.{}", index + 1), address));
+        }
     }
     let mut ensemble = Vec::new();
     for (index, (host, port)) in servers.iter().enumerate() {
@@ -109,7 +111,8 @@ pub(super) fn assume_members(
     };
     let template = given.zookeeper.clone();
     let id_of = |server: &ZooKeeper| server.myid.as_ref().map(|id| id.value.trim().to_owned());
-    let (Some(own_id), location) = (id_of(&template), given.location.clone()) else { return };
+    let Some(own_id) = id_of(&template) else { return };
+    let location = given.location.clone();
     let is_line = |line: &&Property| line.key.starts_with("server.");
     let lines: Vec<Property> = template.properties.iter().filter(is_line).cloned().collect();
     if lines.len() < 2 || servers.len() >= lines.len() || lines.len() > SERVERS_MAX {
@@ -170,10 +173,13 @@ pub(super) fn assume_controllers(
             continue;
         }
         let id = controller.id.or_else(|| free_ids.next()).unwrap_or_default();
-        let (host, mut name) = match is_loopback(controller.host) {
-            true if given.is_container || given.broker.is_controller() => continue,
-            true => (given.broker.host.clone(), format!("controller-{id}")),
-            false => place(controller.host),
+        let (host, mut name) = if is_loopback(controller.host) {
+            if given.is_container || given.broker.is_controller() {
+                continue;
+            }
+            (given.broker.host.clone(), format!("controller-{id}"))
+        } else {
+            place(controller.host)
         };
         while nodes.iter().chain(&added).any(|one| one.name() == name) {
             name = format!("{name}-controller-{id}");
@@ -198,10 +204,13 @@ pub(super) fn assume_controllers(
 fn controller_properties(given: &Broker, id: i32, at: &ListedController<'_>) -> Vec<Property> {
     let name = given.list("controller.listener.names").next().unwrap_or("CONTROLLER");
     let mut listeners = vec![format!("{name}://{}:{}", at.host, at.port)];
-    for listener in given.list("listeners").filter(|_| given.is_controller()) {
-        let other = listener.split(':').next().filter(|other| !other.eq_ignore_ascii_case(name));
-        let (_, port) = split_address(listener);
-        listeners.extend(other.map(|other| format!("{other}://{}:{port}", at.host)));
+    if given.is_controller() {
+        for listener in given.list("listeners") {
+            let other =
+                listener.split(':').next().filter(|other| !other.eq_ignore_ascii_case(name));
+            let (_, port) = split_address(listener);
+            listeners.extend(other.map(|other| format!("{other}://{}:{port}", at.host)));
+        }
     }
     let is_combined = given.is_controller() && given.is_broker();
     let own = [

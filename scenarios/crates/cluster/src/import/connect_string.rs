@@ -55,7 +55,8 @@ pub(super) fn check_connect_string(
     let mut ensembles: SortedSet<usize> = SortedSet::new();
     let mut used = Vec::new();
     for (name, port) in server_addresses(list) {
-        let name = connect.loopback_host.as_deref().filter(|_| is_loopback(name)).unwrap_or(name);
+        let name =
+            if is_loopback(name) { connect.loopback_host.as_deref().unwrap_or(name) } else { name };
         let number = port.parse().unwrap_or_default();
         used.push(format!("{name}:{port}"));
         if is_loopback(name) {
@@ -83,7 +84,9 @@ pub(super) fn check_connect_string(
         let there = || endpoints.iter().filter(|one| one.host == place.host);
         let carries = |host: &Host| host.machine.as_deref() == Some(place.host);
         if let Some(endpoint) = there().find(|one| one.has_port(place.port)) {
-            ensembles.extend(Some(endpoint.ensemble).filter(|_| endpoint.has_quorum));
+            if endpoint.has_quorum {
+                ensembles.insert(endpoint.ensemble);
+            }
         } else if let Some(ZooKeeperEndpoint { port: actual, .. }) = there().next() {
             let message = format!("nothing listens on {name}:{port}: the client port is {actual}");
             let help = format!("containers reach it at {name}:{actual}, whatever `ports` says");

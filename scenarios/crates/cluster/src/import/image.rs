@@ -131,7 +131,9 @@ impl Image {
     /// The reason why the image cannot be pulled, and the one to use instead.
     pub fn replacement(&self) -> Option<(String, String)> {
         let Self { text, repository, tag, .. } = self;
-        if let Some(name) = repository.strip_prefix("bitnami/").filter(|_| !self.is_mirrored) {
+        if let Some(name) = repository.strip_prefix("bitnami/")
+            && !self.is_mirrored
+        {
             // https://github.com/bitnami/containers/issues/83267
             let message = format!(
                 "Docker Hub no longer has `{text}`: Bitnami moved its images to `bitnamilegacy` in \

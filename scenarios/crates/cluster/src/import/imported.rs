@@ -164,12 +164,15 @@ impl ImportedBroker {
 
     /// Empty unless it is a KRaft node.
     pub fn listed_controllers(&self) -> Vec<ListedController<'_>> {
-        ListedController::all(&|key| self.setting(key).filter(|_| self.broker.is_kraft()))
+        ListedController::all(&|key| if self.broker.is_kraft() { self.setting(key) } else { None })
     }
 
     /// The host in a controller's own entry of `controller.quorum.voters`.
     pub fn own_voter_host(&self) -> Option<&str> {
-        let id = self.broker.id().filter(|_| self.broker.is_controller())?;
+        if !self.broker.is_controller() {
+            return None;
+        }
+        let id = self.broker.id()?;
         Some(self.listed_controllers().iter().find(|one| one.id == Some(id))?.host)
     }
 

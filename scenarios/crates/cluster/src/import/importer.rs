@@ -325,7 +325,8 @@ pub(super) fn sanitize_name(name: &str) -> String {
 pub(super) fn join_path(file: &str, path: &str) -> String {
     // A pipe (`<(docker compose config)`) has no folder.
     let is_pipe = ["/dev/", "/proc/"].iter().any(|folder| file.starts_with(folder));
-    let folder = Path::new(file).parent().filter(|_| !is_pipe).unwrap_or(Path::new(""));
+    let folder = if is_pipe { None } else { Path::new(file).parent() };
+    let folder = folder.unwrap_or(Path::new(""));
     folder.join(path.strip_prefix("./").unwrap_or(path)).display().to_string()
 }
 

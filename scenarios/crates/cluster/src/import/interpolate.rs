@@ -23,7 +23,10 @@ pub(super) fn open_project(importer: &mut Importer<'_>, compose_file: &str) {
 
 /// The text of a scalar with its variables resolved; `None` for null and for other types.
 pub(super) fn text_of(importer: &mut Importer<'_>, node: &YamlNode) -> Option<String> {
-    let text = node.text().filter(|_| !node.is_null())?;
+    if node.is_null() {
+        return None;
+    }
+    let text = node.text()?;
     match interpolate(text, &|name| importer.variable(name)) {
         Ok((resolved, unset)) => {
             for name in unset {
@@ -233,7 +236,7 @@ fn parse_env_file(text: &str) -> SortedMap<String, String> {
     for line in parse_env_lines(text) {
         let Some(value) = line.value else { continue };
         let known = |name: &str| variables.get(name).cloned();
-        let resolved = interpolate(&value, &known).ok().filter(|_| !line.is_literal);
+        let resolved = if line.is_literal { None } else { interpolate(&value, &known).ok() };
         variables.insert(line.name, resolved.map_or(value, |(text, _)| text));
     }
     variables

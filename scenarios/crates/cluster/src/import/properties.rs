@@ -137,7 +137,7 @@ fn unescape(letters: &[char]) -> String {
 /// Four hexadecimal digits: one UTF-16 unit.
 fn code_unit(letters: &[char], at: usize) -> Option<u16> {
     let digits: String = letters.get(at..at + 4)?.iter().collect();
-    u16::from_str_radix(&digits, 16).ok().filter(|_| !digits.starts_with('+'))
+    if digits.starts_with('+') { None } else { u16::from_str_radix(&digits, 16).ok() }
 }
 
 fn flush_utf16(units: &mut Vec<u16>, text: &mut String) {

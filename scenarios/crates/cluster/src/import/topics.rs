@@ -274,7 +274,7 @@ fn finish_topic(
         let topics = format!("topic {}", topic.name);
         let is_capped = brokers.iter().any(Broker::caps_min_isr);
         let location = importer.location(&span);
-        check_min_insync_replicas(importer, (&location, ""), &topics, least, factor, is_capped);
+        check_min_insync_replicas(importer, &location, "", &topics, least, factor, is_capped);
     }
     Some(topic)
 }

@@ -77,7 +77,7 @@ fn first_tab(text: &str) -> Option<usize> {
         let content = line.trim_start_matches([' ', '\t']);
         let indentation = &line[..line.len() - content.len()];
         let is_blank = content.trim_end().is_empty() || content.starts_with('#');
-        let tab = indentation.find('\t').filter(|_| !is_blank).map(|tab| start + tab);
+        let tab = if is_blank { None } else { indentation.find('\t').map(|tab| start + tab) };
         start += line.len();
         tab
     })

@@ -244,10 +244,12 @@ fn compare(
     // Comparisons with a number that does not exist are false, so such a condition is never always
     // true.
     let exist = exists(left) && exists(right);
-    match (surely && exist, never) {
-        (_, true) => Some((StaticTruth::AlwaysFalse, why)),
-        (true, _) => Some((StaticTruth::AlwaysTrue, why)),
-        _ => None,
+    if never {
+        Some((StaticTruth::AlwaysFalse, why))
+    } else if surely && exist {
+        Some((StaticTruth::AlwaysTrue, why))
+    } else {
+        None
     }
 }
 

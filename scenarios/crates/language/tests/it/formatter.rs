@@ -52,7 +52,7 @@ steps = [ { id = "down", at = "5s", do = "kill", nodes = "kafka-1" },
   {id = "up", at="down + 5s",   do="restart",nodes="victims(down)"}
 
 
-  , { at = "20s", do = "create-topic", topic = "new", prints = [
+  , { at = "20s", do = "create-topic", topic = "new", expect-output = [
  "Created", # by the tool
         "topic"
 ] }

@@ -60,7 +60,7 @@ fn shipped_scenarios_have_no_mistakes_and_plans_can_be_saved() {
         assert_eq!(script.name.value, stem, "a scenario is named like its file");
         assert!(script.about.len() > 40, "{name} tells its story");
         let cluster = script.build_cluster(None).expect("it is written in the file");
-        let doubts = [script.lint(&cluster), script.renamed_words()].concat();
+        let doubts = script.lint(&cluster);
         assert!(doubts.is_empty(), "{}", render(&doubts, false));
         for server in &cluster.zookeepers {
             let config = server.config(server.release, server.release.mechanisms());

@@ -33,7 +33,7 @@ fn reported(source: &str) -> Vec<Diagnostic> {
         |script| {
             let cluster = script.build_cluster(None).expect("it is written in the file");
             let not_simulated = script.not_simulated_warnings(&cluster);
-            [script.lint(&cluster), not_simulated, script.renamed_words()].concat()
+            [script.lint(&cluster), not_simulated].concat()
         },
     )
 }
@@ -51,10 +51,12 @@ fn scenario_of(section: &str) -> String {
     if !file.is_empty() {
         return file;
     }
-    let clients = match (client.is_empty(), cluster.is_empty()) {
-        (false, _) => format!("[[clients]]\nid = \"p1\"\n{client}"),
-        (true, true) => CLIENTS.to_string(),
-        (true, false) => String::new(),
+    let clients = if !client.is_empty() {
+        format!("[[clients]]\nid = \"p1\"\n{client}")
+    } else if cluster.is_empty() {
+        CLIENTS.to_string()
+    } else {
+        String::new()
     };
     let cluster = if cluster.is_empty() { CLUSTER } else { &cluster };
     let steps = lines("step").replace("}\n", "},\n");

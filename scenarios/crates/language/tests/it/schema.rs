@@ -130,7 +130,7 @@ fn validate(value: &Value, schema: &Value, root: &Value, at: &str, errors: &mut 
         // The only `patternProperties` are `server.N`, `group.N` and `weight.N`.
         let is_numbered = ["server.", "group.", "weight."].iter().any(|name| key.starts_with(name));
         let numbered = schema["patternProperties"].as_object().and_then(|all| all.values().next());
-        if let Some(numbered) = numbered.filter(|_| is_numbered) {
+        if is_numbered && let Some(numbered) = numbered {
             validate(inner, numbered, root, &at, errors);
             continue;
         }

@@ -70,7 +70,7 @@ fn typing_error() -> impl Strategy<Value = (prop::sample::Index, Option<char>, b
     (any::<prop::sample::Index>(), letter, any::<bool>())
 }
 
-fn mistyped(text: &str, (at, letter, keep): (prop::sample::Index, Option<char>, bool)) -> String {
+fn mistyped(text: &str, at: prop::sample::Index, letter: Option<char>, keep: bool) -> String {
     let mut letters: Vec<char> = text.chars().collect();
     if !letters.is_empty() {
         let at = at.index(letters.len());
@@ -91,9 +91,9 @@ proptest! {
     #[test]
     fn typing_errors_in_scenarios_never_panic(
         which in any::<prop::sample::Index>(),
-        error in typing_error(),
+        (at, letter, keep) in typing_error(),
     ) {
-        let changed = mistyped(&which.get(&shipped()).1, error);
+        let changed = mistyped(&which.get(&shipped()).1, at, letter, keep);
         match parse(&changed, "changed.toml") {
             Ok(script) => {
                 let cluster = script.build_cluster(None).expect("it is written in the file");
@@ -113,11 +113,11 @@ proptest! {
     fn typing_errors_in_clusters_never_panic(
         which in any::<prop::sample::Index>(),
         file in any::<prop::sample::Index>(),
-        error in typing_error(),
+        (at, letter, keep) in typing_error(),
     ) {
         let mut sources = which.get(&clusters()).clone();
         let file = file.index(sources.len());
-        sources[file].text = mistyped(&sources[file].text, error);
+        sources[file].text = mistyped(&sources[file].text, at, letter, keep);
         let script = good(STEADY);
         match import_sources(&sources) {
             Ok(cluster) => {

@@ -97,10 +97,10 @@ impl<'a> FaultGenerator<'a> {
             if kind == ChaosFault::ReplaceDisk && std::mem::replace(&mut has_replaced_disk, true) {
                 continue;
             }
-            let mut steps = self.steps(number, kind, &node, lost, (at, lasts));
+            let mut steps = self.steps(number, kind, &node, lost, at, lasts);
             steps.splice(..0, self.uncommitted_operation(number, kind, lost, at));
             for peer in self.draw_peers(number, kind, &node, lost) {
-                steps.extend(self.steps(number, kind, peer, lost, (at, lasts)));
+                steps.extend(self.steps(number, kind, peer, lost, at, lasts));
             }
             broken.push(BrokenNode { node, from: at, to: at + lasts });
             let keyword = kind.keyword();
@@ -460,7 +460,8 @@ impl<'a> FaultGenerator<'a> {
         kind: ChaosFault,
         node: &str,
         lost: &[String],
-        (at, lasts): (Duration, Duration),
+        at: Duration,
+        lasts: Duration,
     ) -> Vec<Step> {
         let mut rng = self.rng(number, "how");
         let millis = |value: u64| Duration::from_millis(value).to_string();
@@ -572,7 +573,7 @@ impl<'a> FaultGenerator<'a> {
                 None => return Vec::new(),
             },
             ChaosFault::ReassignPartitions => {
-                return self.reassignment_steps(&mut rng, lost, (at, lasts));
+                return self.reassignment_steps(&mut rng, lost, at, lasts);
             }
             ChaosFault::ClientFailure => match rng.choose(&self.swarm.coordinated_clients) {
                 Some(client) if rng.random_ratio(1, 3) => lasting(pause(client)),
@@ -633,11 +634,13 @@ impl<'a> FaultGenerator<'a> {
         &self,
         rng: &mut Rng,
         lost: &[String],
-        (at, lasts): (Duration, Duration),
+        at: Duration,
+        lasts: Duration,
     ) -> Vec<Step> {
         // With ZooKeeper, a broker that misses its removal keeps the log, and takes that for one
         // of the next topic with this name (KIP-550).
-        let deleted = self.swarm.deleted_topic.as_ref().filter(|_| !self.cluster.is_kraft());
+        let deleted =
+            if self.cluster.is_kraft() { None } else { self.swarm.deleted_topic.as_ref() };
         let topics = self.cluster.topics.iter();
         let topics: Vec<_> =
             topics.filter(|topic| deleted.is_none_or(|(it, _)| it.name != topic.name)).collect();

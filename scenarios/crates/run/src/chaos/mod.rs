@@ -260,7 +260,8 @@ impl Swarm {
         let coordinated: Vec<_> = coordinated.collect();
         let hits_coordinator = may_combine(&COORDINATOR_FAULTS, &section.faults)
             && rng("coordinator").random_ratio(2, 3);
-        let client = rng("coordinated-client").choose(&coordinated).filter(|_| hits_coordinator);
+        let client = rng("coordinated-client").choose(&coordinated);
+        let client = if hits_coordinator { client } else { None };
         let mut groups: SortedMap<_, Vec<_>> = SortedMap::new();
         for client in &coordinated {
             if let Some(group) = client.work.group() {
@@ -372,6 +373,11 @@ fn stream(seed: u64, purpose: &'static str) -> Rng {
 /// A random subset that is not empty.
 fn subset<T: Copy>(rng: &mut Rng, all: &[T]) -> Vec<T> {
     let parts = rng.between(1, 3);
-    let chosen: Vec<T> = all.iter().copied().filter(|_| rng.random_ratio(parts, 4)).collect();
+    let mut chosen = Vec::new();
+    for one in all {
+        if rng.random_ratio(parts, 4) {
+            chosen.push(*one);
+        }
+    }
     if chosen.is_empty() { rng.choose(all).copied().into_iter().collect() } else { chosen }
 }

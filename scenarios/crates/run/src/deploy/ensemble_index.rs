@@ -27,7 +27,8 @@ impl ListedServer {
         let member = |(id, server): (&ServerId, &QuorumServer)| {
             let address = format!("{}:{}", server.host, server.quorum_port);
             let is_local = server.host == "localhost" || server.host.starts_with("127.");
-            let place = match resolve(&address).filter(|_| !is_local) {
+            let resolved = if is_local { None } else { resolve(&address) };
+            let place = match resolved {
                 Some((host, port)) => format!("{}:{port}", host.0),
                 None => address,
             };
@@ -81,10 +82,14 @@ impl EnsembleIndex {
             let of_list: &ListedServer =
                 self.0.iter().find(|other| ListedServer::joins(server, other)).unwrap_or(server);
             let known = numbers.iter().position(|members| **members == of_list.members);
-            let number = known.filter(|_| !of_list.members.is_empty()).unwrap_or_else(|| {
+            let number = if let Some(number) = known
+                && !of_list.members.is_empty()
+            {
+                number
+            } else {
                 numbers.push(&of_list.members);
                 numbers.len() - 1
-            });
+            };
             (number, server, of_list.voters())
         };
         self.0.iter().map(assign).collect()

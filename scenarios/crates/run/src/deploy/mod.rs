@@ -230,7 +230,9 @@ impl Deployment {
         });
         let server = ObservedZkServer::new(name, sid, 0);
         self.history.servers.insert(node, server);
-        self.containers.extend(zookeeper.container.filter(|_| config.is_ok()).map(|it| (node, it)));
+        if config.is_ok() {
+            self.containers.extend(zookeeper.container.map(|it| (node, it)));
+        }
         let resolve = |address: &str| self.world.resolve(host, address);
         ensembles.add(ListedServer::new(node, config.ok(), resolve));
         self.servers.push(node);
@@ -387,7 +389,7 @@ impl Deployment {
             Err(_) => broker.id().map_or(BrokerId::NONE, BrokerId),
         };
         let kraft_config =
-            config.as_ref().ok().filter(|_| broker.is_kraft()).map(|it| it.0.clone());
+            if broker.is_kraft() { config.as_ref().ok().map(|it| it.0.clone()) } else { None };
         let format = SharedFormat::new(broker.format.clone().into());
         let is_startable = config.is_ok();
         let log_dir =
@@ -420,11 +422,8 @@ impl Deployment {
             if is_observed {
                 self.history.raft.add_node(node, &config);
             }
-            self.kraft_nodes.add(
-                node,
-                format,
-                config.advertised_address.filter(|_| config.is_controller),
-            );
+            let address = if config.is_controller { config.advertised_address } else { None };
+            self.kraft_nodes.add(node, format, address);
         }
         if !broker.is_broker() {
             self.controllers.push(node);
@@ -436,7 +435,9 @@ impl Deployment {
             self.other_cluster_brokers.insert(broker.client_address());
             self.history.kafka.has_foreign_brokers = true;
         }
-        self.containers.extend(broker.container.filter(|_| is_startable).map(|it| (node, it)));
+        if is_startable {
+            self.containers.extend(broker.container.map(|it| (node, it)));
+        }
         self.brokers.extend(broker.is_broker().then_some(node));
         let missing = release.not_modelled();
         self.notices

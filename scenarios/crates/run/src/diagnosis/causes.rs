@@ -114,7 +114,10 @@ fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
     for (executed, step) in before.chain(during) {
         // The end of a step goes with the step.
         let planned = reruns.plan.steps.iter().find(|planned| planned.id == step.id);
-        let Some(planned) = planned.filter(|_| step.had_effect()) else { continue };
+        let Some(planned) = planned else { continue };
+        if !step.had_effect() {
+            continue;
+        }
         if candidates.iter().all(|known| known.id != step.id) {
             let is_before = step.at <= begins;
             let is_repair = planned.action.kind.is_repair();

@@ -1,4 +1,4 @@
-//! The report of `rehearsal cluster`: simulates the cluster for a minute without failures, and
+//! The report of `rehearsal check`: simulates the cluster for a minute without failures, and
 //! describes its final state together with the findings and settings.
 
 mod probe;

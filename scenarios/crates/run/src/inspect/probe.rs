@@ -111,14 +111,16 @@ impl<'c> ClusterProbe<'c> {
     /// The server that holds a broker's session.
     pub fn session_of(&self, broker: &str) -> Option<&'c ZooKeeper> {
         let node = self.node(broker);
-        let address = self.sessions.get(broker).filter(|_| self.deployment.world.is_up(node))?;
+        let address = self.sessions.get(broker)?;
+        if !self.deployment.world.is_up(node) {
+            return None;
+        }
         self.server_at(node, address)
     }
 
     fn election_of(&self, node: &cluster::Broker) -> Option<&(ControllerState, ElectionState)> {
-        self.elections
-            .get(&node.name)
-            .filter(|_| self.deployment.world.is_up(self.node(&node.name)))
+        let election = self.elections.get(&node.name)?;
+        self.deployment.world.is_up(self.node(&node.name)).then_some(election)
     }
 
     /// The KRaft leader that a node follows.
@@ -232,7 +234,10 @@ impl<'c> ClusterProbe<'c> {
     pub fn broker_view(&self, broker: &str) -> Option<BrokerView> {
         let world = &self.deployment.world;
         let node = self.node(broker);
-        match world.machine(node).filter(|_| world.is_up(node))?.view() {
+        if !world.is_up(node) {
+            return None;
+        }
+        match world.machine(node)?.view() {
             NodeView::Broker(view) => Some(*view),
             _ => None,
         }
@@ -250,9 +255,10 @@ impl<'c> ClusterProbe<'c> {
             Some(view) => view.state,
         };
         let session = self.session_of(&broker.name);
-        let leader = self.leader_of(broker).filter(|_| matches!(state, "serving" | "controller"));
+        let leader =
+            if matches!(state, "serving" | "controller") { self.leader_of(broker) } else { None };
         let config = broker.config(Mechanisms::of(broker.release)).ok().map(|(config, _)| config);
-        let config = config.filter(|_| broker.startup_failure.is_none());
+        let config = if broker.startup_failure.is_none() { config } else { None };
         let (id, [listeners, advertised_listeners]) = match config {
             Some(config) => {
                 let endpoints = [config.listeners, config.advertised_listeners];

@@ -117,9 +117,12 @@ fn broker_at(
 /// Routes from the Docker host, where users run their clients, to every advertised address.
 /// Container names do not resolve there; `localhost` and the published ports do.
 pub(super) fn client_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
+    if ports_of_docker_host(probe).next().is_none() {
+        return Vec::new();
+    }
     let running = running_brokers(probe);
     let mut routes = Vec::new();
-    for one in running.iter().filter(|_| ports_of_docker_host(probe).next().is_some()) {
+    for one in &running {
         for endpoint in &one.config.advertised_listeners {
             let host = one.host_of(endpoint);
             let port = endpoint.port;

@@ -448,7 +448,7 @@ impl KafkaQuery for ClusterView<'_> {
 
     fn leader_epoch_seen_by(&self, of: &TopicPartition, broker: &str) -> Option<u64> {
         let replica = self.replica(of, broker)?;
-        u64::try_from(replica.epoch.0).ok().filter(|_| replica.role != ReplicaRole::None)
+        if replica.role == ReplicaRole::None { None } else { u64::try_from(replica.epoch.0).ok() }
     }
 
     fn high_watermark(&self, of: &TopicPartition) -> Option<u64> {

@@ -399,7 +399,7 @@ impl<'w> Runner<'w> {
             let known = failure.anomaly.as_ref().and_then(explain);
             let corrupts_data = failure.anomaly.as_ref().is_some_and(Anomaly::corrupts_data);
             self.log.add_broken_invariant(failure, known, at, is_event);
-            if let Some(behaviour) = known.filter(|_| corrupts_data) {
+            if corrupts_data && let Some(behaviour) = known {
                 self.data_corrupted(behaviour);
             }
         }
@@ -622,12 +622,14 @@ impl<'w> Runner<'w> {
         let firings = self.firings.entry(step.id.clone()).or_default();
         firings.push(firing);
         let is_first = firings.len() == 1;
-        for (other, after) in plan.steps.iter().enumerate().filter(|_| is_first) {
-            if let Trigger::After { step: anchor, offset } = &after.trigger
-                && *anchor == step.id
-            {
-                let at = now + Duration::from_micros(*offset);
-                self.schedule(at, ScheduledAction::RunStep(other));
+        if is_first {
+            for (other, after) in plan.steps.iter().enumerate() {
+                if let Trigger::After { step: anchor, offset } = &after.trigger
+                    && *anchor == step.id
+                {
+                    let at = now + Duration::from_micros(*offset);
+                    self.schedule(at, ScheduledAction::RunStep(other));
+                }
             }
         }
         let fired = |id: &str| (id == step.id).then_some(now);
@@ -694,7 +696,7 @@ impl<'w> Runner<'w> {
         let entry = TimelineEntry::new(now.as_micros(), TimelineKind::Fault, id, text.clone());
         self.log.add_entry(TimelineEntry { targets: nodes.clone(), ..entry });
         if let Some(story) = &mut self.story {
-            story.on_step(now, (id, &text), &action.kind, &nodes);
+            story.on_step(now, id, &text, &action.kind, &nodes);
         }
         let id = id.to_owned();
         let at = now.as_micros();
@@ -830,9 +832,11 @@ impl<'w> Runner<'w> {
             }
         }
         undecided.extend(self.late_start.take());
-        for client in self.plan.clients.iter().filter(|_| !has_ended_early) {
-            if let Some(start) = client.start.filter(|start| *start >= end) {
-                undecided.push(format!("client `{}` would only start at {start}", client.id));
+        if !has_ended_early {
+            for client in &self.plan.clients {
+                if let Some(start) = client.start.filter(|start| *start >= end) {
+                    undecided.push(format!("client `{}` would only start at {start}", client.id));
+                }
             }
         }
         undecided.dedup();

@@ -289,19 +289,19 @@ mod tests {
         let cases = [
             (
                 r#"{ id = "gone", at = "25s", do = "kill", nodes = "p1" },"#,
-                r#"closes = "gone..gone""#,
+                r#"ends = "gone..gone""#,
                 1,
             ),
             (
                 r#"{ id = "still", at = "25s", do = "pause", nodes = "p1" },"#,
-                r#"closes = "still..still""#,
+                r#"ends = "still..still""#,
                 1,
             ),
             (
                 r#"{ id = "still", at = "25s", do = "pause", nodes = "p1" },
                    { id = "on", at = "30s", do = "resume", nodes = "p1" },"#,
-                r#"closes = "still..still" },
-                   { of = "produce(p1)", opens = "on..on + 1ms", closes = "back..back + 10s""#,
+                r#"ends = "still..still" },
+                { operation = "produce(p1)", begins = "on..on + 1ms", ends = "back..back + 10s""#,
                 2,
             ),
         ];
@@ -313,10 +313,10 @@ about    = "A producer is gone or paused while its brokers are down."
 duration = "60s"
 
 [cluster]
-zookeeper = 1
-brokers   = 1
-kafka     = "2.3"
-topics    = [{{ name = "orders", replicas = [[1]] }}]
+zookeeper     = 1
+brokers       = 1
+kafka-version = "2.3"
+topics        = [{{ name = "orders", replicas = [[1]] }}]
 
 [[clients]]
 id      = "p1"
@@ -330,7 +330,7 @@ steps = [
 ]
 
 [expect]
-outage = [{{ of = "produce(p1)", opens = "dark - 1s..dark + 1s", {outage} }}]
+outage = [{{ operation = "produce(p1)", begins = "dark - 1s..dark + 1s", {outage} }}]
 "#
             );
             let script = scenario::parse(&source, "clients").expect("the scenario parses");

@@ -299,7 +299,10 @@ fn client_view(client: &str, deployment: &Deployment) -> Option<KafkaClientView>
 /// Why a ZooKeeper server refuses to start, if it has lost power with a disk that tears writes.
 fn refusal_after_torn_write<'a>(server: &String, view: &ClusterView<'a>) -> Option<&'a str> {
     let observed = view.deployment.history.servers.get(view.deployment.nodes.get(server)?)?;
-    let why = observed.startup_failure.as_deref().filter(|_| observed.has_lost_power)?;
+    if !observed.has_lost_power {
+        return None;
+    }
+    let why = observed.startup_failure.as_deref()?;
     let tears = ActionKind::Disk(DiskAction::TornTail { on: true });
     let steps = view.plan.steps.iter().filter(|step| step.action.kind == tears);
     let mut firings = steps.filter_map(|step| view.firings.get(&step.id)).flatten();

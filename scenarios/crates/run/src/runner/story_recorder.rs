@@ -72,15 +72,20 @@ impl StoryRecorder {
             zxid: Default::default(),
         };
         let is_kraft = history.kafka.metadata_owner() == MetadataOwner::KRaft;
-        let controllers = plan.servers.iter().filter(|_| is_kraft);
-        let controllers: Vec<_> = controllers.map(|name| deployment.nodes[name]).collect();
+        let controllers: Vec<NodeId> = if is_kraft {
+            plan.servers.iter().map(|name| deployment.nodes[name]).collect()
+        } else {
+            Vec::new()
+        };
         for node in &controllers {
             let id = history.raft.replica(*node).map_or(0, |it| it.id.0.unsigned_abs());
             servers.push(server(*node, id.into()));
         }
-        for (node, observed) in history.servers.iter().filter(|_| !is_kraft) {
-            roles[node.0 as usize] = NodeRole::Server(servers.len());
-            servers.push(server(*node, observed.sid.0));
+        if !is_kraft {
+            for (node, observed) in history.servers.iter() {
+                roles[node.0 as usize] = NodeRole::Server(servers.len());
+                servers.push(server(*node, observed.sid.0));
+            }
         }
         let ensemble = |index: usize| {
             let members = history.servers.values().enumerate();
@@ -258,7 +263,8 @@ impl StoryRecorder {
     pub(super) fn on_step(
         &mut self,
         now: Instant,
-        (id, action): (&str, &str),
+        id: &str,
+        action: &str,
         kind: &ActionKind,
         nodes: &[String],
     ) {
@@ -356,8 +362,9 @@ impl StoryRecorder {
         let leader = leader.and_then(|node| state.servers.keys().position(|one| *one == node));
         let voters = state.voters(index);
         let up = state.members(index).filter(|(node, _)| world.is_up(*node));
-        let up: Vec<_> = up.map(|(_, one)| one.sid).filter(|one| voters.contains(*one)).collect();
-        let (up, is_quorum) = (up.len(), voters.is_quorum(up));
+        let ids: Vec<_> = up.map(|(_, one)| one.sid).filter(|one| voters.contains(*one)).collect();
+        let up = ids.len();
+        let is_quorum = voters.is_quorum(ids);
         ensemble
             .state
             .set(now.as_micros(), EnsembleState { leader, up, voters: ensemble.voters, is_quorum });
@@ -485,13 +492,14 @@ impl StoryRecorder {
                 false
             }
             StateChange::Truncated { at: key, was, to, .. } if to < was => {
-                self.truncated(at, *key, (to.0, was.0), state);
+                self.truncated(at, *key, to.0, was.0, state);
                 true
             }
             StateChange::ReplicaOpened(key, opened) => {
                 if opened.recovered.end < opened.previous_log_end {
-                    let lost = (opened.recovered.end.0, opened.previous_log_end.0);
-                    self.truncated(at, *key, lost, state);
+                    let from = opened.recovered.end.0;
+                    let to = opened.previous_log_end.0;
+                    self.truncated(at, *key, from, to, state);
                 }
                 true
             }
@@ -506,7 +514,7 @@ impl StoryRecorder {
         }
     }
 
-    fn truncated(&mut self, at: u64, key: ReplicaKey, (from, to): (i64, i64), state: &History) {
+    fn truncated(&mut self, at: u64, key: ReplicaKey, from: i64, to: i64, state: &History) {
         let replica = self.replica(key, state);
         replica.truncations.push(Truncation { at, from, to });
         let mut epochs = replica.epochs.last().cloned().unwrap_or_default();

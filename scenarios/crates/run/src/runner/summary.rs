@@ -30,7 +30,8 @@ fn zookeeper_table(deployment: &Deployment) -> Table {
     let columns = ["server", "myid", "state", "leader", "epoch", "last zxid", "znodes", "sessions"];
     let rows = deployment.servers.iter().map(|node| {
         let name = deployment.world.name_of(*node).to_owned();
-        let view = deployment.world.machine(*node).filter(|_| deployment.world.is_up(*node));
+        let view =
+            if deployment.world.is_up(*node) { deployment.world.machine(*node) } else { None };
         match view.map(Machine::view) {
             Some(NodeView::ZooKeeper(view)) => vec![
                 name,
@@ -62,7 +63,7 @@ fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
     let rows = plan.servers.iter().map(|name| {
         let node = deployment.nodes[name];
         let replica = raft.replica(node);
-        let running = replica.filter(|_| world.is_up(node));
+        let running = if world.is_up(node) { replica } else { None };
         let state = match (world.is_up(node), world.exit_of(node), replica.map(|it| it.state)) {
             (true, _, Some(Some(role))) => format!("{role:?}").to_lowercase(),
             (true, _, Some(None)) => "starting".to_owned(),

@@ -32,7 +32,11 @@ impl ClusterState<'_> {
 
     /// The ZooKeeper server that leads with a quorum.
     pub fn zookeeper_leader(&self) -> Option<String> {
-        self.quorum_leader().filter(|_| self.0.metadata_owner() == MetadataOwner::ZooKeeper)
+        if self.0.metadata_owner() == MetadataOwner::ZooKeeper {
+            self.quorum_leader()
+        } else {
+            None
+        }
     }
 
     /// The ZooKeeper server or KRaft controller that leads with a quorum.

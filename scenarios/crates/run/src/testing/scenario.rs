@@ -179,6 +179,7 @@ impl Scenario {
     }
 
     /// The parsed scenario file.
+    #[doc(hidden)]
     pub fn script(&self) -> &ScenarioFile {
         &self.script
     }
@@ -187,6 +188,7 @@ impl Scenario {
     ///
     /// # Errors
     /// The files are invalid, or the scenario refers to something that this cluster does not have.
+    #[doc(hidden)]
     pub fn cluster(&self) -> Result<Cluster, ScenarioError> {
         self.target.resolve(&self.script)
     }
@@ -304,7 +306,10 @@ impl Scenario {
 
     /// The shell command that runs the scenario outside of tests, if there is one.
     fn command(&self, seed: u64) -> Option<String> {
-        let file = self.path.as_ref().filter(|_| self.script.guests.is_empty())?.display();
+        if !self.script.guests.is_empty() {
+            return None;
+        }
+        let file = self.path.as_ref()?.display();
         let cluster = match &self.target {
             TargetCluster::FromScenario => String::new(),
             TargetCluster::Files(files) => {

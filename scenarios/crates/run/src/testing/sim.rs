@@ -20,6 +20,26 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A run in progress. Simulated time advances only in the methods of this type; the steps planned
 /// by the scenario are executed as it does.
+///
+/// ```
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use rehearsal::{Scenario, Verdict, build::*};
+///
+/// let scenario = Scenario::builder("step-by-step")
+///     .duration("40s")
+///     .cluster(cluster().controllers(1).brokers(3).topic(topic("orders").replication_factor(3)))
+///     .client(client("shop").does(produce("orders").rate("5/s")))
+///     .build()?;
+/// let mut sim = scenario.start(1)?;
+/// sim.run_until("acked(shop) > 10")?;
+/// sim.kill("leader(orders-0)");
+/// sim.run_until("leader(orders-0) is up and leader-epoch(orders-0) > 0")?;
+/// let run = sim.finish();
+/// assert_eq!(run.verdict, Verdict::Pass);
+/// assert_eq!(run.outages[0].operation, "produce(shop)");
+/// # Ok(())
+/// # }
+/// ```
 pub struct Sim {
     run: InteractiveRun,
     script: ScenarioFile,

@@ -360,7 +360,9 @@ fn find_warnings(
         let missed = |loss: &&PlannedLoss| !run.steps.contains_key(&loss.id);
         experiment.losses.iter().position(|loss| missed(&loss))
     });
-    if let Some(missed @ 1..) = missed.filter(|_| experiment.is_restart()) {
+    if let Some(missed @ 1..) = missed
+        && experiment.is_restart()
+    {
         let losses = &experiment.losses;
         let before = &losses[missed - 1].selector;
         let next = &losses[missed].selector;

@@ -164,9 +164,11 @@ impl Experiment {
             after: loss.after + ADMIN_DELAY,
             timeout: until.saturating_sub(loss.after + ADMIN_DELAY + ADMIN_DELAY),
         };
-        let has_brokers = !cluster.brokers.is_empty();
-        let admin_steps =
-            (1..).zip(losses.iter().filter(|_| has_brokers)).map(admin_step).collect();
+        let admin_steps = if cluster.brokers.is_empty() {
+            Vec::new()
+        } else {
+            (1..).zip(losses.iter()).map(admin_step).collect()
+        };
         let return_step = free("back", 1);
         let start = if is_late { LATE_FIRST_LOSS_AT } else { FIRST_LOSS_AT };
         let start = if question.nodes_return() { start + START_TIME_MAX } else { start };

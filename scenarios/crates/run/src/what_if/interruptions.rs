@@ -212,8 +212,12 @@ pub fn find_interruptions(
     // reported together. A rolling restart hits all partitions in turn.
     let kinds_of = |topic| {
         let of_topic = all.iter().filter(|one| one.operation.topic == Some(topic));
-        let kinds = of_topic.map(|one| one.kind).filter(|_| !experiment.is_restart());
-        (experiment.topics[topic].replication(), kinds.collect::<SortedSet<_>>())
+        let kinds: SortedSet<_> = if experiment.is_restart() {
+            SortedSet::new()
+        } else {
+            of_topic.map(|one| one.kind).collect()
+        };
+        (experiment.topics[topic].replication(), kinds)
     };
     let kinds: Vec<_> = (0..experiment.topics.len()).map(kinds_of).collect();
     let alike = |topic: usize| kinds.iter().position(|other| *other == kinds[topic]);
@@ -248,7 +252,7 @@ pub fn find_interruptions(
             partitions: affected_partitions(&found, total),
             after_step: steps[step].to_owned(),
             begins_ms: range(&found.begins_ms).unwrap_or_default(),
-            duration_ms: range(&found.lengths_ms).filter(|_| !is_open),
+            duration_ms: if is_open { None } else { range(&found.lengths_ms) },
             would_recover: found.would_recover,
             runs: found.partitions.len(),
             total_runs: runs.len(),

@@ -75,9 +75,11 @@ impl ScenarioText {
         }
         // Controllers have the default of the language.
         let start_times = START_TIMES.into_iter().skip(experiment.is_kraft().into());
-        for (key, time) in start_times.filter(|_| question.nodes_return()) {
-            if !section.0.iter().any(|(known, _)| known == key) {
-                section.set(key, time);
+        if question.nodes_return() {
+            for (key, time) in start_times {
+                if !section.0.iter().any(|(known, _)| known == key) {
+                    section.set(key, time);
+                }
             }
         }
         let mut scenario = Scenario::builder(name)
@@ -108,11 +110,12 @@ impl ScenarioText {
             for (option, value) in &self.inputs {
                 let quoted = toml_string(value);
                 let mut places = self.text.match_indices(&quoted).map(|(start, _)| start + 1);
-                let place = places
-                    .find(|start| *start <= span.start && span.end <= start + value.len())
-                    // Positions only match if the string contains no escapes.
-                    .filter(|_| quoted.len() == value.len() + 2);
-                if let Some(start) = place {
+                let place =
+                    places.find(|start| *start <= span.start && span.end <= start + value.len());
+                // Positions only match if the string contains no escapes.
+                if let Some(start) = place
+                    && quoted.len() == value.len() + 2
+                {
                     let file = (*option).to_owned();
                     let source = value.as_str().into();
                     let span = span.start - start..span.end - start;

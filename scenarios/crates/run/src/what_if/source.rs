@@ -12,8 +12,7 @@ use crate::build::{Table, Value};
 use crate::target_cluster::{cluster_files, import_options, no_files};
 
 /// These keys come first in their table, the others in alphabetical order.
-const FIRST_KEYS: [&str; 6] =
-    ["name", "zookeeper", "controllers", "brokers", "kafka-version", "kafka"];
+const FIRST_KEYS: [&str; 5] = ["name", "zookeeper", "controllers", "brokers", "kafka-version"];
 
 /// A cluster, and the tables that describe it in a scenario.
 #[derive(Clone, Debug)]

@@ -236,7 +236,9 @@ fn all_losses(units: &[FailureUnit]) -> (Vec<Vec<FailureUnit>>, bool) {
     });
     let pairs: Vec<_> = pairs.collect();
     let is_complete = pairs.len() <= LOSSES_MAX;
-    losses.extend(pairs.into_iter().filter(|_| is_complete));
+    if is_complete {
+        losses.extend(pairs);
+    }
     (losses, is_complete)
 }
 

@@ -16,10 +16,10 @@ use crate::{Scenario, ScenarioError};
 /// Three brokers and three servers on three hosts.
 const THREE: &str = r#"
 [cluster]
-zookeeper = 3
-brokers   = 3
-kafka     = "2.5"
-topics    = [{ name = "orders", partitions = 3, replication-factor = 3, min-insync-replicas = 2 }]
+zookeeper     = 3
+brokers       = 3
+kafka-version = "2.5"
+topics = [{ name = "orders", partitions = 3, replication-factor = 3, min-insync-replicas = 2 }]
 
 [hosts]
 h1 = ["zk-1", "kafka-1"]
@@ -29,19 +29,19 @@ h3 = ["zk-3", "kafka-3"]
 
 const ONE_ZOOKEEPER: &str = r#"
 [cluster]
-zookeeper = 1
-brokers   = 3
-kafka     = "2.5"
-topics    = [{ name = "orders", partitions = 1, replication-factor = 3, min-insync-replicas = 2 }]
+zookeeper     = 1
+brokers       = 3
+kafka-version = "2.5"
+topics = [{ name = "orders", partitions = 1, replication-factor = 3, min-insync-replicas = 2 }]
 "#;
 
 /// A topic with the defaults of automatic topic creation: a single replica.
 const ONE_REPLICA: &str = r#"
 [cluster]
-zookeeper = 3
-brokers   = 3
-kafka     = "2.3"
-topics    = [{ name = "orders", partitions = 3, replication-factor = 1 }]
+zookeeper     = 3
+brokers       = 3
+kafka-version = "2.3"
+topics        = [{ name = "orders", partitions = 3, replication-factor = 1 }]
 "#;
 
 /// No topics, and the offsets topic of the `server.properties` that Kafka is shipped with.

@@ -229,7 +229,8 @@ impl Answer {
 
 /// The topics and other operations of these interruptions, without those of `named`.
 fn affected(these: &[&Interruption], named: &[&Interruption]) -> String {
-    let (mut topics, mut others): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
+    let mut topics: Vec<&str> = Vec::new();
+    let mut others: Vec<&str> = Vec::new();
     for one in these {
         for topic in &one.topics {
             let is_named = named.iter().any(|other| other.topics.contains(topic));

@@ -1,4 +1,4 @@
-//! Tests the report of `rehearsal cluster` for every folder in `scenarios/clusters`.
+//! Tests the report of `rehearsal check` for every folder in `scenarios/clusters`.
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 

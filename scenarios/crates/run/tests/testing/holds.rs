@@ -10,7 +10,7 @@ name     = "expects-too-much"
 duration = "20s"
 cluster  = { zookeeper = 3 }
 timeline = { steps = [{ id = "down", at = "5s", do = "kill", nodes = "zk.leader" }] }
-expect   = { never = [{ that = "not zk.quorum", during = "3s..end" }] }
+expect   = { never = [{ condition = "not zk.quorum", during = "3s..end" }] }
 "#;
 
 fn assert_has(text: &str, parts: &[&str]) {

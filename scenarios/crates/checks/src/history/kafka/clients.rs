@@ -131,6 +131,14 @@ pub(super) struct UnansweredBatch {
     pub sent_at: Instant,
 }
 
+/// What the acknowledgement of a batch tells its producer.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BatchAck {
+    pub number: u64,
+    pub base: Offset,
+    pub crc: u32,
+}
+
 /// A batch that is neither acknowledged nor given up.
 #[derive(Clone, Copy, Debug)]
 pub struct PendingBatch {
@@ -472,11 +480,12 @@ impl ObservedKafkaClient {
     pub(super) fn batch_acked(
         &mut self,
         partition: PartitionKey,
-        (number, base, crc): (u64, Offset, u32),
+        ack: BatchAck,
         copies: u64,
         is_lost: bool,
         now: Moment,
     ) -> Option<u64> {
+        let BatchAck { number, base, crc } = ack;
         let batch = self.batch_done(partition, number, now)?;
         self.stop_failing(partition, now);
         self.waits.succeeded(now.at);
@@ -663,12 +672,12 @@ impl ObservedKafkaClient {
     /// Ends the wait for the records before this offset. Returns the previous position.
     fn move_to(&mut self, key: PartitionKey, to: Offset, now: Moment) -> Option<Offset> {
         let partition = self.consuming_mut(key, now.at);
-        let oldest = partition.oldest_unread().filter(|_| !partition.is_taken_over);
+        let oldest = if partition.is_taken_over { None } else { partition.oldest_unread() };
         let mut has_passed = false;
         while partition.unread.pop_front_if(|(end, _)| *end <= to).is_some() {
             has_passed = true;
         }
-        if let (true, Some((symptom, since))) = (has_passed, oldest) {
+        if has_passed && let Some((symptom, since)) = oldest {
             self.record_waited(Some(key), symptom, since, now);
         }
         self.positions.insert(key, to)
@@ -678,7 +687,8 @@ impl ObservedKafkaClient {
     pub(super) fn consumed(
         &mut self,
         partition: PartitionKey,
-        (base, next): (Offset, Offset),
+        base: Offset,
+        next: Offset,
         now: Moment,
     ) -> Option<Offset> {
         self.fetch_succeeded(partition, now);

@@ -90,7 +90,7 @@ impl ClusterLimits {
         }
         self.session_timeout = self.session_timeout.max(session_timeout);
         self.imbalance_percentage = self.imbalance_percentage.max(imbalance_percentage);
-        let interval = self.rebalance_interval.filter(|_| config.auto_leader_rebalance);
+        let interval = if config.auto_leader_rebalance { self.rebalance_interval } else { None };
         self.rebalance_interval = interval.map(|it| it.max(config.imbalance_check_interval));
         self.unclean_leader_election |= config.topic_defaults.unclean_leader_election;
     }
@@ -106,10 +106,11 @@ impl ClusterLimits {
             transaction_abort_interval: config.transaction.abort_interval,
             min_insync_replicas: config.topic_defaults.min_insync_replicas,
             flushes_every_batch: config.topic_defaults.flush_messages == Some(1),
-            retention: config
-                .topic_defaults
-                .retention
-                .filter(|_| config.topic_defaults.retention_bytes.is_none()),
+            retention: if config.topic_defaults.retention_bytes.is_none() {
+                config.topic_defaults.retention
+            } else {
+                None
+            },
 
             replicates_commits: self.replicates_commits && config.group.offsets_commit_acks == -1,
             producer_expiration: self.producer_expiration.min(config.producer_expiration),

@@ -119,7 +119,8 @@ impl ObservedGroups {
         &mut self,
         client: ClientKey,
         partition: PartitionKey,
-        (base, next): (Offset, Offset),
+        base: Offset,
+        next: Offset,
     ) {
         let Some(group) = self.group_of(client) else { return };
         let reached = group.reached.entry(partition).or_insert(base);

@@ -88,7 +88,8 @@ impl KafkaState {
             let key = self.key_or_insert(&TopicPartition::new(topic, *number));
             self.partitions[key.index()].assigned_replicas.clone_from(replicas);
         }
-        let (topic, now): (Arc<str>, _) = (topic.into(), Arc::new(now));
+        let topic: Arc<str> = topic.into();
+        let now = Arc::new(now);
         let known = self.topics.entry(topic.clone()).or_default();
         known.exists = true;
         let was = std::mem::replace(&mut known.assignment, now.clone());

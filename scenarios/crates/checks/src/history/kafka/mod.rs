@@ -43,6 +43,7 @@ use super::waits::Moment;
 use batches::AckLevel;
 pub use batches::BatchInfo;
 pub use brokers::ObservedBroker;
+use clients::BatchAck;
 pub use clients::{ClientRecordCounts, ObservedKafkaClient, PendingBatch};
 pub use cluster_limits::ClusterLimits;
 pub use metadata::{MetadataOwner, ObservedTopic};
@@ -535,7 +536,7 @@ impl KafkaState {
                 let last = *last;
                 let level = AckLevel::from_acks(*acks, *in_sync);
                 let partition = &mut self.partitions[at.partition.index()];
-                let (is_in_log, leader, lost) = partition.ack_sent(by, (base, last), level);
+                let (is_in_log, leader, lost) = partition.ack_sent(by, base, last, level);
                 self.record_losses(at.partition, leader, lost);
                 let is_all = *acks == -1;
                 self.changes.push(StateChange::AckSent { at, base, last, is_all, is_in_log });
@@ -830,7 +831,7 @@ impl KafkaState {
             }
             let is_lost_data =
                 matches!(cause, Some(LossCause::LostDiskData | LossCause::LastReplica));
-            let cause = cause.filter(|_| !is_lost_data || !is_flushed);
+            let cause = if is_lost_data && is_flushed { None } else { cause };
             let cause = cause.or(external.then_some(LossCause::ExternalDamage));
             let records = u64::from(batch.count);
             let same = (partition, cause, is_committed, leader);
@@ -995,8 +996,8 @@ impl KafkaState {
                 let is_lost = self.partition(partition).was_lost(base, *crc);
                 let previous = self.clients[index].last_acked(partition);
                 let client_state = &mut self.clients[index];
-                let batch = (number, base, *crc);
-                let overtaken_by = client_state.batch_acked(partition, batch, copies, is_lost, now);
+                let ack = BatchAck { number, base, crc: *crc };
+                let overtaken_by = client_state.batch_acked(partition, ack, copies, is_lost, now);
                 if self.partition(partition).deletions > 0 {
                     self.stop_failing_at_removed(index);
                 }
@@ -1021,18 +1022,17 @@ impl KafkaState {
                 } else {
                     self.partitions[partition.index()].record_consumed(base, last, crc)
                 };
-                let range = (Offset(last.0 + 1 - i64::from(*records)), Offset(last.0 + 1));
-                self.groups.consumed(client, partition, range);
-                let position = self.clients[index].consumed(partition, range, now);
+                let first = Offset(last.0 + 1 - i64::from(*records));
+                let next = Offset(last.0 + 1);
+                self.groups.consumed(client, partition, first, next);
+                let position = self.clients[index].consumed(partition, first, next, now);
                 self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
                 if let Some(reader) = self.clients[index].reader {
                     let reader = &mut self.readers[reader];
-                    reader.consumed(partition, base..range.1);
+                    reader.consumed(partition, base..next);
                     let from = position.unwrap_or(base);
-                    if from < range.0
-                        && range.0 <= self.partitions[partition.index()].cleaned_before
-                    {
-                        reader.passed_compacted(partition, from..range.0);
+                    if from < first && first <= self.partitions[partition.index()].cleaned_before {
+                        reader.passed_compacted(partition, from..first);
                     }
                 }
                 let skipped = position
@@ -1048,7 +1048,7 @@ impl KafkaState {
             }
             KafkaClientEvent::PositionSet { partition, offset, reset } => {
                 let partition = self.key_or_insert(partition);
-                if let Some(offset) = self.clients[index].position(partition).filter(|_| *reset) {
+                if *reset && let Some(offset) = self.clients[index].position(partition) {
                     self.changes.push(StateChange::PositionRejected { client, partition, offset });
                 }
                 self.clients[index].set_position(partition, *offset, now);

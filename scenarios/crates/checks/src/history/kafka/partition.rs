@@ -341,7 +341,8 @@ impl ObservedPartition {
     pub(super) fn ack_sent(
         &mut self,
         broker: BrokerKey,
-        (base, last): (Offset, Offset),
+        base: Offset,
+        last: Offset,
         level: AckLevel,
     ) -> (bool, BrokerKey, Vec<LostBatch>) {
         let other_leader = self.confirmed_leader.filter(|leader| *leader != broker);
@@ -651,8 +652,8 @@ impl ObservedPartition {
                 break None;
             }
             if ours == theirs {
-                common = common + 1;
-                index = index + 1;
+                common += 1;
+                index += 1;
             } else if ours.next_offset() <= theirs.base_offset {
                 common += 1;
             } else if theirs.next_offset() <= ours.base_offset {
@@ -661,7 +662,7 @@ impl ObservedPartition {
                 break Some(ours.base_offset);
             } else {
                 common = committed.index_of(theirs.next_offset());
-                index = index + 1;
+                index += 1;
             }
         };
         replica.compared = (common, index);

@@ -185,7 +185,7 @@ impl KafkaState {
         let own = own.and_then(|value| value.parse().ok()).map(Duration::from_millis);
         let by_size =
             self.topic_config(topic, "retention.bytes").is_some_and(|value| value != "-1");
-        own.or(self.limits.retention).filter(|_| !by_size)
+        if by_size { None } else { own.or(self.limits.retention) }
     }
 
     /// Whether a broker must know the current config of a topic: it learns of changes through

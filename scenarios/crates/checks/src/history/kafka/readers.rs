@@ -65,7 +65,7 @@ impl Reader {
             topic: config.topic.clone(),
             resets_to_end: !config.from_beginning,
             reads_committed: config.read_committed,
-            only_partitions: config.partitions.clone().filter(|_| config.group.is_none()),
+            only_partitions: if config.group.is_none() { config.partitions.clone() } else { None },
             has_started: false,
             first_position_at: None,
             partitions: SortedMap::new(),

@@ -118,9 +118,10 @@ impl ObservedTransactions {
         let has = |base, crc| log.containing(base).is_some_and(|it| it.crc == crc);
         let mut open = SortedMap::new();
         for (&(of, base, crc), producer) in &self.batches {
-            let Some(producer) = producer.filter(|_| of == partition && has(base, crc)) else {
+            let Some(producer) = *producer else { continue };
+            if of != partition || !has(base, crc) {
                 continue;
-            };
+            }
             let key = |offset| (producer, (partition, offset, 0));
             let mut markers = self.markers.range(key(base)..key(Offset(i64::MAX)));
             if !markers.any(|((_, (_, at, crc)), _)| has(*at, *crc)) {

@@ -38,7 +38,9 @@ pub(super) fn check_formatting(
             return fail("K25", node.location_of(&QUORUM_KEYS), reason, STATIC_VOTERS_HELP);
         }
         let name = config.controller_listener_names.iter().find(|name| is_advertised(name));
-        if let Some(name) = name.filter(|_| version.is_at_least(3, 1)) {
+        if let Some(name) = name
+            && version.is_at_least(3, 1)
+        {
             let reason = format!("Kafka {version} refuses {name} in advertised.listeners");
             let help = "remove it there: controller listeners are only advertised since 3.9";
             return fail("K09", node.location_of(&["advertised.listeners"]), reason, help);

@@ -110,8 +110,10 @@ pub(super) fn check_storage(
         let location = one.location_of(&["log.dirs"]);
         let is_for_data =
             |mount: &&Mount| mount.source.is_some() && mount.target.ends_with("/data");
-        let unused = one.mounts.iter().find(is_for_data).filter(|_| one.storage.is_in_container);
-        if let Some(Mount { target, span, .. }) = unused {
+        let unused = one.mounts.iter().find(is_for_data);
+        if one.storage.is_in_container
+            && let Some(Mount { target, span, .. }) = unused
+        {
             let folders = one.storage.lost.join(" and ");
             let message = format!(
                 "{folders} is not in the volume at {target}: its data is lost with the container"
@@ -199,9 +201,10 @@ fn report_lost_data(
         let message = "each new container has an empty log folder";
         return importer.remark(Warning, "K13", location, node, message);
     }
-    let message = match () {
-        () if storage.is_in_container => "all data is lost with the container",
-        () => "all data is lost with `docker compose down`",
+    let message = if storage.is_in_container {
+        "all data is lost with the container"
+    } else {
+        "all data is lost with `docker compose down`"
     };
     importer.remark(Warning, rule, location, node, message);
 }

@@ -161,8 +161,8 @@ impl<'s> KRaftCluster<'s> {
                 let help = "give all nodes the same voters; only one may use --standalone";
                 importer.report(severity, "K25", location, one.name(), message, help);
             }
-            for voter in if own.is_empty() { &voters } else { &own } {
-                self.check_voter_address(importer, one, voter);
+            for (id, address) in if own.is_empty() { &voters } else { &own } {
+                self.check_voter_address(importer, one, *id, address);
             }
         }
         if let Some(first) = first {
@@ -214,18 +214,19 @@ impl<'s> KRaftCluster<'s> {
         &self,
         importer: &mut Importer<'_>,
         one: &StartingBroker<'_>,
-        (id, address): &(BrokerId, String),
+        id: BrokerId,
+        address: &str,
     ) {
         let mut failed = self.imported.iter().filter(|one| one.broker.startup_failure.is_some());
         if failed.any(|one| one.broker.id() == Some(id.0)) {
             return; // reported with its reason
         }
         let (rule, reason) = match self.controller_at(one, address) {
-            Ok(found) if found.config.id == *id => return,
+            Ok(found) if found.config.id == id => return,
             Ok(found) => ("K25", format!("that is {}, with id {}", found.name(), found.config.id)),
             Err(reason) => ("K26", reason),
         };
-        let help = match self.controllers().find(|one| one.config.id == *id) {
+        let help = match self.controllers().find(|one| one.config.id == id) {
             Some(voter) => {
                 let name = voter.name();
                 let port = voter.config.controller_listeners[0].port;

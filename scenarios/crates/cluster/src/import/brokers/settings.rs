@@ -109,15 +109,15 @@ fn check_advertised_addresses(
         let host = &endpoint.host;
         let port = endpoint.port;
         let version = one.broker.version;
-        let effect = match version.is_at_least(2, 0) {
-            true if one.is_kraft() => {
-                "both register, and clients of one reach the other".to_owned()
-            }
-            true => "the second to register exits".to_owned(),
-            false => format!(
+        let effect = if !version.is_at_least(2, 0) {
+            format!(
                 "Kafka {version} registers both, and clients of one reach the other; the simulated \
                  version is later and refuses the second"
-            ),
+            )
+        } else if one.is_kraft() {
+            "both register, and clients of one reach the other".to_owned()
+        } else {
+            "the second to register exits".to_owned()
         };
         let message = format!("it advertises {host}:{port}, as {} does: {effect}", other.name());
         let location = one.broker.location_of(&ADVERTISED_KEYS);
@@ -144,7 +144,9 @@ fn check_replication_factors(
         (false, true) => Some((transactions, "transactions never work")),
         (false, false) => None,
     };
-    if let Some((key, effect)) = users.filter(|_| !importer.is_incomplete) {
+    if !importer.is_incomplete
+        && let Some((key, effect)) = users
+    {
         let default = if one.broker.setting(key).is_some() { "" } else { " by default" };
         let there = if brokers == 1 { "is 1 broker" } else { &format!("are {brokers} brokers") };
         let factor = factor_of(key);
@@ -177,14 +179,14 @@ fn check_replication_factors(
         let least = one.config.topic_defaults.min_insync_replicas;
         let topics = "topics without settings of their own";
         let is_capped = one.broker.broker.caps_min_isr();
-        let place = (location, one.name());
-        check_min_insync_replicas(importer, place, topics, least, factor, is_capped);
+        let node = one.name();
+        check_min_insync_replicas(importer, location, node, topics, least, factor, is_capped);
         // The setting also holds for `__consumer_offsets`, to which commits are written with
         // acks=all (`GroupCoordinator.offsetsTopicConfigs` does not override it).
         if factor_of(offsets) <= brokers {
             let factor = u32::try_from(factor_of(offsets)).unwrap_or(u32::MAX);
             let topics = "the offsets of consumer groups";
-            check_min_insync_replicas(importer, place, topics, least, factor, is_capped);
+            check_min_insync_replicas(importer, location, node, topics, least, factor, is_capped);
         }
     }
 }
@@ -192,7 +194,8 @@ fn check_replication_factors(
 /// K15. `is_capped`: see [`crate::Broker::caps_min_isr`].
 pub(in crate::import) fn check_min_insync_replicas(
     importer: &mut Importer<'_>,
-    (location, node): (&Location, &str),
+    location: &Location,
+    node: &str,
     topics: &str,
     least: u32,
     factor: u32,

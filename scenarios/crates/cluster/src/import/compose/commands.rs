@@ -303,22 +303,20 @@ fn check_tool_options(
 ) {
     let runs = |tool| runs(command, tool);
     let has = |option: &str| command.iter().any(|word| word == option);
-    let (tool, option, help) = match () {
-        () if runs("kafka-topics") && has("--bootstrap-server") && !version.is_at_least(2, 2) => {
+    let (tool, option, help) =
+        if runs("kafka-topics") && has("--bootstrap-server") && !version.is_at_least(2, 2) {
             ("kafka-topics", "bootstrap-server", "up to Kafka 2.1 it takes --zookeeper")
-        }
-        () if runs("kafka-topics") && has("--zookeeper") && version.is_at_least(3, 0) => {
+        } else if runs("kafka-topics") && has("--zookeeper") && version.is_at_least(3, 0) {
             ("kafka-topics", "zookeeper", "since Kafka 3.0 it takes --bootstrap-server")
-        }
-        () if runs("kafka-console-producer")
+        } else if runs("kafka-console-producer")
             && has("--bootstrap-server")
-            && !version.is_at_least(2, 5) =>
+            && !version.is_at_least(2, 5)
         {
             let help = "up to Kafka 2.4 it takes --broker-list";
             ("kafka-console-producer", "bootstrap-server", help)
-        }
-        () => return,
-    };
+        } else {
+            return;
+        };
     let message = format!("{tool} of Kafka {version} says `{option} is not a recognized option`");
     importer.report(Warning, "V02", span, &service.name, message, help);
 }

@@ -76,7 +76,7 @@ impl Dockerfile<'_> {
                         self.arguments.insert(name.clone(), value.clone());
                         let is_read =
                             SERVER_VARIABLES.iter().any(|prefix| name.starts_with(prefix));
-                        if let Some((_, stage)) = stages.last_mut().filter(|_| is_read) {
+                        if is_read && let Some((_, stage)) = stages.last_mut() {
                             stage.variables.push(Variable { name, value, span: span.clone() });
                         }
                     }

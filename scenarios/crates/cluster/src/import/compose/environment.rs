@@ -135,14 +135,12 @@ fn read_env_file(
             }
             continue;
         };
-        let value = match line.is_literal {
-            true => value,
+        let value = if line.is_literal {
+            value
+        } else {
             // A dollar sign that does not start a variable is kept.
-            false => {
-                let known =
-                    |name: &str| known.get(name).cloned().or_else(|| importer.variable(name));
-                interpolate(&value, &known).map_or(value, |(text, _)| text)
-            }
+            let known = |name: &str| known.get(name).cloned().or_else(|| importer.variable(name));
+            interpolate(&value, &known).map_or(value, |(text, _)| text)
         };
         known.insert(line.name.clone(), value.clone());
         let variable = Variable { name: line.name.clone(), value, span };

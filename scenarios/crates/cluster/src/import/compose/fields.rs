@@ -45,13 +45,17 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
     if !service.is_deployed() {
         return;
     }
-    if let Some(span) = service.unknown_build.as_ref().filter(|_| !service.image.text.is_empty()) {
+    if let Some(span) = &service.unknown_build
+        && !service.image.text.is_empty()
+    {
         importer.ignore(&service.name, "build", "", span, "its Dockerfile cannot be read");
     }
-    for name in COMMANDS.into_iter().filter(|_| service.script_starts.is_empty()) {
-        if let Some((key, _)) = service.node.entry(name).filter(|(_, value)| !value.is_null()) {
-            let message = format!("`{name}` is assumed to start the server as the image does");
-            importer.remark(Information, "F06", &key.span, &service.name, message);
+    if service.script_starts.is_empty() {
+        for name in COMMANDS {
+            if let Some((key, _)) = service.node.entry(name).filter(|(_, value)| !value.is_null()) {
+                let message = format!("`{name}` is assumed to start the server as the image does");
+                importer.remark(Information, "F06", &key.span, &service.name, message);
+            }
         }
     }
     for (key, value) in service.node.entries_of("deploy") {

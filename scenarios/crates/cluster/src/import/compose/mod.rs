@@ -205,7 +205,7 @@ fn read_service(
     let hostname = read("hostname");
     let built = dockerfile::read_build(importer, node);
     let build = node.entry("build").filter(|(_, build)| !build.is_null());
-    let unknown_build = build.filter(|_| built.is_none()).map(|(key, _)| key.span.clone());
+    let unknown_build = if built.is_none() { build.map(|(key, _)| key.span.clone()) } else { None };
     let image_span = match (&built, build, &image) {
         (Some(_), Some((key, _)), _) => key.span.clone(),
         (_, _, Some(image)) => image.span.clone(),
@@ -264,7 +264,9 @@ fn check_image(importer: &mut Importer<'_>, service: &Service) {
         let span = empty_variable(importer, span).unwrap_or(span.clone());
         return importer.refuse("Y06", &span, message, "Docker refuses it", help);
     }
-    if let Some((message, help)) = image.replacement().filter(|_| service.inactive.is_none()) {
+    if let Some((message, help)) = image.replacement()
+        && service.inactive.is_none()
+    {
         importer.report_unsimulated("V03", span, &service.name, message, help);
     }
 }

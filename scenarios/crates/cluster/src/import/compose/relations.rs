@@ -43,7 +43,9 @@ pub(super) fn check_depends_on(
             failure = Some(format!("dependency failed to start: {name} has no healthcheck"));
         }
     }
-    if let Some(span) = only_ordered.filter(|_| service.is_deployed()) {
+    if let Some(span) = only_ordered
+        && service.is_deployed()
+    {
         let message = "`depends_on` does not wait until the other services are ready";
         importer.remark(Information, "N06", span, &service.name, message);
     }
@@ -232,6 +234,9 @@ pub(super) fn missing_profile(importer: &Importer<'_>, node: &YamlNode) -> Optio
         |profile: &str| active.split(',').any(|one| ["*", profile].contains(&one.trim()));
     let profiles: Vec<&str> =
         node.items_of("profiles").iter().filter_map(|profile| profile.text()).collect();
-    let first = profiles.first().filter(|_| !profiles.iter().any(|one| is_active(one)))?;
+    let first = profiles.first()?;
+    if profiles.iter().any(|one| is_active(one)) {
+        return None;
+    }
     Some(format!("it is only started with `--profile {first}`"))
 }

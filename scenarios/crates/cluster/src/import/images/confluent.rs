@@ -23,8 +23,10 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     let service = script.service;
     let is_dynamic = script.version.is_at_least(3, 5);
     script.set_from_table("confluentinc/cp-zookeeper");
-    for (prefix, family) in SETTINGS_SINCE_6_0.into_iter().filter(|_| is_dynamic) {
-        script.set_prefixed(prefix, |_| false, |name| format!("{family}{}", dotted_key(name)));
+    if is_dynamic {
+        for (prefix, family) in SETTINGS_SINCE_6_0 {
+            script.set_prefixed(prefix, |_| false, |name| format!("{family}{}", dotted_key(name)));
+        }
     }
     let secure_port =
         if is_dynamic { script.variable("ZOOKEEPER_SECURE_CLIENT_PORT") } else { None };

@@ -104,7 +104,9 @@ fn start_kraft_node(
             && name != "broker.properties";
         let key =
             changed.map(|(key, _)| &**key).or(lacks_voters.then_some("controller.quorum.voters"));
-        if let Some(key) = key.filter(|_| command.config_file == file) {
+        if let Some(key) = key
+            && command.config_file == file
+        {
             let message = format!("`{key}` is overridden for the server, and not for formatting");
             script.fail("K30", span, &message, help);
         }

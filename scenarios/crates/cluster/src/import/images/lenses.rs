@@ -19,9 +19,10 @@ pub(super) fn start(importer: &mut Importer<'_>, service: &Service) -> Container
     let zookeeper_port = script.value_or("ZK_PORT", "2181");
     let port = script.value_or("BROKER_PORT", "9092");
     run_broker(&mut script, &zookeeper_port, &port);
+    let broker = script.into_broker(&["/data"]);
     ContainerServers {
-        zookeeper: Some(zookeeper).filter(|_| zookeeper_port != "0"),
-        broker: Some(script.into_broker(&["/data"])).filter(|_| port != "0"),
+        zookeeper: (zookeeper_port != "0").then_some(zookeeper),
+        broker: (port != "0").then_some(broker),
     }
 }
 

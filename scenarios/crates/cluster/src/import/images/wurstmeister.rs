@@ -103,7 +103,10 @@ fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
     let service = script.service;
     let names = ["KAFKA_ADVERTISED_PORT", "KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"];
     let socket = service.mounts.iter().find(|mount| mount.target == "/var/run/docker.sock");
-    let Some(socket) = socket.filter(|_| script.first_variable(&names).is_none()) else { return };
+    let Some(socket) = socket else { return };
+    if script.first_variable(&names).is_some() {
+        return;
+    }
     let mut ports = service.ports.iter();
     let mapping = ports.find(|mapping| mapping.container_port.to_string() == port);
     if let Some(mapping) = mapping.filter(|mapping| mapping.is_chosen_by_docker) {

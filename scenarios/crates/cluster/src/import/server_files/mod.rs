@@ -128,7 +128,10 @@ fn place_zookeepers<'s>(
     for (index, source) in sources.iter().enumerate() {
         let config = ZooCfg::read(importer, source, sources.len() == 1);
         let name = config.name_without_files().or_else(|| name_in_connect_strings(brokers));
-        if let Some(address) = name.filter(|_| sources.len() == 1 && !config.has_own_name()) {
+        if let Some(address) = name
+            && sources.len() == 1
+            && !config.has_own_name()
+        {
             let host = hosts.find_or_add(address);
             servers.push((config, host));
             break;

@@ -89,7 +89,7 @@ impl ServerProperties<'_> {
             .or(self.file.get("broker.id"))
             .and_then(|id| id.parse::<u32>().ok());
         let names = [
-            label.filter(|_| is_own).map(str::to_owned),
+            if is_own { label.map(str::to_owned) } else { None },
             self.file.folder_name("kafka"),
             is_telling.then_some(stem),
             id.map(|id| match self.file.get("process.roles") {

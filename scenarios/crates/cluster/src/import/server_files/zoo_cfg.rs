@@ -72,7 +72,7 @@ impl<'s> ZooCfg<'s> {
 
     /// The address of the first server, if the file stands for all of them.
     pub fn name_without_files(&self) -> Option<&str> {
-        self.address().filter(|_| self.is_first_of_all)
+        if self.is_first_of_all { self.address() } else { None }
     }
 
     /// Whether its name is known without the files of others.
@@ -91,8 +91,10 @@ impl<'s> ZooCfg<'s> {
         let [folder, stem] = path_names(&self.file);
         let is_host =
             |name: &&String| server_lines(&self.file).any(|line| is_called(line.host, name));
-        let named = [&folder, &stem].into_iter().find(is_host).cloned();
-        let named = named.or_else(|| self.file.folder_name("zookeeper").filter(|_| files > 1));
+        let mut named = [&folder, &stem].into_iter().find(is_host).cloned();
+        if named.is_none() && files > 1 {
+            named = self.file.folder_name("zookeeper");
+        }
         let is_telling = !matches!(stem.as_str(), "zoo" | "zookeeper" | "");
         let name = named.or(is_telling.then_some(stem)).map(|name| sanitize_name(&name));
         let free = name.filter(|name| !name.is_empty() && !is_taken(name));
