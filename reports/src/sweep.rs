@@ -138,15 +138,15 @@ impl SweepSummary {
         }
     }
 
-    /// Adds a failure that belongs to no single run, such as a mark that none has reached.
-    pub fn add_failure_of_all(&mut self, check: &str, message: String) {
+    /// Adds a mark that a scenario expects with `sometimes`, and that no run has reached.
+    pub fn add_unreached_mark(&mut self, message: String) {
         let simplest = SweptRun {
             scenario: "all runs".to_owned(),
             seed: 0,
-            verdict: Verdict::Fail,
+            verdict: Verdict::Inconclusive,
             fingerprint: String::new(),
             story: message.clone(),
-            failure: Some((check.to_owned(), message.clone())),
+            failure: Some(("sometimes".to_owned(), message.clone())),
             known_failure: None,
             report_command: None,
             known: Vec::new(),

@@ -173,7 +173,8 @@ def results():
         return outcome(job, flow + suffix) + (f" ({lack})" if lack else "")
 
     mode = " --kraft" if Cluster.kraft else ""
-    text = f"# Real clients against `rehearsal up{mode}`\n\n"
+    quorum = "" if Cluster.kraft else " --zookeepers 3"
+    text = f"# Real clients against `rehearsal up{quorum}`\n\n"
     text += f"Written by `tests/clients/run{mode} --write`; "
     text += "[README.md](README.md) explains the rows.\n"
     for suffix, head in {"": "healthy cluster", "-killed": "a broker is killed"}.items():

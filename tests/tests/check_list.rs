@@ -44,8 +44,30 @@ fn the_page_lists_every_check() {
         }
         let mut names = failing.iter().map(|path| stem(path));
         if let Some(name) = names.find(|name| check_named(name) == check.name) {
-            page += &format!("\n[A scenario in which it fails](failing/{name}.toml)\n");
+            page +=
+                &format!("\n[A scenario in which it fails](../../scenarios/failing/{name}.toml)\n");
         }
     }
     assert_generated("docs/reference/checks.md", &page);
+}
+
+#[test]
+fn the_page_lists_every_finding() {
+    let style = Style { colour: false, width: 100 };
+    let mut page = String::from(
+        "# Findings, errors and warnings\n\n\
+         Codes that begin with E or W are about scenarios, the others about the files of a cluster.\n\
+         `rehearsal explain CODE` prints one of them. This page is generated from the same texts.\n",
+    );
+    for rule in cluster::diagnostic::codes::all_rules() {
+        page += &format!("\n## {}\n\n", rule.code);
+        page += &style.wrap_after("", &format!("**{}**: {}", rule.severity, rule.title));
+        for paragraph in rule.explanation.split("\n\n") {
+            page += &format!("\n{}", style.wrap_after("", paragraph));
+        }
+        for (label, example) in [("Wrong", rule.wrong), ("Right", rule.right)] {
+            page += &format!("\n{label}:\n\n```text\n{example}\n```\n");
+        }
+    }
+    assert_generated("docs/reference/findings.md", &page);
 }

@@ -159,9 +159,9 @@ fn no_name_is_used_twice() {
     }
 }
 
-const INTRODUCTION: &str = "# What random faults find
+const INTRODUCTION: &str = "# Known behaviours of Kafka
 
-Real Kafka and ZooKeeper break some of [the checks](../CHECKS.md), and so does a faithful simulation
+Real Kafka and ZooKeeper break some of [the checks](checks.md), and so does a faithful simulation
 of them. These known behaviours have names. A violation gets one only if that rule has acted on the
 same partition, client or server, and still holds; the same check failing elsewhere stays a failure.
 
@@ -174,7 +174,7 @@ same partition, client or server, and still holds; the same check failing elsewh
 
 What cannot recover by design fails no run either, and is named in its report: a partition whose
 last in-sync replica is lost, a ZooKeeper server that refuses a file with a torn write, or a client
-that [knows only lost brokers](../library/client-knows-only-lost-brokers.toml).
+that [knows only lost brokers](../../scenarios/library/client-knows-only-lost-brokers.toml).
 
 `rehearsal explain NAME` prints one entry. This page is generated from
 `scenarios/crates/language/src/known_behaviour.rs`.
@@ -191,7 +191,10 @@ fn the_page_lists_every_behaviour() {
         for (label, fact) in known.facts() {
             page += &style.wrap_after("- ", &format!("**{label}**: {fact}"));
         }
-        page += &format!("- **scenario**: [{}]({scenario}.toml)\n", check_named(scenario));
+        page += &format!(
+            "- **scenario**: [{}](../../scenarios/failing/{scenario}.toml)\n",
+            check_named(scenario)
+        );
     }
     assert_generated("docs/reference/known-behaviours.md", &page);
 }

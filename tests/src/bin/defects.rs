@@ -347,10 +347,10 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
          This table shows that each check can fail, and how soon random runs find these *known*\n\
          defects. It does not measure how many unknown bugs are found: the checks and the random\n\
          faults were written, or improved, with these defects in view.\n\n\
-         Each defect is injected into a default cluster with random faults (`rehearsal sweep`).\n\
+         Each defect is injected into a default cluster with random faults on ZooKeeper, as in a sweep.\n\
          Those of KRaft get one with `--platform kafka-4.1-kraft`.\n\
          Seeds are tried from 1 on, so the seed says how many runs it took, at most. Historical\n\
-         behaviours are those of released versions ([HISTORY.md](HISTORY.md)); those that have a\n\
+         behaviours are those of released versions ([the list](historical-bugs.md)); those that have a\n\
          scenario are tried with five seeds only. An injected defect is kept because a lesson\n\
          uses it, or because it is the only proof that a check can report one of its\n\
          violations.\n\n\
@@ -378,7 +378,10 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
                     Vec::from_iter(detection.checks).join(", ")
                 )
             });
-            let links = defect.scenarios.iter().map(|it| format!("[{0}]({0}.toml)", it.name));
+            let links = defect
+                .scenarios
+                .iter()
+                .map(|it| format!("[{0}](../../scenarios/failing/{0}.toml)", it.name));
             let links = links.collect::<Vec<_>>().join(", ");
             let _ = writeln!(text, "| **{name}**{why} | {caught} | {links} |");
         }

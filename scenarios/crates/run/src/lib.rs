@@ -90,11 +90,13 @@ pub mod results {
     #[doc(inline)]
     pub use reports::diagnosis::Diagnosis;
     #[doc(inline)]
+    pub use reports::known::{KnownBehaviourInfo, ViolationKind};
+    #[doc(inline)]
     pub use reports::not_simulated::NotSimulated;
     #[doc(inline)]
     pub use reports::run::{
         AllowedLoss, ClientSummary, ExecutedStep, Outage, ReaderSummary, Statistics, Suspension,
-        Symptom, Violation, ViolationKind,
+        Symptom, Violation,
     };
 }
 

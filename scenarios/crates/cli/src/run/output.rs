@@ -196,7 +196,7 @@ impl RunOutput {
             }
         }
         for mark in self.tally.unreached_marks() {
-            self.summary.add_failure_of_all("sometimes", mark);
+            self.summary.add_unreached_mark(mark);
         }
         if let Err(error) = self.jobs.args.reports.write(&self.summary) {
             diagnostics::print_error(&error);

@@ -1,6 +1,7 @@
 //! Uses the library as tests in other crates do.
 
 mod builder;
+mod documented;
 mod files;
 #[cfg(feature = "guests")]
 mod guests;
