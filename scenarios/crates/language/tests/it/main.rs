@@ -17,7 +17,7 @@ fn shipped() -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files: Vec<_> = ["library", "failing"]
         .into_iter()
-        .flat_map(|folder| root.join("..").join(folder).read_dir().expect("the folder ships"))
+        .flat_map(|folder| root.join("../..").join(folder).read_dir().expect("the folder ships"))
         .map(|entry| entry.expect("its entries can be read").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "toml"))
         .collect();
