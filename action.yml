@@ -11,7 +11,7 @@ inputs:
   cluster:
     description: The files of your cluster, such as docker-compose.yml, separated by spaces.
   platform:
-    description: Move the cluster to this platform, such as kafka-4.1-kraft.
+    description: For a sweep, move the cluster to this platform, such as kafka-4.1-kraft.
   seeds:
     description: "As in 1..50. Default: 1..20 for a gate, and as many as fit for a sweep."
   time-limit:

@@ -56,7 +56,7 @@ fn the_page_lists_every_finding() {
     let style = Style { colour: false, width: 100 };
     let mut page = String::from(
         "# Findings, errors and warnings\n\n\
-         Codes that begin with E or W are about scenarios, the others about the files of a cluster.\n\
+         Codes with E or W are about scenarios, the others about the files of a cluster.\n\
          `rehearsal explain CODE` prints one of them. This page is generated from the same texts.\n",
     );
     for rule in cluster::diagnostic::codes::all_rules() {

@@ -1,5 +1,6 @@
 //! Known behaviours of Kafka are recognised by their causes, and hide nothing else.
-//! `docs/reference/known-behaviours.md` is generated here; with `INSTA_UPDATE=always` the test writes it.
+//! `docs/reference/known-behaviours.md` is generated here; with `INSTA_UPDATE=always` the test
+//! writes it.
 
 use std::fs;
 

@@ -347,7 +347,7 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
          This table shows that each check can fail, and how soon random runs find these *known*\n\
          defects. It does not measure how many unknown bugs are found: the checks and the random\n\
          faults were written, or improved, with these defects in view.\n\n\
-         Each defect is injected into a default cluster with random faults on ZooKeeper, as in a sweep.\n\
+         Each defect is injected into a default cluster with ZooKeeper and random faults.\n\
          Those of KRaft get one with `--platform kafka-4.1-kraft`.\n\
          Seeds are tried from 1 on, so the seed says how many runs it took, at most. Historical\n\
          behaviours are those of released versions ([the list](historical-bugs.md)); those that have a\n\

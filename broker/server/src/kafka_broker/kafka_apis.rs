@@ -17,28 +17,20 @@ use crate::topic_names::TRANSACTION_STATE;
 impl KafkaBroker {
     /// Handles a request that has a request handler.
     pub fn handle_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
-        let IncomingRequest { id, version, .. } = request;
-        let replicas = &mut self.replica_manager;
-        let events = &mut self.replica_events;
-        let metadata = &self.metadata_cache;
-        match &*request.body {
-            Request::Produce(body) => replicas.produce(id, body, version, metadata, cx, events),
-            Request::Fetch(body) => replicas.fetch(id, body, version, metadata, cx, events),
-            _ => return self.handle_other_request(request, cx),
-        }
-        self.socket_server.recycle(request.body);
-    }
-
-    /// Handles any request but Produce and Fetch.
-    #[inline(never)]
-    fn handle_other_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
-        self.control_plane_changed = true;
         let IncomingRequest { id, version, listener, client_id, client_host, body } = request;
-        let body = *body;
+        self.control_plane_changed |= !matches!(*body, Request::Produce(_) | Request::Fetch(_));
         let replicas = &mut self.replica_manager;
         let events = &mut self.replica_events;
         let metadata = &self.metadata_cache;
-        match body {
+        match *body {
+            Request::Produce(ref produce) => {
+                replicas.produce(id, produce, version, metadata, cx, events);
+                self.socket_server.recycle(body);
+            }
+            Request::Fetch(ref fetch) => {
+                replicas.fetch(id, fetch, version, metadata, cx, events);
+                self.socket_server.recycle(body);
+            }
             Request::ListOffsets(body) => {
                 replicas.list_offsets(id, body, version, metadata, cx, events);
             }
@@ -47,7 +39,7 @@ impl KafkaBroker {
             }
             Request::InitProducerId(body) => self.handle_init_producer_id(id, body, cx),
             Request::AddPartitionsToTxn(_) | Request::AddOffsetsToTxn(_) | Request::EndTxn(_) => {
-                self.transaction_coordinator.handle_request(id, body, &self.metadata_cache, cx);
+                self.transaction_coordinator.handle_request(id, *body, &self.metadata_cache, cx);
                 self.socket_server.release_handler(id);
             }
             Request::WriteTxnMarkers(body) => self.handle_write_txn_markers(id, body, cx),
@@ -74,11 +66,10 @@ impl KafkaBroker {
             | Request::DeleteGroups(_) => {
                 let client_id = client_id.map(|id| id.to_string());
                 let client = ClientRequest { id, version, client_id, client_host };
-                self.group_coordinator.handle_request(client, body, &self.metadata_cache, cx);
+                self.group_coordinator.handle_request(client, *body, &self.metadata_cache, cx);
                 self.socket_server.release_handler(id);
             }
-            body => {
-                let body = Box::new(body);
+            _ => {
                 let request =
                     IncomingRequest { id, version, listener, client_id, client_host, body };
                 self.outputs.push_back(BrokerOutput::Request(request));

@@ -19,6 +19,15 @@ pub struct CiReportArgs {
 }
 
 impl CiReportArgs {
+    pub fn is_given(&self) -> bool {
+        self.junit.is_some() || self.markdown.is_some()
+    }
+
+    /// Empties the files, so that no earlier result stays if this command ends with an error.
+    pub fn clear(&self) -> Result<(), ScenarioError> {
+        self.junit.iter().chain(&self.markdown).try_for_each(|path| write_file(path, ""))
+    }
+
     pub fn write(&self, summary: &SweepSummary) -> Result<(), ScenarioError> {
         if let Some(path) = &self.junit {
             write_file(path, &summary.junit())?;

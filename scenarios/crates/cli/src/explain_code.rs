@@ -1,5 +1,5 @@
-//! `rehearsal explain` for a check, a known behaviour, or a diagnostic code with a wrong and a right
-//! example.
+//! `rehearsal explain` for a check, a known behaviour, or a diagnostic code with a wrong and a
+//! right example.
 
 use std::ffi::OsStr;
 

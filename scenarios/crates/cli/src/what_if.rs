@@ -100,7 +100,7 @@ pub struct WhatIfArgs {
     #[arg(long, requires = "lose")]
     show: bool,
     /// Write the table as Markdown, for a pull request or a job summary
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with = "lose")]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     markdown: Option<PathBuf>,
     /// Write the scenario to this file, for `rehearsal run` and your own changes
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "lose")]
@@ -205,6 +205,10 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     };
     if !args.show && args.save.is_none() && what_if::is_choice(&question, &source)? {
         return survey(args, &question, &source);
+    }
+    if args.markdown.is_some() {
+        let help = "leave out --lose, or let it choose, as in --lose \"any 1 of brokers\"";
+        return Err(ScenarioError::new("", "--markdown is for a table of losses", help));
     }
     let folder = args.save.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
     let stem = args.save.as_deref().and_then(Path::file_stem).and_then(|stem| stem.to_str());

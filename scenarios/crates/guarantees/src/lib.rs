@@ -4,8 +4,8 @@
 //! their events.
 //!
 //! A request without a successful answer may take effect at any later time, or never. So the model
-//! knows which values are possible, not which one is there. `docs/explanation/guarantees.md` lists the
-//! guarantees of the documentation, each with its check.
+//! knows which values are possible, not which one is there. `docs/explanation/guarantees.md` lists
+//! the guarantees of the documentation, each with its check.
 
 mod finding;
 mod groups;

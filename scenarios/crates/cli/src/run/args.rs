@@ -54,7 +54,8 @@ pub struct RunArgs {
     pub target: TargetArgs,
     #[command(flatten)]
     pub deny: DenyArgs,
-    /// Run each seed twice, and exit with 4 if the two differ, or differ from a saved run
+    /// Run each seed twice, and exit with 4 if the two differ, or if a saved run without
+    /// further options has changed
     #[arg(long)]
     pub twice: bool,
     /// Runs in parallel; output does not change [default: one per core]
@@ -66,7 +67,8 @@ pub struct RunArgs {
     /// One line for each scenario
     #[arg(long, short, help_heading = OUTPUT)]
     pub quiet: bool,
-    /// One JSON object per run on stdout, and nothing else there; errors in files are JSON on stderr
+    /// One JSON object per run on stdout, and nothing else there; errors in files are JSON on
+    /// stderr
     #[arg(long, conflicts_with = "quiet", help_heading = OUTPUT)]
     pub json: bool,
     /// Save a single run as a scenario that repeats it exactly: for `run`, `shrink` and `explain`

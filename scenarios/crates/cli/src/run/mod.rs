@@ -48,6 +48,12 @@ pub fn run(args: &RunArgs) -> Exit {
 /// Loads all scenarios. If any of them has an error, nothing is run.
 fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     let errors = |error: ScenarioError| error.diagnostics().to_vec();
+    args.reports.clear().map_err(errors)?;
+    if args.reports.is_given() && !args.target.platforms.is_empty() {
+        let message = "with --platform, unmet expectations fail no run, so this is no gate for CI";
+        let help = "write the platform into the scenario, or into the files of the cluster";
+        return Err(errors(ScenarioError::new("", message, help)));
+    }
     let imported = args.target.import_cluster().map_err(errors)?;
     let load = |file: &str, platform| match (args.chaos, args.target.on(platform)) {
         (false, target) => target.load_scenario(file, imported.as_ref()),

@@ -98,7 +98,8 @@ fn parse_shard(text: &str) -> Result<(u64, u64), String> {
 }
 
 pub fn sweep(args: &SweepArgs) -> Exit {
-    exit_of(if args.combine.is_empty() { run_sweep(args) } else { combine(args) })
+    let start = || if args.combine.is_empty() { run_sweep(args) } else { combine(args) };
+    exit_of(args.reports.clear().and_then(|()| start()))
 }
 
 fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {

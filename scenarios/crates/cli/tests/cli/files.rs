@@ -103,6 +103,6 @@ fn explanations_are_json_on_request() {
     let output = rehearsal(&["explain", "Z02", "exactly-once", "stray-leader", "--json"]);
     let kinds: Vec<_> = json_lines(&output.out).iter().map(|one| one["kind"].clone()).collect();
     assert_eq!(kinds, ["code", "check", "known-behaviour"]);
-    let output = rehearsal(&["explain", "lose-the-leader-broker", "--json"]);
+    let output = rehearsal(&["explain", "lose-the-leader-broker", "--seed", "42", "--json"]);
     assert_eq!(json_lines(&output.out)[0]["events"][0]["message"], "kill kafka-1");
 }

@@ -178,3 +178,16 @@ fn platforms_are_columns_and_say_why_they_cannot_play() {
     let unknown = rehearsal(&["run", last_replica, "--platform=kafka-4.1-zookeeper"]);
     assert_has(&unknown.err, &["the platforms are kafka-2.3-zookeeper"]);
 }
+
+#[test]
+fn a_gate_cannot_be_green_by_another_platform_or_by_an_old_report() {
+    let moved = ["run", "lose-the-leader-broker", "--platform", "kafka-4.1-kraft", "--quiet"];
+    assert_has(&rehearsal(&moved).err, &["1 of 1 runs did not meet"]);
+
+    let folder = tempfile::tempdir().expect("a folder");
+    let report = folder.path().join("gate.xml").display().to_string();
+    std::fs::write(&report, "an earlier result").expect("it can be written");
+    let refused = rehearsal(&[&moved[..], &["--junit", &report]].concat());
+    assert_eq!(refused.code, Some(3));
+    assert_eq!(std::fs::read_to_string(report).expect("it is there"), "");
+}
