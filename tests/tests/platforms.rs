@@ -151,7 +151,7 @@ fn section(path: &Path, table: &PlatformTable) -> String {
         words[..1].to_uppercase() + &words[1..].replace('-', " ").replace("in sync", "in-sync");
     let rows = table.rows().into_iter().map(|row| format!("| {} |\n", row.join(" | ")));
     format!(
-        "\n## {number}. {title}\n\n{}\n\n| [scenario]({name}.toml) | 2.3 | 2.5 | 3.9 ZooKeeper | \
+        "\n## {number}. {title}\n\n{}\n\n| [scenario](../../scenarios/platforms/{name}.toml) | 2.3 | 2.5 | 3.9 ZooKeeper | \
          3.9 KRaft | 4.1 KRaft |\n|---|---|---|---|---|---|\n{}",
         scenario.script().about,
         rows.collect::<String>()

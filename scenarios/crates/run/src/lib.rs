@@ -28,7 +28,8 @@
 //! What this documentation shows follows semantic versioning. The hidden modules, and the other
 //! `rehearsal-…` crates, serve the command `rehearsal` and may change in any release.
 //!
-//! A simulation is slow without optimisation. Put this into your `Cargo.toml`:
+//! With many seeds, let Cargo optimise the simulation. That makes the first build several times
+//! longer, and each run several times faster:
 //!
 //! ```toml
 //! [profile.dev.package."*"]

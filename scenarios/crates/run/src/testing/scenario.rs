@@ -233,7 +233,11 @@ impl Scenario {
     /// that reproduce it.
     #[track_caller]
     pub fn assert_holds(&self) -> PassedRuns {
-        self.holds().unwrap_or_else(|failure| panic!("{failure}"))
+        // A closure would hide the place of the caller.
+        match self.holds() {
+            Ok(runs) => runs,
+            Err(failure) => panic!("{failure}"),
+        }
     }
 
     /// Starts a run that is controlled by the test.
