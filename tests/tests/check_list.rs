@@ -57,7 +57,8 @@ fn the_page_lists_every_finding() {
     let mut page = String::from(
         "# Findings, errors and warnings\n\n\
          Codes with E or W are about scenarios, the others about the files of a cluster.\n\
-         `rehearsal explain CODE` prints one of them. This page is generated from the same texts.\n",
+         `rehearsal explain CODE` prints one of them. This page is generated from the same \
+         texts.\n",
     );
     for rule in cluster::diagnostic::codes::all_rules() {
         page += &format!("\n## {}\n\n", rule.code);

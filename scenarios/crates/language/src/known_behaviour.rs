@@ -169,8 +169,9 @@ known_behaviours! {
     }
     IsrExpansionUnnoticed {
         name: "isr-expansion-unnoticed",
-        what_happens: "A leader adds a follower to the ISR in ZooKeeper, and loses its session before \
-            the reply. It goes on committing without that follower, which can now be elected.",
+        what_happens: "A leader adds a follower to the ISR in ZooKeeper, and loses its session \
+            before the reply. It goes on committing without that follower, which can now be \
+            elected.",
         affects: "Kafka 2.3 and 2.5",
         source: "KIP-497, ReplicationUtils.updateLeaderAndIsr",
         avoided_by: "Kafka 2.7 or later, whose leaders also wait for the replicas that they have \
@@ -316,9 +317,9 @@ known_behaviours! {
     }
     LateEndOfTransaction {
         name: "late-end-of-transaction",
-        what_happens: "An EndTxn that its producer has given up and repeated arrives late, and ends \
-            the producer's next transaction. That one can be committed in part, or although the \
-            application aborts it.",
+        what_happens: "An EndTxn that its producer has given up and repeated arrives late, and \
+            ends the producer's next transaction. That one can be committed in part, or although \
+            the application aborts it.",
         affects: "Kafka up to 3.9, and 4.x without transaction.version=2, which is not simulated",
         source: "KAFKA-17754, KIP-890",
         avoided_by: "Kafka 4.0 or later with transaction.version=2, and clients of that age.",
