@@ -9,16 +9,16 @@ mod consumer_coordinator;
 mod fetch_session;
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::offset_for_leader_epoch_request::{
-    OffsetForLeaderPartition, OffsetForLeaderTopic,
-};
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::Api;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::fetch::{FetchResponse, PartitionData};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_wire::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
 use kafka_wire::{Request, Response, error, record_batch};
 use machine::{Duration, Input, Instant, SortedMap, SortedSet, defect};
 
@@ -360,7 +360,7 @@ impl Consumer {
         if let Response::FindCoordinator(body) = &response
             && body.error_code == error::NONE
         {
-            let node = BrokerId(body.node_id.0);
+            let node = body.node_id;
             let address = format!("{}:{}", &*body.host, body.port);
             self.client.metadata.set_coordinator(coordinator_connection(node), address);
         }
@@ -489,7 +489,7 @@ impl Consumer {
             .with_partitions(partitions.collect());
         let request = m::ListOffsetsRequest::default()
             .with_isolation_level(self.config.read_committed.into())
-            .with_replica_id(m::BrokerId(-1));
+            .with_replica_id(BrokerId::NONE);
         request.with_topics(vec![topic]).into()
     }
 
@@ -504,7 +504,7 @@ impl Consumer {
         let topic = OffsetForLeaderTopic::default()
             .with_topic(self.topic.clone())
             .with_partitions(partitions.collect());
-        let request = m::OffsetForLeaderEpochRequest::default().with_replica_id(m::BrokerId(-1));
+        let request = m::OffsetForLeaderEpochRequest::default().with_replica_id(BrokerId::NONE);
         request.with_topics(vec![topic]).into()
     }
 }

@@ -3,11 +3,11 @@
 //! `metadata.max.age.ms`. A leader is ignored if a later epoch is already known (since 2.1).
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, LeaderEpoch, TopicPartition, Uuid};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::metadata_request::MetadataRequestTopic;
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, Instant, SortedMap};
 
@@ -164,22 +164,21 @@ impl Metadata {
         self.last_successful_refresh = Some(now);
         let brokers = response.brokers.iter().map(|broker| {
             let address = format!("{}:{}", broker.host.as_str(), broker.port);
-            (BrokerId(broker.node_id.0), address.into())
+            (broker.node_id, address.into())
         });
         self.brokers = brokers.collect();
         // Also a leader that is kept for its later epoch needs an address (`Cluster.leaderFor`).
         for known in self.partitions.values_mut() {
             known.leader = known.leader.filter(|id| self.brokers.contains_key(id));
         }
-        let controller = BrokerId(response.controller_id.0);
+        let controller = response.controller_id;
         self.controller = self.brokers.contains_key(&controller).then_some(controller);
         if let Some(wanted) = &self.topic {
             let found = response.topics.iter().find(|topic| topic.name.as_deref() == Some(wanted));
             match found {
                 Some(topic) if topic.error_code == error::NONE => {
                     // A topic that was created again begins with epoch 0 (KAFKA-12257).
-                    if std::mem::replace(&mut self.topic_id, topic.topic_id.into()) != self.topic_id
-                    {
+                    if std::mem::replace(&mut self.topic_id, topic.topic_id) != self.topic_id {
                         let unknown = LeaderAndEpoch { leader: None, epoch: LeaderEpoch::UNKNOWN };
                         self.partitions.values_mut().for_each(|known| *known = unknown);
                     }
@@ -210,7 +209,7 @@ impl Metadata {
                 self.fruitless_requests = 0;
                 self.backoff_until = now + self.refresh_backoff;
             }
-            let leader = BrokerId(partition.leader_id.0);
+            let leader = partition.leader_id;
             let leader = self.brokers.contains_key(&leader).then_some(leader);
             self.partitions.insert(partition.partition_index, LeaderAndEpoch { leader, epoch });
             self.update_requested |= errors::is_invalid_metadata(partition.error_code);

@@ -10,10 +10,10 @@
 
 use std::collections::VecDeque;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::BrokerId;
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Api, Request, Response, error};
 use machine::{CloseReason, Conn, Duration, FrameDecoder, Input, Instant, SortedMap};
@@ -40,6 +40,21 @@ const REBOOTSTRAP_TRIGGER: Duration = Duration::from_secs(300);
 
 /// The longest accepted response in bytes, much longer than any real one.
 const FRAME_MAX: usize = 256 << 20;
+
+/// The highest version in which these clients write a request. Later ones have another form, such
+/// as a list of groups or the ids of topics, and the same behaviour.
+fn highest_sent(api: Api) -> i16 {
+    match api {
+        Api::Produce => 11,
+        Api::Fetch => 12,
+        Api::OffsetCommit => 9,
+        Api::OffsetFetch => 7,
+        Api::FindCoordinator | Api::AddPartitionsToTxn => 3,
+        Api::DeleteTopics => 5,
+        Api::EndTxn | Api::TxnOffsetCommit => 4,
+        _ => i16::MAX,
+    }
+}
 
 /// An event of the network. `tag` is the one passed to [`NetworkClient::send`].
 #[derive(Debug)]
@@ -504,7 +519,7 @@ impl<T> NetworkClient<T> {
         let versions = &self.versions;
         let common = response.api_keys.iter().filter_map(|range| {
             let api = Api::of(range.api_key)?;
-            let version = versions.latest(api).min(range.max_version);
+            let version = versions.latest(api).min(highest_sent(api)).min(range.max_version);
             versions.supports(api, version).then_some((api, version))
         });
         let common = common.collect();

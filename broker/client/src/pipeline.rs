@@ -8,8 +8,8 @@
 
 use std::collections::VecDeque;
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::{Offset, TopicPartition, TransactionResult};
+use kafka_wire::messages as m;
 use m::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
 use machine::{Input, Instant};
 

@@ -7,10 +7,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_protocol::messages::{InitProducerIdRequest, TopicName};
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error::ErrorCode;
-use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid};
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::{InitProducerIdRequest, TopicName};
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::set_checksum;
 use kafka_wire::release::KafkaRelease;
@@ -434,11 +434,13 @@ impl Producer {
         }
         let data = batches.iter().map(|batch| PartitionProduceData {
             topic: self.topic.clone(),
+            topic_id: Uuid::ZERO,
             partition: batch.partition,
             records: batch.bytes.clone(),
         });
         let timeout_ms = self.config.request_timeout.as_millis();
         let request = ProduceRequest {
+            transactional_id: None,
             acks: self.config.acks,
             timeout_ms: i32::try_from(timeout_ms).unwrap_or(i32::MAX),
             partitions: data.collect(),

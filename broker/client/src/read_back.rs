@@ -12,12 +12,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::fetch::{FetchPartition, FetchRequest, PartitionData};
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_wire::record_batch::{self, RecordBatchHeader};
 use kafka_wire::{Request, Response, error, topic_names};
 use machine::{Duration, Input, Instant, SortedMap, SortedSet};
@@ -204,7 +204,7 @@ impl ReadBack {
                 let topic = ListOffsetsTopic::default()
                     .with_name(m::TopicName(text(&name.topic)))
                     .with_partitions(vec![partition]);
-                let request = m::ListOffsetsRequest::default().with_replica_id(m::BrokerId(-1));
+                let request = m::ListOffsetsRequest::default().with_replica_id(BrokerId::NONE);
                 request.with_topics(vec![topic]).into()
             }
             Call::Fetch { partition, offset, read_committed } => {
@@ -278,22 +278,21 @@ impl ReadBack {
         self.in_flight.clear();
         self.calls.clear();
         for broker in &response.brokers {
-            let id = BrokerId(broker.node_id.0);
+            let id = broker.node_id;
             self.contents.racks.extend(broker.rack.as_ref().map(|rack| (id, rack.to_string())));
             self.calls.insert(id, [Call::DescribeTopics, Call::ListGroups].into());
         }
     }
 
     fn topics_described(&mut self, node: BrokerId, response: &m::MetadataResponse) {
-        let ids = |ids: &[m::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
         let topics = self.contents.topics.entry(node).or_default();
         for topic in response.topics.iter().filter(|topic| topic.error_code == error::NONE) {
             let Some(name) = &topic.name else { continue };
             let partitions = topic.partitions.iter().map(|partition| PartitionInfo {
                 number: partition.partition_index,
-                leader: BrokerId(partition.leader_id.0),
-                replicas: ids(&partition.replica_nodes),
-                isr: ids(&partition.isr_nodes),
+                leader: partition.leader_id,
+                replicas: partition.replica_nodes.clone(),
+                isr: partition.isr_nodes.clone(),
             });
             topics.insert(name.as_str().into(), partitions.collect());
         }

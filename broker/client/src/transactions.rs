@@ -11,10 +11,10 @@
 
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Request, Response, error};
 use machine::{Duration, Instant, SortedSet};
@@ -337,7 +337,7 @@ impl Transactions {
     ) -> Option<Progress> {
         match (response, self.state) {
             (Response::FindCoordinator(body), _) => {
-                self.coordinators[to as usize] = Some(BrokerId(body.node_id.0))
+                self.coordinators[to as usize] = Some(body.node_id)
             }
             (Response::InitProducerId(body), State::Initializing) => {
                 let producer =
@@ -383,7 +383,12 @@ fn offsets_of(commit: &m::TxnOffsetCommitRequest) -> OffsetCommit {
         }
     }
     let group = commit.group_id.as_str().into();
-    OffsetCommit { group, generation: commit.generation_id, is_transactional: true, offsets }
+    OffsetCommit {
+        group,
+        generation: commit.generation_id_or_member_epoch,
+        is_transactional: true,
+        offsets,
+    }
 }
 
 /// The error of a response, or of the first partition that has one of its own.

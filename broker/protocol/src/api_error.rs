@@ -9,10 +9,7 @@ pub struct ApiError {
 
 impl ApiError {
     pub fn new(code: i16, message: impl Into<String>) -> Self {
-        // Messages quote the request, and must still fit into a string of the response.
-        let mut message: String = message.into();
-        message.truncate(message.floor_char_boundary(i16::MAX as usize));
-        Self { code, message: Some(message) }
+        Self { code, message: Some(message.into()) }
     }
 }
 

@@ -11,7 +11,7 @@ pub struct ApiVersionRanges {
 }
 
 impl ApiVersionRanges {
-    /// All that a release can send. Real releases have more APIs, and since 2.8 later versions.
+    /// All that a release can send, as far as it is simulated.
     pub fn for_release(release: &'static KafkaRelease) -> Self {
         Self::matching(release, |_| true)
     }
@@ -22,7 +22,12 @@ impl ApiVersionRanges {
             api < Api::DescribeQuorum
                 || matches!(
                     api,
-                    Api::AlterPartition | Api::DescribeCluster | Api::AllocateProducerIds
+                    Api::AlterPartition
+                        | Api::DescribeCluster
+                        | Api::DescribeProducers
+                        | Api::DescribeTransactions
+                        | Api::ListTransactions
+                        | Api::AllocateProducerIds
                 )
         })
     }
@@ -44,8 +49,8 @@ impl ApiVersionRanges {
 
     fn matching(release: &'static KafkaRelease, is_wanted: fn(Api) -> bool) -> Self {
         let range = |api: &Api| {
-            let highest = release.api_versions.of(*api)?;
-            is_wanted(*api).then_some((*api, (earliest_version(*api), highest)))
+            let range = release.api_versions.range(*api)?;
+            is_wanted(*api).then_some((*api, range))
         };
         Self { ranges: Api::ALL.iter().filter_map(range).collect() }
     }
@@ -60,19 +65,6 @@ impl ApiVersionRanges {
     pub fn latest(&self, api: Api) -> i16 {
         self.ranges.get(&api).map_or(0, |(_, high)| *high)
     }
-}
-
-/// Version 0 of two APIs keeps offsets in ZooKeeper, which is not supported here.
-const fn earliest_version(api: Api) -> i16 {
-    match api {
-        Api::OffsetCommit | Api::OffsetFetch => 1,
-        _ => 0,
-    }
-}
-
-/// The highest version that any release has.
-pub(super) const fn highest_version(api: Api) -> i16 {
-    KafkaRelease::LATEST.api_versions.of(api).expect("the latest release has all APIs")
 }
 
 impl Api {
@@ -105,43 +97,6 @@ impl Api {
                 | Self::ControllerRegistration
                 | Self::AssignReplicasToDirs
         )
-    }
-
-    /// The first flexible version (KIP-482), with compact lengths and tagged fields, also in
-    /// headers.
-    pub const fn flexible_since(self) -> i16 {
-        match self {
-            Self::Produce => 9,
-            Self::Fetch => 12,
-            Self::ListOffsets => 6,
-            Self::Metadata => 9,
-            Self::AddPartitionsToTxn | Self::AddOffsetsToTxn | Self::EndTxn => 3,
-            Self::TxnOffsetCommit => 3,
-            Self::DeleteRecords => 2,
-            Self::WriteTxnMarkers => 1,
-            Self::LeaderAndIsr | Self::DeleteTopics => 4,
-            Self::OffsetForLeaderEpoch | Self::DescribeConfigs => 4,
-            Self::StopReplica | Self::AlterConfigs | Self::InitProducerId => 2,
-            Self::CreatePartitions | Self::ElectLeaders => 2,
-            Self::DescribeAcls | Self::CreateAcls | Self::DeleteAcls | Self::DescribeLogDirs => 2,
-            Self::IncrementalAlterConfigs => 1,
-            Self::AlterPartitionReassignments | Self::ListPartitionReassignments => 0,
-            Self::UpdateMetadata => 6,
-            Self::ControlledShutdown | Self::ApiVersions => 3,
-            Self::CreateTopics | Self::DescribeGroups => 5,
-            Self::OffsetCommit => 8,
-            Self::OffsetFetch | Self::JoinGroup => 6,
-            Self::FindCoordinator | Self::ListGroups => 3,
-            Self::Heartbeat | Self::LeaveGroup | Self::SyncGroup => 4,
-            Self::DeleteGroups => 2,
-            Self::OffsetDelete => i16::MAX,
-            // All APIs that were added after 2.5.
-            _ => 0,
-        }
-    }
-
-    pub const fn is_flexible(self, version: i16) -> bool {
-        version >= self.flexible_since()
     }
 }
 

@@ -1,15 +1,39 @@
 //! Reads and writes messages that group partitions by topic, for [`crate::fetch`] and
 //! [`crate::produce`].
 
+use crate::messages::StrBytes;
+use crate::messages::TopicName;
 use bytes::{BufMut, Bytes};
-use kafka_protocol::messages::TopicName;
-use kafka_protocol::protocol::StrBytes;
 use smallvec::SmallVec;
 
-use crate::id::is_same_name;
+use crate::codec::{Codec, Encoding, Reader, write_tagged_field};
+use crate::id::{Uuid, is_same_name};
 
 /// The partitions of a message. Most messages are about one partition, which needs no allocation.
 pub type Partitions<P> = SmallVec<[P; 1]>;
+
+/// A partition in a message. Its topic has a name or an id, depending on the version (KIP-516).
+pub(crate) trait OfTopic: Default {
+    fn topic(&self) -> (&TopicName, Uuid);
+    fn topic_mut(&mut self) -> (&mut TopicName, &mut Uuid);
+}
+
+macro_rules! of_topic {
+    ($($partition:ty),*) => {$(
+        impl $crate::by_topic::OfTopic for $partition {
+            #[inline(always)]
+            fn topic(&self) -> (&TopicName, Uuid) {
+                (&self.topic, self.topic_id)
+            }
+
+            #[inline(always)]
+            fn topic_mut(&mut self) -> (&mut TopicName, &mut Uuid) {
+                (&mut self.topic, &mut self.topic_id)
+            }
+        }
+    )*};
+}
+pub(crate) use of_topic;
 
 /// Reads a message, with compact lengths and tagged fields if it is `FLEXIBLE` (KIP-482). Every
 /// method returns `None` if the message ends too early or a length is invalid, so no announced
@@ -20,9 +44,43 @@ pub(crate) struct MessageReader<'a, const FLEXIBLE: bool> {
 }
 
 impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
-    /// Reads `rest`, which is the end of `message`.
+    /// Reads `rest`, which is a part of `message`.
     pub(crate) fn new(message: &'a Bytes, rest: &'a [u8]) -> Self {
         Self { message, rest }
+    }
+
+    pub(crate) fn remaining(&self) -> usize {
+        self.rest.len()
+    }
+
+    /// Reads what is rarely there, with the generic codec.
+    #[inline(never)]
+    pub(crate) fn value<T: Codec>(&mut self) -> Option<T> {
+        let encoding = Encoding { version: 0, is_flexible: FLEXIBLE };
+        let mut reader = Reader::new(self.message.slice_ref(self.rest), encoding);
+        let value = T::read(&mut reader)?;
+        self.skip(self.rest.len() - reader.bytes.len())?;
+        Some(value)
+    }
+
+    /// The same for a nullable string or an array. One that is null or empty is the default.
+    #[inline(always)]
+    pub(crate) fn optional<T: Codec + Default>(&mut self, is_text: bool) -> Option<T> {
+        let mut ahead = Self { ..*self };
+        let length = if is_text { ahead.text_length()? } else { ahead.length()? };
+        if length_or_null(length)? > 0 {
+            ahead = Self { ..*self };
+            let value = ahead.value();
+            self.rest = ahead.rest;
+            return value;
+        }
+        self.rest = ahead.rest;
+        Some(T::default())
+    }
+
+    #[inline]
+    pub(crate) fn uuid(&mut self) -> Option<Uuid> {
+        self.array().map(u128::from_be_bytes).map(Uuid)
     }
 
     #[inline]
@@ -80,25 +138,23 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         }
     }
 
-    /// Reads the tagged fields at the end of a structure. Returns a reader for the numbers in one
-    /// of them.
+    /// Passes each tagged field at the end of a structure to `read`, with its tag.
     #[inline(always)]
-    pub(crate) fn tagged_field(&mut self, wanted: u8) -> Option<Option<Self>> {
-        let mut found = None;
+    pub(crate) fn tagged_fields(
+        &mut self,
+        mut read: impl FnMut(i32, Self) -> Option<()>,
+    ) -> Option<()> {
         for _ in 0..if FLEXIBLE { self.varint()? } else { 0 } {
             let tag = self.varint()?;
             let size = self.varint()? as usize;
-            if tag == i32::from(wanted) {
-                found = Some(Self { message: self.message, rest: self.rest.get(..size)? });
-            }
-            self.skip(size)?;
+            read(tag, Self { message: self.message, rest: self.rest.split_off(..size)? })?;
         }
-        Some(found)
+        Some(())
     }
 
     #[inline(always)]
     pub(crate) fn skip_tags(&mut self) -> Option<()> {
-        self.tagged_field(0).map(drop)
+        self.tagged_fields(|_, _| Some(()))
     }
 
     fn skip(&mut self, length: usize) -> Option<()> {
@@ -109,9 +165,7 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
     /// The next bytes, which share the memory of the message.
     #[inline(always)]
     fn take(&mut self, length: usize) -> Option<Bytes> {
-        let start = self.message.len() - self.rest.len();
-        self.skip(length)?;
-        Some(self.message.slice(start..start + length))
+        Some(self.message.slice_ref(self.rest.split_off(..length)?))
     }
 
     /// Bytes that share the memory of the message. Null is read as empty.
@@ -119,18 +173,6 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
     pub(crate) fn bytes(&mut self) -> Option<Bytes> {
         let length = length_or_null(self.length()?)?;
         self.take(length)
-    }
-
-    #[inline(always)]
-    pub(crate) fn topic(&mut self) -> Option<TopicName> {
-        let length = usize::try_from(self.text_length()?).ok()?;
-        StrBytes::from_utf8(self.take(length)?).ok().map(TopicName)
-    }
-
-    #[inline(always)]
-    pub(crate) fn skip_text(&mut self) -> Option<()> {
-        let length = length_or_null(self.text_length()?)?;
-        self.skip(length)
     }
 
     /// An array that may be null.
@@ -161,27 +203,29 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
 
     /// Reads an array of topics, each with an array of partitions, into one list, over what it has
     /// held before. Every partition has at least `min_size` bytes. `read` sets all fields but the
-    /// topic.
+    /// topic, which has only an id if the version names topics `by_id`, and otherwise only a name.
     #[inline(always)]
-    pub(crate) fn by_topic<P: Default>(
+    pub(crate) fn by_topic<P: OfTopic>(
         &mut self,
         partitions: &mut Partitions<P>,
         min_size: usize,
-        topic_of: impl Fn(&mut P) -> &mut TopicName,
+        by_id: bool,
         read: impl Fn(&mut Self, &mut P) -> Option<()>,
     ) -> Option<()> {
         let mut len = 0;
         for _ in 0..self.count(3)? {
-            let length = usize::try_from(self.text_length()?).ok()?;
+            let id = if by_id { self.uuid()? } else { Uuid::ZERO };
+            let length = if by_id { 0 } else { usize::try_from(self.text_length()?).ok()? };
             let name = self.rest.split_off(..length)?;
             for _ in 0..self.count(min_size)? {
                 let partition = match partitions.get_mut(len) {
                     Some(partition) => partition,
                     None => push_default(partitions),
                 };
-                let topic = topic_of(partition);
+                let (topic, topic_id) = partition.topic_mut();
+                *topic_id = id;
                 if !is_same_name(topic.as_bytes(), name) {
-                    *topic = TopicName(StrBytes::from_utf8(self.message.slice_ref(name)).ok()?);
+                    *topic = TopicName(StrBytes::from_utf8(self.message.slice_ref(name))?);
                 }
                 read(self, partition)?;
                 len += 1;
@@ -225,41 +269,67 @@ fn length_or_null(length: i32) -> Option<usize> {
 
 /// Writes partitions as an array of topics. Only consecutive partitions of a topic are grouped.
 #[inline(always)]
-pub(crate) fn put_by_topic<P, const FLEXIBLE: bool>(
+pub(crate) fn put_by_topic<P: OfTopic, const FLEXIBLE: bool>(
     frame: &mut Vec<u8>,
     partitions: &[P],
-    topic: impl Fn(&P) -> &TopicName,
+    by_id: bool,
     put: impl Fn(&mut Vec<u8>, &P),
 ) {
     if let [only] = partitions {
         put_count::<FLEXIBLE>(frame, 1);
-        put_topic::<FLEXIBLE>(frame, topic(only), 1);
+        put_topic::<FLEXIBLE>(frame, only, by_id, 1);
         put(frame, only);
         return put_no_tags::<FLEXIBLE>(frame);
     }
-    let topics = || partitions.chunk_by(|one, other| topic(one) == topic(other));
-    put_count::<FLEXIBLE>(frame, topics().count());
-    for of_topic in topics() {
-        put_topic::<FLEXIBLE>(frame, topic(&of_topic[0]), of_topic.len());
+    let is_same_topic = |one: &P, other: &P| {
+        if by_id { one.topic().1 == other.topic().1 } else { one.topic().0 == other.topic().0 }
+    };
+    put_count::<FLEXIBLE>(frame, partitions.chunk_by(is_same_topic).count());
+    for of_topic in partitions.chunk_by(is_same_topic) {
+        put_topic::<FLEXIBLE>(frame, &of_topic[0], by_id, of_topic.len());
         of_topic.iter().for_each(|partition| put(frame, partition));
         put_no_tags::<FLEXIBLE>(frame);
     }
 }
 
-/// Writes a topic's name and the number of its partitions.
+/// Writes the topic of a partition, and how many partitions follow.
 #[inline(always)]
-pub(crate) fn put_topic<const FLEXIBLE: bool>(
+fn put_topic<const FLEXIBLE: bool>(
     frame: &mut Vec<u8>,
-    topic: &TopicName,
+    partition: &impl OfTopic,
+    by_id: bool,
     partitions: usize,
 ) {
-    if FLEXIBLE {
-        put_count::<true>(frame, topic.len());
+    let (name, id) = partition.topic();
+    if by_id {
+        frame.put_u128(id.0);
     } else {
-        frame.put_i16(i16::try_from(topic.len()).expect("names of topics are short"));
+        put_text::<FLEXIBLE>(frame, Some(name));
     }
-    frame.put_slice(topic.as_bytes());
     put_count::<FLEXIBLE>(frame, partitions);
+}
+
+#[inline(always)]
+pub(crate) fn put_text<const FLEXIBLE: bool>(frame: &mut Vec<u8>, text: Option<&str>) {
+    match text {
+        None if FLEXIBLE => frame.push(0),
+        None => frame.put_i16(-1),
+        Some(text) => {
+            if FLEXIBLE {
+                put_count::<true>(frame, text.len());
+            } else {
+                frame.put_i16(i16::try_from(text.len()).expect("names and ids are short"));
+            }
+            frame.put_slice(text.as_bytes());
+        }
+    }
+}
+
+/// Appends a tagged field that is rarely there, and counts it in the byte at `count_at`.
+#[inline(never)]
+pub(crate) fn put_tagged(frame: &mut Vec<u8>, count_at: usize, tag: i32, value: &impl Codec) {
+    let tag = u8::try_from(tag).expect("tags are small");
+    write_tagged_field(frame, count_at, tag, &|frame| value.write(frame, Encoding::flexible(0)));
 }
 
 /// Writes the length of an array or of records.
@@ -276,7 +346,7 @@ pub(crate) fn put_count<const FLEXIBLE: bool>(frame: &mut Vec<u8>, count: usize)
     frame.push(rest as u8);
 }
 
-/// Ends a structure without tagged fields.
+/// Ends a structure. Tagged fields can be added with [`put_tagged`].
 #[inline(always)]
 pub(crate) fn put_no_tags<const FLEXIBLE: bool>(frame: &mut Vec<u8>) {
     if FLEXIBLE {

@@ -1,21 +1,26 @@
 //! Fetch requests and responses, with own types for the same reason as in [`crate::produce`].
 //!
-//! The highest version is 12, which names its topics. Followers add two facts of later versions as
-//! tagged fields: the ids of topics (13) and their broker epoch (15).
+//! Our followers use version 12, which has the names of topics. They add two facts of later
+//! versions as tagged fields: the ids of topics (13) and their broker epoch (15).
 
 use bytes::{BufMut, Bytes};
-use kafka_protocol::messages::TopicName;
 
 use crate::by_topic::{
-    MessageReader, Partitions, put_by_topic, put_count, put_no_tags, put_numbers, put_topic,
+    MessageReader, Partitions, of_topic, put_by_topic, put_count, put_no_tags, put_numbers,
+    put_tagged, put_text,
 };
+use crate::codec::{StrBytes, TopicName};
 use crate::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
-use crate::produce::put_records;
+use crate::produce::{
+    CurrentLeader, NODE_ENDPOINTS_TAG, NodeEndpoint, put_records, read_node_endpoints,
+};
 
-const DIVERGING_EPOCH_TAG: u8 = 0;
+const REPLICA_STATE_TAG: i32 = 1;
+const DIVERGING_EPOCH_TAG: i32 = 0;
+const CURRENT_LEADER_TAG: i32 = 1;
 /// Tags that Kafka does not use.
-const REPLICA_EPOCH_TAG: u8 = 100;
-const TOPIC_ID_TAG: u8 = 101;
+const REPLICA_EPOCH_TAG: i32 = 100;
+const TOPIC_ID_TAG: i32 = 101;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchRequest {
@@ -35,7 +40,16 @@ pub struct FetchRequest {
     pub session_epoch: i32,
     pub partitions: Partitions<FetchPartition>,
     /// The partitions to remove from the session.
-    pub forgotten_topics: Vec<(TopicName, Vec<i32>)>,
+    pub forgotten: Partitions<ForgottenPartition>,
+    /// `client.rack` of a consumer (KIP-392), since version 11.
+    pub rack: Option<StrBytes>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ForgottenPartition {
+    pub topic: TopicName,
+    pub topic_id: Uuid,
+    pub partition: i32,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -47,7 +61,8 @@ pub struct FetchPartition {
     pub fetch_offset: Offset,
     /// The epoch of the record before `fetch_offset`. Since version 12, otherwise `UNKNOWN`.
     pub last_fetched_epoch: LeaderEpoch,
-    /// `ZERO` if it is unknown, or the same as before in this session.
+    /// Instead of the name since [`FetchRequest::TOPIC_IDS_SINCE`]. Before that, `ZERO` if it is
+    /// unknown, or the same as before in this session.
     pub topic_id: Uuid,
     /// Since version 5, and only of followers; otherwise `UNKNOWN`.
     pub log_start_offset: Offset,
@@ -61,11 +76,14 @@ pub struct FetchResponse {
     /// 0 without a session.
     pub session_id: i32,
     pub partitions: Partitions<PartitionData>,
+    /// The leaders that the partitions name.
+    pub node_endpoints: Vec<NodeEndpoint>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PartitionData {
     pub topic: TopicName,
+    pub topic_id: Uuid,
     pub partition: i32,
     pub error_code: i16,
     pub high_watermark: Offset,
@@ -79,8 +97,26 @@ pub struct PartitionData {
     /// Since version 12: the last epoch that the follower may share with the leader, and where it
     /// ends. The follower has to truncate its log (KIP-595).
     pub diverging_epoch: Option<Box<(LeaderEpoch, Offset)>>,
+    /// Since [`FetchRequest::LEADER_HINTS_SINCE`].
+    pub current_leader: Option<CurrentLeader>,
+    /// Since version 11: the follower from which the consumer is to read instead (KIP-392).
+    pub preferred_read_replica: Option<BrokerId>,
     pub records: Bytes,
 }
+
+crate::message_structs! {
+    struct ReplicaState {
+        id: BrokerId,
+        epoch: BrokerEpoch,
+    }
+
+    struct EpochEndOffset {
+        epoch: LeaderEpoch,
+        end_offset: Offset,
+    }
+}
+
+of_topic!(FetchPartition, ForgottenPartition, PartitionData);
 
 impl Default for FetchRequest {
     #[inline]
@@ -95,7 +131,8 @@ impl Default for FetchRequest {
             session_id: 0,
             session_epoch: -1,
             partitions: Partitions::new(),
-            forgotten_topics: Vec::new(),
+            forgotten: Partitions::new(),
+            rack: None,
         }
     }
 }
@@ -117,13 +154,20 @@ impl Default for FetchPartition {
 }
 
 impl FetchRequest {
+    pub const FLEXIBLE_SINCE: i16 = 12;
+    pub const TOPIC_IDS_SINCE: i16 = 13;
+    const REPLICA_STATE_SINCE: i16 = 15;
+    pub const LEADER_HINTS_SINCE: i16 = 16;
+    pub const HIGHEST_VERSION: i16 = 18;
+
     #[inline]
-    pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
+    pub(crate) fn read_over(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
         // The usual versions get code of their own, without the conditions.
         match version {
             ..11 => self.read_as::<false>(MessageReader::new(frame, body), version),
             11 => self.read_as::<false>(MessageReader::new(frame, body), 11),
-            12.. => self.read_as::<true>(MessageReader::new(frame, body), 12),
+            12 => self.read_as::<true>(MessageReader::new(frame, body), 12),
+            13.. => self.read_as::<true>(MessageReader::new(frame, body), version),
         }
     }
 
@@ -133,7 +177,9 @@ impl FetchRequest {
         mut reader: MessageReader<'_, FLEXIBLE>,
         version: i16,
     ) -> Option<()> {
-        self.replica_id = BrokerId(reader.i32()?);
+        let by_id = version >= Self::TOPIC_IDS_SINCE;
+        let has_replica_state = version >= Self::REPLICA_STATE_SINCE;
+        self.replica_id = BrokerId(if has_replica_state { -1 } else { reader.i32()? });
         self.max_wait_ms = reader.i32()?;
         self.min_bytes = reader.i32()?;
         self.max_bytes = if version >= 3 { reader.i32()? } else { i32::MAX };
@@ -143,7 +189,7 @@ impl FetchRequest {
         reader.by_topic(
             &mut self.partitions,
             16,
-            |one| &mut one.topic,
+            by_id,
             #[inline(always)]
             |reader, one| {
                 one.partition = reader.i32()?;
@@ -153,46 +199,49 @@ impl FetchRequest {
                 one.last_fetched_epoch = LeaderEpoch(if FLEXIBLE { reader.i32()? } else { -1 });
                 one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
                 one.max_bytes = reader.i32()?;
-                one.topic_id = match reader.tagged_field(TOPIC_ID_TAG)? {
-                    Some(mut field) => Uuid(u128::from_be_bytes(field.array()?)),
-                    None => Uuid::ZERO,
-                };
-                Some(())
+                reader.tagged_fields(|tag, mut field| {
+                    if tag == TOPIC_ID_TAG {
+                        one.topic_id = field.uuid()?;
+                    }
+                    Some(())
+                })
             },
         )?;
-        self.forgotten_topics.clear();
         if version >= 7 {
-            for _ in 0..reader.count(3)? {
-                let topic = reader.topic()?;
-                let partitions = reader.nullable_array(MessageReader::i32)??;
-                self.forgotten_topics.push((topic, partitions.into()));
-                reader.skip_tags()?;
+            reader.by_topic(&mut self.forgotten, 4, by_id, |reader, one| {
+                reader.i32().map(|partition| one.partition = partition)
+            })?;
+        } else {
+            self.forgotten.clear();
+        }
+        self.rack = if version >= 11 { reader.optional(true)? } else { None };
+        self.replica_epoch = BrokerEpoch::UNKNOWN;
+        reader.tagged_fields(|tag, mut field| {
+            if tag == REPLICA_EPOCH_TAG {
+                self.replica_epoch = BrokerEpoch(field.i64()?);
+            } else if tag == REPLICA_STATE_TAG && has_replica_state {
+                ReplicaState { id: self.replica_id, epoch: self.replica_epoch } = field.value()?;
             }
-        }
-        if version >= 11 {
-            // The rack of the consumer.
-            reader.skip_text()?;
-        }
-        self.replica_epoch = match reader.tagged_field(REPLICA_EPOCH_TAG)? {
-            Some(mut field) => BrokerEpoch(field.i64()?),
-            None => BrokerEpoch::UNKNOWN,
-        };
-        Some(())
+            Some(())
+        })
     }
 
     #[inline]
-    pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
+    pub(crate) fn write_version(&self, frame: &mut Vec<u8>, version: i16) {
         match version {
             ..11 => self.write_as::<false>(frame, version),
             11 => self.write_as::<false>(frame, 11),
-            12.. => self.write_as::<true>(frame, 12),
+            12 => self.write_as::<true>(frame, 12),
+            13.. => self.write_as::<true>(frame, version),
         }
     }
 
     #[inline(always)]
     fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
+        let by_id = version >= Self::TOPIC_IDS_SINCE;
+        let has_replica_state = version >= Self::REPLICA_STATE_SINCE;
         put_numbers! { frame;
-            self.replica_id.0,
+            self.replica_id.0 => if !has_replica_state,
             self.max_wait_ms,
             self.min_bytes,
             self.max_bytes => if version >= 3,
@@ -203,7 +252,7 @@ impl FetchRequest {
         put_by_topic::<_, FLEXIBLE>(
             frame,
             &self.partitions,
-            |one| &one.topic,
+            by_id,
             #[inline(always)]
             |frame, one| {
                 put_numbers! { frame;
@@ -214,41 +263,42 @@ impl FetchRequest {
                     one.log_start_offset.0 => if version >= 5,
                     one.max_bytes,
                 }
-                if FLEXIBLE && one.topic_id != Uuid::ZERO {
-                    frame.put_slice(&[1, TOPIC_ID_TAG, 16]);
-                    frame.put_u128(one.topic_id.0);
-                } else {
-                    put_no_tags::<FLEXIBLE>(frame);
+                let count_at = frame.len();
+                put_no_tags::<FLEXIBLE>(frame);
+                if FLEXIBLE && !by_id && one.topic_id != Uuid::ZERO {
+                    put_tagged(frame, count_at, TOPIC_ID_TAG, &one.topic_id);
                 }
             },
         );
-        if version >= 7 {
-            put_count::<FLEXIBLE>(frame, self.forgotten_topics.len());
-            for (topic, partitions) in &self.forgotten_topics {
-                put_topic::<FLEXIBLE>(frame, topic, partitions.len());
-                partitions.iter().for_each(|partition| frame.put_i32(*partition));
-                put_no_tags::<FLEXIBLE>(frame);
-            }
+        if version >= 7 && self.forgotten.is_empty() {
+            put_count::<FLEXIBLE>(frame, 0);
+        } else if version >= 7 {
+            put_by_topic::<_, FLEXIBLE>(frame, &self.forgotten, by_id, |frame, one| {
+                frame.put_i32(one.partition);
+            });
         }
-        // An empty rack, and the tagged fields.
-        if FLEXIBLE && self.replica_epoch != BrokerEpoch::UNKNOWN {
-            frame.put_slice(&[1, 1, REPLICA_EPOCH_TAG, 8]);
-            frame.put_i64(self.replica_epoch.0);
-        } else if FLEXIBLE {
-            frame.put_slice(&[1, 0]);
-        } else if version >= 11 {
-            frame.put_i16(0);
+        if version >= 11 {
+            put_text::<FLEXIBLE>(frame, Some(self.rack.as_deref().unwrap_or_default()));
+        }
+        let count_at = frame.len();
+        put_no_tags::<FLEXIBLE>(frame);
+        if has_replica_state && self.replica_id.is_some() {
+            let state = ReplicaState { id: self.replica_id, epoch: self.replica_epoch };
+            put_tagged(frame, count_at, REPLICA_STATE_TAG, &state);
+        } else if FLEXIBLE && self.replica_epoch != BrokerEpoch::UNKNOWN {
+            put_tagged(frame, count_at, REPLICA_EPOCH_TAG, &self.replica_epoch);
         }
     }
 }
 
 impl FetchResponse {
     #[inline]
-    pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
+    pub(crate) fn read_over(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
         match version {
             ..11 => self.read_as::<false>(MessageReader::new(frame, body), version),
             11 => self.read_as::<false>(MessageReader::new(frame, body), 11),
-            12.. => self.read_as::<true>(MessageReader::new(frame, body), 12),
+            12 => self.read_as::<true>(MessageReader::new(frame, body), 12),
+            13.. => self.read_as::<true>(MessageReader::new(frame, body), version),
         }
     }
 
@@ -267,7 +317,7 @@ impl FetchResponse {
         reader.by_topic(
             &mut self.partitions,
             18,
-            |one| &mut one.topic,
+            version >= FetchRequest::TOPIC_IDS_SINCE,
             #[inline(always)]
             |reader, one| {
                 one.partition = reader.i32()?;
@@ -282,32 +332,38 @@ impl FetchResponse {
                         reader.skip_tags().map(|()| aborted)
                     })?,
                 };
-                if version >= 11 {
-                    // The replica from which the consumer should read.
-                    reader.i32()?;
-                }
+                let preferred = BrokerId(if version >= 11 { reader.i32()? } else { -1 });
+                one.preferred_read_replica = preferred.is_some().then_some(preferred);
                 one.records = reader.bytes()?;
-                one.diverging_epoch = match reader.tagged_field(DIVERGING_EPOCH_TAG)? {
-                    Some(mut it) => Some(Box::new((LeaderEpoch(it.i32()?), Offset(it.i64()?)))),
-                    None => None,
-                };
-                Some(())
+                one.diverging_epoch = None;
+                one.current_leader = None;
+                reader.tagged_fields(|tag, mut field| {
+                    if tag == DIVERGING_EPOCH_TAG {
+                        let EpochEndOffset { epoch, end_offset } = field.value()?;
+                        one.diverging_epoch = Some(Box::new((epoch, end_offset)));
+                    } else if tag == CURRENT_LEADER_TAG {
+                        one.current_leader = Some(field.value()?);
+                    }
+                    Some(())
+                })
             },
         )?;
-        reader.skip_tags()
+        read_node_endpoints(reader, &mut self.node_endpoints)
     }
 
     #[inline]
-    pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
+    pub(crate) fn write_version(&self, frame: &mut Vec<u8>, version: i16) {
         match version {
             ..11 => self.write_as::<false>(frame, version),
             11 => self.write_as::<false>(frame, 11),
-            12.. => self.write_as::<true>(frame, 12),
+            12 => self.write_as::<true>(frame, 12),
+            13.. => self.write_as::<true>(frame, version),
         }
     }
 
     #[inline(always)]
     fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
+        let has_hints = version >= FetchRequest::LEADER_HINTS_SINCE;
         if version >= 1 {
             frame.put_i32(0);
         }
@@ -318,7 +374,7 @@ impl FetchResponse {
         put_by_topic::<_, FLEXIBLE>(
             frame,
             &self.partitions,
-            |one| &one.topic,
+            version >= FetchRequest::TOPIC_IDS_SINCE,
             #[inline(always)]
             |frame, one| {
                 put_numbers! { frame;
@@ -342,18 +398,24 @@ impl FetchResponse {
                     }
                 }
                 if version >= 11 {
-                    frame.put_i32(-1);
+                    frame.put_i32(one.preferred_read_replica.unwrap_or(BrokerId::NONE).0);
                 }
                 put_records::<FLEXIBLE>(frame, &one.records);
-                if FLEXIBLE && let Some((epoch, end)) = one.diverging_epoch.as_deref() {
-                    frame.put_slice(&[1, DIVERGING_EPOCH_TAG, 13]);
-                    frame.put_i32(epoch.0);
-                    frame.put_i64(end.0);
-                }
-                // Ends the diverging epoch, or else the partition.
+                let count_at = frame.len();
                 put_no_tags::<FLEXIBLE>(frame);
+                if FLEXIBLE && let Some(&(epoch, end_offset)) = one.diverging_epoch.as_deref() {
+                    let diverging = EpochEndOffset { epoch, end_offset };
+                    put_tagged(frame, count_at, DIVERGING_EPOCH_TAG, &diverging);
+                }
+                if has_hints && let Some(leader) = &one.current_leader {
+                    put_tagged(frame, count_at, CURRENT_LEADER_TAG, leader);
+                }
             },
         );
+        let count_at = frame.len();
         put_no_tags::<FLEXIBLE>(frame);
+        if has_hints && !self.node_endpoints.is_empty() {
+            put_tagged(frame, count_at, NODE_ENDPOINTS_TAG, &self.node_endpoints);
+        }
     }
 }

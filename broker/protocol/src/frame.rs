@@ -1,12 +1,12 @@
 //! Messages with their headers. Encoded frames include the length prefix; frames to decode do not.
 
+use crate::messages::StrBytes;
 use bytes::{Buf, BufMut, Bytes};
-use kafka_protocol::protocol::StrBytes;
 
-use super::api_versions::{self, ApiVersionRanges};
-use super::by_topic::put_numbers;
-use super::guard;
-use super::{Api, Body, DecodedRequest, Malformed, Request, RequestError, Response, downgrade};
+use super::api_versions::ApiVersionRanges;
+use super::by_topic::{MessageReader, put_numbers};
+use super::codec::{Codec, Reader};
+use super::{Api, ApiRequest, Body, DecodedRequest, Malformed, Request, RequestError, Response};
 
 /// Decodes a request of a supported API and version. No input makes this panic, or allocate more
 /// than a small multiple of its length.
@@ -29,10 +29,11 @@ pub fn decode_request(
         Some(Api::ApiVersions) => return Err(RequestError::ApiVersions { correlation_id }),
         _ => return Err(RequestError::Unsupported { key, version }),
     };
-    let client_id = (api == Api::JoinGroup).then(|| read_client_id(&frame)).flatten();
+    let joins = matches!(api, Api::JoinGroup | Api::ConsumerGroupHeartbeat);
+    let client_id = if joins { read_client_id(&frame) } else { None };
     let body = header_len(&frame, api, version).and_then(|header| {
         frame.advance(header);
-        Request::decode(api, &mut frame, version)
+        Request::decode(api, frame, version).ok_or_else(invalid_body)
     });
     let body = body.map_err(RequestError::Malformed)?;
     Ok(DecodedRequest { version, correlation_id, client_id, body })
@@ -56,8 +57,8 @@ pub fn read_request(
     }
     let body = frame.get(header_len(frame, api, version).ok()?..)?;
     match earlier {
-        Request::Produce(earlier) => earlier.read(frame, body, version)?,
-        Request::Fetch(earlier) => earlier.read(frame, body, version)?,
+        Request::Produce(earlier) => earlier.read_over(frame, body, version)?,
+        Request::Fetch(earlier) => earlier.read_over(frame, body, version)?,
         _ => return None,
     }
     Some((version, correlation_id))
@@ -67,7 +68,7 @@ pub fn read_request(
 fn read_client_id(frame: &Bytes) -> Option<StrBytes> {
     let length = i16::from_be_bytes(*frame.get(8..)?.first_chunk()?);
     let end = 10 + usize::try_from(length).ok()?;
-    (end <= frame.len()).then(|| StrBytes::try_from(frame.slice(10..end)).ok())?
+    (end <= frame.len()).then(|| StrBytes::from_utf8(frame.slice(10..end)))?
 }
 
 /// The length of a request's header.
@@ -84,9 +85,17 @@ fn header_len(frame: &Bytes, api: Api, version: i16) -> Result<usize, Malformed>
     }
     let rest = frame.get(length..).ok_or_else(truncated_header)?;
     if api.is_flexible(version) {
-        length += guard::check_tags(rest)?;
+        length += tags_len(frame, rest)?;
     }
     Ok(length)
+}
+
+/// The length of the tagged fields with which the `rest` of a frame begins.
+#[inline(always)]
+fn tags_len(frame: &Bytes, rest: &[u8]) -> Result<usize, Malformed> {
+    let mut reader = MessageReader::<true>::new(frame, rest);
+    reader.skip_tags().ok_or_else(truncated_header)?;
+    Ok(rest.len() - reader.remaining())
 }
 
 /// Version 0 of ControlledShutdown has no client id.
@@ -98,10 +107,12 @@ fn truncated_header() -> Malformed {
     Malformed::new("an incomplete header")
 }
 
-/// Encodes a request with the matching header version.
-///
-/// # Panics
-/// If a field is set that the version does not have and cannot ignore.
+fn invalid_body() -> Malformed {
+    Malformed::new("a message with invalid lengths or text")
+}
+
+/// Encodes a request with the matching header version, without fields that the version does not
+/// have.
 pub fn encode_request(body: &Request, version: i16, correlation_id: i32, client_id: &str) -> Bytes {
     let mut frame = Vec::new();
     write_request(&mut frame, body, version, correlation_id, client_id);
@@ -127,9 +138,7 @@ pub fn write_request(
     if api.is_flexible(version) {
         frame.put_u8(0);
     }
-    if let Err(Malformed(why)) = body.encode(frame, version) {
-        panic!("{} request in version {version}: {why}", api.name());
-    }
+    body.encode(frame, version);
     set_length_prefix(frame);
 }
 
@@ -149,14 +158,7 @@ pub fn write_response(frame: &mut Vec<u8>, body: &Response, version: i16, correl
     if has_response_header_tags(body.api(), version) {
         frame.put_u8(0);
     }
-    let header = frame.len();
-    if body.encode(frame, version).is_err() {
-        let fitted = downgrade::downgrade(body.clone(), version);
-        frame.truncate(header);
-        if let Err(Malformed(why)) = fitted.encode(frame, version) {
-            panic!("{} response in version {version}: {why}", body.api().name());
-        }
-    }
+    body.encode(frame, version);
     set_length_prefix(frame);
 }
 
@@ -204,22 +206,38 @@ pub fn read_response(
 ) -> Result<(), Malformed> {
     let mut body = frame.get(4..).ok_or_else(truncated_header)?;
     if has_response_header_tags(api, version) {
-        body = &body[guard::check_tags(body)?..];
+        body = &body[tags_len(frame, body)?..];
     }
     let read = match (api, earlier) {
-        (Api::Produce, Response::Produce(earlier)) => earlier.read(frame, body, version),
-        (Api::Fetch, Response::Fetch(earlier)) => earlier.read(frame, body, version),
+        (Api::Produce, Response::Produce(earlier)) => earlier.read_over(frame, body, version),
+        (Api::Fetch, Response::Fetch(earlier)) => earlier.read_over(frame, body, version),
         (_, other) => return decode_response(frame.clone(), api, version).map(|it| *other = it),
     };
-    read.ok_or_else(guard::too_short)
+    read.ok_or_else(invalid_body)
 }
 
 /// Decodes the response to a request of this API and version.
 ///
 /// # Errors
 /// As for [`decode_request`].
-pub fn decode_response(mut frame: Bytes, api: Api, version: i16) -> Result<Response, Malformed> {
-    if !(0..=api_versions::highest_version(api)).contains(&version) {
+pub fn decode_response(frame: Bytes, api: Api, version: i16) -> Result<Response, Malformed> {
+    Response::decode(api, response_body(frame, api, version)?, version).ok_or_else(invalid_body)
+}
+
+/// [`decode_response`] for a request whose type is known.
+///
+/// # Errors
+/// As for [`decode_request`].
+pub fn decode_response_to<R: ApiRequest>(
+    frame: Bytes,
+    version: i16,
+) -> Result<R::Response, Malformed> {
+    let body = response_body(frame, R::API, version)?;
+    Codec::read(&mut Reader::new(body, R::API.encoding(version))).ok_or_else(invalid_body)
+}
+
+fn response_body(mut frame: Bytes, api: Api, version: i16) -> Result<Bytes, Malformed> {
+    if !(0..=api.highest_version()).contains(&version) {
         return Err(Malformed::new("a response in an unsupported version"));
     }
     if frame.len() < 4 {
@@ -227,7 +245,7 @@ pub fn decode_response(mut frame: Bytes, api: Api, version: i16) -> Result<Respo
     }
     frame.advance(4);
     if has_response_header_tags(api, version) {
-        frame.advance(guard::check_tags(&frame)?);
+        frame.advance(tags_len(&frame, &frame)?);
     }
-    Response::decode(api, &mut frame, version)
+    Ok(frame)
 }

@@ -71,6 +71,10 @@ impl Uuid {
     /// No id.
     pub const ZERO: Self = Self(0);
 
+    pub fn is_nil(self) -> bool {
+        self == Self::ZERO
+    }
+
     /// Never a reserved id, or one that begins with a dash (`Uuid.randomUuid`).
     pub fn random(rng: &mut machine::Rng) -> Self {
         Self(u128::from(rng.between(1, (62 << 58) - 1)) << 64 | u128::from(rng.next_u64()))
@@ -96,18 +100,6 @@ impl fmt::Display for Uuid {
 impl fmt::Debug for Uuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
-    }
-}
-
-impl From<uuid::Uuid> for Uuid {
-    fn from(id: uuid::Uuid) -> Self {
-        Self(id.as_u128())
-    }
-}
-
-impl From<Uuid> for uuid::Uuid {
-    fn from(id: Uuid) -> Self {
-        Self::from_u128(id.0)
     }
 }
 

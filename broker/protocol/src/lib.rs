@@ -1,21 +1,21 @@
 //! Kafka's protocol: requests and responses with their headers, record batches, versions, error
 //! codes.
 //!
-//! The message types are those of `kafka_protocol::messages`, except for the two most frequent ones
+//! The [`messages`] are generated from Kafka's schemas, except for the two most frequent ones
 //! ([`produce`], [`fetch`]). No announced length or count is trusted.
 
 mod api_error;
 pub mod api_versions;
 mod by_topic;
+pub mod codec;
 mod compression;
 pub mod defect;
-mod downgrade;
 pub mod error;
 pub mod fetch;
-pub mod flexible;
 mod frame;
-mod guard;
 pub mod id;
+#[rustfmt::skip]
+pub mod messages;
 pub mod partition_map;
 pub mod produce;
 pub mod quorum;
@@ -27,18 +27,17 @@ use std::borrow::Cow;
 use std::fmt;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::{Decodable, Encodable};
 
+use codec::{Codec, Encoding, Reader};
 use fetch::{FetchRequest, FetchResponse};
-use guard::Direction;
+use messages as m;
 use produce::{ProduceRequest, ProduceResponse};
 
 pub use api_error::ApiError;
 pub use by_topic::Partitions;
 pub use frame::{
-    correlation_id, decode_request, decode_response, encode_request, encode_response, read_request,
-    read_response, write_request, write_response,
+    correlation_id, decode_request, decode_response, decode_response_to, encode_request,
+    encode_response, read_request, read_response, write_request, write_response,
 };
 
 /// Why bytes are not a valid message.
@@ -77,6 +76,20 @@ macro_rules! apis {
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$name => stringify!($name),)* }
             }
+
+            /// The highest version that can be encoded.
+            pub const fn highest_version(self) -> i16 {
+                match self { $(Self::$name => <$request>::HIGHEST_VERSION,)* }
+            }
+
+            /// Whether a version has compact lengths and tagged fields, also in its headers.
+            pub const fn is_flexible(self, version: i16) -> bool {
+                version >= match self { $(Self::$name => <$request>::FLEXIBLE_SINCE,)* }
+            }
+
+            const fn encoding(self, version: i16) -> Encoding {
+                Encoding { version, is_flexible: self.is_flexible(version) }
+            }
         }
 
         /// The body of a request.
@@ -96,46 +109,34 @@ macro_rules! apis {
         }
 
         impl Body for Request {
-            fn decode(api: Api, bytes: &mut Bytes, version: i16) -> Result<Self, Malformed> {
-                let direction = Direction::Request;
-                match api {
-                    $(Api::$name => {
-                        Message::decode(bytes, direction, api, version).map(Self::$name)
-                    })*
-                }
+            fn decode(api: Api, bytes: Bytes, version: i16) -> Option<Self> {
+                let reader = &mut Reader::new(bytes, api.encoding(version));
+                match api { $(Api::$name => Codec::read(reader).map(Self::$name),)* }
             }
-            fn encode(&self, frame: &mut Vec<u8>, version: i16) -> Result<(), Malformed> {
-                match self { $(Self::$name(body) => Message::encode(body, frame, version),)* }
+            fn encode(&self, frame: &mut Vec<u8>, version: i16) {
+                match self {
+                    $(Self::$name(body) => body.write(frame, Api::$name.encoding(version)),)*
+                }
             }
             fn records_len(&self) -> usize {
                 let Self::Produce(body) = self else { return 0 };
                 body.partitions.iter().map(|partition| partition.records.len()).sum()
             }
-            #[cfg(test)]
-            fn default_of(api: Api) -> Self {
-                match api { $(Api::$name => <$request>::default().into(),)* }
-            }
         }
 
         impl Body for Response {
-            fn decode(api: Api, bytes: &mut Bytes, version: i16) -> Result<Self, Malformed> {
-                let direction = Direction::Response;
-                match api {
-                    $(Api::$name => {
-                        Message::decode(bytes, direction, api, version).map(Self::$name)
-                    })*
-                }
+            fn decode(api: Api, bytes: Bytes, version: i16) -> Option<Self> {
+                let reader = &mut Reader::new(bytes, api.encoding(version));
+                match api { $(Api::$name => Codec::read(reader).map(Self::$name),)* }
             }
-            fn encode(&self, frame: &mut Vec<u8>, version: i16) -> Result<(), Malformed> {
-                match self { $(Self::$name(body) => Message::encode(body, frame, version),)* }
+            fn encode(&self, frame: &mut Vec<u8>, version: i16) {
+                match self {
+                    $(Self::$name(body) => body.write(frame, Api::$name.encoding(version)),)*
+                }
             }
             fn records_len(&self) -> usize {
                 let Self::Fetch(body) = self else { return 0 };
                 body.partitions.iter().map(|partition| partition.records.len()).sum()
-            }
-            #[cfg(test)]
-            fn default_of(api: Api) -> Self {
-                match api { $(Api::$name => <$response>::default().into(),)* }
             }
         }
 
@@ -144,10 +145,21 @@ macro_rules! apis {
         }
         impl From<$response> for Response {
             fn from(body: $response) -> Self { Self::$name(body) }
+        }
+        impl ApiRequest for $request {
+            const API: Api = Api::$name;
+            type Response = $response;
         })*
     };
 }
 
+/// The request of one API.
+pub trait ApiRequest: Into<Request> {
+    const API: Api;
+    type Response: Codec;
+}
+
+// After a change, run `generate-messages`.
 apis! {
     /// Append records.
     Produce = 0, ProduceRequest, ProduceResponse;
@@ -183,6 +195,8 @@ apis! {
     DescribeGroups = 15, m::DescribeGroupsRequest, m::DescribeGroupsResponse;
     /// List the consumer groups of a coordinator.
     ListGroups = 16, m::ListGroupsRequest, m::ListGroupsResponse;
+    /// Choose a mechanism to log in.
+    SaslHandshake = 17, m::SaslHandshakeRequest, m::SaslHandshakeResponse;
     /// Look up the supported API versions.
     ApiVersions = 18, m::ApiVersionsRequest, m::ApiVersionsResponse;
     /// Create topics.
@@ -215,8 +229,12 @@ apis! {
     DescribeConfigs = 32, m::DescribeConfigsRequest, m::DescribeConfigsResponse;
     /// Change configs.
     AlterConfigs = 33, m::AlterConfigsRequest, m::AlterConfigsResponse;
+    /// Move replicas to other disks of a broker.
+    AlterReplicaLogDirs = 34, m::AlterReplicaLogDirsRequest, m::AlterReplicaLogDirsResponse;
     /// Look up the sizes of the logs of a broker.
     DescribeLogDirs = 35, m::DescribeLogDirsRequest, m::DescribeLogDirsResponse;
+    /// One step of logging in.
+    SaslAuthenticate = 36, m::SaslAuthenticateRequest, m::SaslAuthenticateResponse;
     /// Add partitions.
     CreatePartitions = 37, m::CreatePartitionsRequest, m::CreatePartitionsResponse;
     /// Delete consumer groups with their offsets.
@@ -234,40 +252,90 @@ apis! {
         m::ListPartitionReassignmentsRequest, m::ListPartitionReassignmentsResponse;
     /// Delete committed offsets.
     OffsetDelete = 47, m::OffsetDeleteRequest, m::OffsetDeleteResponse;
+    /// Look up quotas.
+    DescribeClientQuotas = 48, m::DescribeClientQuotasRequest, m::DescribeClientQuotasResponse;
+    /// Change quotas.
+    AlterClientQuotas = 49, m::AlterClientQuotasRequest, m::AlterClientQuotasResponse;
+    /// Look up the users of SCRAM.
+    DescribeUserScramCredentials = 50,
+        m::DescribeUserScramCredentialsRequest, m::DescribeUserScramCredentialsResponse;
+    /// Change the users of SCRAM.
+    AlterUserScramCredentials = 51,
+        m::AlterUserScramCredentialsRequest, m::AlterUserScramCredentialsResponse;
     /// Look up the voters and observers of the metadata log.
     DescribeQuorum = 55, m::DescribeQuorumRequest, m::DescribeQuorumResponse;
     /// Sent to the controller: a leader proposes new ISRs.
     AlterPartition = 56, m::AlterPartitionRequest, m::AlterPartitionResponse;
+    /// Change the levels of features, such as `metadata.version`.
+    UpdateFeatures = 57, m::UpdateFeaturesRequest, m::UpdateFeaturesResponse;
     /// Sent to the controller: the request of a client, forwarded by a broker.
     Envelope = 58, m::EnvelopeRequest, m::EnvelopeResponse;
     /// Look up the brokers.
     DescribeCluster = 60, m::DescribeClusterRequest, m::DescribeClusterResponse;
+    /// Look up the producers of partitions, with their open transactions.
+    DescribeProducers = 61, m::DescribeProducersRequest, m::DescribeProducersResponse;
     /// Sent to the controller: a broker has started.
     BrokerRegistration = 62, m::BrokerRegistrationRequest, m::BrokerRegistrationResponse;
     /// Sent to the controller: a broker is alive, or wants to shut down.
     BrokerHeartbeat = 63, m::BrokerHeartbeatRequest, m::BrokerHeartbeatResponse;
+    /// Remove a broker that will not return.
+    UnregisterBroker = 64, m::UnregisterBrokerRequest, m::UnregisterBrokerResponse;
+    /// Look up the state of transactional ids.
+    DescribeTransactions = 65, m::DescribeTransactionsRequest, m::DescribeTransactionsResponse;
+    /// List the transactional ids of a coordinator.
+    ListTransactions = 66, m::ListTransactionsRequest, m::ListTransactionsResponse;
     /// Sent to the controller: a broker needs a block of producer ids.
     AllocateProducerIds = 67, m::AllocateProducerIdsRequest, m::AllocateProducerIdsResponse;
+    /// Join a consumer group, stay in it and get its assignment, or leave it (KIP-848).
+    ConsumerGroupHeartbeat = 68,
+        m::ConsumerGroupHeartbeatRequest, m::ConsumerGroupHeartbeatResponse;
+    /// Look up the members of such groups.
+    ConsumerGroupDescribe = 69, m::ConsumerGroupDescribeRequest, m::ConsumerGroupDescribeResponse;
     /// Sent to the active controller: a controller has started.
     ControllerRegistration = 70,
         m::ControllerRegistrationRequest, m::ControllerRegistrationResponse;
     /// Sent to the controller: the replicas of a broker are on another disk.
     AssignReplicasToDirs = 73, m::AssignReplicasToDirsRequest, m::AssignReplicasToDirsResponse;
+    /// List what has configs.
+    ListConfigResources = 74, m::ListConfigResourcesRequest, m::ListConfigResourcesResponse;
     /// Look up partitions with their eligible leader replicas.
     DescribeTopicPartitions = 75,
         m::DescribeTopicPartitionsRequest, m::DescribeTopicPartitionsResponse;
+    /// Of share groups (KIP-932), which are switched off.
+    ShareGroupHeartbeat = 76, m::ShareGroupHeartbeatRequest, m::ShareGroupHeartbeatResponse;
+    /// Of share groups.
+    ShareGroupDescribe = 77, m::ShareGroupDescribeRequest, m::ShareGroupDescribeResponse;
+    /// Of share groups.
+    ShareFetch = 78, m::ShareFetchRequest, m::ShareFetchResponse;
+    /// Of share groups.
+    ShareAcknowledge = 79, m::ShareAcknowledgeRequest, m::ShareAcknowledgeResponse;
     /// Make a controller a voter.
     AddRaftVoter = 80, m::AddRaftVoterRequest, m::AddRaftVoterResponse;
     /// Make a voter an observer.
     RemoveRaftVoter = 81, m::RemoveRaftVoterRequest, m::RemoveRaftVoterResponse;
+    /// Of Streams groups (KIP-1071), which are switched off.
+    StreamsGroupHeartbeat = 88, m::StreamsGroupHeartbeatRequest, m::StreamsGroupHeartbeatResponse;
+    /// Of Streams groups.
+    StreamsGroupDescribe = 89, m::StreamsGroupDescribeRequest, m::StreamsGroupDescribeResponse;
+    /// Of share groups.
+    DescribeShareGroupOffsets = 90,
+        m::DescribeShareGroupOffsetsRequest, m::DescribeShareGroupOffsetsResponse;
+    /// Of share groups.
+    AlterShareGroupOffsets = 91,
+        m::AlterShareGroupOffsetsRequest, m::AlterShareGroupOffsetsResponse;
+    /// Of share groups.
+    DeleteShareGroupOffsets = 92,
+        m::DeleteShareGroupOffsetsRequest, m::DeleteShareGroupOffsetsResponse;
+    /// Remove a controller that will not return.
+    UnregisterController = 94, m::UnregisterControllerRequest, m::UnregisterControllerResponse;
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct DecodedRequest {
     pub version: i16,
     pub correlation_id: i32,
-    /// Only of JoinGroup: nobody else needs it.
-    pub client_id: Option<kafka_protocol::protocol::StrBytes>,
+    /// Only of requests that join a group: nobody else needs it.
+    pub client_id: Option<m::StrBytes>,
     pub body: Request,
 }
 
@@ -292,66 +360,29 @@ impl Default for Response {
 
 /// The body of any message.
 trait Body: Sized {
-    fn decode(api: Api, bytes: &mut Bytes, version: i16) -> Result<Self, Malformed>;
+    /// More bytes may follow it, as Kafka permits.
+    fn decode(api: Api, bytes: Bytes, version: i16) -> Option<Self>;
 
-    /// Fails if a field is set that the version does not have.
-    fn encode(&self, frame: &mut Vec<u8>, version: i16) -> Result<(), Malformed>;
+    /// Leaves out the fields that the version does not have.
+    fn encode(&self, frame: &mut Vec<u8>, version: i16);
 
     /// The size of the records, which are most of a long message.
     fn records_len(&self) -> usize;
-
-    #[cfg(test)]
-    fn default_of(api: Api) -> Self;
-}
-
-/// One type of message.
-trait Message: Sized {
-    fn decode(
-        bytes: &mut Bytes,
-        direction: Direction,
-        api: Api,
-        version: i16,
-    ) -> Result<Self, Malformed>;
-
-    fn encode(&self, frame: &mut Vec<u8>, version: i16) -> Result<(), Malformed>;
-}
-
-/// The messages of `kafka_protocol`.
-impl<T: Decodable + Encodable> Message for T {
-    fn decode(
-        bytes: &mut Bytes,
-        direction: Direction,
-        api: Api,
-        version: i16,
-    ) -> Result<Self, Malformed> {
-        guard::check_body(bytes, direction, api, version)?;
-        <T as Decodable>::decode(bytes, version).map_err(|error| Malformed::new(error.to_string()))
-    }
-
-    fn encode(&self, frame: &mut Vec<u8>, version: i16) -> Result<(), Malformed> {
-        Encodable::encode(self, frame, version).map_err(|error| Malformed::new(error.to_string()))
-    }
 }
 
 macro_rules! own_messages {
     ($($name:ident)*) => {
-        $(impl Message for $name {
+        $(impl Codec for $name {
             #[inline]
-            fn decode(
-                bytes: &mut Bytes,
-                _direction: Direction,
-                _api: Api,
-                version: i16,
-            ) -> Result<Self, Malformed> {
+            fn read(reader: &mut Reader) -> Option<Self> {
                 let mut message = Self::default();
-                message.read(bytes, bytes, version).ok_or_else(guard::too_short)?;
-                Ok(message)
+                message.read_over(&reader.bytes, &reader.bytes, reader.encoding.version)?;
+                Some(message)
             }
 
             #[inline(always)]
-            fn encode(&self, frame: &mut Vec<u8>, version: i16) -> Result<(), Malformed> {
-                self.write(frame, version);
-                Ok(())
+            fn write(&self, frame: &mut Vec<u8>, encoding: Encoding) {
+                self.write_version(frame, encoding.version);
             }
         })*
     };

@@ -1,15 +1,22 @@
 //! Produce requests and responses. As most messages are these or fetches, they have own types,
-//! which are smaller than the generated ones and read in one pass: partitions are in one list, and
-//! what is not simulated is omitted.
+//! which are smaller than generated ones and read in one pass: partitions are in one list, and what
+//! is not simulated is omitted.
 
 use bytes::{BufMut, Bytes};
-use kafka_protocol::messages::TopicName;
 
-use crate::by_topic::{MessageReader, Partitions, put_by_topic, put_count};
-use crate::id::Offset;
+use crate::by_topic::{
+    MessageReader, Partitions, of_topic, put_by_topic, put_count, put_no_tags, put_tagged, put_text,
+};
+use crate::codec::{Codec, Encoding, StrBytes, TopicName};
+use crate::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+
+const CURRENT_LEADER_TAG: i32 = 0;
+pub(crate) const NODE_ENDPOINTS_TAG: i32 = 0;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ProduceRequest {
+    /// Since version 3.
+    pub transactional_id: Option<StrBytes>,
     /// 0, 1, or -1 for all.
     pub acks: i16,
     pub timeout_ms: i32,
@@ -19,6 +26,8 @@ pub struct ProduceRequest {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PartitionProduceData {
     pub topic: TopicName,
+    /// Instead of the name since [`ProduceRequest::TOPIC_IDS_SINCE`].
+    pub topic_id: Uuid,
     pub partition: i32,
     pub records: Bytes,
 }
@@ -26,55 +35,115 @@ pub struct PartitionProduceData {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ProduceResponse {
     pub partitions: Partitions<PartitionProduceResponse>,
+    /// The leaders that the partitions name.
+    pub node_endpoints: Vec<NodeEndpoint>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PartitionProduceResponse {
     pub topic: TopicName,
+    pub topic_id: Uuid,
     pub partition: i32,
     pub error_code: i16,
     pub base_offset: Offset,
+    /// Since version 2. -1 if records keep the time of their creation.
+    pub log_append_time_ms: i64,
     /// Since version 5, otherwise `UNKNOWN`.
     pub log_start_offset: Offset,
+    pub details: Option<Box<ProduceErrorDetails>>,
 }
 
-impl ProduceRequest {
-    #[inline]
-    pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
-        let mut reader = MessageReader::<false>::new(frame, body);
-        if version >= 3 {
-            // The transactional id.
-            reader.skip_text()?;
-        }
-        self.acks = reader.i16()?;
-        self.timeout_ms = reader.i32()?;
-        reader.by_topic(
-            &mut self.partitions,
-            8,
-            |one| &mut one.topic,
-            |reader, one| {
-                one.partition = reader.i32()?;
-                one.records = reader.bytes()?;
-                Some(())
-            },
-        )
+/// What a response can tell about an error.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ProduceErrorDetails {
+    /// Since version 8 (KIP-467), as is the message.
+    pub record_errors: Vec<RecordError>,
+    pub error_message: Option<StrBytes>,
+    /// Since [`ProduceRequest::LEADER_HINTS_SINCE`].
+    pub current_leader: Option<CurrentLeader>,
+}
+
+crate::message_structs! {
+    struct RecordError {
+        /// The position of the record in its batch.
+        batch_index: i32,
+        message: Option<StrBytes>,
     }
 
-    pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
+    /// The leader of a partition, as known to a broker that refuses a request for it (KIP-951).
+    #[derive(Copy)]
+    struct CurrentLeader {
+        id: BrokerId = BrokerId::NONE,
+        epoch: LeaderEpoch = LeaderEpoch::UNKNOWN,
+    }
+
+    struct NodeEndpoint {
+        id: BrokerId,
+        host: StrBytes,
+        port: i32,
+        rack: Option<StrBytes>,
+    }
+}
+
+of_topic!(PartitionProduceData, PartitionProduceResponse);
+
+impl ProduceRequest {
+    pub const FLEXIBLE_SINCE: i16 = 9;
+    pub const LEADER_HINTS_SINCE: i16 = 10;
+    /// From this version on, a request adds its partitions to their transaction (KIP-890).
+    pub const ADDS_TO_TRANSACTION_SINCE: i16 = 12;
+    pub const TOPIC_IDS_SINCE: i16 = 13;
+    pub const HIGHEST_VERSION: i16 = 13;
+
+    #[inline]
+    pub(crate) fn read_over(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
+        if version >= Self::FLEXIBLE_SINCE {
+            self.read_as::<true>(MessageReader::new(frame, body), version)
+        } else {
+            self.read_as::<false>(MessageReader::new(frame, body), version)
+        }
+    }
+
+    #[inline(always)]
+    fn read_as<const FLEXIBLE: bool>(
+        &mut self,
+        mut reader: MessageReader<'_, FLEXIBLE>,
+        version: i16,
+    ) -> Option<()> {
+        self.transactional_id = if version >= 3 { reader.optional(true)? } else { None };
+        self.acks = reader.i16()?;
+        self.timeout_ms = reader.i32()?;
+        let by_id = FLEXIBLE && version >= Self::TOPIC_IDS_SINCE;
+        reader.by_topic(&mut self.partitions, 6, by_id, |reader, one| {
+            one.partition = reader.i32()?;
+            one.records = reader.bytes()?;
+            reader.skip_tags()
+        })?;
+        reader.skip_tags()
+    }
+
+    pub(crate) fn write_version(&self, frame: &mut Vec<u8>, version: i16) {
+        if version >= Self::FLEXIBLE_SINCE {
+            self.write_as::<true>(frame, version);
+        } else {
+            self.write_as::<false>(frame, version);
+        }
+    }
+
+    #[inline(always)]
+    fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
         if version >= 3 {
-            frame.put_i16(-1);
+            put_text::<FLEXIBLE>(frame, self.transactional_id.as_deref());
         }
         frame.put_i16(self.acks);
         frame.put_i32(self.timeout_ms);
-        put_by_topic::<_, false>(
-            frame,
-            &self.partitions,
-            |one| &one.topic,
-            |frame, one| {
-                frame.put_i32(one.partition);
-                put_records::<false>(frame, &one.records);
-            },
-        );
+        let by_id = FLEXIBLE && version >= Self::TOPIC_IDS_SINCE;
+        put_by_topic::<_, FLEXIBLE>(frame, &self.partitions, by_id, |frame, one| {
+            frame.put_i32(one.partition);
+            put_records::<FLEXIBLE>(frame, &one.records);
+            put_no_tags::<FLEXIBLE>(frame);
+        });
+        put_no_tags::<FLEXIBLE>(frame);
     }
 }
 
@@ -85,66 +154,133 @@ pub(crate) fn put_records<const FLEXIBLE: bool>(frame: &mut Vec<u8>, records: &B
     frame.put_slice(records);
 }
 
+impl PartitionProduceResponse {
+    /// The details, which are added if there are none.
+    pub fn details_mut(&mut self) -> &mut ProduceErrorDetails {
+        self.details.get_or_insert_default()
+    }
+
+    #[inline(always)]
+    fn read_details<const FLEXIBLE: bool>(
+        &mut self,
+        reader: &mut MessageReader<'_, FLEXIBLE>,
+    ) -> Option<()> {
+        let record_errors: Vec<_> = reader.optional(false)?;
+        if !record_errors.is_empty() {
+            self.details_mut().record_errors = record_errors;
+        }
+        if let Some(message) = reader.optional(true)? {
+            self.details_mut().error_message = Some(message);
+        }
+        reader.tagged_fields(|tag, mut field| {
+            if tag == CURRENT_LEADER_TAG {
+                self.details_mut().current_leader = Some(field.value()?);
+            }
+            Some(())
+        })
+    }
+
+    #[inline(always)]
+    fn write_details<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
+        let Some(details) = &self.details else {
+            put_count::<FLEXIBLE>(frame, 0);
+            put_text::<FLEXIBLE>(frame, None);
+            return put_no_tags::<FLEXIBLE>(frame);
+        };
+        let encoding = Encoding { version, is_flexible: FLEXIBLE };
+        details.record_errors.write(frame, encoding);
+        details.error_message.write(frame, encoding);
+        let count_at = frame.len();
+        put_no_tags::<FLEXIBLE>(frame);
+        if version >= ProduceRequest::LEADER_HINTS_SINCE
+            && let Some(leader) = &details.current_leader
+        {
+            put_tagged(frame, count_at, CURRENT_LEADER_TAG, leader);
+        }
+    }
+}
+
 impl ProduceResponse {
     #[inline]
-    pub(crate) fn read(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
-        let mut reader = MessageReader::<false>::new(frame, body);
-        reader.by_topic(
-            &mut self.partitions,
-            14,
-            |one| &mut one.topic,
-            |reader, one| {
-                one.partition = reader.i32()?;
-                one.error_code = reader.i16()?;
-                one.base_offset = Offset(reader.i64()?);
-                if version >= 2 {
-                    // The time of the append.
-                    reader.i64()?;
-                }
-                one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
-                if version >= 8 {
-                    // Errors of single records, and a message.
-                    for _ in 0..reader.count(6)? {
-                        reader.i32()?;
-                        reader.skip_text()?;
-                    }
-                    reader.skip_text()?;
-                }
-                Some(())
-            },
-        )?;
+    pub(crate) fn read_over(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
+        if version >= ProduceRequest::FLEXIBLE_SINCE {
+            self.read_as::<true>(MessageReader::new(frame, body), version)
+        } else {
+            self.read_as::<false>(MessageReader::new(frame, body), version)
+        }
+    }
+
+    #[inline(always)]
+    fn read_as<const FLEXIBLE: bool>(
+        &mut self,
+        mut reader: MessageReader<'_, FLEXIBLE>,
+        version: i16,
+    ) -> Option<()> {
+        let by_id = FLEXIBLE && version >= ProduceRequest::TOPIC_IDS_SINCE;
+        reader.by_topic(&mut self.partitions, 14, by_id, |reader, one| {
+            one.partition = reader.i32()?;
+            one.error_code = reader.i16()?;
+            one.base_offset = Offset(reader.i64()?);
+            one.log_append_time_ms = if version >= 2 { reader.i64()? } else { -1 };
+            one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
+            one.details = None;
+            if version >= 8 { one.read_details(reader) } else { Some(()) }
+        })?;
         if version >= 1 {
             // The time for which the client was throttled.
             reader.i32()?;
         }
-        Some(())
+        read_node_endpoints(reader, &mut self.node_endpoints)
     }
 
-    pub(crate) fn write(&self, frame: &mut Vec<u8>, version: i16) {
-        put_by_topic::<_, false>(
-            frame,
-            &self.partitions,
-            |one| &one.topic,
-            |frame, one| {
-                frame.put_i32(one.partition);
-                frame.put_i16(one.error_code);
-                frame.put_i64(one.base_offset.0);
-                if version >= 2 {
-                    // Records keep the time of their creation.
-                    frame.put_i64(-1);
-                }
-                if version >= 5 {
-                    frame.put_i64(one.log_start_offset.0);
-                }
-                if version >= 8 {
-                    frame.put_i32(0);
-                    frame.put_i16(-1);
-                }
-            },
-        );
+    pub(crate) fn write_version(&self, frame: &mut Vec<u8>, version: i16) {
+        if version >= ProduceRequest::FLEXIBLE_SINCE {
+            self.write_as::<true>(frame, version);
+        } else {
+            self.write_as::<false>(frame, version);
+        }
+    }
+
+    #[inline(always)]
+    fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
+        let by_id = FLEXIBLE && version >= ProduceRequest::TOPIC_IDS_SINCE;
+        put_by_topic::<_, FLEXIBLE>(frame, &self.partitions, by_id, |frame, one| {
+            frame.put_i32(one.partition);
+            frame.put_i16(one.error_code);
+            frame.put_i64(one.base_offset.0);
+            if version >= 2 {
+                frame.put_i64(one.log_append_time_ms);
+            }
+            if version >= 5 {
+                frame.put_i64(one.log_start_offset.0);
+            }
+            if version >= 8 {
+                one.write_details::<FLEXIBLE>(frame, version);
+            }
+        });
         if version >= 1 {
             // Throttling is not simulated.
             frame.put_i32(0);
         }
+        let count_at = frame.len();
+        put_no_tags::<FLEXIBLE>(frame);
+        if version >= ProduceRequest::LEADER_HINTS_SINCE && !self.node_endpoints.is_empty() {
+            put_tagged(frame, count_at, NODE_ENDPOINTS_TAG, &self.node_endpoints);
+        }
     }
+}
+
+/// Reads the tagged fields at the end of a response.
+#[inline(always)]
+pub(crate) fn read_node_endpoints<const FLEXIBLE: bool>(
+    mut reader: MessageReader<'_, FLEXIBLE>,
+    endpoints: &mut Vec<NodeEndpoint>,
+) -> Option<()> {
+    endpoints.clear();
+    reader.tagged_fields(|tag, mut field| {
+        if tag == NODE_ENDPOINTS_TAG {
+            *endpoints = field.value()?;
+        }
+        Some(())
+    })
 }

@@ -4,10 +4,10 @@
 use bytes::{BufMut, Bytes};
 use machine::address::split_host_port;
 
-use crate::flexible::{Flexible, FlexibleReader};
-use crate::flexible_structs;
+use crate::codec::{Codec, Encoding, Reader};
 use crate::frame::finish_frame;
 use crate::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+use crate::message_structs;
 
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
 const METADATA_TOPIC_ID: Uuid = Uuid(1);
@@ -37,7 +37,7 @@ pub struct QuorumRequestHeader {
 
 impl QuorumRequestHeader {
     /// The frame of the request, with its length prefix.
-    pub fn request(self, client_id: &str, body: &impl Flexible) -> Bytes {
+    pub fn request(self, client_id: &str, body: &impl Codec) -> Bytes {
         let mut frame = Vec::with_capacity(256);
         frame.put_i32(0);
         frame.put_i16(self.api as i16);
@@ -46,38 +46,39 @@ impl QuorumRequestHeader {
         frame.put_i16(i16::try_from(client_id.len()).expect("client ids are short"));
         frame.put_slice(client_id.as_bytes());
         frame.push(0);
-        body.write(&mut frame, self.version);
+        body.write(&mut frame, Encoding::flexible(self.version));
         finish_frame(frame)
     }
 
     /// The frame of the response, with its length prefix.
-    pub fn response(self, body: &impl Flexible) -> Bytes {
+    pub fn response(self, body: &impl Codec) -> Bytes {
         let mut frame = Vec::with_capacity(256);
         frame.put_i32(0);
         frame.put_i32(self.correlation_id);
         frame.push(0);
-        body.write(&mut frame, self.version);
+        body.write(&mut frame, Encoding::flexible(self.version));
         finish_frame(frame)
     }
 
     /// The header and the body of a request of this API.
-    pub fn read(api: QuorumApi, frame: Bytes) -> Option<(Self, FlexibleReader)> {
-        let mut reader = FlexibleReader::new(frame, 0);
+    pub fn read(api: QuorumApi, frame: Bytes) -> Option<(Self, Reader)> {
+        let mut reader = Reader::new(frame, Encoding::flexible(0));
         reader.take(2)?;
-        reader.version = i16::read(&mut reader)?;
+        let version = i16::read(&mut reader)?;
+        reader.encoding.version = version;
         let correlation_id = i32::read(&mut reader)?;
         let client_id_length = i16::read(&mut reader)?;
-        reader.take(client_id_length.max(0) as u32)?;
-        reader.tagged_fields(&mut |_, _| Some(()))?;
-        Some((Self { api, version: reader.version, correlation_id }, reader))
+        reader.take(client_id_length.max(0) as usize)?;
+        reader.skip_tagged_fields()?;
+        Some((Self { api, version, correlation_id }, reader))
     }
 
     /// The body of the response to this request.
-    pub fn read_response(self, frame: Bytes) -> Option<FlexibleReader> {
-        let mut reader = FlexibleReader::new(frame, self.version);
+    pub fn read_response(self, frame: Bytes) -> Option<Reader> {
+        let mut reader = Reader::new(frame, Encoding::flexible(self.version));
         i32::read(&mut reader).filter(|id| *id == self.correlation_id)?;
         if self.api != QuorumApi::ApiVersions {
-            reader.tagged_fields(&mut |_, _| Some(()))?;
+            reader.skip_tagged_fields()?;
         }
         Some(reader)
     }
@@ -89,8 +90,8 @@ impl QuorumRequestHeader {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataPartition<P, const BY_ID: bool = false>(pub Option<P>);
 
-impl<P: Flexible, const BY_ID: bool> Flexible for MetadataPartition<P, BY_ID> {
-    fn read(reader: &mut FlexibleReader) -> Option<Self> {
+impl<P: Codec, const BY_ID: bool> Codec for MetadataPartition<P, BY_ID> {
+    fn read(reader: &mut Reader) -> Option<Self> {
         let topics = reader.unsigned_varint()?.checked_sub(1)?;
         if topics == 0 {
             return Some(Self(None));
@@ -104,20 +105,20 @@ impl<P: Flexible, const BY_ID: bool> Flexible for MetadataPartition<P, BY_ID> {
             return None;
         }
         let partition = P::read(reader)?;
-        reader.tagged_fields(&mut |_, _| Some(()))?;
+        reader.skip_tagged_fields()?;
         Some(Self(Some(partition)))
     }
 
-    fn write(&self, out: &mut Vec<u8>, version: i16) {
+    fn write(&self, out: &mut Vec<u8>, encoding: Encoding) {
         let Some(partition) = &self.0 else { return out.push(1) };
         out.push(2);
         if BY_ID {
-            METADATA_TOPIC_ID.write(out, version)
+            METADATA_TOPIC_ID.write(out, encoding)
         } else {
-            Bytes::from(METADATA_TOPIC).write(out, version)
+            Bytes::from(METADATA_TOPIC).write(out, encoding)
         }
         out.put_slice(ONLY_PARTITION_0);
-        partition.write(out, version);
+        partition.write(out, encoding);
         out.push(0);
     }
 }
@@ -125,7 +126,7 @@ impl<P: Flexible, const BY_ID: bool> Flexible for MetadataPartition<P, BY_ID> {
 /// The length of an array of one partition, and the index with which that begins.
 const ONLY_PARTITION_0: &[u8] = &[2, 0, 0, 0, 0];
 
-flexible_structs! {
+message_structs! {
     struct QuorumListener {
         name: String,
         host: String,

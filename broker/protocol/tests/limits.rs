@@ -5,11 +5,11 @@ use std::alloc::System;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use cap::Cap;
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
 use kafka_wire::id::{LeaderEpoch, Offset};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::release::table;
 use kafka_wire::{Api, Request, RequestError, decode_request, decode_response, encode_request};
@@ -82,7 +82,7 @@ fn samples() -> Vec<Request> {
     let text = |text: &'static str| StrBytes::from_static_str(text);
     let topic = || m::TopicName(text("orders"));
     let records = Bytes::from_static(b"no records, but bytes");
-    let produced = PartitionProduceData { topic: topic(), partition: 0, records };
+    let produced = PartitionProduceData { topic: topic(), records, ..Default::default() };
     let fetched = FetchPartition {
         topic: topic(),
         partition: 0,

@@ -298,7 +298,7 @@ impl ChannelManager {
 
 #[cfg(test)]
 mod tests {
-    use kafka_protocol::messages as m;
+    use kafka_wire::messages as m;
     use kafka_wire::release::table;
     use machine::Machine;
     use machine::testing::MachineHarness;

@@ -12,9 +12,9 @@ mod controller_registration_manager;
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset};
+use kafka_wire::messages as m;
 use kafka_wire::{Request, RequestError, Response, decode_request, encode_response, error};
 use kraft::controller::{
     ControllerEvent, MetadataChange, QuorumController, QuorumControllerConfig,

@@ -4,6 +4,7 @@
 
 mod describe_log_dirs;
 mod kafka_apis;
+mod leader_hints;
 mod producer_id_manager;
 mod write_txn_markers;
 

@@ -1,9 +1,9 @@
 //! The cluster metadata that a broker has learned from its control plane (`MetadataCache`).
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::update_metadata_request::UpdateMetadataPartitionState;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition, Uuid};
+use kafka_wire::messages as m;
+use kafka_wire::messages::update_metadata_request::UpdateMetadataPartitionState;
 use machine::SortedMap;
 
 use crate::config::Endpoint;
@@ -30,7 +30,10 @@ pub struct MetadataCache {
     pub brokers: SortedMap<BrokerId, (Vec<Endpoint>, Option<String>)>,
     pub topics: SortedMap<Arc<str>, SortedMap<i32, PartitionMetadata>>,
     /// Since 2.8 (KIP-516).
-    pub topic_ids: SortedMap<Arc<str>, Uuid>,
+    topic_ids: SortedMap<Arc<str>, Uuid>,
+    topic_names: SortedMap<Uuid, m::TopicName>,
+    /// The finalized levels of features. With ZooKeeper there are none.
+    pub features: SortedMap<String, i16>,
     /// The registrations of live brokers, where they are known; `None` in a controlled shutdown.
     pub broker_epochs: SortedMap<BrokerId, Option<BrokerEpoch>>,
 }
@@ -63,6 +66,30 @@ impl MetadataCache {
         self.topic_ids.get(topic).copied().unwrap_or_default()
     }
 
+    pub fn topic_name(&self, id: Uuid) -> Option<&m::TopicName> {
+        self.topic_names.get(&id)
+    }
+
+    pub fn set_topic_id(&mut self, topic: Arc<str>, id: Uuid) {
+        let name = m::TopicName(topic.to_string().into());
+        if let Some(former) = self.topic_ids.insert(topic, id) {
+            self.topic_names.remove(&former);
+        }
+        self.topic_names.insert(id, name);
+    }
+
+    pub fn remove_topic(&mut self, topic: &str) {
+        self.topics.remove(topic);
+        if let Some(id) = self.topic_ids.remove(topic) {
+            self.topic_names.remove(&id);
+        }
+    }
+
+    /// 0 for a feature that is switched off.
+    pub fn feature_level(&self, feature: &str) -> i16 {
+        self.features.get(feature).copied().unwrap_or(0)
+    }
+
     pub fn partition_metadata(&self, topic: &str, partition: i32) -> Option<&PartitionMetadata> {
         self.topics.get(topic)?.get(&partition)
     }
@@ -70,7 +97,7 @@ impl MetadataCache {
     /// Applies a request, which contains all live brokers and some partitions. Returns the topics
     /// whose last partition was removed because they are being deleted.
     pub fn update(&mut self, request: &m::UpdateMetadataRequest) -> Vec<Arc<str>> {
-        self.controller = Some(BrokerId(request.controller_id.0)).filter(|id| id.0 >= 0);
+        self.controller = Some(request.controller_id).filter(|id| id.0 >= 0);
         self.brokers = request.live_brokers.iter().map(live_broker).collect();
         let mut gone = Vec::new();
         for partition in &request.ungrouped_partition_states {
@@ -78,13 +105,14 @@ impl MetadataCache {
         }
         for topic in &request.topic_states {
             if !topic.topic_id.is_nil() {
-                self.topic_ids.insert(topic.topic_name.as_str().into(), topic.topic_id.into());
+                self.set_topic_id(topic.topic_name.as_str().into(), topic.topic_id);
             }
             for partition in &topic.partition_states {
                 self.update_partition(&topic.topic_name.0, partition, &mut gone);
             }
         }
         self.topic_ids.retain(|topic, _| self.topics.contains_key(topic));
+        self.topic_names.retain(|_, topic| self.topics.contains_key(topic.as_str()));
         gone
     }
 
@@ -109,7 +137,7 @@ impl MetadataCache {
         new: &UpdateMetadataPartitionState,
         gone: &mut Vec<Arc<str>>,
     ) {
-        if BrokerId(new.leader.0) == LEADER_DURING_DELETION {
+        if new.leader == LEADER_DURING_DELETION {
             let Some(partitions) = self.topics.get_mut(topic) else { return };
             partitions.remove(&new.partition_index);
             if partitions.is_empty()
@@ -119,13 +147,12 @@ impl MetadataCache {
             }
             return;
         }
-        let ids = |brokers: &[m::BrokerId]| brokers.iter().map(|id| BrokerId(id.0)).collect();
         let state = PartitionMetadata {
-            leader: BrokerId(new.leader.0),
+            leader: new.leader,
             epoch: LeaderEpoch(new.leader_epoch),
-            isr: ids(&new.isr),
-            replicas: ids(&new.replicas),
-            offline_replicas: ids(&new.offline_replicas),
+            isr: new.isr.clone(),
+            replicas: new.replicas.clone(),
+            offline_replicas: new.offline_replicas.clone(),
             partition_epoch: new.zk_version,
             controller_epoch: ControllerEpoch(new.controller_epoch),
         };
@@ -151,5 +178,5 @@ fn live_broker(
         port: u16::try_from(at.port).unwrap_or(0),
     };
     let endpoints = broker.endpoints.iter().map(endpoint).collect();
-    (BrokerId(broker.id.0), (endpoints, broker.rack.as_ref().map(ToString::to_string)))
+    (broker.id, (endpoints, broker.rack.as_ref().map(ToString::to_string)))
 }

@@ -16,9 +16,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{
     Api, DecodedRequest, Request, RequestError, Response, decode_request, encode_response, error,
@@ -220,6 +220,12 @@ impl SocketServer {
         self.connections.contains_key(&conn)
     }
 
+    /// The name of the listener of an active request, unless its connection is closed.
+    pub fn listener_of(&self, id: RequestId) -> Option<&str> {
+        let connection = self.connections.get(&self.active_requests.get(&id)?.conn)?;
+        Some(&self.listeners[connection.listener].1)
+    }
+
     pub fn free_handlers(&self) -> u32 {
         self.free_handlers
     }
@@ -306,6 +312,8 @@ impl SocketServer {
             ranges.extend(raft::api_versions(self.release));
         }
         let keys = ranges.into_iter().map(|(key, min, max)| {
+            // Removed versions of Produce are listed, or librdkafka would not compress (KAFKA-18659).
+            let min = if key == Api::Produce.key() { 0 } else { min };
             ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max)
         });
         let code = if is_supported { error::NONE } else { error::UNSUPPORTED_VERSION };

@@ -1,10 +1,10 @@
 //! Lists of partitions and brokers in the form of Kafka's messages, for both kinds of controller.
 
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::list_partition_reassignments_response::{
+use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::messages as m;
+use kafka_wire::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
-use kafka_wire::id::{BrokerId, TopicPartition};
 
 /// Groups values by topic. They must be in the order of their partitions.
 pub fn group_by_topic<T>(
@@ -18,10 +18,6 @@ pub fn group_by_topic<T>(
         }
     }
     topics.into_iter()
-}
-
-pub fn wire_ids(ids: &[BrokerId]) -> Vec<m::BrokerId> {
-    ids.iter().map(|id| m::BrokerId(id.0)).collect()
 }
 
 /// Lists the requested ones of these partitions: all their replicas, the new ones and the old ones.
@@ -38,9 +34,9 @@ pub fn reassignments_response(
     let partitions = ongoing.map(|(name, [replicas, adding, removing])| {
         let partition = OngoingPartitionReassignment::default()
             .with_partition_index(name.partition)
-            .with_replicas(wire_ids(replicas))
-            .with_adding_replicas(wire_ids(adding))
-            .with_removing_replicas(wire_ids(removing));
+            .with_replicas(replicas.to_vec())
+            .with_adding_replicas(adding.to_vec())
+            .with_removing_replicas(removing.to_vec());
         (name, partition)
     });
     let topics = group_by_topic(partitions).map(|(name, partitions)| {

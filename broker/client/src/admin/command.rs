@@ -9,23 +9,23 @@
 //! The tools of 2.8 and later create without listing, and end a description by asking the
 //! controller for reassignments. So they cannot describe a topic without a controller.
 
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use kafka_protocol::messages::alter_partition_reassignments_request::{
-    ReassignablePartition, ReassignableTopic,
-};
-use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use kafka_protocol::messages::create_topics_request::{
-    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
-};
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
-use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
-use kafka_protocol::messages::incremental_alter_configs_request as incremental;
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, Uuid};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_wire::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
+use kafka_wire::messages::create_partitions_request::CreatePartitionsTopic;
+use kafka_wire::messages::create_topics_request::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
+use kafka_wire::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_wire::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
+use kafka_wire::messages::elect_leaders_request::TopicPartitions;
+use kafka_wire::messages::incremental_alter_configs_request as incremental;
+use kafka_wire::messages::metadata_request::MetadataRequestTopic;
 use kafka_wire::release::{ElectionTool, KafkaRelease, ToolWording};
 use kafka_wire::{Request, Response, error};
 use machine::SortedMap;
@@ -353,7 +353,7 @@ impl CommandExecution {
                 return self.reassignments_listed(&response);
             }
             (_, Response::FindCoordinator(response)) if response.error_code == error::NONE => {
-                self.coordinator = Some(BrokerId(response.node_id.0));
+                self.coordinator = Some(response.node_id);
                 return NextAction::Call(Call::Execute);
             }
             (_, Response::FindCoordinator(response)) => Some((response.error_code, None)),
@@ -476,12 +476,12 @@ impl CommandExecution {
             }
             let partitions = topic.partitions.iter().map(|partition| PartitionDescription {
                 partition: partition.partition_index,
-                leader: Some(BrokerId(partition.leader_id.0)).filter(|leader| leader.0 >= 0),
-                replicas: ids(&partition.replica_nodes),
-                isr: ids(&partition.isr_nodes),
+                leader: Some(partition.leader_id).filter(|leader| leader.0 >= 0),
+                replicas: partition.replica_nodes.clone(),
+                isr: partition.isr_nodes.clone(),
                 ..PartitionDescription::default()
             });
-            self.add_description(name, topic.topic_id.into(), partitions.collect());
+            self.add_description(name, topic.topic_id, partitions.collect());
         }
         if self.release.tools.describes_reassignments {
             NextAction::Call(Call::ListReassignments)
@@ -497,17 +497,17 @@ impl CommandExecution {
                 return error_action(topic.error_code, None);
             }
             let partitions = topic.partitions.iter().map(|partition| {
-                let elr = partition.eligible_leader_replicas.as_deref().map(ids);
+                let elr = partition.eligible_leader_replicas.clone();
                 PartitionDescription {
                     partition: partition.partition_index,
-                    leader: Some(BrokerId(partition.leader_id.0)),
-                    replicas: ids(&partition.replica_nodes),
-                    isr: ids(&partition.isr_nodes),
+                    leader: Some(partition.leader_id),
+                    replicas: partition.replica_nodes.clone(),
+                    isr: partition.isr_nodes.clone(),
                     reassignment: None,
-                    elr: elr.zip(partition.last_known_elr.as_deref().map(ids)),
+                    elr: elr.zip(partition.last_known_elr.clone()),
                 }
             });
-            self.add_description(name, topic.topic_id.into(), partitions.collect());
+            self.add_description(name, topic.topic_id, partitions.collect());
         }
         self.cursor = response.next_cursor.map(|at| {
             Cursor::default()
@@ -543,7 +543,7 @@ impl CommandExecution {
                 let ongoing =
                     topic.partitions.iter().find(|it| it.partition_index == partition.partition);
                 partition.reassignment =
-                    ongoing.map(|it| (ids(&it.adding_replicas), ids(&it.removing_replicas)));
+                    ongoing.map(|it| (it.adding_replicas.clone(), it.removing_replicas.clone()));
             }
         }
         self.print_descriptions()
@@ -591,10 +591,6 @@ fn error_action(code: i16, message: Option<&StrBytes>) -> NextAction {
         return NextAction::RetryCall(code);
     }
     NextAction::Failed(CommandError::from_broker(code, message.map(StrBytes::as_str)))
-}
-
-fn ids(ids: &[m::BrokerId]) -> Vec<BrokerId> {
-    ids.iter().map(|id| BrokerId(id.0)).collect()
 }
 
 fn text(text: &str) -> StrBytes {

@@ -6,8 +6,8 @@
 //! an operator would. Not simulated: DescribeCluster, and so the line with the cluster id.
 
 use bytes::Bytes;
+use kafka_wire::codec::Codec;
 use kafka_wire::error;
-use kafka_wire::flexible::Flexible;
 use kafka_wire::id::Uuid;
 use kafka_wire::quorum::*;
 use machine::{Conn, Duration, FrameDecoder, Input, Instant};

@@ -13,10 +13,10 @@
 //! After an error that the Java client throws to the application, the consumer tries again.
 
 use bytes::{BufMut, Bytes};
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Request, Response, error};
 use m::join_group_request::JoinGroupRequestProtocol;
@@ -142,7 +142,7 @@ impl ConsumerCoordinator {
             return commit;
         }
         commit
-            .with_generation_id(self.generation)
+            .with_generation_id_or_member_epoch(self.generation)
             .with_member_id(self.member_id.clone())
             .with_group_instance_id(self.instance_id.clone())
     }
@@ -363,11 +363,11 @@ impl ConsumerCoordinator {
             }
             Response::LeaveGroup(_) => self.phase = Phase::Left,
             Response::JoinGroup(body) if code == error::MEMBER_ID_REQUIRED => {
-                self.member_id = copied(&body.member_id);
+                self.member_id = body.member_id.detached();
             }
             _ if code != error::NONE => self.handle_error(code, now),
             Response::FindCoordinator(body) => {
-                self.coordinator = Some(coordinator_connection(BrokerId(body.node_id.0)));
+                self.coordinator = Some(coordinator_connection(body.node_id));
             }
             Response::JoinGroup(body) => {
                 self.joined(&body, partitions);
@@ -456,12 +456,13 @@ impl ConsumerCoordinator {
     }
 
     fn joined(&mut self, body: &m::JoinGroupResponse, partitions: usize) {
-        self.member_id = copied(&body.member_id);
+        self.member_id = body.member_id.detached();
         self.generation = body.generation_id;
         self.phase = Phase::Sync;
         let is_leader = body.leader == body.member_id;
         self.assigned_partitions = is_leader.then_some(partitions);
-        let members: Vec<_> = body.members.iter().map(|member| copied(&member.member_id)).collect();
+        let members: Vec<_> =
+            body.members.iter().map(|member| member.member_id.detached()).collect();
         self.computed = self.assign(members, partitions);
     }
 
@@ -521,11 +522,6 @@ impl ConsumerCoordinator {
         bytes.put_slice(self.topic.as_bytes());
         bytes
     }
-}
-
-/// The bytes of a response would stay in memory otherwise.
-fn copied(text: &StrBytes) -> StrBytes {
-    StrBytes::from_string(text.to_string())
 }
 
 /// The id of the separate connection to a coordinator, as in the Java client. For such an id,

@@ -1,9 +1,9 @@
 //! A fetch session with one broker (KIP-227): after a full request, further requests contain only
 //! the partitions whose position has changed.
 
-use kafka_protocol::messages::TopicName;
-use kafka_wire::fetch::{FetchPartition, FetchRequest};
+use kafka_wire::fetch::{FetchPartition, FetchRequest, ForgottenPartition};
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
+use kafka_wire::messages::TopicName;
 use kafka_wire::{Partitions, error};
 use machine::{SortedMap, SortedSet};
 
@@ -87,7 +87,11 @@ impl FetchSessionHandler {
         }
         self.changed.clear();
         self.is_in_flight = true;
-        let forgotten = (!forgotten.is_empty()).then(|| (topic.clone(), forgotten));
+        let forgotten = forgotten.into_iter().map(|partition| ForgottenPartition {
+            topic: topic.clone(),
+            topic_id: Uuid::ZERO,
+            partition,
+        });
         FetchRequest {
             max_wait_ms: i32::try_from(config.fetch_wait_max.as_millis()).unwrap_or(i32::MAX),
             min_bytes: 1,
@@ -96,7 +100,8 @@ impl FetchSessionHandler {
             session_id: self.id,
             session_epoch: self.epoch,
             partitions,
-            forgotten_topics: forgotten.into_iter().collect(),
+            forgotten: forgotten.collect(),
+            rack: None,
             replica_id: BrokerId::NONE,
             replica_epoch: BrokerEpoch::UNKNOWN,
         }

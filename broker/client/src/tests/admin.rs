@@ -1,14 +1,14 @@
 //! Admin tools: their exact output, and how long they retry.
 
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
-use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
-use kafka_protocol::messages::describe_configs_response::{
+use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::create_partitions_response::CreatePartitionsTopicResult;
+use kafka_wire::messages::create_topics_response::CreatableTopicResult;
+use kafka_wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult,
 };
-use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
-use kafka_protocol::protocol::StrBytes;
-use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_wire::release::{KafkaRelease, table};
 use kafka_wire::{Api, Response, error};
 use machine::{Duration, SortedMap};

@@ -1,15 +1,15 @@
 //! A consumer whose brokers change leaders and lose records.
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::list_offsets_response::{
-    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
-};
-use kafka_protocol::messages::offset_for_leader_epoch_response::{
-    EpochEndOffset, OffsetForLeaderTopicResult,
-};
 use kafka_wire::fetch::{FetchResponse, PartitionData};
 use kafka_wire::id::{LeaderEpoch, Offset};
+use kafka_wire::messages as m;
+use kafka_wire::messages::list_offsets_response::{
+    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+};
+use kafka_wire::messages::offset_for_leader_epoch_response::{
+    EpochEndOffset, OffsetForLeaderTopicResult,
+};
 use kafka_wire::record_batch::{self, Record};
 use kafka_wire::release::table;
 use kafka_wire::{Api, error};

@@ -20,9 +20,9 @@ fn produced(partition: i32, error_code: i16, base: i64) -> ProduceResponse {
         partition,
         error_code,
         base_offset: Offset(base),
-        log_start_offset: Offset::UNKNOWN,
+        ..Default::default()
     };
-    ProduceResponse { partitions: vec![part].into() }
+    ProduceResponse { partitions: vec![part].into(), ..Default::default() }
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! A client whose brokers respond as scripted by the test.
 
 use bytes::{Buf, Bytes};
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::api_versions_response::ApiVersion;
-use kafka_protocol::messages::metadata_response::{
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::api_versions_response::ApiVersion;
+use kafka_wire::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
-use kafka_protocol::protocol::StrBytes;
-use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Api, DecodedRequest, Request, Response};
 use machine::testing::MachineHarness;

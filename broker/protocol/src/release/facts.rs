@@ -158,25 +158,42 @@ impl<T> Cumulative<T> {
     }
 }
 
-/// The highest simulated version of each API.
+/// The lowest and the highest version of each API.
 #[derive(Clone, Copy, Debug)]
-pub struct HighestVersions([Option<i16>; API_KEYS]);
+pub struct ApiVersions([Option<(i16, i16)>; API_KEYS]);
 
 const API_KEYS: usize = Api::ALL[Api::ALL.len() - 1] as usize + 1;
 
-impl HighestVersions {
+impl ApiVersions {
     pub(super) const NONE: Self = Self([None; API_KEYS]);
 
+    /// With these highest versions.
     pub(super) const fn with(mut self, mut versions: &[(Api, i16)]) -> Self {
-        while let [(api, version), rest @ ..] = versions {
-            self.0[*api as usize] = Some(*version);
+        while let [(api, highest), rest @ ..] = versions {
+            let lowest = if let Some((lowest, _)) = self.range(*api) { lowest } else { 0 };
+            self.0[*api as usize] = Some((lowest, *highest));
+            versions = rest;
+        }
+        self
+    }
+
+    /// With these lowest versions.
+    pub(super) const fn starting_at(mut self, mut versions: &[(Api, i16)]) -> Self {
+        while let [(api, lowest), rest @ ..] = versions {
+            let highest = self.of(*api).expect("the release has this API");
+            self.0[*api as usize] = Some((*lowest, highest));
             versions = rest;
         }
         self
     }
 
     /// `None` if the release does not have the API.
-    pub const fn of(&self, api: Api) -> Option<i16> {
+    pub const fn range(&self, api: Api) -> Option<(i16, i16)> {
         self.0[api as usize]
+    }
+
+    /// The highest version.
+    pub const fn of(&self, api: Api) -> Option<i16> {
+        if let Some((_, highest)) = self.range(api) { Some(highest) } else { None }
     }
 }

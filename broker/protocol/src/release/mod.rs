@@ -24,7 +24,7 @@ pub struct KafkaRelease {
     pub has_zookeeper: bool,
     /// `None` if it is not simulated on KRaft.
     pub kraft: Option<KRaftBehaviour>,
-    pub api_versions: HighestVersions,
+    pub api_versions: ApiVersions,
     pub config_changes: Cumulative<ConfigChange>,
     pub broker: BrokerBehaviour,
     pub client_defaults: ClientDefaults,
@@ -170,13 +170,11 @@ mod tests {
         assert!(ROWS.iter().filter_map(|row| row.first_version()).is_sorted_by(|a, b| a < b));
     }
 
-    /// Responses are decoded up to the versions of the latest release.
     #[test]
-    fn the_latest_release_has_all_api_versions() {
+    fn all_versions_of_all_releases_can_be_encoded() {
         for api in Api::ALL {
             let highest = ROWS.iter().filter_map(|row| row.api_versions.of(*api)).max();
-            assert!(highest.is_some(), "no release has {api:?}");
-            assert_eq!(KafkaRelease::LATEST.api_versions.of(*api), highest, "{api:?}");
+            assert!(highest <= Some(api.highest_version()), "{api:?}");
         }
     }
 }

@@ -1,10 +1,10 @@
 //! DescribeAcls, CreateAcls and DeleteAcls, answered as by a broker without an authorizer
 //! (`KafkaApis.handleDescribeAcls` and its siblings). Authorizers are not simulated.
 
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::Response;
 use kafka_wire::error::SECURITY_DISABLED;
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 
 use super::admin_request::AdminRequest;
 

@@ -2,8 +2,8 @@
 //! response is built.
 use std::sync::Arc;
 
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::id::BrokerId;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::{ApiError, Response, error};
 use machine::SortedMap;
 use zookeeper::error_code::{self, NO_NODE, NODE_EXISTS};

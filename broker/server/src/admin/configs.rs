@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use m::alter_configs_request::AlterConfigsResource;
 use m::alter_configs_response::AlterConfigsResourceResponse;
 use m::describe_configs_request::DescribeConfigsResource;

@@ -1,7 +1,7 @@
 //! CreatePartitions (`AdminManager.createPartitions`).
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::BrokerId;
+use kafka_wire::messages as m;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{ApiError, error};
 use m::create_partitions_response::CreatePartitionsTopicResult;
@@ -34,14 +34,13 @@ pub fn create_partitions(
         "Duplicate topic in request.",
         context,
         |topic, context| {
-            let ids = |ids: &[m::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
             let assignments = topic.assignments.as_ref();
             let mechanisms = &context.config.mechanisms;
             let mut new = NewPartitions {
                 topic: topic.name.to_string(),
                 total_count: topic.count,
                 assignments: assignments
-                    .map(|all| all.iter().map(|one| ids(&one.broker_ids)).collect()),
+                    .map(|all| all.iter().map(|one| one.broker_ids.clone()).collect()),
                 validate_only,
                 release: context.config.release,
                 is_conditional: mechanisms.partition_increase == PartitionIncrease::Conditional,

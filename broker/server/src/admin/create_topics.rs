@@ -2,10 +2,10 @@
 //! automatic creation of topics.
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::Api;
-use kafka_wire::id::{BrokerId, Uuid};
+use kafka_wire::id::Uuid;
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{ApiError, error};
 use m::create_topics_request::CreatableTopic;
@@ -57,7 +57,7 @@ pub fn create_topics(
         respond: Box::new(move |results, config, cache| {
             let topics = results.into_iter().map(|result| {
                 let id = if result.1.is_ok() { cache.topic_id(&result.0) } else { Uuid::ZERO };
-                topic_result(result, version, config).with_topic_id(id.into())
+                topic_result(result, version, config).with_topic_id(id)
             });
             m::CreateTopicsResponse::default().with_topics(topics.collect()).into()
         }),
@@ -105,9 +105,8 @@ fn requested_assignment(
                        Both cannot be used at the same time.";
         Err(ApiError::new(error::INVALID_REQUEST, message))
     } else {
-        let ids = |ids: &[m::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
         let assignments = topic.assignments.iter();
-        Ok(assignments.map(|one| (one.partition_index, ids(&one.broker_ids))).collect())
+        Ok(assignments.map(|one| (one.partition_index, one.broker_ids.clone())).collect())
     }
 }
 

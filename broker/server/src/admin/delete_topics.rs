@@ -1,8 +1,8 @@
 //! DeleteTopics (`AdminZkClient.deleteTopic`): marks topics for deletion. The controller then
 //! deletes them.
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
+use kafka_wire::messages as m;
 use m::delete_topics_response::DeletableTopicResult;
 use machine::SortedSet;
 use zookeeper::error_code::{NO_NODE, NODE_EXISTS};

@@ -1,12 +1,15 @@
 //! FindCoordinator: the broker that coordinates a consumer group or a transactional id
 //! (`KafkaApis.handleFindCoordinatorRequest`). The first request creates the internal topic.
 
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
+use kafka_wire::id::BrokerId;
+use kafka_wire::messages as m;
+use m::find_coordinator_response::Coordinator;
 
 use super::admin_request::{AdminRequest, RequestContext, failed};
 use super::create_topics::create_internal_topic;
+use crate::config::Endpoint;
+use crate::metadata_cache::MetadataCache;
 use crate::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE, partition_for};
 
 /// `listener` is the name of the client's listener: the response contains the address for it.
@@ -15,46 +18,79 @@ pub fn find_coordinator(
     listener: &str,
     context: &mut RequestContext<'_, '_>,
 ) -> AdminRequest {
-    let key = body.key.to_string();
+    let request = body.clone();
     let listener = listener.to_owned();
     let mut operations = Vec::new();
-    let topic = if body.key_type == 0 { CONSUMER_OFFSETS } else { TRANSACTION_STATE };
-    if !matches!(body.key_type, 0 | 1) {
-        operations.push((key.clone(), failed(error::INVALID_REQUEST, "")));
-    } else if !context.metadata_cache.topics.contains_key(topic) {
-        operations.push((key.clone(), create_internal_topic(topic, context)));
+    match topic_of(body) {
+        None => operations.push((body.key.to_string(), failed(error::INVALID_REQUEST, ""))),
+        Some(topic) if !context.metadata_cache.topics.contains_key(topic) => {
+            operations.push((body.key.to_string(), create_internal_topic(topic, context)));
+        }
+        Some(_) => {}
     }
     AdminRequest {
         operations,
         timeout_ms: None,
-        respond: Box::new(move |results, _, cache| {
-            let failed = results.iter().find_map(|(_, result)| result.as_ref().err());
-
-            let leader = cache.topics.get(topic).and_then(|partitions| {
-                let count = i32::try_from(partitions.len()).ok()?;
-                let leader = partitions.get(&partition_for(&key, count))?.leader;
-                let (endpoints, _) = cache.brokers.get(&leader)?;
-                Some((leader, endpoints.iter().find(|endpoint| endpoint.name == listener)?))
-            });
-            let response = m::FindCoordinatorResponse::default();
-            match (failed, leader) {
-                (Some(failed), _) if failed.code == error::INVALID_REQUEST => {
-                    response.with_error_code(failed.code).with_node_id(m::BrokerId(-1))
-                }
-                (_, Some((leader, endpoint))) => response
-                    .with_error_message(Some(StrBytes::from_static_str("NONE")))
-                    .with_node_id(m::BrokerId(leader.0))
-                    .with_host(endpoint.host.clone().into())
-                    .with_port(endpoint.port.into()),
-                (_, None) => response
-                    .with_error_code(error::COORDINATOR_NOT_AVAILABLE)
-                    .with_error_message(Some(StrBytes::from_static_str(
-                        "The coordinator is not available.",
-                    )))
-                    .with_node_id(m::BrokerId(-1))
-                    .with_port(-1),
-            }
-            .into()
+        respond: Box::new(move |_, _, cache| {
+            coordinators_response(&request, &listener, cache).into()
         }),
     }
+}
+
+/// The internal topic for the type of the keys.
+fn topic_of(request: &m::FindCoordinatorRequest) -> Option<&'static str> {
+    match request.key_type {
+        0 => Some(CONSUMER_OFFSETS),
+        1 => Some(TRANSACTION_STATE),
+        _ => None,
+    }
+}
+
+/// A request has one key up to version 3, and a list of them since then (KIP-699).
+fn coordinators_response(
+    request: &m::FindCoordinatorRequest,
+    listener: &str,
+    cache: &MetadataCache,
+) -> m::FindCoordinatorResponse {
+    let find = |key: &m::StrBytes| {
+        let coordinator = Coordinator::default().with_key(key.clone());
+        let found = topic_of(request).ok_or(error::INVALID_REQUEST).and_then(|topic| {
+            leader_for(key, topic, listener, cache).ok_or(error::COORDINATOR_NOT_AVAILABLE)
+        });
+        match found {
+            Ok((id, at)) => coordinator
+                .with_node_id(id)
+                .with_host(at.host.clone().into())
+                .with_port(at.port.into()),
+            Err(code) => {
+                coordinator.with_error_code(code).with_node_id(BrokerId::NONE).with_port(-1)
+            }
+        }
+    };
+    let only = find(&request.key);
+    let message = match only.error_code {
+        error::NONE => "NONE",
+        error::COORDINATOR_NOT_AVAILABLE => "The coordinator is not available.",
+        _ => "",
+    };
+    m::FindCoordinatorResponse::default()
+        .with_error_code(only.error_code)
+        .with_error_message(Some(message.into()))
+        .with_node_id(only.node_id)
+        .with_host(only.host)
+        .with_port(only.port)
+        .with_coordinators(request.coordinator_keys.iter().map(find).collect())
+}
+
+fn leader_for<'a>(
+    key: &str,
+    topic: &str,
+    listener: &str,
+    cache: &'a MetadataCache,
+) -> Option<(BrokerId, &'a Endpoint)> {
+    let partitions = cache.topics.get(topic)?;
+    let count = i32::try_from(partitions.len()).ok()?;
+    let leader = partitions.get(&partition_for(key, count))?.leader;
+    let (endpoints, _) = cache.brokers.get(&leader)?;
+    Some((leader, endpoints.iter().find(|endpoint| endpoint.name == listener)?))
 }

@@ -2,9 +2,9 @@
 //! (`KafkaApis.handleTopicMetadataRequest`). Topics that do not exist are created if that is
 //! allowed.
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::BrokerId;
+use kafka_wire::messages as m;
 use kafka_wire::release::KafkaRelease;
 use m::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
@@ -34,10 +34,9 @@ pub fn metadata(
         let mut seen = SortedSet::new();
         let mut names = Vec::new();
         for topic in topics {
-            let mut ids = context.metadata_cache.topic_ids.iter();
             if version < 12 || topic.topic_id.is_nil() {
                 names.extend(topic.name.as_ref().map(|name| name.to_string()));
-            } else if let Some((name, _)) = ids.find(|(_, id)| **id == topic.topic_id.into()) {
+            } else if let Some(name) = context.metadata_cache.topic_name(topic.topic_id) {
                 names.push(name.to_string());
             } else {
                 let unknown = MetadataResponseTopic::default().with_topic_id(topic.topic_id);
@@ -67,7 +66,7 @@ pub fn metadata(
             m::MetadataResponse::default()
                 .with_brokers(view.brokers())
                 .with_cluster_id(Some(cache.cluster_id.clone().into()))
-                .with_controller_id(m::BrokerId(cache.controller.unwrap_or(BrokerId::NONE).0))
+                .with_controller_id(cache.controller.unwrap_or(BrokerId::NONE))
                 .with_topics(topics)
                 .into()
         }),
@@ -94,7 +93,7 @@ pub fn describe_cluster(
     let response = match body.endpoint_type {
         1 => response
             .with_cluster_id(cache.cluster_id.clone().into())
-            .with_controller_id(cache.controller.unwrap_or(BrokerId::NONE).0.into())
+            .with_controller_id(cache.controller.unwrap_or(BrokerId::NONE))
             .with_brokers(brokers.collect()),
         2 => response.with_error_code(error::MISMATCHED_ENDPOINT_TYPE),
         _ => response.with_error_code(error::UNSUPPORTED_ENDPOINT_TYPE),
@@ -148,7 +147,7 @@ impl ListenerMetadata<'_> {
         let brokers = self.cache.brokers.iter().filter_map(|(id, (endpoints, rack))| {
             let endpoint = endpoints.iter().find(|endpoint| endpoint.name == self.listener)?;
             let broker = MetadataResponseBroker::default()
-                .with_node_id(m::BrokerId(id.0))
+                .with_node_id(*id)
                 .with_host(endpoint.host.clone().into())
                 .with_port(endpoint.port.into())
                 .with_rack(rack.clone().map(Into::into));
@@ -161,7 +160,7 @@ impl ListenerMetadata<'_> {
         match self.cache.topics.get(name) {
             None => named(name).with_error_code(error::UNKNOWN_TOPIC_OR_PARTITION),
             Some(partitions) => {
-                named(name).with_topic_id(self.cache.topic_id(name).into()).with_partitions(
+                named(name).with_topic_id(self.cache.topic_id(name)).with_partitions(
                     partitions.iter().map(|(id, state)| self.partition(*id, state)).collect(),
                 )
             }
@@ -190,7 +189,7 @@ impl ListenerMetadata<'_> {
         MetadataResponsePartition::default()
             .with_partition_index(id)
             .with_error_code(code)
-            .with_leader_id(m::BrokerId(leader.0))
+            .with_leader_id(leader)
             .with_leader_epoch(epoch)
             .with_replica_nodes(replicas)
             .with_isr_nodes(isr)
@@ -202,8 +201,8 @@ impl ListenerMetadata<'_> {
     }
 
     /// Version 0 omits replicas that are not alive.
-    fn visible(&self, ids: &[BrokerId]) -> Vec<m::BrokerId> {
+    fn visible(&self, ids: &[BrokerId]) -> Vec<BrokerId> {
         let ids = ids.iter().filter(|id| self.version > 0 || self.has_listener(**id));
-        ids.map(|id| m::BrokerId(id.0)).collect()
+        ids.copied().collect()
     }
 }

@@ -1,8 +1,8 @@
 //! Sends the ISRs that leaders propose to the controller (`DefaultAlterPartitionManager`, KIP-497).
 //! One request is in flight, and the next one takes all proposals that were made in the meantime.
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::TopicPartition;
+use kafka_wire::messages as m;
 use kafka_wire::{Api, Response, error};
 use m::alter_partition_request::{BrokerState, PartitionData, TopicData};
 use machine::{Duration, Instant, SortedMap};
@@ -74,7 +74,7 @@ impl AlterPartitionManager {
                 .with_leader_epoch(proposal.leader_epoch.0)
                 .with_partition_epoch(proposal.partition_epoch);
             for (id, epoch) in &proposal.isr {
-                let state = BrokerState::default().with_broker_id(id.0.into());
+                let state = BrokerState::default().with_broker_id(*id);
                 match version {
                     ..3 => data.new_isr.push(state.broker_id),
                     3.. => data.new_isr_with_epochs.push(state.with_broker_epoch(epoch.0)),
@@ -88,11 +88,11 @@ impl AlterPartitionManager {
         let topics = topics.map(|proposals| {
             TopicData::default()
                 .with_topic_name(m::TopicName(proposals[0].partition.topic.to_string().into()))
-                .with_topic_id(proposals[0].topic_id.into())
+                .with_topic_id(proposals[0].topic_id)
                 .with_partitions(proposals.iter().map(partition).collect())
         });
         m::AlterPartitionRequest::default()
-            .with_broker_id(broker.config.id.0.into())
+            .with_broker_id(broker.config.id)
             .with_broker_epoch(broker.epoch().0)
             .with_topics(topics.collect())
     }
@@ -104,7 +104,7 @@ fn result_of(
     response: &m::AlterPartitionResponse,
 ) -> Option<IsrUpdateResult> {
     let topics = response.topics.iter().filter(|topic| match topic.topic_name.as_str() {
-        "" => proposal.topic_id == topic.topic_id.into(),
+        "" => proposal.topic_id == topic.topic_id,
         name => *name == *proposal.partition.topic,
     });
     let mut partitions = topics.flat_map(|topic| &topic.partitions);

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
+use kafka_wire::messages as m;
 use kafka_wire::{Api, Request, Response, decode_response, encode_request, error};
 use m::create_topics_request::CreatableTopic;
 use machine::Duration;
@@ -73,7 +73,7 @@ impl ForwardingManager {
 
     pub fn allocate_producer_ids(&mut self, broker: &KafkaBroker, cx: &BrokerContext<'_>) {
         let request = m::AllocateProducerIdsRequest::default()
-            .with_broker_id(broker.config.id.0.into())
+            .with_broker_id(broker.config.id)
             .with_broker_epoch(broker.epoch().0);
         self.channel.send_request(request.into(), cx.now());
         self.handlers.push_back(CompletionHandler::ProducerIds);

@@ -13,9 +13,9 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::mem::take;
 
-use kafka_protocol::messages as m;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::{BrokerEpoch, BrokerId};
+use kafka_wire::messages as m;
 use machine::{Conn, Input, Instant, SortedMap};
 use zookeeper::client::ConnectString;
 use zookeeper::id::SessionId;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use kafka_protocol::messages as m;
-use kafka_wire::id::{BrokerEpoch, BrokerId, Offset, TopicPartition, Uuid};
+use kafka_wire::id::{BrokerEpoch, Offset, TopicPartition, Uuid};
+use kafka_wire::messages as m;
 use kafka_wire::{ApiError, Request, Response, error};
 use kraft::controller::{
     ControllerEvent, MetadataWriter, QuorumController, allocate_producer_ids, register_controller,
@@ -27,7 +27,7 @@ use crate::admin::{
 };
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::wire_lists::{group_by_topic, reassignments_response, wire_ids};
+use crate::wire_lists::{group_by_topic, reassignments_response};
 
 /// `ElectionType`
 const UNCLEAN_ELECTION: i8 = 1;
@@ -124,7 +124,7 @@ impl ControllerApis<'_> {
         let next_offset = self.next_offset;
         let QuorumController { cluster_control, metadata, .. } = self.active()?;
         let response = cluster_control.process_heartbeat(metadata, body, next_offset, cx.now())?;
-        let broker = BrokerId(body.broker_id.0);
+        let broker = body.broker_id;
         let metadata_offset = Offset(body.current_metadata_offset);
         let renewed = ControllerEvent::SessionRenewed { broker, metadata_offset };
         cx.emit(BrokerEvent::Controller(renewed));
@@ -138,12 +138,12 @@ impl ControllerApis<'_> {
     ) -> Result<m::AlterPartitionResponse, ApiError> {
         use m::alter_partition_response::{PartitionData, TopicData};
         let metadata = self.metadata()?;
-        let sender = BrokerId(body.broker_id.0);
+        let sender = body.broker_id;
         metadata.check_broker_epoch(sender, BrokerEpoch(body.broker_epoch))?;
         let mut response = m::AlterPartitionResponse::default();
         for topic in &body.topics {
             let name = match topic.topic_name.as_str() {
-                "" => metadata.image().topic_name(topic.topic_id.into()).cloned(),
+                "" => metadata.image().topic_name(topic.topic_id).cloned(),
                 before_version_2 => Some(before_version_2.into()),
             };
             let partitions = topic.partitions.iter().map(|request| {
@@ -161,7 +161,7 @@ impl ControllerApis<'_> {
                         result
                             .with_leader_id(body.broker_id)
                             .with_leader_epoch(partition.leader_epoch.0)
-                            .with_isr(wire_ids(&partition.isr))
+                            .with_isr(partition.isr.clone())
                             .with_leader_recovery_state(partition.leader_recovery_state)
                             .with_partition_epoch(partition.partition_epoch)
                     }
@@ -182,18 +182,18 @@ impl ControllerApis<'_> {
         use m::assign_replicas_to_dirs_response::{DirectoryData, PartitionData, TopicData};
         use replication_control::assign_replica_to_directory;
         let metadata = self.metadata()?;
-        let sender = BrokerId(body.broker_id.0);
+        let sender = body.broker_id;
         metadata.check_broker_epoch(sender, BrokerEpoch(body.broker_epoch))?;
         let mut response = m::AssignReplicasToDirsResponse::default();
         for directory in &body.directories {
             let mut results = DirectoryData::default().with_id(directory.id);
             for topic in &directory.topics {
-                let name = metadata.image().topic_name(topic.topic_id.into()).cloned();
+                let name = metadata.image().topic_name(topic.topic_id).cloned();
                 let partitions = topic.partitions.iter().map(|request| {
                     let number = request.partition_index;
                     let name = name.clone().map(|topic| TopicPartition::new(topic, number));
                     let outcome = name.ok_or(error::UNKNOWN_TOPIC_ID.into()).and_then(|name| {
-                        assign_replica_to_directory(metadata, sender, &name, directory.id.into())
+                        assign_replica_to_directory(metadata, sender, &name, directory.id)
                     });
                     let (code, _) = error_and_message(&outcome);
                     PartitionData::default().with_partition_index(number).with_error_code(code)
@@ -252,7 +252,7 @@ impl ControllerApis<'_> {
                 name.partition = partition.partition_index;
                 let outcome = match &partition.replicas {
                     Some(ids) => {
-                        let replicas: Vec<_> = ids.iter().map(|id| BrokerId(id.0)).collect();
+                        let replicas = ids.clone();
                         let outcome =
                             replication_control::reassign_partition(metadata, &name, &replicas);
                         outcome.map(|is_contradicted| {
@@ -319,7 +319,7 @@ impl ControllerApis<'_> {
         validate_config(&overrides, config)?;
         let id = Uuid::random(cx.rng("topic id"));
         let result = CreatableTopicResult::default()
-            .with_topic_id(id.into())
+            .with_topic_id(id)
             .with_num_partitions(assignment.len() as i32)
             .with_replication_factor(assignment[0].len() as i16)
             .with_configs(Some(created_topic_configs(&overrides, config)));

@@ -1,10 +1,10 @@
 //! Registers a controller with the active one, which may be itself, until the metadata contains
 //! this incarnation (`ControllerRegistrationManager`, KIP-919).
 
-use kafka_protocol::messages::controller_registration_request::{
+use kafka_wire::id::{BrokerId, Uuid};
+use kafka_wire::messages::controller_registration_request::{
     ControllerRegistrationRequest, Feature, Listener,
 };
-use kafka_wire::id::{BrokerId, Uuid};
 use kafka_wire::{Response, error};
 use kraft::controller::supported_features;
 use kraft::metadata::MetadataImage;
@@ -42,7 +42,7 @@ impl ControllerRegistrationManager {
         });
         let request = ControllerRegistrationRequest::default()
             .with_controller_id(config.id.0)
-            .with_incarnation_id(Uuid::random(cx.rng("controller incarnation")).into())
+            .with_incarnation_id(Uuid::random(cx.rng("controller incarnation")))
             .with_listeners(listeners.collect())
             .with_features(features.collect());
         let channel = ChannelManager::for_controller_registration(config);
@@ -81,7 +81,7 @@ impl ControllerRegistrationManager {
     ) {
         let Some(request) = &self.request else { return };
         let registered = image.controllers.get(&BrokerId(request.controller_id));
-        if registered.is_some_and(|it| it.incarnation_id == request.incarnation_id.into()) {
+        if registered.is_some_and(|it| it.incarnation_id == request.incarnation_id) {
             self.request = None;
             self.channel.close_all(cx);
         } else if let Some((leader, address)) =

@@ -2,9 +2,9 @@
 //! whole partition.
 
 use bytes::{BufMut, Bytes};
-use kafka_protocol::messages::TopicName;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::id::{Offset, TopicPartition};
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::TopicName;
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{RecordBatchHeader, split_batches};
 use machine::{DiskError, Duration, Ticket};
@@ -27,9 +27,10 @@ pub fn append_request(
     timeout: Duration,
 ) -> ProduceRequest {
     let topic = TopicName(StrBytes::from_static_str(topic));
-    let partitions = [PartitionProduceData { topic, partition, records }].into();
+    let partitions =
+        [PartitionProduceData { topic, partition, records, ..Default::default() }].into();
     let timeout_ms = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
-    ProduceRequest { acks: -1, timeout_ms, partitions }
+    ProduceRequest { transactional_id: None, acks: -1, timeout_ms, partitions }
 }
 
 /// Reads a partition that this broker leads, from its beginning to the log end.

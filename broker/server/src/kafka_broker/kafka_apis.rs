@@ -7,6 +7,7 @@ use kafka_wire::id::TopicPartition;
 use kafka_wire::{Request, Response, error};
 
 use super::describe_log_dirs::describe_log_dirs;
+use super::leader_hints::needs_leader_hints;
 use super::{BrokerOutput, KafkaBroker};
 use crate::coordinator::{ClientRequest, GroupOutput, TransactionOutput};
 use crate::event::{BrokerContext, BrokerEvent};
@@ -85,7 +86,9 @@ impl KafkaBroker {
         let mut events = take(&mut self.replica_events);
         for event in &events {
             match event {
-                ReplicaEvent::Response(id, response) if !id.is_internal() => {
+                ReplicaEvent::Response(id, response)
+                    if !id.is_internal() && !needs_leader_hints(response) =>
+                {
                     self.socket_server.send_response(*id, response, cx);
                 }
                 ReplicaEvent::Delayed(id) => self.socket_server.release_handler(*id),
@@ -118,7 +121,10 @@ impl KafkaBroker {
             ReplicaEvent::InternalLeadershipChanged { partition, is_leader } => {
                 self.handle_internal_leadership(&partition, is_leader, cx);
             }
-            ReplicaEvent::Response(id, response) => {
+            ReplicaEvent::Response(id, mut response) => {
+                if let Some(listener) = self.socket_server.listener_of(id) {
+                    self.add_leader_hints(&mut response, listener);
+                }
                 self.socket_server.send_response(id, &response, cx);
             }
             ReplicaEvent::NoResponse(id) => {

@@ -4,9 +4,9 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::ProducerIdAndEpoch;
+use kafka_wire::messages as m;
 use machine::defect;
 
 use super::{BrokerOutput, KafkaBroker};

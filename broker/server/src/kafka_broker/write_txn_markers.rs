@@ -2,9 +2,9 @@
 //! (`KafkaApis.handleWriteTxnMarkersRequest`). A marker in the offsets topic also ends the
 //! transaction for the group coordinator.
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::{LeaderEpoch, ProducerIdAndEpoch, TransactionResult};
+use kafka_wire::messages as m;
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest, ProduceResponse};
 use kafka_wire::record_batch::EndTransactionMarker;
 use m::write_txn_markers_response::{
@@ -47,11 +47,13 @@ impl KafkaBroker {
                     topic: topic.name.clone(),
                     partition,
                     records: marker.to_batch(producer, now),
+                    ..Default::default()
                 })
             })
         });
         let timeout_ms = i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX);
         let produce = ProduceRequest {
+            transactional_id: None,
             acks: -1,
             timeout_ms,
             partitions: batches.take(BATCHES_MAX).collect(),

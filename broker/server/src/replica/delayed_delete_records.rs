@@ -4,9 +4,9 @@
 //! the requested offset or this broker is no longer the leader; or else after its timeout
 //! (`DelayedDeleteRecords`).
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::Offset;
+use kafka_wire::messages as m;
 use m::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use machine::{Duration, Instant};
 

@@ -214,6 +214,9 @@ impl DelayedFetch {
         replicas: LocalReplicas<'_>,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), RequestError> {
+        if cached.is_unresolved() {
+            return Err(error::UNKNOWN_TOPIC_ID.into());
+        }
         let (partition, log) = replicas.find(result.index, &cached.topic_name, cached.partition)?;
         if !log.matches_topic_id(cached.topic_id) {
             return Err(error::INCONSISTENT_TOPIC_ID.into());
@@ -353,6 +356,7 @@ impl DelayedFetch {
             if self.full_response || has_changes {
                 response.partitions.push(PartitionData {
                     topic: cached.topic_name.clone(),
+                    topic_id: cached.topic_id,
                     partition: cached.partition,
                     error_code: result.error,
                     high_watermark: result.high_watermark,
@@ -360,6 +364,8 @@ impl DelayedFetch {
                     last_stable_offset: result.last_stable_offset,
                     aborted_transactions: result.aborted_transactions.take(),
                     diverging_epoch: result.diverging_epoch.take(),
+                    current_leader: None,
+                    preferred_read_replica: None,
                     records: result.records.take().unwrap_or_default(),
                 });
             }

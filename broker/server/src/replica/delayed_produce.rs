@@ -9,8 +9,8 @@
 //! - `timeout.ms` has passed: error 7; the records may still be committed.
 
 use bytes::Bytes;
-use kafka_protocol::messages::TopicName;
-use kafka_wire::id::Offset;
+use kafka_wire::id::{Offset, Uuid};
+use kafka_wire::messages::TopicName;
 use kafka_wire::produce::{
     PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
 };
@@ -21,6 +21,7 @@ use super::hosted_partitions::{HostedPartitions, PartitionIndex};
 use super::{ReplicaEvent, RequestId};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{LogAppendInfo, LogManager};
+use crate::metadata_cache::MetadataCache;
 
 /// The high watermark of this partition has reached this offset.
 pub(super) type ProduceWatchKey = (PartitionIndex, Offset);
@@ -38,7 +39,9 @@ pub(super) struct DelayedProduce {
 /// The records for one partition, and their status.
 #[derive(Debug)]
 pub(super) struct ProducePartitionStatus {
+    /// Empty if the request has only an id, which is unknown.
     pub topic: TopicName,
+    pub topic_id: Uuid,
     pub partition: i32,
     /// Empty once they are appended.
     pub records: Bytes,
@@ -72,10 +75,14 @@ impl ProducePartitionStatus {
 }
 
 impl DelayedProduce {
-    pub fn new(id: RequestId, request: &ProduceRequest) -> Self {
+    pub fn new(id: RequestId, request: &ProduceRequest, metadata: &MetadataCache) -> Self {
         let has_valid_acks = (-1..=1).contains(&request.acks);
         let status = |data: &PartitionProduceData| ProducePartitionStatus {
-            topic: data.topic.clone(),
+            topic: match metadata.topic_name(data.topic_id) {
+                Some(name) => name.clone(),
+                None => data.topic.clone(),
+            },
+            topic_id: data.topic_id,
             partition: data.partition,
             records: data.records.clone(),
             index: None,
@@ -178,10 +185,13 @@ impl DelayedProduce {
             }
             let mut response = PartitionProduceResponse {
                 topic: status.topic.clone(),
+                topic_id: status.topic_id,
                 partition: status.partition,
                 error_code: status.error,
                 base_offset: status.base_offset,
+                log_append_time_ms: -1,
                 log_start_offset: status.log_start_offset,
+                details: None,
             };
             defect!(cx, AnswersWrongOffset if is_acknowledged => response.base_offset.0 += 1);
             body.partitions.push(response);

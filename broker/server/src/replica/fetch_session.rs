@@ -7,17 +7,18 @@
 
 use std::collections::VecDeque;
 
-use kafka_protocol::messages::TopicName;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
-use kafka_wire::fetch::{FetchPartition, FetchRequest};
+use kafka_wire::fetch::{FetchPartition, FetchRequest, ForgottenPartition};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::TopicName;
 use machine::{Duration, Instant, SortedMap, WallTime};
 
 use super::RequestId;
 use super::hosted_partitions::{HostedPartitions, PartitionIndex};
 use crate::event::BrokerContext;
 use crate::mechanism::{HighWatermarkPropagation, Mechanisms};
+use crate::metadata_cache::MetadataCache;
 
 /// `max.incremental.fetch.session.cache.slots`
 const CACHE_SLOTS: usize = 1_000;
@@ -31,6 +32,7 @@ const FIRST_SESSIONLESS_KEY: u64 = 1 << 32;
 
 #[derive(Clone, Debug)]
 pub(super) struct CachedPartition {
+    /// Empty while this broker does not know the id of the topic.
     pub topic_name: TopicName,
     pub partition: i32,
     /// Set once the partition exists on this broker.
@@ -72,17 +74,25 @@ pub(super) struct FetchSession {
     retry_scheduled: bool,
     partition_count: usize,
     free_entries: Vec<u32>,
+    /// Whether its requests have the ids of topics instead of their names.
+    uses_topic_ids: bool,
+    /// The entries of partitions, in the one of these that the requests use.
     by_name: SortedMap<StrBytes, SortedMap<i32, u32>>,
+    by_id: SortedMap<(Uuid, i32), u32>,
 }
 
 impl CachedPartition {
     pub fn is_requested(&self) -> bool {
         self.requested
     }
+
+    pub fn is_unresolved(&self) -> bool {
+        self.topic_name.is_empty() && !self.topic_id.is_nil()
+    }
 }
 
 impl FetchSession {
-    fn new(id: i32, replica_id: BrokerId, now: Instant) -> Self {
+    fn new(id: i32, replica_id: BrokerId, uses_topic_ids: bool, now: Instant) -> Self {
         Self {
             id,
             epoch: 1,
@@ -95,7 +105,9 @@ impl FetchSession {
             retry_scheduled: false,
             partition_count: 0,
             free_entries: Vec::new(),
+            uses_topic_ids,
             by_name: SortedMap::new(),
+            by_id: SortedMap::new(),
         }
     }
 
@@ -122,17 +134,17 @@ impl FetchSession {
 
     /// Adds a partition, or updates its position. Returns a new entry.
     fn add_or_update(&mut self, requested: &FetchPartition) -> Option<u32> {
-        let FetchPartition { topic, partition, .. } = requested;
-        let known = self.by_name.get(&topic.0).and_then(|of_topic| of_topic.get(partition));
-        let known = known.copied();
-        let entry = known.unwrap_or_else(|| self.add(topic, *partition));
+        let FetchPartition { topic, topic_id, partition, .. } = requested;
+        let known = if self.uses_topic_ids {
+            self.by_id.get(&(*topic_id, *partition)).copied()
+        } else {
+            self.by_name.get(&topic.0).and_then(|of_topic| of_topic.get(partition)).copied()
+        };
+        let entry = known.unwrap_or_else(|| self.add(topic, *topic_id, *partition));
         let partition = self.partition_mut(entry);
         partition.leader_epoch = requested.current_leader_epoch;
         partition.fetch_offset = requested.fetch_offset;
         partition.last_fetched_epoch = requested.last_fetched_epoch;
-        if known.is_none() {
-            partition.topic_id = requested.topic_id;
-        }
         partition.log_start_offset = requested.log_start_offset;
         partition.max_bytes = usize::try_from(requested.max_bytes).unwrap_or(0);
         self.enqueue(entry);
@@ -140,7 +152,7 @@ impl FetchSession {
     }
 
     #[inline(never)]
-    fn add(&mut self, topic: &TopicName, partition: i32) -> u32 {
+    fn add(&mut self, topic: &TopicName, topic_id: Uuid, partition: i32) -> u32 {
         let cached = CachedPartition {
             topic_name: topic.clone(),
             partition,
@@ -148,7 +160,7 @@ impl FetchSession {
             leader_epoch: LeaderEpoch::UNKNOWN,
             fetch_offset: Offset::ZERO,
             last_fetched_epoch: LeaderEpoch::UNKNOWN,
-            topic_id: Uuid::ZERO,
+            topic_id,
             log_start_offset: Offset::UNKNOWN,
             max_bytes: 0,
             sent_high_watermark: Offset::UNKNOWN,
@@ -164,19 +176,27 @@ impl FetchSession {
             self.partitions.push(cached);
             u32::try_from(self.partitions.len() - 1).expect("a request names fewer partitions")
         };
-        if self.is_incremental() {
+        if self.is_incremental() && self.uses_topic_ids {
+            self.by_id.insert((topic_id, partition), entry);
+        } else if self.is_incremental() {
             self.by_name.entry(topic.0.clone()).or_default().insert(partition, entry);
         }
         entry
     }
 
     /// Removes a partition. Returns its entry.
-    fn forget(&mut self, topic: &TopicName, partition: i32) -> Option<u32> {
-        let of_topic = self.by_name.get_mut(&topic.0)?;
-        let entry = of_topic.remove(&partition)?;
-        if of_topic.is_empty() {
-            self.by_name.remove(&topic.0);
-        }
+    fn forget(&mut self, forgotten: &ForgottenPartition) -> Option<u32> {
+        let ForgottenPartition { topic, topic_id, partition } = forgotten;
+        let entry = if self.uses_topic_ids {
+            self.by_id.remove(&(*topic_id, *partition))?
+        } else {
+            let of_topic = self.by_name.get_mut(&topic.0)?;
+            let entry = of_topic.remove(partition)?;
+            if of_topic.is_empty() {
+                self.by_name.remove(&topic.0);
+            }
+            entry
+        };
         let cached = self.partition_mut(entry);
         cached.requested = false;
         // An entry that is still in the queue is reused only after it has been removed from there.
@@ -185,6 +205,18 @@ impl FetchSession {
         }
         self.partition_count -= 1;
         Some(entry)
+    }
+
+    /// Finds the names for ids. A partition without one has an error, and so stays in the queue.
+    fn resolve_topic_names(&mut self, metadata: &MetadataCache) {
+        for &entry in &self.queue {
+            let partition = &mut self.partitions[entry as usize];
+            if partition.is_unresolved()
+                && let Some(name) = metadata.topic_name(partition.topic_id)
+            {
+                partition.topic_name = name.clone();
+            }
+        }
     }
 
     #[inline]
@@ -262,11 +294,13 @@ impl FetchSessionCache {
         request: &FetchRequest,
         version: i16,
         partitions: &HostedPartitions,
+        metadata: &MetadataCache,
         aborted: &mut Vec<(RequestId, i16)>,
         cx: &mut BrokerContext<'_>,
     ) -> Result<u64, i16> {
         let now = cx.now();
         let replica = request.replica_id.max(BrokerId::NONE);
+        let uses_topic_ids = version >= FetchRequest::TOPIC_IDS_SINCE;
         let id_key = u64::try_from(request.session_id).unwrap_or(0);
         let key = if version < 7 || request.session_epoch <= 0 {
             if version >= 7 && request.session_id > 0 {
@@ -279,12 +313,12 @@ impl FetchSessionCache {
                     aborted.extend(evicted.and_then(|key| self.close(key)));
                     self.incremental_count += 1;
                     let id = self.new_session_id(cx);
-                    self.insert(id as u64, FetchSession::new(id, replica, now))
+                    self.insert(id as u64, FetchSession::new(id, replica, uses_topic_ids, now))
                 }
                 Some(Err(())) | None => {
                     self.sessionless_count += 1;
                     let key = FIRST_SESSIONLESS_KEY + self.sessionless_count;
-                    self.insert(key, FetchSession::new(0, replica, now))
+                    self.insert(key, FetchSession::new(0, replica, uses_topic_ids, now))
                 }
             }
         } else {
@@ -293,28 +327,37 @@ impl FetchSessionCache {
             if session.epoch != request.session_epoch {
                 return Err(error::INVALID_FETCH_SESSION_EPOCH);
             }
+            if session.uses_topic_ids != uses_topic_ids {
+                return Err(error::FETCH_SESSION_TOPIC_ID_ERROR);
+            }
             session.epoch = session.epoch.checked_add(1).unwrap_or(1);
             session.last_used = now;
             let delayed = session.delayed_fetch.take();
             aborted.extend(delayed.map(|id| (id, error::INVALID_FETCH_SESSION_EPOCH)));
             id_key
         };
-        for (topic, partitions) in &request.forgotten_topics {
-            for partition in partitions {
-                let session = self.sessions.get_mut(&key).expect("the session of this request");
-                if let Some(entry) = session.forget(topic, *partition) {
-                    let index = session.partition_mut(entry).index.take();
-                    self.unwatch(key, entry, index);
-                }
+        for forgotten in &request.forgotten {
+            let session = self.sessions.get_mut(&key).expect("the session of this request");
+            if let Some(entry) = session.forget(forgotten) {
+                let index = session.partition_mut(entry).index.take();
+                self.unwatch(key, entry, index);
             }
         }
         for requested in &request.partitions {
             let session = self.sessions.get_mut(&key).expect("the session of this request");
-            if let Some(entry) = session.add_or_update(requested)
-                && let Some(index) = partitions.index_of(&requested.topic, requested.partition)
-            {
+            let Some(entry) = session.add_or_update(requested) else { continue };
+            let name = if uses_topic_ids {
+                metadata.topic_name(requested.topic_id)
+            } else {
+                Some(&requested.topic)
+            };
+            if let Some(index) = name.and_then(|it| partitions.index_of(it, requested.partition)) {
                 self.watch(key, entry, index);
             }
+        }
+        if uses_topic_ids {
+            let session = self.sessions.get_mut(&key).expect("the session of this request");
+            session.resolve_topic_names(metadata);
         }
         Ok(key)
     }

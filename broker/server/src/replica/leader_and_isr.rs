@@ -4,13 +4,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::leader_and_isr_request::LeaderAndIsrPartitionState;
-use kafka_protocol::messages::leader_and_isr_response::{
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition, Uuid};
+use kafka_wire::messages as m;
+use kafka_wire::messages::leader_and_isr_request::LeaderAndIsrPartitionState;
+use kafka_wire::messages::leader_and_isr_response::{
     LeaderAndIsrPartitionError, LeaderAndIsrTopicError,
 };
-use kafka_protocol::messages::stop_replica_response::StopReplicaPartitionError;
-use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition, Uuid};
+use kafka_wire::messages::stop_replica_response::StopReplicaPartitionError;
 use kafka_wire::{Response, error};
 use machine::{SortedMap, defect};
 
@@ -39,14 +39,13 @@ pub struct LeaderAndIsrPartition {
 
 impl LeaderAndIsrPartition {
     fn new(topic_id: Uuid, state: LeaderAndIsrPartitionState) -> Self {
-        let ids = |ids: Vec<m::BrokerId>| ids.into_iter().map(|id| BrokerId(id.0)).collect();
         Self {
             controller_epoch: ControllerEpoch(state.controller_epoch),
-            leader: BrokerId(state.leader.0),
+            leader: state.leader,
             leader_epoch: LeaderEpoch(state.leader_epoch),
-            isr: ids(state.isr),
+            isr: state.isr,
             partition_epoch: state.partition_epoch,
-            replicas: ids(state.replicas),
+            replicas: state.replicas,
             topic_id,
             needs_live_leader: true,
             reloads_transactions: false,
@@ -74,10 +73,10 @@ pub(super) struct ControlRequestHeader {
 }
 
 impl ControlRequestHeader {
-    pub fn new(api: &'static str, id: m::BrokerId, controller_epoch: i32, epoch: i64) -> Self {
+    pub fn new(api: &'static str, controller: BrokerId, controller_epoch: i32, epoch: i64) -> Self {
         Self {
             api,
-            controller: BrokerId(id.0),
+            controller,
             controller_epoch: ControllerEpoch(controller_epoch),
             broker_epoch: BrokerEpoch(epoch),
         }
@@ -139,7 +138,7 @@ impl ControlRequest {
         let epoch = request.controller_epoch;
         let header =
             ControlRequestHeader::new("LeaderAndIsr", controller, epoch, request.broker_epoch);
-        let ids = request.topic_states.iter().map(|it| (it.topic_name.clone(), it.topic_id.into()));
+        let ids = request.topic_states.iter().map(|it| (it.topic_name.clone(), it.topic_id));
         let ids: SortedMap<_, Uuid> = ids.collect();
         let ungrouped = request.ungrouped_partition_states.into_iter();
         let ungrouped = ungrouped.map(|state| (state.topic_name.clone(), state));
@@ -235,7 +234,7 @@ impl ControlRequest {
                     }
                     let topics = topics.into_iter().map(|(id, errors)| {
                         LeaderAndIsrTopicError::default()
-                            .with_topic_id(id.into())
+                            .with_topic_id(id)
                             .with_partition_errors(errors)
                     });
                     body.with_topics(topics.collect())

@@ -28,8 +28,8 @@ mod replica_manager;
 
 use std::borrow::Cow;
 
-use kafka_protocol::messages::TopicName;
 use kafka_wire::id::TopicPartition;
+use kafka_wire::messages::TopicName;
 use kafka_wire::{Response, error};
 use machine::{DiskError, Ticket};
 

@@ -1,16 +1,16 @@
 //! ListOffsets (the first or last offset, or the one for a timestamp) and OffsetForLeaderEpoch (the
 //! end offsets of leader epochs). Both keep their request handler while a partition is blocked.
 
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::list_offsets_request::ListOffsetsPartition;
-use kafka_protocol::messages::list_offsets_response::{
+use kafka_wire::id::{LeaderEpoch, Offset};
+use kafka_wire::messages as m;
+use kafka_wire::messages::list_offsets_request::ListOffsetsPartition;
+use kafka_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
 };
-use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
-use kafka_protocol::messages::offset_for_leader_epoch_response::{
+use kafka_wire::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
+use kafka_wire::messages::offset_for_leader_epoch_response::{
     EpochEndOffset, OffsetForLeaderTopicResult,
 };
-use kafka_wire::id::{LeaderEpoch, Offset};
 use kafka_wire::{Response, error};
 use machine::defect;
 

@@ -15,10 +15,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_protocol::messages::TopicName;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::TopicName;
 use machine::{DiskError, WallTime, defect, invariant};
 use serde::Serialize;
 
@@ -111,20 +111,24 @@ impl Partition {
     }
 
     pub fn view(&self, log: &Log) -> PartitionView {
-        let (leader, isr) = match &self.role {
-            Role::NoLeader => (BrokerId::NONE, Vec::new()),
-            Role::Follower { leader } => (*leader, Vec::new()),
-            Role::Leader(leader) => (self.config.id, leader.isr.clone()),
-        };
         PartitionView {
             partition: self.id.clone(),
             leader_epoch: self.leader_epoch,
-            leader,
-            isr,
+            leader: self.leader_id(),
+            isr: self.leader().map(|leader| leader.isr.clone()).unwrap_or_default(),
             partition_epoch: self.partition_epoch,
             high_watermark: log.high_watermark(),
             log_end_offset: log.log_end_offset(),
             isr_update_pending: self.is_blocked(),
+        }
+    }
+
+    /// The leader, as known to this broker.
+    pub fn leader_id(&self) -> BrokerId {
+        match self.role {
+            Role::NoLeader => BrokerId::NONE,
+            Role::Follower { leader } => leader,
+            Role::Leader(_) => self.config.id,
         }
     }
 

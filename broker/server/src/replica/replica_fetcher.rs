@@ -13,14 +13,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::offset_for_leader_epoch_request::{
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::fetch::{
+    FetchPartition, FetchRequest, FetchResponse, ForgottenPartition, PartitionData,
+};
+use kafka_wire::id::{BrokerEpoch, LeaderEpoch, Offset, Uuid};
+use kafka_wire::messages as m;
+use kafka_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_wire::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
-use kafka_wire::api_versions::ApiVersionRanges;
-use kafka_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, PartitionData};
-use kafka_wire::id::{BrokerEpoch, LeaderEpoch, Offset, Uuid};
 use kafka_wire::{Api, Partitions, Request, Response, error};
 use machine::{
     Conn, DiskError, FrameDecoder, Input, Instant, SortedMap, SortedSet, Ticket, defect,
@@ -148,7 +150,7 @@ impl ReplicaFetcher {
             latest => latest.min(without_epochs),
         };
         let versions = FetcherApiVersions {
-            fetch: latest(Api::Fetch, 8),
+            fetch: latest(Api::Fetch, 8).min(FetchRequest::TOPIC_IDS_SINCE - 1),
             offset_for_leader_epoch: match config.mechanisms.truncation {
                 Truncation::ByHighWatermark | Truncation::ByLeaderEpoch => 0,
                 Truncation::ByLeaderEpochRepeated | Truncation::OnFetch => {
@@ -479,7 +481,7 @@ impl ReplicaFetcher {
         });
         let mut body = m::OffsetForLeaderEpochRequest::default().with_topics(topics);
         if version >= 3 {
-            body.replica_id = m::BrokerId(self.config.id.0);
+            body.replica_id = self.config.id;
         }
         (body.into(), FetcherRequest::OffsetForLeaderEpoch(leader_epochs))
     }
@@ -506,11 +508,11 @@ impl ReplicaFetcher {
                 .with_timestamp(if latest { LATEST_TIMESTAMP } else { EARLIEST_TIMESTAMP });
             topics.push(&partition.topic_name, requested);
         }
-        let body = m::ListOffsetsRequest::default()
-            .with_replica_id(m::BrokerId(self.config.id.0))
-            .with_topics(topics.map(|name, partitions| {
+        let body = m::ListOffsetsRequest::default().with_replica_id(self.config.id).with_topics(
+            topics.map(|name, partitions| {
                 ListOffsetsTopic::default().with_name(name).with_partitions(partitions)
-            }));
+            }),
+        );
         (body.into(), FetcherRequest::ListOffsets { latest, leader_epochs })
     }
 
@@ -522,12 +524,16 @@ impl ReplicaFetcher {
             changed = self.partition_states.keys().copied().collect();
         }
         let mut partitions = Partitions::new();
-        let mut forgotten_topics = Vec::new();
+        let mut forgotten = Partitions::new();
         for index in changed.iter().copied() {
             if !self.add_to_fetch_request(index, fx, &mut partitions)
                 && let Some(known) = self.session.partitions.remove(&index)
             {
-                forgotten_topics.push((known.topic_name, vec![known.partition]));
+                forgotten.push(ForgottenPartition {
+                    topic: known.topic_name,
+                    topic_id: Uuid::ZERO,
+                    partition: known.partition,
+                });
             }
         }
         // Keeps the allocated memory.
@@ -543,7 +549,8 @@ impl ReplicaFetcher {
             session_id: self.session.id,
             session_epoch: self.session.epoch,
             partitions,
-            forgotten_topics,
+            forgotten,
+            rack: None,
             replica_epoch: fx.broker_epoch,
             isolation_level: 0,
         };

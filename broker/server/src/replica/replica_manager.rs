@@ -13,10 +13,10 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
 use kafka_wire::fetch::{FetchRequest, FetchResponse};
 use kafka_wire::id::{BrokerEpoch, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid};
-use kafka_wire::produce::ProduceRequest;
+use kafka_wire::messages as m;
+use kafka_wire::produce::{CurrentLeader, ProduceRequest};
 use kafka_wire::{Partitions, Response, error};
 use machine::{Conn, DiskError, Duration, Input, Instant, SortedMap, Ticket, defect};
 
@@ -218,7 +218,7 @@ impl ReplicaManager {
         events: &mut Vec<ReplicaEvent>,
     ) {
         let ctx = &mut RequestContext::new(metadata, cx, events);
-        self.append_records(DelayedProduce::new(id, request), ctx);
+        self.append_records(DelayedProduce::new(id, request, metadata), ctx);
         self.complete_delayed_requests(ctx);
     }
 
@@ -237,6 +237,7 @@ impl ReplicaManager {
             request,
             version,
             &self.partitions,
+            metadata,
             &mut aborted,
             ctx.cx,
         );
@@ -319,6 +320,22 @@ impl ReplicaManager {
     pub fn leader_epoch(&self, partition: &TopicPartition) -> Option<LeaderEpoch> {
         let index = self.partitions.index_of(&partition.topic, partition.partition)?;
         self.partitions.get(index).map(Partition::leader_epoch)
+    }
+
+    /// The leader of a partition as this broker's replica knows it, or else its metadata
+    /// (`KafkaApis.getCurrentLeader`).
+    pub fn current_leader(
+        &self,
+        topic: &str,
+        number: i32,
+        metadata: &MetadataCache,
+    ) -> CurrentLeader {
+        let index = self.partitions.index_of(topic, number);
+        if let Some(partition) = index.and_then(|index| self.partitions.get(index)) {
+            return CurrentLeader { id: partition.leader_id(), epoch: partition.leader_epoch() };
+        }
+        let known = metadata.partition_metadata(topic, number);
+        known.map(|it| CurrentLeader { id: it.leader, epoch: it.epoch }).unwrap_or_default()
     }
 
     /// Reads a partition of an internal topic that this broker leads, up to the log end. Returns
@@ -740,6 +757,9 @@ impl ReplicaManager {
             return Err(error::INVALID_TOPIC_EXCEPTION.into());
         }
         if ctx.metadata.partition_metadata(topic, number).is_none() {
+            if topic.is_empty() && !status.topic_id.is_nil() {
+                return Err(error::UNKNOWN_TOPIC_ID.into());
+            }
             return Err(error::UNKNOWN_TOPIC_OR_PARTITION.into());
         }
         let index = self.partitions.index_of(topic, number);

@@ -1,9 +1,9 @@
 //! Writes the ISRs that leaders propose (`KafkaController.processAlterPartition`, KIP-497), and
 //! sends them to all brokers. The leader epoch does not change.
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::messages as m;
 use m::alter_partition_response::{PartitionData, TopicData};
 use machine::defect;
 use zookeeper::error_code::BAD_VERSION;
@@ -14,7 +14,6 @@ use super::controller_state::{ControllerState, write_result};
 use super::partition_state_machine::{check_controller_epoch, set_state};
 use crate::event::BrokerEvent;
 use crate::replica::RequestId;
-use crate::wire_lists::wire_ids;
 use crate::zk::znode::TopicPartitionState;
 
 pub fn process_alter_partition(
@@ -30,7 +29,7 @@ pub fn process_alter_partition(
     for topic in &request.topics {
         let topic_name = match version {
             ..2 => Some(topic.topic_name.as_str().into()),
-            2.. => context.topic_name(topic.topic_id.into()).cloned(),
+            2.. => context.topic_name(topic.topic_id).cloned(),
         };
         let mut results = TopicData::default()
             .with_topic_name(topic.topic_name.clone())
@@ -39,8 +38,7 @@ pub fn process_alter_partition(
             let mut result =
                 PartitionData::default().with_partition_index(proposed.partition_index);
             let with_epochs = proposed.new_isr_with_epochs.iter().map(|member| &member.broker_id);
-            let isr: Vec<_> =
-                with_epochs.chain(&proposed.new_isr).map(|id| BrokerId(id.0)).collect();
+            let isr: Vec<_> = with_epochs.chain(&proposed.new_isr).copied().collect();
             let checked = topic_name.clone().ok_or(error::UNKNOWN_TOPIC_ID).and_then(|topic| {
                 let name = TopicPartition::new(topic, proposed.partition_index);
                 Ok((validate(context, &name, proposed, &isr, version)?, name))
@@ -48,9 +46,9 @@ pub fn process_alter_partition(
             match checked {
                 Err(code) => result.error_code = code,
                 Ok((LeaderIsrAndVersion { state, version }, name)) => {
-                    result.leader_id = state.leader.0.into();
+                    result.leader_id = state.leader;
                     result.leader_epoch = state.leader_epoch.0;
-                    result.isr = wire_ids(&isr);
+                    result.isr = isr.clone();
                     result.partition_epoch = *version;
                     if isr != state.isr {
                         let state =

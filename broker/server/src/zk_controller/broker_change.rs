@@ -2,9 +2,9 @@
 //! (`KafkaController.processBrokerChange`, `onBrokerStartup`, `onBrokerFailure`,
 //! `onReplicasBecomeOffline`, `doControlledShutdown`).
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition};
+use kafka_wire::messages as m;
 use machine::{SortedMap, SortedSet, defect};
 
 use super::ControllerOutput;
@@ -184,7 +184,7 @@ pub fn process_leader_and_isr_response(
     let by_name = response.partition_errors.iter().map(|it| (it.topic_name.as_str().into(), it));
     let mut errors: Vec<(std::sync::Arc<str>, _)> = by_name.collect();
     for topic in &response.topics {
-        if let Some(name) = controller.context.topic_name(topic.topic_id.into()) {
+        if let Some(name) = controller.context.topic_name(topic.topic_id) {
             errors.extend(topic.partition_errors.iter().map(|it| (name.clone(), it)));
         }
     }
@@ -212,7 +212,7 @@ pub fn process_controlled_shutdown(
     controller: &mut ControllerState,
     request: &m::ControlledShutdownRequest,
 ) -> Result<(), i16> {
-    let broker = BrokerId(request.broker_id.0);
+    let broker = request.broker_id;
     let epoch = BrokerEpoch(request.broker_epoch);
     let context = &mut controller.context;
     let live = context.live_brokers.get(&broker).ok_or(error::BROKER_NOT_AVAILABLE)?;

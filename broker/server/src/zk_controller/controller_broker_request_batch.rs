@@ -2,9 +2,9 @@
 //! LeaderAndIsr, then UpdateMetadata, then StopReplica (`ControllerBrokerRequestBatch`).
 use std::mem::take;
 
-use kafka_protocol::messages as m;
 use kafka_wire::Request;
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition};
+use kafka_wire::messages as m;
 use m::leader_and_isr_request::{
     LeaderAndIsrLiveLeader, LeaderAndIsrPartitionState, LeaderAndIsrTopicState,
 };
@@ -21,7 +21,7 @@ use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
 use crate::mechanism::BrokerEpochCheck;
 use crate::metadata_cache::LEADER_DURING_DELETION;
-use crate::wire_lists::{group_by_topic, wire_ids};
+use crate::wire_lists::group_by_topic;
 
 /// The requests to be sent, as of when they were added.
 #[derive(Debug, Default)]
@@ -48,14 +48,14 @@ impl ControllerBrokerRequestBatch {
         let mut role = LeaderAndIsrPartitionState::default()
             .with_partition_index(partition.partition)
             .with_controller_epoch(state.controller_epoch.0)
-            .with_leader(wire_id(state.leader))
+            .with_leader(state.leader)
             .with_leader_epoch(state.leader_epoch.0)
-            .with_isr(wire_ids(&state.isr))
+            .with_isr(state.isr.clone())
             .with_partition_epoch(*version)
-            .with_replicas(wire_ids(&known.assignment));
+            .with_replicas(known.assignment.clone());
         if let Some(ongoing) = context.partitions_being_reassigned.get(partition) {
-            role.adding_replicas = wire_ids(&ongoing.adding);
-            role.removing_replicas = wire_ids(&ongoing.removing);
+            role.adding_replicas = ongoing.adding.clone();
+            role.removing_replicas = ongoing.removing.clone();
         }
         for broker in brokers {
             let roles = self.leader_and_isr.entry(broker).or_default();
@@ -78,7 +78,7 @@ impl ControllerBrokerRequestBatch {
             let Some(known) = context.partitions.get(name) else { continue };
             let Some(LeaderIsrAndVersion { state, version }) = &known.leadership else { continue };
             let is_offline = |id: &&BrokerId| !context.is_replica_online(**id, name);
-            let offline = known.assignment.iter().filter(is_offline).map(|id| wire_id(*id));
+            let offline = known.assignment.iter().filter(is_offline).copied();
             let (leader, epoch, version) = if context.is_queued_for_deletion(&name.topic) {
                 (LEADER_DURING_DELETION, 0, 0)
             } else {
@@ -87,11 +87,11 @@ impl ControllerBrokerRequestBatch {
             let metadata = UpdateMetadataPartitionState::default()
                 .with_partition_index(name.partition)
                 .with_controller_epoch(state.controller_epoch.0)
-                .with_leader(wire_id(leader))
+                .with_leader(leader)
                 .with_leader_epoch(epoch)
-                .with_isr(wire_ids(&state.isr))
+                .with_isr(state.isr.clone())
                 .with_zk_version(version)
-                .with_replicas(wire_ids(&known.assignment))
+                .with_replicas(known.assignment.clone())
                 .with_offline_replicas(offline.collect());
             self.update_metadata_partitions.insert(name.clone(), metadata);
         }
@@ -110,7 +110,7 @@ impl ControllerBrokerRequestBatch {
         channels: &mut ChannelManager,
         cx: &mut BrokerContext<'_>,
     ) {
-        let controller = wire_id(config.id);
+        let controller = config.id;
         let epoch = context.epoch.0;
         let mut send = |broker, request: &dyn Fn(i64) -> Request| {
             let Some(live) = context.live_brokers.get(&broker) else { return };
@@ -122,13 +122,12 @@ impl ControllerBrokerRequestBatch {
         };
 
         for (broker, roles) in take(&mut self.leader_and_isr) {
-            let leaders: SortedSet<_> =
-                roles.values().map(|role| BrokerId(role.leader.0)).collect();
+            let leaders: SortedSet<_> = roles.values().map(|role| role.leader).collect();
             let live = context.live_brokers.iter().filter(|(id, _)| leaders.contains(id));
             let live = live.filter_map(|(id, live)| live_leader(*id, live, config));
             let topics = group_by_topic(roles).map(|(topic, roles)| {
                 LeaderAndIsrTopicState::default()
-                    .with_topic_id(context.topic_id(&topic).into())
+                    .with_topic_id(context.topic_id(&topic))
                     .with_topic_name(topic)
                     .with_partition_states(roles)
             });
@@ -145,7 +144,7 @@ impl ControllerBrokerRequestBatch {
         if !brokers.is_empty() {
             let topics = group_by_topic(partitions).map(|(topic, partitions)| {
                 UpdateMetadataTopicState::default()
-                    .with_topic_id(context.topic_id(&topic).into())
+                    .with_topic_id(context.topic_id(&topic))
                     .with_topic_name(topic)
                     .with_partition_states(partitions)
             });
@@ -190,7 +189,7 @@ fn live_leader(
 ) -> Option<LeaderAndIsrLiveLeader> {
     let endpoint = live.registration.endpoint(&config.inter_broker_listener)?;
     let leader = LeaderAndIsrLiveLeader::default()
-        .with_broker_id(wire_id(id))
+        .with_broker_id(id)
         .with_host_name(endpoint.host.clone().into())
         .with_port(endpoint.port.into());
     Some(leader)
@@ -207,7 +206,7 @@ fn live_broker(id: BrokerId, LiveBroker { registration, .. }: &LiveBroker) -> Up
             .with_security_protocol(security_protocol(protocol))
     });
     UpdateMetadataBroker::default()
-        .with_id(wire_id(id))
+        .with_id(id)
         .with_endpoints(endpoints.collect())
         .with_rack(registration.rack.clone().map(Into::into))
 }
@@ -220,8 +219,4 @@ fn security_protocol(name: &str) -> i16 {
         "SASL_SSL" => 3,
         _ => 0,
     }
-}
-
-fn wire_id(id: BrokerId) -> m::BrokerId {
-    m::BrokerId(id.0)
 }

@@ -2,8 +2,8 @@
 //! by a client.
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::messages as m;
 use kafka_wire::{Response, error};
 use m::controlled_shutdown_response::RemainingPartition;
 use m::elect_leaders_response::{PartitionResult, ReplicaElectionResult};

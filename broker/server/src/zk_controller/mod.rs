@@ -275,7 +275,7 @@ impl Controller {
                 }
             }
             AlterPartitionReceived(id, request, version) => match self
-                .check_broker_epoch(BrokerId(request.broker_id.0), request.broker_epoch)
+                .check_broker_epoch(request.broker_id, request.broker_epoch)
             {
                 Ok(()) => {
                     alter_partition::process_alter_partition(&mut self.state, id, &request, version)

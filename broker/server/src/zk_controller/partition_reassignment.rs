@@ -17,9 +17,9 @@
 
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::{Response, error};
 use m::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -105,7 +105,7 @@ pub fn alter_reassignments(
 fn validate_target(
     context: &ControllerContext,
     name: &TopicPartition,
-    requested: Option<Vec<m::BrokerId>>,
+    requested: Option<Vec<BrokerId>>,
 ) -> Result<Vec<BrokerId>, (i16, &'static str)> {
     if !context.partitions.contains_key(name) || context.is_queued_for_deletion(&name.topic) {
         return Err((error::UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist."));
@@ -116,7 +116,7 @@ fn validate_target(
             (error::NO_REASSIGNMENT_IN_PROGRESS, "No partition reassignment is in progress.");
         return context.partitions_being_reassigned.get(name).map(|_| origin).ok_or(refusal);
     };
-    let target: Vec<_> = requested.into_iter().map(|id| BrokerId(id.0)).collect();
+    let target = requested;
     let message = if target.is_empty() {
         "Empty replica list specified in partition reassignment."
     } else if !target.iter().all(|id| origin.contains(id) || context.is_live(*id)) {

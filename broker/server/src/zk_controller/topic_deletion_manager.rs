@@ -10,9 +10,9 @@
 //! ```
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::messages as m;
 use machine::{SortedSet, defect};
 
 use super::controller_context::{PartitionAndReplica, PartitionState, ReplicaState};

@@ -1,7 +1,7 @@
 //! The responses of the admin APIs, and the znodes that they write.
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::BrokerId;
+use kafka_wire::messages as m;
 use kafka_wire::release::{KafkaRelease, table};
 use kafka_wire::{Response, error};
 use m::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
@@ -375,8 +375,7 @@ fn incremental_changes_keep_the_other_configs() {
     let delete = 1;
     let append = 2;
     let subtract = 3;
-    let long = "x".repeat(40_000);
-    let requests: [&[(i8, &str, &str)]; 9] = [
+    let requests: [&[(i8, &str, &str)]; 8] = [
         &[(set, "retention.ms", "5")],
         &[(append, "cleanup.policy", "compact")],
         &[(subtract, "cleanup.policy", "delete"), (delete, "retention.ms", "")],
@@ -384,7 +383,6 @@ fn incremental_changes_keep_the_other_configs() {
         &[(set, "retention.ms", "5"), (delete, "retention.ms", "")],
         &[(set, "retention", "5")],
         &[(9, "retention.ms", "5")],
-        &[(set, "message.format.version", &long)],
         &[(set, "", ""); 1001],
     ];
     let outcomes = requests.map(|changes| {
@@ -413,7 +411,6 @@ fn incremental_changes_keep_the_other_configs() {
     INVALID_REQUEST: Error due to duplicate config keys : retention.ms
     INVALID_CONFIG: Unknown topic config name: retention
     INVALID_REQUEST: Unknown config operation: 9
-    INVALID_REQUEST: A config value is longer than 32767 bytes.
     INVALID_REQUEST: More than 1000 configs.
     "#);
     // The error message quotes the name, and would not fit into the response.
@@ -438,7 +435,8 @@ fn logs_are_described_by_size_and_searched_by_time() {
     let header = RecordBatchHeader::read(&batch).expect("it is a batch");
     let records = with_records(&header, &batch, &batch[RECORD_BATCH_OVERHEAD..], 3);
     let size = records.len() as i64;
-    let data = PartitionProduceData { topic: topic.clone(), partition: 0, records };
+    let data =
+        PartitionProduceData { topic: topic.clone(), partition: 0, records, ..Default::default() };
     cluster.request(
         1,
         ProduceRequest { acks: 1, partitions: vec![data].into(), ..Default::default() },

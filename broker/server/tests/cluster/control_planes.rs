@@ -1,9 +1,9 @@
 //! Kafka 2.8 and later, on ZooKeeper and on KRaft: topic ids, producer ids and forwarded requests.
 
 use broker::mechanism::Mechanisms;
-use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::Uuid;
+use kafka_wire::messages as m;
 use kafka_wire::release::table;
 use m::metadata_request::MetadataRequestTopic;
 use sim::world::Fault;

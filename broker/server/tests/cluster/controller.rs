@@ -2,7 +2,7 @@
 //! events.
 
 use broker::mechanism::{BrokerEpochCheck, Mechanisms};
-use kafka_protocol::messages as m;
+use kafka_wire::messages as m;
 use kafka_wire::release::table;
 use kafka_wire::{Response, error};
 use sim::world::Fault;

@@ -1,7 +1,7 @@
 //! What only other clients than the simulated consumer ask of a group coordinator.
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
+use kafka_wire::messages as m;
 use kafka_wire::release::{KafkaRelease, table};
 use sim::world::Fault;
 

@@ -10,7 +10,7 @@ use broker::kafka_process::{BrokerView, KafkaProcess};
 use broker::mechanism::Mechanisms;
 use broker::zk::{KafkaZkClient, RequestOwner, ZkClientEvent, ZkError};
 use bytes::Bytes;
-use kafka_protocol::messages as m;
+use kafka_wire::messages as m;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Request, Response, decode_response, encode_request, error};
 use machine::{

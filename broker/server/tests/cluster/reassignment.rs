@@ -1,7 +1,7 @@
 //! Reassignments: their errors, their cancellation, and other changes while they are in progress.
 
-use kafka_protocol::messages as m;
 use kafka_wire::error;
+use kafka_wire::messages as m;
 use kafka_wire::release::{KafkaRelease, table};
 use m::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use sim::world::Fault;

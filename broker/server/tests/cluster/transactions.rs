@@ -1,12 +1,12 @@
 //! Transactions and DeleteRecords, request by request. Broker 1 leads the partition `t-0`; broker 2
 //! coordinates everything, and broker 3 after it.
 
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::Response;
 use kafka_wire::error::*;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
 use kafka_wire::id::{LeaderEpoch, Offset, ProducerIdAndEpoch as Producer};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{Record, build_batch, in_transaction};
 use kafka_wire::release::table;
@@ -81,9 +81,15 @@ impl Session {
         self.add(producer, &[0]);
         let batch = build_batch(&[Record { timestamp: -1, key: None, value: None }]);
         let records = in_transaction(&batch, producer, sequence);
-        let partitions =
-            [PartitionProduceData { topic: topic_name("t"), partition: 0, records }].into();
-        let request = ProduceRequest { acks: -1, timeout_ms: 5_000, partitions };
+        let partitions = [PartitionProduceData {
+            topic: topic_name("t"),
+            partition: 0,
+            records,
+            ..Default::default()
+        }]
+        .into();
+        let request =
+            ProduceRequest { acks: -1, timeout_ms: 5_000, partitions, ..Default::default() };
         ask!(self.cluster, 1, Produce, 8, request).partitions[0].error_code
     }
 

@@ -1,9 +1,9 @@
 //! Control requests, and the epochs that protect against outdated ones.
 
 use broker::mechanism::FetchFencing;
-use kafka_protocol::messages as m;
 use kafka_wire::Request;
 use kafka_wire::id::BrokerId;
+use kafka_wire::messages as m;
 use kafka_wire::release::table;
 
 use super::harness::BrokerHarness;

@@ -2,10 +2,10 @@
 
 use broker::mechanism::Truncation;
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::messages as m;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::fetch::{FetchResponse, PartitionData};
 use kafka_wire::id::{LeaderEpoch, Offset};
+use kafka_wire::messages as m;
 use kafka_wire::release::table;
 use kafka_wire::{Request, Response};
 use machine::{CloseReason, Conn, Duration, Input, Peer};
@@ -105,7 +105,11 @@ impl Leader {
             ..PartitionData::default()
         };
         let partitions = vec![partition].into();
-        self.respond(FetchResponse { session_id: 77, partitions, error_code: 0 }, version, id);
+        self.respond(
+            FetchResponse { session_id: 77, partitions, error_code: 0, ..Default::default() },
+            version,
+            id,
+        );
         let offset = request.partitions.first().map(|partition| partition.fetch_offset.0);
         (request.session_id, request.session_epoch, offset)
     }

@@ -1,10 +1,10 @@
 //! Requests for the topic `orders`, and descriptions of requests and responses for transcripts.
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{Record, build_batch, split_batches};
 use kafka_wire::{Request, Response, error};
@@ -21,8 +21,14 @@ pub fn records(count: usize) -> Bytes {
 }
 
 pub fn produce(partition: i32, acks: i16, count: usize) -> Request {
-    let data = PartitionProduceData { topic: topic_name(), partition, records: records(count) };
-    ProduceRequest { acks, timeout_ms: 30_000, partitions: vec![data].into() }.into()
+    let data = PartitionProduceData {
+        topic: topic_name(),
+        partition,
+        records: records(count),
+        ..Default::default()
+    };
+    ProduceRequest { acks, timeout_ms: 30_000, partitions: vec![data].into(), ..Default::default() }
+        .into()
 }
 
 /// A fetch of a follower (-1: a consumer) in a session (id and epoch), with partitions, their

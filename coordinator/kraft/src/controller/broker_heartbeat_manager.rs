@@ -8,8 +8,8 @@
 //!                                        └─wants to stop, and leads nothing─► ShutdownNow
 //! ```
 
-use kafka_protocol::messages::BrokerHeartbeatRequest;
 use kafka_wire::id::{BrokerId, Offset};
+use kafka_wire::messages::BrokerHeartbeatRequest;
 use machine::{Instant, SortedMap};
 
 use crate::metadata::MetadataImage;
@@ -76,7 +76,7 @@ impl BrokerHeartbeatManager {
         image: &MetadataImage,
     ) -> (BrokerControlState, BrokerControlState) {
         use BrokerControlState::{ControlledShutdown, Fenced, ShutdownNow, Unfenced};
-        let broker = BrokerId(request.broker_id.0);
+        let broker = request.broker_id;
         let leads = || image.partitions().any(|(_, partition)| partition.leader == broker);
         if let Some(offset) = self.controlled_shutdown_offset(broker) {
             let is_unaware = |(id, other): (&BrokerId, &BrokerHeartbeatState)| {

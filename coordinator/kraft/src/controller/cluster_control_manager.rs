@@ -1,8 +1,8 @@
 //! The brokers of a cluster (`ClusterControlManager`): registration, heartbeats, fencing and
 //! controlled shutdown. In each method, `next_offset` is the offset that its first record gets.
 
-use kafka_protocol::messages as m;
-use kafka_wire::id::{BrokerEpoch, BrokerId, Offset, Uuid};
+use kafka_wire::id::{BrokerEpoch, BrokerId, Offset};
+use kafka_wire::messages as m;
 use kafka_wire::{ApiError, error};
 use machine::{Instant, defect, invariant};
 
@@ -74,8 +74,8 @@ impl ClusterControlManager {
         } else if request.broker_id.0 < 0 {
             return Err(error::INVALID_REQUEST.into());
         }
-        let broker = BrokerId(request.broker_id.0);
-        let incarnation_id = Uuid::from(request.incarnation_id);
+        let broker = request.broker_id;
+        let incarnation_id = request.incarnation_id;
         let is_taken = self.heartbeats.has_valid_session(broker, now)
             && !metadata.config.replaces_registration;
         let mut record = match metadata.image().brokers.get(&broker) {
@@ -110,7 +110,7 @@ impl ClusterControlManager {
         };
         (record.endpoints, record.features) = endpoints_and_features!(request);
         record.rack = request.rack.as_deref().map(str::to_owned);
-        record.log_dirs = request.log_dirs.iter().copied().map(Uuid::from).collect();
+        record.log_dirs = request.log_dirs.to_vec();
         self.has_heard_of_broker = true;
         let epoch = record.broker_epoch;
         metadata.write(MetadataRecord::RegisterBroker(record));
@@ -126,7 +126,7 @@ impl ClusterControlManager {
         now: Instant,
     ) -> Result<m::BrokerHeartbeatResponse, ApiError> {
         use BrokerControlState::{ControlledShutdown, Fenced, ShutdownNow, Unfenced};
-        let broker = BrokerId(request.broker_id.0);
+        let broker = request.broker_id;
         metadata.check_broker_epoch(broker, BrokerEpoch(request.broker_epoch))?;
         self.has_heard_of_broker = true;
         let is_caught_up = request.current_metadata_offset >= request.broker_epoch;
@@ -228,7 +228,7 @@ pub fn register_controller(
     let (endpoints, features) = endpoints_and_features!(request);
     metadata.write(MetadataRecord::RegisterController(ControllerRegistration {
         controller_id: BrokerId(request.controller_id),
-        incarnation_id: Uuid::from(request.incarnation_id),
+        incarnation_id: request.incarnation_id,
         zk_migration_ready: request.zk_migration_ready,
         endpoints,
         features,
@@ -240,7 +240,7 @@ pub fn allocate_producer_ids(
     metadata: &mut MetadataWriter,
     request: &m::AllocateProducerIdsRequest,
 ) -> Result<m::AllocateProducerIdsResponse, ApiError> {
-    let broker_id = BrokerId(request.broker_id.0);
+    let broker_id = request.broker_id;
     let broker_epoch = BrokerEpoch(request.broker_epoch);
     metadata.check_broker_epoch(broker_id, broker_epoch)?;
     let first = metadata.image().next_producer_id;

@@ -1,8 +1,8 @@
 //! Changes of existing partitions (`ReplicationControlManager`): because of their brokers, at the
 //! request of their leaders, by elections, and by reassignments.
 
-use kafka_protocol::messages::alter_partition_request::PartitionData;
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition, Uuid};
+use kafka_wire::messages::alter_partition_request::PartitionData;
 use kafka_wire::{ApiError, error};
 use machine::defect;
 
@@ -70,7 +70,7 @@ pub fn alter_partition<'a>(
     let partition = existing(metadata, name)?;
     let with_epochs = request.new_isr_with_epochs.iter();
     let ids = request.new_isr.iter().chain(with_epochs.clone().map(|it| &it.broker_id));
-    let isr: Vec<_> = ids.map(|id| BrokerId(id.0)).collect();
+    let isr: Vec<_> = ids.copied().collect();
     let is_valid = isr.contains(&sender)
         && partition.replicas.iter().filter(|id| isr.contains(id)).count() == isr.len()
         && match request.leader_recovery_state {
@@ -80,7 +80,7 @@ pub fn alter_partition<'a>(
     // A member must not be fenced (KIP-841), nor have restarted since its last fetch (KIP-903).
     let are_eligible = isr.iter().all(|id| metadata.image().is_active(*id))
         && with_epochs.filter(|it| it.broker_epoch != BrokerEpoch::UNKNOWN.0).all(|it| {
-            let id = BrokerId(it.broker_id.0);
+            let id = it.broker_id;
             let epoch = BrokerEpoch(it.broker_epoch);
             metadata.check_broker_epoch(id, epoch).is_ok()
         });

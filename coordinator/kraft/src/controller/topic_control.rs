@@ -1,8 +1,8 @@
 //! Creates, extends, configures and deletes topics (parts of `ReplicationControlManager` and
 //! `ConfigurationControlManager`). Callers validate the configs.
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
+use kafka_wire::messages as m;
 use kafka_wire::{ApiError, error, topic_names};
 use m::create_partitions_request::CreatePartitionsTopic;
 use m::create_topics_request::CreatableTopic;
@@ -150,13 +150,13 @@ fn assign_automatically(
 
 fn assign_manually(
     metadata: &MetadataWriter,
-    lists: &[&Vec<m::BrokerId>],
+    lists: &[&Vec<BrokerId>],
     factor: usize,
 ) -> Result<TopicAssignment, ApiError> {
     check_record_limit(metadata, lists.len())?;
     let mut assignment = Vec::new();
     for list in lists {
-        let replicas: Vec<_> = list.iter().map(|id| BrokerId(id.0)).collect();
+        let replicas = list.to_vec();
         validate_replicas(metadata, &replicas)?;
         if replicas.len() != factor {
             let count = replicas.len();

@@ -2,9 +2,9 @@
 //! Records for ACLs, quotas, SCRAM and delegation tokens are not simulated.
 
 use bytes::Bytes;
-use kafka_wire::flexible::{Flexible, FlexibleReader};
+use kafka_wire::codec::{Codec, Encoding, Reader};
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Uuid};
-use kafka_wire::{Malformed, flexible_structs};
+use kafka_wire::{Malformed, message_structs};
 
 /// The `leader` of a [`PartitionChangeRecord`] that begins no new leader epoch.
 pub const NO_LEADER_CHANGE: BrokerId = BrokerId(-2);
@@ -14,7 +14,7 @@ pub const NO_LEADER_CHANGE: BrokerId = BrokerId(-2);
 pub const RECOVERING: i8 = 1;
 pub const RECOVERED: i8 = 0;
 
-flexible_structs! {
+message_structs! {
     struct ListenerEndpoint {
         name: String,
         host: String,
@@ -156,9 +156,9 @@ macro_rules! metadata_records {
                 let [FRAME_VERSION, key, version @ 0..=4, ..] = value[..] else {
                     return Err(Malformed::new("not a metadata record of a known version"));
                 };
-                let reader = &mut FlexibleReader::new(value.slice(3..), version.into());
+                let reader = &mut Reader::new(value.slice(3..), Encoding::flexible(version.into()));
                 let record = match key {
-                    $($key => Flexible::read(reader).map(Self::$name),)*
+                    $($key => Codec::read(reader).map(Self::$name),)*
                     _ => None,
                 };
                 if let Some(record) = record
@@ -174,7 +174,8 @@ macro_rules! metadata_records {
                 let version = self.version(is_elr_enabled);
                 let key = match self { $(Self::$name(_) => $key,)* };
                 let mut value = vec![FRAME_VERSION, key, version];
-                match self { $(Self::$name(record) => record.write(&mut value, version.into()),)* }
+                let encoding = Encoding::flexible(version.into());
+                match self { $(Self::$name(record) => record.write(&mut value, encoding),)* }
                 value.into()
             }
         }

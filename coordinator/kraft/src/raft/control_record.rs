@@ -1,9 +1,9 @@
 //! The records that Raft itself writes into logs and snapshots. Each begins with its version.
 
 use bytes::Bytes;
-use kafka_wire::flexible::{Flexible, FlexibleReader};
-use kafka_wire::flexible_structs;
+use kafka_wire::codec::{Codec, Encoding, Reader};
 use kafka_wire::id::{BrokerId, Offset, Uuid};
+use kafka_wire::message_structs;
 use kafka_wire::quorum::QuorumListener;
 use kafka_wire::record_batch::{self, BatchBuilder};
 
@@ -17,7 +17,7 @@ const SNAPSHOT_FOOTER: u8 = 4;
 const KRAFT_VERSION: u8 = 5;
 const KRAFT_VOTERS: u8 = 6;
 
-flexible_structs! {
+message_structs! {
     struct LeaderChangeMessage {
         version: i16,
         leader_id: BrokerId,
@@ -67,9 +67,9 @@ pub struct ControlRecord {
 }
 
 impl ControlRecord {
-    fn new(record_type: u8, message: &impl Flexible) -> Self {
+    fn new(record_type: u8, message: &impl Codec) -> Self {
         let mut value = Vec::new();
-        message.write(&mut value, 0);
+        message.write(&mut value, Encoding::flexible(0));
         Self { record_type, value }
     }
 
@@ -114,11 +114,11 @@ pub fn control_batch(records: &[ControlRecord], timestamp: i64) -> Bytes {
     record_batch::as_control(&batch.finish().0)
 }
 
-fn find(batch: &EncodedBatch, record_type: u8) -> Option<(Offset, FlexibleReader)> {
+fn find(batch: &EncodedBatch, record_type: u8) -> Option<(Offset, Reader)> {
     let mut records = batch.header.is_control().then(|| batch.records())?;
     let key = [0, 0, 0, record_type];
     let (offset, record) = records.find(|(_, record)| record.key.as_deref() == Some(&key))?;
-    Some((offset, FlexibleReader::new(record.value?, 0)))
+    Some((offset, Reader::new(record.value?, Encoding::flexible(0))))
 }
 
 /// The voter set in a batch, with the offset of its record.

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use kafka_wire::codec::{Codec, Reader};
 use kafka_wire::error;
-use kafka_wire::flexible::{Flexible, FlexibleReader};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
 use kafka_wire::quorum::*;
 use machine::{Conn, Duration, Input, Instant, WorkTime, defect, invariant};
@@ -458,16 +458,16 @@ impl KafkaRaftClient {
         let request = InboundRequest { id, header };
         let body = &mut body;
         let output = match header.api {
-            QuorumApi::Vote => response(request, &self.handle_vote(Flexible::read(body)?, cx)?),
+            QuorumApi::Vote => response(request, &self.handle_vote(Codec::read(body)?, cx)?),
             QuorumApi::BeginQuorumEpoch => {
-                response(request, &self.handle_begin_quorum_epoch(Flexible::read(body)?, cx)?)
+                response(request, &self.handle_begin_quorum_epoch(Codec::read(body)?, cx)?)
             }
             QuorumApi::EndQuorumEpoch => {
-                response(request, &self.handle_end_quorum_epoch(Flexible::read(body)?, cx)?)
+                response(request, &self.handle_end_quorum_epoch(Codec::read(body)?, cx)?)
             }
-            QuorumApi::Fetch => return self.handle_fetch(request, Flexible::read(body)?, cx),
+            QuorumApi::Fetch => return self.handle_fetch(request, Codec::read(body)?, cx),
             QuorumApi::FetchSnapshot => {
-                response(request, &self.handle_fetch_snapshot(Flexible::read(body)?, cx)?)
+                response(request, &self.handle_fetch_snapshot(Codec::read(body)?, cx)?)
             }
             QuorumApi::DescribeQuorum => {
                 DescribeQuorumRequest::read(body)?;
@@ -475,8 +475,8 @@ impl KafkaRaftClient {
             }
             QuorumApi::AddRaftVoter | QuorumApi::RemoveRaftVoter => {
                 let result = match header.api {
-                    QuorumApi::AddRaftVoter => self.add_voter(request, Flexible::read(body)?, cx),
-                    _ => self.remove_voter(request, Flexible::read(body)?, cx),
+                    QuorumApi::AddRaftVoter => self.add_voter(request, Codec::read(body)?, cx),
+                    _ => self.remove_voter(request, Codec::read(body)?, cx),
                 };
                 let Err(refusal) = result else { return Some(()) };
                 response(request, &refusal)
@@ -488,7 +488,7 @@ impl KafkaRaftClient {
     }
 
     fn dispatch_response(&mut self, response: InboundResponse, cx: &mut RaftContext<'_>) {
-        fn read<T: Flexible>(body: Option<FlexibleReader>) -> Result<T, i16> {
+        fn read<T: Codec>(body: Option<Reader>) -> Result<T, i16> {
             body.and_then(|mut body| T::read(&mut body)).ok_or(error::BROKER_NOT_AVAILABLE)
         }
         let InboundResponse { source, api, body } = response;
@@ -1276,7 +1276,7 @@ fn refuse(error_code: i16, message: &str) -> Result<(), RaftVoterResponse> {
     Err(RaftVoterResponse { throttle_time_ms: 0, error_code, error_message: Some(message.into()) })
 }
 
-fn response(request: InboundRequest, body: &impl Flexible) -> RaftOutput {
+fn response(request: InboundRequest, body: &impl Codec) -> RaftOutput {
     RaftOutput::Response { request: request.id, frame: Some(request.header.response(body)) }
 }
 

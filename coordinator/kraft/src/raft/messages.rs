@@ -1,9 +1,9 @@
 //! The messages between replicas of the metadata log, in the versions of Kafka 3.9 to 4.1.
 
 use bytes::Bytes;
-use kafka_wire::flexible::FlexibleReader;
-use kafka_wire::flexible_structs;
+use kafka_wire::codec::Reader;
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
+use kafka_wire::message_structs;
 use kafka_wire::quorum::{MetadataPartition, QuorumApi, QuorumListener, QuorumRequestHeader};
 use kafka_wire::release::KafkaRelease;
 
@@ -52,13 +52,13 @@ pub fn is_raft_request(frame: &[u8]) -> bool {
 }
 
 /// `None` if the header is invalid, or the API or its version is not served.
-pub fn read_request(frame: Bytes) -> Option<(QuorumRequestHeader, FlexibleReader)> {
+pub fn read_request(frame: Bytes) -> Option<(QuorumRequestHeader, Reader)> {
     let (api, lowest, highest) = served_api(&frame)?;
     let (header, body) = QuorumRequestHeader::read(api, frame)?;
     (lowest..=highest).contains(&header.version).then_some((header, body))
 }
 
-flexible_structs! {
+message_structs! {
     struct VoteRequest {
         cluster_id: Option<String>,
         voter_id: BrokerId,

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_wire::flexible::{Flexible, FlexibleReader};
+use kafka_wire::codec::{Codec, Reader};
 use kafka_wire::quorum::{QuorumApi, QuorumRequestHeader};
 use machine::{Conn, Duration, FrameDecoder, Input, Instant};
 
@@ -26,7 +26,7 @@ pub struct InboundResponse {
     pub source: Arc<str>,
     pub api: QuorumApi,
     /// `None` if the request has timed out or lost its connection.
-    pub body: Option<FlexibleReader>,
+    pub body: Option<Reader>,
 }
 
 struct PeerConnection {
@@ -132,7 +132,7 @@ impl RequestManager {
         &mut self,
         address: &Arc<str>,
         api: QuorumApi,
-        body: &impl Flexible,
+        body: &impl Codec,
         cx: &mut RaftContext<'_>,
     ) {
         self.last_correlation_id = self.last_correlation_id.wrapping_add(1);

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::{Decodable, Encodable};
-use kafka_wire::flexible::Flexible;
+use kafka_wire::codec::{Codec, Encoding};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
 use kafka_wire::quorum::*;
 
@@ -38,7 +38,7 @@ fn recorded_frames() -> Vec<[Bytes; 2]> {
 
 /// Decodes a request and its response, and encodes them again.
 fn recode(frames: &[Bytes; 2]) -> Option<[Bytes; 2]> {
-    fn recode_as<Q: Flexible, R: Flexible>([request, response]: &[Bytes; 2]) -> Option<[Bytes; 2]> {
+    fn recode_as<Q: Codec, R: Codec>([request, response]: &[Bytes; 2]) -> Option<[Bytes; 2]> {
         let (header, mut body) = read_request(request.clone())?;
         let client_id = str::from_utf8(request.get(10..10 + usize::from(request[9]))?).ok()?;
         let request = header.request(client_id, &Q::read(&mut body)?);
@@ -90,10 +90,10 @@ fn no_announced_length_is_trusted() {
 /// No recording has these messages, so the generated code of `kafka_protocol` is the reference.
 #[test]
 fn the_other_messages_follow_their_schemas() {
-    fn decoded<T: Decodable + Encodable>(message: &impl Flexible, version: i16) -> T {
+    fn decoded<T: Decodable + Encodable>(message: &impl Codec, version: i16) -> T {
         let mut ours = Vec::new();
         let mut theirs = Vec::new();
-        message.write(&mut ours, version);
+        message.write(&mut ours, Encoding::flexible(version));
         let decoded = T::decode(&mut Bytes::from(ours.clone()), version).expect("it is valid");
         decoded.encode(&mut theirs, version).expect("it was decoded");
         assert_eq!(ours, theirs);

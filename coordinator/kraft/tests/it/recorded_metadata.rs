@@ -2,8 +2,8 @@
 //! bytes when it gets the requests that led to them.
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
+use kafka_wire::messages as m;
 use kafka_wire::record_batch::{read_records, split_batches};
 use kafka_wire::release::{KafkaRelease, table};
 use kraft::controller::replication_control_manager::alter_partition;
@@ -104,7 +104,7 @@ fn send_cause_of(records: &[MetadataRecord], controller: &mut QuorumController) 
         (MetadataRecord::BeginTransaction(_), _) => {}
         (_, Some(MetadataRecord::BrokerRegistrationChange(change))) => {
             let heartbeat = m::BrokerHeartbeatRequest::default()
-                .with_broker_id(change.broker_id.0.into())
+                .with_broker_id(change.broker_id)
                 .with_broker_epoch(change.broker_epoch.0)
                 .with_current_metadata_offset(change.broker_epoch.0)
                 .with_want_fence(change.fenced > 0)
@@ -119,7 +119,7 @@ fn send_cause_of(records: &[MetadataRecord], controller: &mut QuorumController) 
             let proposal = m::alter_partition_request::PartitionData::default()
                 .with_leader_epoch(partition.leader_epoch.0)
                 .with_partition_epoch(partition.partition_epoch)
-                .with_new_isr(change.isr.iter().flatten().map(|id| id.0.into()).collect());
+                .with_new_isr(change.isr.iter().flatten().copied().collect());
             alter_partition(metadata, partition.leader, &name, &proposal).expect("a valid ISR");
             let repeated = alter_partition(metadata, partition.leader, &name, &proposal);
             assert_eq!(repeated, Err(kafka_wire::error::INVALID_UPDATE_VERSION.into()));

@@ -5,16 +5,16 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{self as m, ApiVersionsResponse, RequestHeader, ResponseHeader};
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
+use bytes::Bytes;
+use kafka_wire::messages::{self as m, ApiVersionsResponse, StrBytes};
+use kafka_wire::{ApiRequest, error};
 use rsasl::prelude::{Mechname, SASLClient, SASLConfig, State};
 use rustls::pki_types::ServerName;
 
 use crate::Error;
 use crate::client_config::{ClientConfig, Login};
 
+const CLIENT_ID: &str = "rehearsal-snapshot";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The metadata of a million partitions fits.
 const RESPONSE_BYTES_MAX: u32 = 200 << 20;
@@ -35,7 +35,7 @@ pub(crate) struct Connection {
 
 /// Kafka's name for an error code; `None` for no error.
 pub(crate) fn error_name(code: i16) -> Option<String> {
-    ResponseError::try_from_code(code).map(|error| format!("{error:?}"))
+    (code != error::NONE).then(|| error::name(code).into_owned())
 }
 
 fn connect(address: &str, config: &ClientConfig) -> io::Result<Box<dyn Stream>> {
@@ -81,23 +81,23 @@ impl Connection {
     }
 
     /// `None` if the broker does not have this request in a version that we have.
-    pub fn version_of<R: Request>(&self) -> Option<i16> {
-        let theirs = self.versions.api_keys.iter().find(|api| api.api_key == R::KEY)?;
-        Some(theirs.max_version.min(R::VERSIONS.max))
+    pub fn version_of<R: ApiRequest>(&self) -> Option<i16> {
+        let theirs = self.versions.api_keys.iter().find(|api| api.api_key == R::API.key())?;
+        Some(theirs.max_version.min(R::API.highest_version()))
             .filter(|version| *version >= theirs.min_version)
     }
 
-    pub fn ask<R: Request>(&mut self, request: &R) -> Result<R::Response, Error> {
-        let unknown = || {
-            Error::new(
-                format!("{} does not support the request with key {}", self.address, R::KEY),
-                "",
-            )
-        };
+    pub fn ask<R: ApiRequest + Clone>(&mut self, request: &R) -> Result<R::Response, Error> {
+        let unknown =
+            || Error::new(format!("{} does not support {}", self.address, R::API.name()), "");
         self.exchange(request, self.version_of::<R>().ok_or_else(unknown)?)
     }
 
-    fn exchange<R: Request>(&mut self, request: &R, version: i16) -> Result<R::Response, Error> {
+    fn exchange<R: ApiRequest + Clone>(
+        &mut self,
+        request: &R,
+        version: i16,
+    ) -> Result<R::Response, Error> {
         self.try_exchange(request, version).map_err(|error| {
             let help = if error.to_string().contains("certificate") {
                 "see `ssl.truststore.location` and `ssl.keystore.location`"
@@ -115,19 +115,14 @@ impl Connection {
         })
     }
 
-    fn try_exchange<R: Request>(&mut self, request: &R, version: i16) -> io::Result<R::Response> {
+    fn try_exchange<R: ApiRequest + Clone>(
+        &mut self,
+        request: &R,
+        version: i16,
+    ) -> io::Result<R::Response> {
         self.correlation_id += 1;
-        let header = RequestHeader::default()
-            .with_request_api_key(R::KEY)
-            .with_request_api_version(version)
-            .with_correlation_id(self.correlation_id)
-            .with_client_id(Some("rehearsal-snapshot".into()));
-        let mut message = Vec::new();
-        header.encode(&mut message, R::header_version(version)).map_err(io::Error::other)?;
-        request.encode(&mut message, version).map_err(io::Error::other)?;
-        let mut frame = Vec::new();
-        frame.put_u32(u32::try_from(message.len()).map_err(io::Error::other)?);
-        frame.extend(message);
+        let body = request.clone().into();
+        let frame = kafka_wire::encode_request(&body, version, self.correlation_id, CLIENT_ID);
         self.stream.write_all(&frame)?;
         self.stream.flush()?;
 
@@ -140,10 +135,7 @@ impl Connection {
         }
         let mut body = id.to_vec();
         (&mut self.stream).take(u64::from(length - 4)).read_to_end(&mut body)?;
-        let mut body = Bytes::from(body);
-        ResponseHeader::decode(&mut body, R::Response::header_version(version))
-            .map_err(io::Error::other)?;
-        R::Response::decode(&mut body, version).map_err(io::Error::other)
+        kafka_wire::decode_response_to::<R>(body.into(), version).map_err(io::Error::other)
     }
 
     /// KIP-43, KIP-84, KIP-152

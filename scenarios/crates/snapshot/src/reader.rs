@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use cluster::import::VOTER_SILENCE_MS;
 use cluster::import::is_simulated_setting;
 use cluster::{MIN_IN_SYNC, UNCLEAN_ELECTION};
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::describe_configs_response::{
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult,
 };
-use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
-use kafka_protocol::protocol::StrBytes;
+use kafka_wire::messages::describe_quorum_request::{PartitionData, TopicData};
 
 use crate::connection::{Connection, error_name};
 use crate::snapshot::{Broker, Partition, Settings, Snapshot, Topic, Voter};

@@ -1,8 +1,8 @@
 //! Tells the controller which replicas are on another disk than it believes (`AssignmentsManager`,
 //! KIP-858). A simulated broker has one disk, so this only happens after that was replaced.
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
+use kafka_wire::messages as m;
 use kafka_wire::{Response, error};
 use kraft::metadata::MetadataImage;
 use m::assign_replicas_to_dirs_request::{DirectoryData, PartitionData, TopicData};
@@ -94,12 +94,12 @@ impl AssignmentsManager {
             let partitions =
                 names.iter().map(|it| PartitionData::default().with_partition_index(it.partition));
             TopicData::default()
-                .with_topic_id(image.topics[&names[0].topic].id.into())
+                .with_topic_id(image.topics[&names[0].topic].id)
                 .with_partitions(partitions.collect())
         });
-        let directory = DirectoryData::default().with_id(self.directory.into());
+        let directory = DirectoryData::default().with_id(self.directory);
         let request = m::AssignReplicasToDirsRequest::default()
-            .with_broker_id(id.0.into())
+            .with_broker_id(id)
             .with_broker_epoch(registration.broker_epoch.0)
             .with_directories(vec![directory.with_topics(topics.collect())]);
         self.channel.send_request(request.into(), now);

@@ -6,8 +6,8 @@
 //! ```
 //! A running broker that is fenced does not change its state: its next heartbeat unfences it.
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::{BrokerEpoch, Offset, Uuid};
+use kafka_wire::messages as m;
 use kafka_wire::{Request, Response, error};
 use m::broker_registration_request::{Feature, Listener};
 use machine::{Duration, Instant};
@@ -72,13 +72,13 @@ impl BrokerLifecycleManager {
                     .with_max_supported_version(it.max_supported_version)
             });
         let registration = m::BrokerRegistrationRequest::default()
-            .with_broker_id(config.id.0.into())
+            .with_broker_id(config.id)
             .with_cluster_id(broker.metadata_cache.cluster_id.clone().into())
-            .with_incarnation_id(Uuid::random(cx.rng("incarnation")).into())
+            .with_incarnation_id(Uuid::random(cx.rng("incarnation")))
             .with_listeners(listeners.collect())
             .with_features(features.collect())
             .with_rack(config.rack.clone().map(Into::into))
-            .with_log_dirs(vec![directory.into()])
+            .with_log_dirs(vec![directory])
             .with_previous_broker_epoch(previous_epoch.0);
         let timeout = match config.mechanisms.heartbeat_retry {
             HeartbeatRetry::ExponentialBackoff => config.broker_session_timeout.divided_by(2),
@@ -169,7 +169,7 @@ impl BrokerLifecycleManager {
             return registration.clone().into();
         }
         m::BrokerHeartbeatRequest::default()
-            .with_broker_id(broker.config.id.0.into())
+            .with_broker_id(broker.config.id)
             .with_broker_epoch(broker.epoch().0)
             .with_current_metadata_offset(applied.0)
             .with_want_fence(!self.is_ready_to_unfence)

@@ -56,10 +56,12 @@ impl BrokerMetadataPublisher {
         cx: &mut BrokerContext<'_>,
     ) {
         let cache = &mut broker.metadata_cache;
+        if cache.features != image.features {
+            cache.features = image.features.clone();
+        }
         for (name, topic) in &delta.deleted_topics {
-            cache.topics.remove(name);
+            cache.remove_topic(name);
             cx.emit(BrokerEvent::TopicUnlisted(name.clone()));
-            cache.topic_ids.remove(name);
             broker.group_coordinator.topic_deleted(name, cx);
             let numbers = topic.partitions.iter().map(|partition| partition.partition_id);
             self.changed.extend(numbers.map(|number| TopicPartition::new(name.clone(), number)));
@@ -68,7 +70,7 @@ impl BrokerMetadataPublisher {
             update_brokers(cache, image);
         }
         for name in &delta.configs {
-            cache.topic_ids.insert(name.clone(), image.topics[name].id);
+            cache.set_topic_id(name.clone(), image.topics[name].id);
             self.changed_configs.insert(name.clone());
         }
         let mut leaders = Vec::new();

@@ -1,8 +1,7 @@
 //! The requests for metadata on a KRaft broker (`KafkaApis` with `RaftSupport`). It answers those
 //! that only read from its own image, however old that is, and forwards the others.
 
-use kafka_protocol::messages as m;
-use kafka_wire::id::BrokerId;
+use kafka_wire::messages as m;
 use kafka_wire::{Request, error, topic_names};
 use kraft::metadata::MetadataImage;
 use m::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -125,7 +124,6 @@ fn describe_topic_partitions(
     let first =
         request.cursor.as_ref().map_or(("", 0), |at| (at.topic_name.as_str(), at.partition_index));
     let mut remaining = request.response_partition_limit.clamp(1, DESCRIBED_PARTITIONS_MAX);
-    let ids = |ids: &[BrokerId]| ids.iter().map(|id| m::BrokerId(id.0)).collect::<Vec<_>>();
     let mut response = m::DescribeTopicPartitionsResponse::default();
     for name in names.into_iter().filter(|name| *name >= first.0) {
         let wire_name = m::TopicName(name.to_owned().into());
@@ -147,16 +145,18 @@ fn describe_topic_partitions(
             described.partitions.push(
                 DescribeTopicPartitionsResponsePartition::default()
                     .with_partition_index(state.partition_id)
-                    .with_leader_id(state.leader.0.into())
+                    .with_leader_id(state.leader)
                     .with_leader_epoch(state.leader_epoch.0)
-                    .with_replica_nodes(ids(&state.replicas))
-                    .with_isr_nodes(ids(&state.isr))
-                    .with_eligible_leader_replicas(Some(ids(&state.elr)))
-                    .with_last_known_elr(Some(ids(&state.last_known_elr)))
-                    .with_offline_replicas(ids(cached.map_or(&[], |it| &it.offline_replicas))),
+                    .with_replica_nodes(state.replicas.clone())
+                    .with_isr_nodes(state.isr.clone())
+                    .with_eligible_leader_replicas(Some(state.elr.clone()))
+                    .with_last_known_elr(Some(state.last_known_elr.clone()))
+                    .with_offline_replicas(
+                        cached.map(|it| it.offline_replicas.clone()).unwrap_or_default(),
+                    ),
             );
         }
-        response.topics.push(described.with_topic_id(topic.id.into()));
+        response.topics.push(described.with_topic_id(topic.id));
         if response.next_cursor.is_some() {
             break;
         }

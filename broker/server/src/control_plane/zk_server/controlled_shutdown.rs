@@ -3,9 +3,9 @@
 //! sends the request over a separate connection, and retries after a pause while partitions remain.
 //! After the last attempt, it stops in any case.
 
-use kafka_protocol::messages as m;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::BrokerEpoch;
+use kafka_wire::messages as m;
 use kafka_wire::{Api, Response, decode_response, encode_request, error};
 use machine::{Conn, FrameDecoder, Input, Instant};
 
@@ -170,7 +170,7 @@ impl ControlledShutdown {
         let id = self.config.id;
         let correlation_id = self.correlation_id;
         let body = m::ControlledShutdownRequest::default()
-            .with_broker_id(m::BrokerId(id.0))
+            .with_broker_id(id)
             .with_broker_epoch(self.broker_epoch.0);
         let version = self.version();
         cx.send(*conn, encode_request(&body.into(), version, correlation_id, &id.to_string()));

@@ -3,8 +3,8 @@
 
 use std::mem::take;
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::messages as m;
 use kafka_wire::{Request, error};
 use machine::Instant;
 
@@ -82,7 +82,7 @@ impl ZkServer {
         request: &m::AllocateProducerIdsRequest,
         cx: &mut BrokerContext<'_>,
     ) {
-        let broker = BrokerId(request.broker_id.0);
+        let broker = request.broker_id;
         let mut response = m::AllocateProducerIdsResponse::default();
         if let Err(code) = self.controller.check_broker_epoch(broker, request.broker_epoch) {
             response.error_code = code;

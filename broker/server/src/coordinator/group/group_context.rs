@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
 use kafka_wire::Response;
 use kafka_wire::id::{ProducerIdAndEpoch, TopicPartition};
+use kafka_wire::messages as m;
 use machine::{Instant, SortedMap};
 
 use super::group_records::{GroupRecord, OffsetAndMetadata};

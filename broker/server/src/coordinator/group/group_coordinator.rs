@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
 use kafka_wire::error;
 use kafka_wire::id::{LeaderEpoch, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
+use kafka_wire::messages as m;
 use kafka_wire::produce::ProduceRequest;
 use kafka_wire::record_batch::{
     EndTransactionMarker, RecordBatchHeader, build_batch, in_transaction, read_records,

@@ -14,10 +14,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafka_wire::error;
 use kafka_wire::id::TopicPartition;
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use m::join_group_response::JoinGroupResponseMember;
 use machine::{Duration, Instant, SortedMap, defect, invariant};
 

@@ -2,8 +2,8 @@
 //! unless the offsets topic has a later offset for their partition by then
 //! (`GroupMetadata.completePendingTxnOffsetCommit`).
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::{TopicPartition, TransactionResult};
+use kafka_wire::messages as m;
 use m::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use m::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
@@ -73,7 +73,7 @@ pub fn plain_request(request: m::TxnOffsetCommitRequest) -> m::OffsetCommitReque
     });
     m::OffsetCommitRequest::default()
         .with_group_id(request.group_id)
-        .with_generation_id_or_member_epoch(request.generation_id)
+        .with_generation_id_or_member_epoch(request.generation_id_or_member_epoch)
         .with_member_id(request.member_id)
         .with_group_instance_id(request.group_instance_id)
         .with_topics(topics.collect())

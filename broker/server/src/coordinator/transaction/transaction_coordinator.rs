@@ -8,8 +8,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::{LeaderEpoch, ProducerIdAndEpoch, TopicPartition, TransactionResult};
+use kafka_wire::messages as m;
 use kafka_wire::produce::ProduceRequest;
 use kafka_wire::record_batch::{EndTransactionMarker, build_batch, read_records};
 use kafka_wire::{Request, Response, error};

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use kafka_protocol::messages as m;
 use kafka_wire::id::{BrokerId, ProducerIdAndEpoch, TopicPartition, TransactionResult};
+use kafka_wire::messages as m;
 use kafka_wire::record_batch::EndTransactionMarker;
 use kafka_wire::{Response, error};
 use m::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};

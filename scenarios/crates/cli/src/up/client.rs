@@ -5,8 +5,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
-use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use kafka_wire::messages as m;
+use kafka_wire::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_wire::{Request, Response, decode_response, encode_request, error};
 use zookeeper::error_code;
 use zookeeper::id::{SessionId, Zxid};
@@ -70,7 +70,7 @@ pub fn caught_up_voters(controller: SocketAddr) -> Option<Vec<i32>> {
 /// accept it without the broker's epoch (`KafkaConfig::replaces_registration`).
 pub fn fence_broker(controller: SocketAddr, id: i32) -> bool {
     let request = m::BrokerHeartbeatRequest::default()
-        .with_broker_id(id.into())
+        .with_broker_id(m::BrokerId(id))
         .with_broker_epoch(-1)
         .with_want_fence(true);
     let response = ask(controller, request, 1);

@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use kafka_protocol::messages::TopicName;
+use kafka_wire::messages::TopicName;
 use live::{LiveCluster, LiveHandle, NodeFaults};
 use serde::{Deserialize, Serialize};
 use serde_json::json;

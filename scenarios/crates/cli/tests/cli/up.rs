@@ -5,8 +5,8 @@ use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 
 use bytes::Bytes;
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{Record, build_batch};
 use kafka_wire::{Request, Response, decode_response, encode_request, error};
@@ -60,10 +60,15 @@ fn leader(broker: &str) -> String {
 /// Produces one record with acks=all. Returns its offset.
 fn produce(leader: &str) -> i64 {
     let record = Record { timestamp: 1, key: None, value: Some(Bytes::from_static(b"value")) };
-    let partition =
-        PartitionProduceData { topic: orders(), partition: 0, records: build_batch(&[record]) };
+    let partition = PartitionProduceData {
+        topic: orders(),
+        partition: 0,
+        records: build_batch(&[record]),
+        ..Default::default()
+    };
     let partitions = vec![partition].into();
-    let request = ProduceRequest { acks: -1, timeout_ms: 30_000, partitions };
+    let request =
+        ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 30_000, partitions };
     let Response::Produce(response) = ask(leader, request, 7) else { panic!("another answer") };
     let partition = &response.partitions[0];
     assert_eq!(partition.error_code, error::NONE);

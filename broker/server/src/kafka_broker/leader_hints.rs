@@ -1,0 +1,70 @@
+//! Leader hints (KIP-951): a broker that refuses to produce or fetch because it is not the leader
+//! names the one that it knows, with its address. So clients need not ask for metadata first.
+
+use kafka_wire::produce::{CurrentLeader, NodeEndpoint};
+use kafka_wire::{Response, error};
+
+use super::KafkaBroker;
+
+fn is_refused_fetch(code: i16) -> bool {
+    matches!(code, error::NOT_LEADER_FOR_PARTITION | error::FENCED_LEADER_EPOCH)
+}
+
+#[inline(always)]
+pub(super) fn needs_leader_hints(response: &Response) -> bool {
+    match response {
+        Response::Produce(body) => {
+            body.partitions.iter().any(|it| it.error_code == error::NOT_LEADER_FOR_PARTITION)
+        }
+        Response::Fetch(body) => body.partitions.iter().any(|it| is_refused_fetch(it.error_code)),
+        _ => false,
+    }
+}
+
+impl KafkaBroker {
+    /// `listener` is the name of the client's. Old versions of a response leave the hints out.
+    pub(super) fn add_leader_hints(&self, response: &mut Response, listener: &str) {
+        match response {
+            Response::Produce(body) => {
+                for it in &mut body.partitions {
+                    if it.error_code == error::NOT_LEADER_FOR_PARTITION {
+                        let endpoints = &mut body.node_endpoints;
+                        let leader = self.hint(&it.topic, it.partition, listener, endpoints);
+                        it.details_mut().current_leader = Some(leader);
+                    }
+                }
+            }
+            Response::Fetch(body) => {
+                for it in body.partitions.iter_mut().filter(|it| is_refused_fetch(it.error_code)) {
+                    let endpoints = &mut body.node_endpoints;
+                    it.current_leader =
+                        Some(self.hint(&it.topic, it.partition, listener, endpoints));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Also adds the leader to the `endpoints`, if it is alive.
+    fn hint(
+        &self,
+        topic: &str,
+        partition: i32,
+        listener: &str,
+        endpoints: &mut Vec<NodeEndpoint>,
+    ) -> CurrentLeader {
+        let leader = self.replica_manager.current_leader(topic, partition, &self.metadata_cache);
+        if !endpoints.iter().any(|known| known.id == leader.id)
+            && let Some((listeners, rack)) = self.metadata_cache.brokers.get(&leader.id)
+            && let Some(endpoint) = listeners.iter().find(|endpoint| endpoint.name == listener)
+        {
+            endpoints.push(NodeEndpoint {
+                id: leader.id,
+                host: endpoint.host.clone().into(),
+                port: endpoint.port.into(),
+                rack: rack.clone().map(Into::into),
+            });
+        }
+        leader
+    }
+}
