@@ -151,7 +151,7 @@ fn the_page_shows_every_story_and_explains_every_difference() {
     );
     let page = format!(
         "# The simulation beside real Kafka\n\n{}\n{INTRODUCTION}\n\
-         | story | Kafka 3.9 | Kafka 4.4 |\n|---|---|---|\n{table}{details}",
+         | story | Kafka 3.9 or 4.1 | Kafka 4.4 |\n|---|---|---|\n{table}{details}",
         PLAIN.wrap_after("", &summary)
     );
     assert_generated("docs/reference/real-kafka.md", &page);

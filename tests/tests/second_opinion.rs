@@ -132,7 +132,7 @@ impl NaiveObserver {
                 _ = self.begun_at.entry(partition.partition).or_insert(now)
             }
             DeliveryFailed { batch, reason, .. } => self.answered(*batch, now, Some(*reason)),
-            Consumed { partition, base, last, crc, records } => {
+            Consumed { partition, base, last, crc, records, .. } => {
                 self.read_at.entry((partition.partition, base.0, *crc)).or_insert(now);
                 self.reads.entry(partition.partition).or_default().push(now);
                 self.read_offsets.extend((base.0..=last.0).map(|it| (partition.partition, it)));

@@ -1,18 +1,24 @@
 //! A consumer of one topic, alone or as a member of a group. It looks up the starting offsets,
 //! fetches from the leaders in incremental sessions (KIP-227), verifies every batch, and validates
-//! its position after a leader change (KIP-320).
+//! its position after a leader change (KIP-320). A leader may send it to a follower in its rack
+//! (KIP-392), until that fails or `metadata.max.age.ms` has passed.
 //!
 //! After an error a partition waits for `retry.backoff.ms` (the Java client fetches again at once).
 
 mod aborted_transactions;
+mod assignors;
 mod consumer_coordinator;
 mod fetch_session;
+mod group_member;
+mod membership_manager;
+mod poll_loop;
 use std::sync::Arc;
 
+use bytes::Buf;
 use kafka_wire::Api;
 use kafka_wire::error::ErrorCode;
-use kafka_wire::fetch::{FetchResponse, PartitionData};
-use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use kafka_wire::fetch::{FetchRequest, FetchResponse, PartitionData};
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::messages as m;
 use kafka_wire::messages::StrBytes;
 use kafka_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -22,19 +28,26 @@ use kafka_wire::messages::offset_for_leader_epoch_request::{
 use kafka_wire::{Request, Response, error, record_batch};
 use machine::{Duration, Input, Instant, SortedMap, SortedSet, defect};
 
-use crate::event::{KafkaClientEvent, OffsetCommit, RequestFailure};
+use crate::event::{KafkaClientEvent, RequestFailure};
 use crate::metadata::Metadata;
 use crate::network_client::{NetworkClient, NetworkClientConfig, NetworkEvent};
 use crate::pipeline::Pipeline;
-use crate::{ClientConfig, ConsumerConfig, Cx, KafkaClientView, errors};
+use crate::{ClientConfig, ConsumerConfig, Cx, GroupProtocol, KafkaClientView, errors};
 pub use aborted_transactions::AbortedTransactions;
-use consumer_coordinator::{
-    CommittedOffset, ConsumerCoordinator, GroupRequest, coordinator_connection,
-};
+use consumer_coordinator::ConsumerCoordinator;
 use fetch_session::FetchSessionHandler;
+use group_member::{
+    Application, AssignmentChange, CommittedOffset, GroupMember, GroupRequest, Membership,
+    coordinator_connection, next_after,
+};
+use membership_manager::MembershipManager;
+use poll_loop::{CompletedFetch, PollLoop};
 
 /// `max.in.flight.requests.per.connection`
 const IN_FLIGHT_MAX: usize = 100;
+
+/// The version of OffsetFetch that names a member, and topics by their names.
+const OFFSET_FETCH_OF_MEMBER: i16 = 9;
 
 /// How often [`KafkaClientEvent::FetchedNothing`] is emitted for a partition, at most.
 const EMPTY_FETCH_INTERVAL: Duration = Duration::from_millis(100);
@@ -82,6 +95,8 @@ struct AssignedPartition {
     fetch_state: FetchState,
     /// The broker whose fetch session contains the partition.
     session_broker: Option<BrokerId>,
+    /// The follower to which the leader has sent it, and until when.
+    read_replica: Option<(BrokerId, Instant)>,
     backoff_until: Instant,
     /// Whether the last request for it has failed.
     has_failed: bool,
@@ -93,6 +108,7 @@ impl AssignedPartition {
     const NEW: Self = Self {
         fetch_state: FetchState::AwaitReset { reset: false },
         session_broker: None,
+        read_replica: None,
         backoff_until: Instant::ZERO,
         has_failed: false,
         fetched_at: Instant::ZERO,
@@ -112,7 +128,9 @@ pub struct Consumer {
     awaiting_validation: SortedSet<i32>,
     /// Partitions that are backing off after an error, by the end of their back-off.
     backing_off: SortedSet<(Instant, i32)>,
-    group: Option<ConsumerCoordinator>,
+    group: Option<Box<dyn GroupMember>>,
+    application: PollLoop,
+    fetches_by_topic_id: bool,
     pipeline: Option<Box<Pipeline>>,
 }
 
@@ -131,13 +149,23 @@ impl Consumer {
             in_flight_max: IN_FLIGHT_MAX,
         };
         let topic = StrBytes::from_string(config.topic.to_string());
-        let group = config.group.clone().map(|group| {
-            ConsumerCoordinator::new(group, topic.clone(), client, config.retry_backoff)
+        let group = config.group.as_ref().map(|group| -> Box<dyn GroupMember> {
+            let membership = Membership::new(client, &config, group);
+            match group.protocol {
+                GroupProtocol::Eager | GroupProtocol::Cooperative => {
+                    Box::new(ConsumerCoordinator::new(membership))
+                }
+                GroupProtocol::Consumer { .. } => Box::new(MembershipManager::new(membership, cx)),
+            }
         });
+        let pipeline =
+            config.output.as_ref().map(|it| Pipeline::new(client, it, config.processing_time, cx));
         Self {
             topic: m::TopicName(topic),
-            pipeline: config.output.as_ref().map(|it| Box::new(Pipeline::new(client, it, cx))),
+            pipeline: pipeline.map(Box::new),
             group,
+            application: PollLoop::default(),
+            fetches_by_topic_id: client.release.has_api(Api::Fetch, FetchRequest::TOPIC_IDS_SINCE),
             client: NetworkClient::new(network, metadata),
             assigned: SortedMap::new(),
             sessions: SortedMap::new(),
@@ -176,31 +204,49 @@ impl Consumer {
             self.update_partition(partition, cx);
             has_changed = true;
         }
-        let mut pipeline_at = Instant::NEVER;
+        let mut next = Instant::NEVER;
         if let Some(pipeline) = &mut self.pipeline {
-            pipeline_at = pipeline.handle(input, cx);
+            next = pipeline.handle(input, cx);
             has_changed = !pipeline.is_blocked(cx.now());
         }
-        self.poll_group(cx);
-        if has_changed && self.group.as_ref().is_none_or(ConsumerCoordinator::may_consume) {
-            self.send_requests(cx);
+        if self.group.is_some() {
+            has_changed |= self.poll_group(cx);
+        }
+        if self.config.processing_time > Duration::ZERO {
+            next = next.min(self.poll_slowly(has_changed, cx));
+        } else if has_changed && self.may_consume() {
+            self.update_fetch_positions(cx);
+            self.send_fetches(cx);
+        }
+        if let Some(group) = &self.group {
+            let poll_deadline =
+                self.application.poll_deadline(group.membership().config.poll_interval_max);
+            next = next.min(next_after(cx.now(), &[group.wake_at(cx.now()), poll_deadline]));
         }
         self.client.maybe_update_metadata(cx);
         let backoff_ends = self.backing_off.first().map_or(Instant::NEVER, |(at, _)| *at);
-        let group = self.group.as_ref().map_or(Instant::NEVER, |group| group.wake_at(cx.now()));
-        backoff_ends.min(group).min(pipeline_at).min(self.client.wake_at())
+        backoff_ends.min(next).min(self.client.wake_at())
     }
 
     /// Ends the consumer. A member of a group first commits its positions and leaves. Returns
     /// whether that takes time.
     pub fn close(&mut self) -> bool {
-        self.group.iter_mut().for_each(ConsumerCoordinator::close);
+        self.group.iter_mut().for_each(|group| group.close());
         self.group.is_some() && !self.is_closed()
     }
 
     pub fn is_closed(&self) -> bool {
-        self.group.as_ref().is_some_and(ConsumerCoordinator::has_left)
+        self.group.as_ref().is_some_and(|group| group.has_left())
             && self.pipeline.as_ref().is_none_or(|it| it.is_flushed())
+    }
+
+    fn may_consume(&self) -> bool {
+        self.group.as_ref().is_none_or(|group| group.may_consume())
+    }
+
+    fn is_polling(&self, now: Instant) -> bool {
+        !self.application.is_busy(now)
+            && self.pipeline.as_ref().is_none_or(|it| !it.is_blocked(now))
     }
 
     pub fn view(&self) -> KafkaClientView {
@@ -245,6 +291,7 @@ impl Consumer {
                 } else {
                     assigned.fetch_state = FetchState::AwaitValidation(*position);
                 }
+                assigned.read_replica = None;
             }
             self.update_partition(partition, cx);
         }
@@ -259,7 +306,12 @@ impl Consumer {
         }
         let is_backing_off = assigned.backoff_until > cx.now();
         let is_fetching = matches!(assigned.fetch_state, FetchState::Fetching(_));
-        let broker = if is_fetching && !is_backing_off { leader } else { None };
+        let brokers = self.client.metadata.brokers();
+        assigned
+            .read_replica
+            .take_if(|(id, until)| *until <= cx.now() || !brokers.contains_key(id));
+        let source = leader.map(|leader| assigned.read_replica.map_or(leader, |(id, _)| id));
+        let broker = if is_fetching && !is_backing_off { source } else { None };
         let former = std::mem::replace(&mut assigned.session_broker, broker);
         if former != broker
             && let Some(session) = former.and_then(|former| self.sessions.get_mut(&former))
@@ -291,63 +343,53 @@ impl Consumer {
 
 /// The membership in a group.
 impl Consumer {
-    /// Sends the requests to the coordinator that are due.
-    fn poll_group(&mut self, cx: &mut Cx<'_>) {
-        let Some(group) = &mut self.group else { return };
-        group.rejoin_for_new_partitions(self.client.metadata.partitions().len());
-        if let Some(coordinator) = group.coordinator() {
-            if group.is_silent(cx.now()) {
-                self.client.disconnect(coordinator, cx);
+    /// Sends the requests to the coordinator that are due. Returns whether the partitions have
+    /// changed.
+    fn poll_group(&mut self, cx: &mut Cx<'_>) -> bool {
+        let now = cx.now();
+        let is_polling = self.is_polling(now);
+        self.application.set_polling(is_polling, now);
+        let Self { group: Some(group), client, assigned, pipeline, .. } = self else {
+            return false;
+        };
+        if let Some(coordinator) = group.membership().coordinator {
+            if group.is_coordinator_silent(now) {
+                client.disconnect(coordinator, cx);
             }
-            if self.client.is_unavailable(coordinator, cx.now()) {
-                group.coordinator_failed(cx.now());
+            if client.is_unavailable(coordinator, now) {
+                group.coordinator_failed(now);
             }
         }
-        let is_processing =
-            self.pipeline.as_ref().is_some_and(|it| !it.is_flushed() || it.is_blocked(cx.now()));
-        while let Some(request) = group.next_request(cx.now()) {
-            let node = match request {
-                GroupRequest::FindCoordinator => self.client.least_loaded_node(cx),
-                // The leader of the group has to know the partitions.
-                GroupRequest::JoinGroup if self.client.metadata.partitions().is_empty() => {
-                    self.client.metadata.request_update();
-                    None
-                }
-                GroupRequest::JoinGroup | GroupRequest::OffsetCommit | GroupRequest::LeaveGroup
-                    if is_processing =>
-                {
-                    None
-                }
-                _ => group.coordinator(),
-            };
-            let Some(node) = node.filter(|node| self.client.is_ready(*node, cx)) else { return };
-            let positions = self.assigned.iter().filter_map(|(partition, assigned)| {
+        if self.application.poll_deadline(group.membership().config.poll_interval_max) <= now {
+            group.poll_timer_expired(cx);
+        }
+        if let Some(pipeline) = pipeline {
+            let member = group.membership_mut();
+            if pipeline.take_refusal() && member.config.protocol != GroupProtocol::Eager {
+                member.rewind();
+            }
+            if member.is_reading() {
+                pipeline.set_generation(member.generation);
+            }
+        }
+        let positions = || {
+            let positions = assigned.iter().filter_map(|(partition, assigned)| {
                 let position = assigned.fetch_state.position()?;
                 Some((*partition, (position.offset, position.offset_epoch)))
             });
-            let positions: Vec<_> = positions.collect();
-            let mut body = group.build(request, &positions, cx.now());
-            if let Request::OffsetCommit(commit) = &body {
-                let name = |number| TopicPartition::new(self.config.topic.clone(), number);
-                let offsets =
-                    positions.iter().map(|(number, (offset, _))| (name(*number), *offset));
-                cx.emit(KafkaClientEvent::CommitSent(Box::new(OffsetCommit {
-                    group: commit.group_id.as_str().into(),
-                    generation: commit.generation_id_or_member_epoch,
-                    is_transactional: false,
-                    offsets: offsets.collect(),
-                })));
-            }
-            if let Request::OffsetFetch(fetch) = &mut body {
-                // The previous owner may still have offsets in a transaction (KIP-447).
-                fetch.require_stable =
-                    self.pipeline.is_some() && group.release.has_api(Api::OffsetFetch, 7);
-            }
-            if request == GroupRequest::JoinGroup {
-                cx.emit(KafkaClientEvent::JoinGroupSent { to: coordinator_connection(node) });
-            }
-            self.client.send(node, &body, Some(ConsumerRequest::Group(request)), cx);
+            positions.collect()
+        };
+        let is_settled = is_polling && pipeline.as_ref().is_none_or(|it| it.is_flushed());
+        let application = Application { is_polling, is_settled, positions: &positions };
+        group.poll(&application, &mut client.metadata, cx);
+        let changes = std::mem::take(&mut group.membership_mut().changes);
+        if changes.is_empty() {
+            send_group_requests(group.as_mut(), &application, client, cx);
+            return false;
         }
+        changes.into_iter().for_each(|change| self.apply(change, cx));
+        self.poll_group(cx);
+        true
     }
 
     fn handle_group_response(
@@ -357,79 +399,200 @@ impl Consumer {
         cx: &mut Cx<'_>,
     ) {
         let Some(group) = &mut self.group else { return };
+        let code = group.membership_mut().response_received(request, &response, cx);
         if let Response::FindCoordinator(body) = &response
-            && body.error_code == error::NONE
+            && code == error::NONE
         {
-            let node = body.node_id;
-            let address = format!("{}:{}", &*body.host, body.port);
-            self.client.metadata.set_coordinator(coordinator_connection(node), address);
+            let connection = coordinator_connection(body.node_id);
+            self.client
+                .metadata
+                .set_coordinator(connection, format!("{}:{}", &*body.host, body.port));
+            group.membership_mut().coordinator = Some(connection);
         }
-        let partitions = self.client.metadata.partitions().len();
-        if let Some(assignment) = group.handle_response(request, response, partitions, cx) {
-            let generation = group.generation;
-            if let Some(pipeline) = &mut self.pipeline {
-                pipeline.membership = Some(group.membership());
-            }
-            self.replace_assignment(generation, assignment, cx);
+        group.handle_response(request, response, code, &self.client.metadata, cx);
+        for change in std::mem::take(&mut group.membership_mut().changes) {
+            self.apply(change, cx);
         }
     }
 
-    /// Continues with these partitions at their committed offsets. Without one, the position is
-    /// reset (`auto.offset.reset`).
-    fn replace_assignment(
+    fn apply(&mut self, change: AssignmentChange, cx: &mut Cx<'_>) {
+        let member = self.group.as_ref().expect("only members have assignments").membership();
+        let group = member.config.id.clone();
+        match change {
+            AssignmentChange::Revoked(revoked) => {
+                let partitions = revoked.iter().map(|it| self.partition(*it)).collect();
+                cx.emit(KafkaClientEvent::PartitionsRevoked { group, partitions });
+                self.stop_reading(|partition| revoked.contains(&partition));
+            }
+            AssignmentChange::Assigned { kept, added } => {
+                let generation = member.generation;
+                if let Some(pipeline) = &mut self.pipeline {
+                    pipeline.set_group_metadata(member.group_metadata());
+                }
+                for (partition, committed) in &added {
+                    cx.emit(KafkaClientEvent::OffsetFetched {
+                        group: group.clone(),
+                        partition: self.partition(*partition),
+                        offset: committed.map_or(Offset::UNKNOWN, |(offset, _)| offset),
+                    });
+                }
+                let all: SortedSet<_> = kept.iter().chain(added.keys()).collect();
+                let partitions = all.into_iter().map(|it| self.partition(*it)).collect();
+                cx.emit(KafkaClientEvent::PartitionsAssigned { group, generation, partitions });
+                let previous = self.stop_reading(|partition| !kept.contains(&partition));
+                for (partition, committed) in added {
+                    // The next fetch that succeeds must still end the failure, even without records.
+                    let has_failed = previous.get(&partition).is_some_and(|it| it.has_failed);
+                    self.assigned.insert(
+                        partition,
+                        AssignedPartition { has_failed, ..AssignedPartition::NEW },
+                    );
+                    self.start_reading(partition, committed, cx);
+                }
+            }
+        }
+    }
+
+    /// Without a committed offset, the position is reset (`auto.offset.reset`).
+    fn start_reading(
         &mut self,
-        generation: i32,
-        assignment: Vec<(i32, Option<CommittedOffset>)>,
+        partition: i32,
+        committed: Option<CommittedOffset>,
         cx: &mut Cx<'_>,
     ) {
-        let previous = std::mem::take(&mut self.assigned);
-        for (&partition, assigned) in &previous {
+        match committed {
+            Some((offset, epoch)) => self.set_position(partition, offset, epoch, Some(false), cx),
+            None => self.update_partition(partition, cx),
+        }
+    }
+
+    /// Returns the partitions that it no longer reads.
+    fn stop_reading(&mut self, is_gone: impl Fn(i32) -> bool) -> SortedMap<i32, AssignedPartition> {
+        let gone: SortedMap<_, _> = self.assigned.extract_if(|it, _| is_gone(*it)).collect();
+        for (&partition, assigned) in &gone {
             let broker = assigned.session_broker;
             if let Some(session) = broker.and_then(|broker| self.sessions.get_mut(&broker)) {
                 session.remove(partition);
             }
         }
-        self.awaiting_reset.clear();
-        self.awaiting_validation.clear();
-        self.backing_off.clear();
-        if let Some(group) = &self.config.group {
-            for (partition, committed) in &assignment {
-                cx.emit(KafkaClientEvent::OffsetFetched {
-                    group: group.id.clone(),
-                    partition: self.partition(*partition),
-                    offset: committed.map_or(Offset::UNKNOWN, |(offset, _)| offset),
-                });
-            }
-            let partitions = assignment.iter().map(|(partition, _)| self.partition(*partition));
-            let group = group.id.clone();
-            let partitions = partitions.collect();
-            cx.emit(KafkaClientEvent::PartitionsAssigned { group, generation, partitions });
+        self.awaiting_reset.retain(|it| !is_gone(*it));
+        self.awaiting_validation.retain(|it| !is_gone(*it));
+        self.backing_off.retain(|(_, it)| !is_gone(*it));
+        self.application.buffer.retain(|it| !is_gone(it.partition));
+        gone
+    }
+}
+
+fn send_group_requests(
+    group: &mut dyn GroupMember,
+    application: &Application<'_>,
+    client: &mut NetworkClient<ConsumerRequest>,
+    cx: &mut Cx<'_>,
+) {
+    let member = group.membership();
+    if cx.now() < member.retry_at {
+        return;
+    }
+    let Some(node) = member.coordinator else {
+        let request = GroupRequest::FindCoordinator;
+        if !member.is_in_flight(request)
+            && let Some(node) = client.least_loaded_node(cx)
+            && client.is_ready(node, cx)
+        {
+            let body = m::FindCoordinatorRequest::default().with_key(member.group_id().0);
+            client.send(node, &body.into(), Some(ConsumerRequest::Group(request)), cx);
+            group.membership_mut().in_flight.push(request);
         }
-        for (partition, committed) in assignment {
-            // The next fetch that succeeds must still end the failure, even without records.
-            let has_failed = previous.get(&partition).is_some_and(|it| it.has_failed);
-            self.assigned
-                .insert(partition, AssignedPartition { has_failed, ..AssignedPartition::NEW });
-            match committed {
-                Some((offset, epoch)) => {
-                    self.set_position(partition, offset, epoch, Some(false), cx);
-                }
-                None => self.update_partition(partition, cx),
+        return;
+    };
+    while let Some(request) = group.next_request(application, cx.now()) {
+        let joins = request == GroupRequest::JoinGroup;
+        if joins && client.metadata.partitions().is_empty() || !client.is_ready(node, cx) {
+            return;
+        }
+        let body = group.build(request, application, cx);
+        group.membership_mut().in_flight.push(request);
+        if joins {
+            cx.emit(KafkaClientEvent::JoinGroupSent { to: coordinator_connection(node) });
+        } else if request == GroupRequest::LeaveGroup {
+            cx.emit(KafkaClientEvent::LeaveGroupSent);
+        }
+        let tag = Some(ConsumerRequest::Group(request));
+        match &body {
+            Request::OffsetFetch(fetch) if !fetch.groups.is_empty() => {
+                client.send_up_to(OFFSET_FETCH_OF_MEMBER, node, &body, tag, cx)
+            }
+            _ => client.send(node, &body, tag, cx),
+        };
+    }
+}
+
+/// An application that takes time for its records.
+impl Consumer {
+    /// Calls `poll` if the application is free. Returns when it needs the next input.
+    #[inline(never)]
+    fn poll_slowly(&mut self, has_changed: bool, cx: &mut Cx<'_>) -> Instant {
+        let now = cx.now();
+        let polls = self.is_polling(now) && self.may_consume();
+        let mut next = Instant::NEVER;
+        if polls {
+            let count = self.drain_buffer(cx);
+            self.application.busy_until =
+                now + self.config.processing_time.saturating_mul(count.into());
+            self.application.set_polling(count == 0, now);
+            self.update_fetch_positions(cx);
+            if self.application.buffer.is_empty() {
+                self.send_fetches(cx);
+            }
+            next = self.pipeline.as_ref().map_or(next, |pipeline| pipeline.next_input_at(now));
+        }
+        if self.application.is_busy(now) {
+            if polls || has_changed {
+                self.report_deferred_fetches(cx);
+            }
+            next = next.min(self.application.busy_until);
+        }
+        next
+    }
+
+    /// Gives the application up to `max.poll.records`, and returns their number.
+    fn drain_buffer(&mut self, cx: &mut Cx<'_>) -> u32 {
+        let limit = self.config.poll_records_max;
+        let mut count = 0;
+        while count < limit
+            && let Some(mut fetch) = self.application.buffer.pop_front()
+        {
+            count += self.consume(&mut fetch, limit - count, cx);
+            if !fetch.records.is_empty() {
+                self.application.buffer.push_front(fetch);
             }
         }
+        count
+    }
+
+    fn report_deferred_fetches(&self, cx: &mut Cx<'_>) {
+        let is_idle = |node| self.sessions.get(&node).is_some_and(FetchSessionHandler::is_idle);
+        let deferred = self
+            .assigned
+            .iter()
+            .filter(|(_, it)| !it.has_failed && it.session_broker.is_some_and(is_idle));
+        cx.emit(KafkaClientEvent::FetchesDeferred {
+            partitions: deferred.map(|(partition, _)| self.partition(*partition)).collect(),
+            busy_for: self.application.busy_until.duration_since(cx.now()),
+        });
     }
 }
 
 /// Requests.
 impl Consumer {
-    fn send_requests(&mut self, cx: &mut Cx<'_>) {
+    #[inline]
+    fn update_fetch_positions(&mut self, cx: &mut Cx<'_>) {
         if !self.awaiting_reset.is_empty() || !self.awaiting_validation.is_empty() {
-            self.update_fetch_positions(cx);
+            self.request_positions(cx);
         }
-        self.send_fetches(cx);
     }
 
-    fn update_fetch_positions(&mut self, cx: &mut Cx<'_>) {
+    fn request_positions(&mut self, cx: &mut Cx<'_>) {
         for (leader, partitions) in self.group_by_ready_leader(&self.awaiting_reset.clone(), cx) {
             self.awaiting_reset.retain(|partition| !partitions.contains(partition));
             let request = self.list_offsets(&partitions);
@@ -447,14 +610,24 @@ impl Consumer {
 
     fn send_fetches(&mut self, cx: &mut Cx<'_>) {
         let Self { sessions, client, assigned, .. } = self;
+        let topic_id =
+            if self.fetches_by_topic_id { client.metadata.topic_id() } else { Uuid::ZERO };
+        let version_max =
+            if topic_id.is_nil() { FetchRequest::TOPIC_IDS_SINCE - 1 } else { i16::MAX };
         for (node, session) in sessions {
             if session.is_idle() && client.is_ready(*node, cx) {
                 let position = |partition: i32| {
                     let position = assigned.get(&partition)?.fetch_state.position()?;
                     Some((position.offset, position.validated_epoch))
                 };
-                let request = session.build_request(&self.topic, &self.config, position);
-                client.send(*node, &request.into(), Some(ConsumerRequest::Fetch), cx);
+                let request = session.build_request(&self.topic, topic_id, &self.config, position);
+                client.send_up_to(
+                    version_max,
+                    *node,
+                    &request.into(),
+                    Some(ConsumerRequest::Fetch),
+                    cx,
+                );
             }
         }
     }
@@ -559,7 +732,9 @@ impl Consumer {
     ) {
         match request {
             ConsumerRequest::Group(request) => {
-                self.group.iter_mut().for_each(|it| it.handle_failure(request, cx));
+                let Some(group) = &mut self.group else { return };
+                group.membership_mut().request_ended(request, cx);
+                group.coordinator_failed(cx.now());
             }
             ConsumerRequest::Fetch => {
                 self.fetch_failed(node, reason, cx);
@@ -582,6 +757,29 @@ impl Consumer {
         let of_broker = self.assigned.iter().filter(|(_, one)| one.session_broker == Some(node));
         for partition in of_broker.map(|(partition, _)| *partition).collect::<Vec<_>>() {
             self.partition_failed(partition, reason, cx);
+            if self.clear_read_replica(partition) {
+                self.update_partition(partition, cx);
+            }
+        }
+    }
+
+    /// Returns whether the partition was read from a follower.
+    fn clear_read_replica(&mut self, partition: i32) -> bool {
+        self.assigned.get_mut(&partition).is_some_and(|it| it.read_replica.take().is_some())
+    }
+
+    fn set_read_replica(&mut self, partition: i32, replica: BrokerId, cx: &mut Cx<'_>) {
+        let assigned = self.assigned.get_mut(&partition).expect("it is being fetched");
+        assigned.read_replica = Some((replica, cx.now() + self.config.metadata_age_max));
+        cx.emit(KafkaClientEvent::ReadReplicaChosen {
+            partition: self.partition(partition),
+            replica,
+        });
+        if self.client.metadata.brokers().contains_key(&replica) {
+            self.update_partition(partition, cx);
+        } else {
+            self.client.metadata.request_update();
+            self.back_off(partition, cx);
         }
     }
 
@@ -623,7 +821,7 @@ impl Consumer {
             );
         }
         // During a rebalance `poll` returns nothing: these records would miss the last commit.
-        if self.group.as_ref().is_some_and(|group| !group.may_consume()) {
+        if !self.may_consume() {
             return;
         }
         for data in &response.partitions {
@@ -635,34 +833,76 @@ impl Consumer {
                 self.assigned.get(&partition)
                 && requested == Some(position.offset)
             {
-                match data.error_code {
-                    error::NONE => self.handle_records(node, partition, *position, data, cx),
-                    code => self.handle_partition_error(partition, code, cx),
+                match (data.error_code, data.preferred_read_replica) {
+                    (error::NONE, None) => self.handle_records(position.offset, data, cx),
+                    (error::NONE, Some(replica)) => self.set_read_replica(partition, replica, cx),
+                    _ => self.handle_fetch_error(data, response, cx),
                 }
             }
         }
         self.fetch_succeeded(node, cx);
+        if self.config.rack.is_some() {
+            let has_expired = |it: &AssignedPartition| {
+                it.read_replica.is_some_and(|(_, until)| until <= cx.now())
+            };
+            let expired = self.assigned.iter().filter(|(_, it)| has_expired(it));
+            for partition in expired.map(|(partition, _)| *partition).collect::<Vec<_>>() {
+                self.update_partition(partition, cx);
+            }
+        }
     }
 
-    /// Consumes the batches of one partition in order, up to the first corrupt one. Batches below
-    /// the position are skipped. A batch that occurs twice in one response is consumed twice: the
-    /// Java client would hide it, but no broker may send it, and check `consumer-order` must detect
-    /// it.
-    fn handle_records(
+    /// A consumer follows a broker that names the new leader at once (KIP-951).
+    #[cold]
+    fn handle_fetch_error(
         &mut self,
-        node: BrokerId,
-        partition: i32,
-        mut position: FetchPosition,
         data: &PartitionData,
+        response: &FetchResponse,
         cx: &mut Cx<'_>,
     ) {
+        let partition = data.partition;
+        if let Some(leader) = data.current_leader
+            && self.client.metadata.follow_hint(partition, leader, &response.node_endpoints, cx)
+        {
+            self.partition_failed(partition, RequestFailure::Error(ErrorCode(data.error_code)), cx);
+            self.client.metadata.request_update();
+            self.metadata_updated(cx);
+        } else {
+            self.handle_partition_error(partition, data.error_code, cx);
+        }
+    }
+
+    fn handle_records(&mut self, offset: Offset, data: &PartitionData, cx: &mut Cx<'_>) {
         if data.records.is_empty() {
             return;
         }
-        let before = position.offset;
-        let mut rest = &data.records[..];
+        let mut fetch = CompletedFetch::new(offset, data);
+        if self.config.processing_time == Duration::ZERO {
+            self.consume(&mut fetch, u32::MAX, cx);
+        } else {
+            self.assigned.get_mut(&data.partition).expect("it is being fetched").fetched_at =
+                cx.now();
+            self.application.buffer.push_back(fetch);
+        }
+    }
+
+    /// Gives the application up to `limit` records of one partition, and returns their number. What
+    /// remains in `fetch` is for the next `poll`.
+    ///
+    /// It stops at a corrupt batch, and skips those below the position. A batch that occurs twice
+    /// in one response is consumed twice: the Java client would hide it, but no broker may send it,
+    /// and check `consumer-order` must detect it.
+    fn consume(&mut self, fetch: &mut CompletedFetch, limit: u32, cx: &mut Cx<'_>) -> u32 {
+        let partition = fetch.partition;
+        let before = fetch.offset;
+        let mut all = std::mem::take(&mut fetch.records);
+        let mut position = match self.assigned.get(&partition).map(|it| it.fetch_state) {
+            Some(FetchState::Fetching(position)) if position.offset == before => position,
+            _ => return 0,
+        };
+        let mut rest = &all[..];
+        let mut count = 0;
         let mut corrupt = None;
-        let mut aborted = AbortedTransactions::of(data);
         while rest.len() >= record_batch::RECORD_BATCH_OVERHEAD {
             let Ok(header) = record_batch::RecordBatchHeader::read(rest) else {
                 corrupt = Some(position.offset);
@@ -679,7 +919,7 @@ impl Consumer {
                 corrupt = Some(base);
                 break;
             }
-            let is_hidden = aborted.hides(&header, bytes);
+            let is_hidden = fetch.aborted.hides(&header, bytes);
             defect!(cx, ConsumerDropsBatchAfterError if position.offset == before => {
                 if self.assigned[&partition].has_failed {
                     position.offset = header.next_offset();
@@ -687,23 +927,47 @@ impl Consumer {
                 }
             });
             let partition = self.partition(partition);
-            let crc = header.crc;
-            if !is_hidden && let Some(pipeline) = &mut self.pipeline {
-                let records =
-                    record_batch::read_records(&data.records.slice_ref(bytes)).unwrap_or_default();
-                let offsets = records.iter().map(|(offset, _)| *offset);
-                pipeline.consumed(&partition, offsets.filter(|offset| *offset >= before));
+            let mut records = if is_hidden { 0 } else { header.record_count.unsigned_abs() };
+            let mut next = header.next_offset();
+            if records > 0 && (base < before || records > limit - count || self.pipeline.is_some())
+            {
+                let read = record_batch::read_records(&all.slice_ref(bytes)).unwrap_or_default();
+                let mut offsets: Vec<_> =
+                    read.iter().map(|(offset, _)| *offset).filter(|it| *it >= before).collect();
+                if let Some(first_left) = offsets.get((limit - count) as usize) {
+                    next = *first_left;
+                    offsets.truncate((limit - count) as usize);
+                }
+                records = offsets.len() as u32;
+                if let Some(pipeline) = &mut self.pipeline {
+                    pipeline.consumed(&partition, &offsets, cx.now());
+                }
             }
-            let records = if is_hidden { 0 } else { header.record_count.unsigned_abs() };
-            cx.emit(KafkaClientEvent::Consumed { partition, base, last, crc, records });
-            position.offset = position.offset.max(header.next_offset());
+            cx.emit(KafkaClientEvent::Consumed {
+                partition,
+                base,
+                last,
+                crc: header.crc,
+                records,
+                next,
+            });
+            position.offset = position.offset.max(next);
             position.offset_epoch = header.partition_leader_epoch;
+            count += records;
+            if count == limit {
+                let left = rest.len() + if next <= last { header.size } else { 0 };
+                all.advance(all.len() - left);
+                fetch.records = all;
+                fetch.offset = position.offset;
+                break;
+            }
         }
         if position.offset != before {
             let assigned = self.assigned.get_mut(&partition).expect("it is being fetched");
             assigned.fetch_state = FetchState::Fetching(position);
             assigned.fetched_at = cx.now();
-            if let Some(session) = self.sessions.get_mut(&node) {
+            if let Some(session) = assigned.session_broker.and_then(|it| self.sessions.get_mut(&it))
+            {
                 session.add(partition);
             }
         }
@@ -714,11 +978,14 @@ impl Consumer {
         if corrupt.is_some() || position.offset == before {
             self.back_off(partition, cx);
         }
+        count
     }
 
     fn handle_partition_error(&mut self, partition: i32, code: i16, cx: &mut Cx<'_>) {
         self.partition_failed(partition, RequestFailure::Error(ErrorCode(code)), cx);
-        if code == error::OFFSET_OUT_OF_RANGE {
+        // Only the leader can tell whether the position is out of range.
+        let was_follower = self.clear_read_replica(partition);
+        if code == error::OFFSET_OUT_OF_RANGE && !was_follower {
             return self.reset_position(partition, cx);
         }
         let is_outdated =

@@ -19,6 +19,8 @@ pub fn is_invalid_metadata(code: i16) -> bool {
             | PREFERRED_LEADER_NOT_AVAILABLE
             | ELIGIBLE_LEADERS_NOT_AVAILABLE
             | ELECTION_NOT_NEEDED
+            | UNKNOWN_TOPIC_ID
+            | INCONSISTENT_TOPIC_ID
     )
 }
 
@@ -39,6 +41,7 @@ pub fn is_retriable(code: i16) -> bool {
                 | INVALID_FETCH_SESSION_EPOCH
                 | UNKNOWN_LEADER_EPOCH
                 | OFFSET_NOT_AVAILABLE
+                | CONCURRENT_TRANSACTIONS
         )
 }
 

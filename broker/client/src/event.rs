@@ -51,8 +51,21 @@ pub enum KafkaClientEvent {
     DeliveryFailed { partition: TopicPartition, batch: u64, reason: RequestFailure },
     /// The consumer received a batch with the offsets `base` to `last` and a valid checksum. The
     /// application gets `records` of them: none of a marker or an aborted batch, and fewer after
-    /// compaction.
-    Consumed { partition: TopicPartition, base: Offset, last: Offset, crc: u32, records: u32 },
+    /// compaction. It continues at `next`, which is in this batch if `max.poll.records` ends there.
+    Consumed {
+        partition: TopicPartition,
+        base: Offset,
+        last: Offset,
+        crc: u32,
+        records: u32,
+        next: Offset,
+    },
+    /// The last fetches of these partitions have succeeded. The next ones wait for the application.
+    FetchesDeferred { partitions: Arc<[TopicPartition]>, busy_for: Duration },
+    /// The leader has sent the consumer to this follower (KIP-392).
+    ReadReplicaChosen { partition: TopicPartition, replica: BrokerId },
+    /// A broker has refused a request, and named this leader (KIP-951).
+    LeaderHintFollowed { partition: TopicPartition, leader: BrokerId },
     /// A pipeline sends the output for the record at `source` and `offset`. It goes to the last
     /// batch for the partition `to` whose number is at most `number`.
     Processed { source: TopicPartition, offset: Offset, to: TopicPartition, number: u64 },
@@ -60,8 +73,8 @@ pub enum KafkaClientEvent {
     TransactionsInitialized { transactional_id: Arc<str>, producer: ProducerIdAndEpoch },
     /// The application calls `commitTransaction` or `abortTransaction`.
     TransactionEnding { result: TransactionResult },
-    /// That call has returned.
-    TransactionEnded { result: TransactionResult },
+    /// That call has returned. With transactions of version 2, the producer has a `next` epoch.
+    TransactionEnded { result: TransactionResult, next: Option<ProducerIdAndEpoch> },
     /// The producer sends EndTxn, for the first time or again.
     EndTxnSent { producer: ProducerIdAndEpoch },
     /// That request has failed together with its connection. It may still arrive.
@@ -77,6 +90,13 @@ pub enum KafkaClientEvent {
     PositionSet { partition: TopicPartition, offset: Offset, reset: bool },
     /// The consumer has these partitions from now on, and no others. It is a member of a group.
     PartitionsAssigned { group: Arc<str>, generation: i32, partitions: Arc<[TopicPartition]> },
+    /// The member gives up these partitions, and goes on reading its others.
+    PartitionsRevoked { group: Arc<str>, partitions: Arc<[TopicPartition]> },
+    /// The member gives up all partitions, because its application has not called `poll` for
+    /// `max.poll.interval.ms`.
+    PollTimerExpired { group: Arc<str> },
+    /// The consumer has a fatal error, and has lost its partitions. The application creates another.
+    ConsumerFailed { group: Arc<str>, code: ErrorCode },
     /// A member or its transactional producer sends a commit of these offsets.
     CommitSent(Box<OffsetCommit>),
     /// The last OffsetCommit was answered without an error.
@@ -112,6 +132,8 @@ pub enum KafkaClientEvent {
     JoinGroupSent { to: BrokerId },
     /// That request was answered, or has failed.
     JoinGroupEnded,
+    /// A member tells its coordinator that it leaves.
+    LeaveGroupSent,
     /// An admin tool starts; `id` is the step of the scenario, `summary` its command.
     AdminCommandStarted { id: Arc<str>, summary: Arc<str>, command: Arc<Command> },
     /// The tool has lost the connection of a request. That may still be executed, at any time.
@@ -151,6 +173,8 @@ pub enum RequestFailure {
     TimedOut,
     /// `delivery.timeout.ms` has passed before the batch could be sent (again).
     Expired,
+    /// `max.block.ms` has passed in `send`. The records were not sent.
+    BlockedTooLong,
 }
 
 impl fmt::Display for RequestFailure {
@@ -160,6 +184,7 @@ impl fmt::Display for RequestFailure {
             Self::Disconnected => f.write_str("disconnected"),
             Self::TimedOut => f.write_str("request timed out"),
             Self::Expired => f.write_str("delivery timeout"),
+            Self::BlockedTooLong => f.write_str("send has blocked for max.block.ms"),
         }
     }
 }
@@ -196,14 +221,23 @@ impl fmt::Display for KafkaClientEvent {
                 write!(f, "is out of range, continues at {partition}:{offset}")
             }
             Self::PartitionsAssigned { group, generation, partitions } => {
-                write!(f, "gets ")?;
-                if partitions.is_empty() {
-                    f.write_str("no partition")?;
-                }
-                for (index, partition) in partitions.iter().enumerate() {
-                    write!(f, "{}{partition}", if index > 0 { ", " } else { "" })?;
-                }
-                write!(f, " in generation {generation} of group {group}")
+                write!(f, "gets {} in generation {generation} of group {group}", list(partitions))
+            }
+            Self::PartitionsRevoked { group, partitions } => {
+                write!(f, "gives up {} in group {group}", list(partitions))
+            }
+            Self::PollTimerExpired { group } => {
+                write!(f, "leaves group {group}: it has not polled for max.poll.interval.ms")
+            }
+            Self::ConsumerFailed { group, code } => {
+                write!(f, "has to replace its consumer in group {group}: {code}")
+            }
+            Self::FetchesDeferred { busy_for, .. } => write!(f, "processes records for {busy_for}"),
+            Self::ReadReplicaChosen { partition, replica } => {
+                write!(f, "reads {partition} from the follower on broker {replica}")
+            }
+            Self::LeaderHintFollowed { partition, leader } => {
+                write!(f, "is told that broker {leader} leads {partition}")
             }
             Self::GroupRequestRejected { group, is_commit, code } => {
                 let what =
@@ -224,7 +258,9 @@ impl fmt::Display for KafkaClientEvent {
                 write!(f, "has the transactional id {transactional_id} as {producer}")
             }
             Self::TransactionEnding { result } => write!(f, "ends its transaction: {result:?}"),
-            Self::TransactionEnded { result } => write!(f, "has ended its transaction: {result:?}"),
+            Self::TransactionEnded { result, .. } => {
+                write!(f, "has ended its transaction: {result:?}")
+            }
             Self::EndTxnSent { .. } => write!(f, "sends EndTxn"),
             Self::EndTxnAbandoned { .. } => write!(f, "gets no answer to EndTxn"),
             Self::TransactionsFailed { code, .. } => {
@@ -247,6 +283,7 @@ impl fmt::Display for KafkaClientEvent {
             }
             Self::SendBufferFilled { to } => write!(f, "cannot send more to broker {to}"),
             Self::JoinGroupSent { to } => write!(f, "sends JoinGroup to broker {to}"),
+            Self::LeaveGroupSent => f.write_str("leaves its group"),
             Self::JoinGroupEnded => f.write_str("no longer waits for JoinGroup"),
             Self::AdminCommandStarted { summary, .. } => write!(f, "runs: {summary}"),
             Self::AdminRequestAbandoned => write!(f, "gets no answer to its request"),
@@ -258,6 +295,13 @@ impl fmt::Display for KafkaClientEvent {
     }
 }
 
+fn list(partitions: &[TopicPartition]) -> String {
+    if partitions.is_empty() {
+        return "no partition".to_owned();
+    }
+    partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
 impl Event for KafkaClientEvent {
     fn level(&self) -> Level {
         match self {
@@ -265,6 +309,10 @@ impl Event for KafkaClientEvent {
             | Self::PositionSet { .. }
             | Self::TransactionsInitialized { .. }
             | Self::PartitionsAssigned { .. }
+            | Self::PartitionsRevoked { .. }
+            | Self::PollTimerExpired { .. }
+            | Self::ConsumerFailed { .. }
+            | Self::ReadReplicaChosen { .. }
             | Self::GroupRequestRejected { is_commit: true, .. }
             | Self::CorruptBatch { .. }
             | Self::AdminCommandStarted { .. }

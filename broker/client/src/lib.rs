@@ -95,6 +95,9 @@ pub struct ProducerConfig {
     pub delivery_timeout: Duration,
     /// `buffer.memory`: `send` blocks while it is exhausted.
     pub buffer_bytes: u64,
+    /// `max.block.ms`, after which the application gives up a record. `None` if it calls `send`
+    /// again.
+    pub block_max: Option<Duration>,
     /// `metadata.max.age.ms`
     pub metadata_age_max: Duration,
 }
@@ -111,6 +114,10 @@ pub struct TransactionConfig {
     pub duration: Duration,
     /// The application aborts one in this many transactions.
     pub abort_every: Option<u64>,
+    /// Whether it uses transactions of version 1 although its release has version 2 (KIP-890), as
+    /// older clients and other libraries do.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub uses_version_1: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -133,6 +140,12 @@ pub struct ConsumerConfig {
     pub retry_backoff: Duration,
     /// `metadata.max.age.ms`
     pub metadata_age_max: Duration,
+    /// `client.rack`
+    pub rack: Option<String>,
+    /// How long the application needs for one record.
+    pub processing_time: Duration,
+    /// `max.poll.records`
+    pub poll_records_max: u32,
     /// `None` if it consumes without a group.
     pub group: Option<GroupMembershipConfig>,
 }
@@ -142,9 +155,11 @@ pub struct ConsumerConfig {
 pub struct GroupMembershipConfig {
     /// `group.id`
     pub id: Arc<str>,
-    /// Whether it has its `client.id` as its `group.instance.id` (KIP-345).
-    pub is_static: bool,
-    /// `session.timeout.ms`
+    pub protocol: GroupProtocol,
+    /// `group.instance.id` (KIP-345)
+    pub instance_id: Option<Arc<str>>,
+    /// `session.timeout.ms`. With the consumer protocol it is the brokers' setting, and only used
+    /// to report how long a heartbeat keeps the member in its group.
     pub session_timeout: Duration,
     /// `heartbeat.interval.ms`
     pub heartbeat_interval: Duration,
@@ -152,6 +167,19 @@ pub struct GroupMembershipConfig {
     pub poll_interval_max: Duration,
     /// `auto.commit.interval.ms`; `None` without `enable.auto.commit`
     pub auto_commit: Option<Duration>,
+}
+
+/// `group.protocol`, and for the classic one `partition.assignment.strategy`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum GroupProtocol {
+    /// Classic, with `RangeAssignor`: members give up all partitions in every rebalance.
+    #[default]
+    Eager,
+    /// Classic, with `CooperativeStickyAssignor` (KIP-429).
+    Cooperative,
+    /// KIP-848. `assignor` is `group.remote.assignor`.
+    Consumer { assignor: Option<String> },
 }
 
 #[derive(Clone, Debug)]

@@ -8,10 +8,12 @@ use kafka_wire::id::{BrokerId, LeaderEpoch, TopicPartition, Uuid};
 use kafka_wire::messages as m;
 use kafka_wire::messages::StrBytes;
 use kafka_wire::messages::metadata_request::MetadataRequestTopic;
+use kafka_wire::produce::{CurrentLeader, NodeEndpoint};
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, Instant, SortedMap};
 
-use crate::{ClientConfig, errors};
+use crate::event::KafkaClientEvent;
+use crate::{ClientConfig, Cx, errors};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderAndEpoch {
@@ -90,6 +92,10 @@ impl Metadata {
         self.last_successful_refresh.is_some()
     }
 
+    pub fn topic_id(&self) -> Uuid {
+        self.topic_id
+    }
+
     pub fn controller(&self) -> Option<BrokerId> {
         self.controller
     }
@@ -112,6 +118,27 @@ impl Metadata {
 
     pub fn leader_epoch(&self, partition: i32) -> LeaderEpoch {
         self.partitions.get(&partition).map_or(LeaderEpoch::UNKNOWN, |known| known.epoch)
+    }
+
+    /// Takes over the leader that a broker names in an error, if its epoch is news
+    /// (`Metadata.updatePartitionLeadership`, KIP-951). Returns whether it is.
+    pub fn follow_hint(
+        &mut self,
+        partition: i32,
+        leader: CurrentLeader,
+        endpoints: &[NodeEndpoint],
+        cx: &mut Cx<'_>,
+    ) -> bool {
+        let Some(endpoint) = endpoints.iter().find(|it| it.id == leader.id) else { return false };
+        let Some(known) = self.partitions.get_mut(&partition) else { return false };
+        if !self.release.clients.follows_leader_hints || leader.epoch <= known.epoch {
+            return false;
+        }
+        *known = LeaderAndEpoch { leader: Some(leader.id), epoch: leader.epoch };
+        self.brokers.insert(leader.id, format!("{}:{}", endpoint.host, endpoint.port).into());
+        let partition = TopicPartition::new(self.topic.as_deref().unwrap_or_default(), partition);
+        cx.emit(KafkaClientEvent::LeaderHintFollowed { partition, leader: leader.id });
+        true
     }
 
     pub fn forget_controller(&mut self) {

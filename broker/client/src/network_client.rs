@@ -41,8 +41,8 @@ const REBOOTSTRAP_TRIGGER: Duration = Duration::from_secs(300);
 /// The longest accepted response in bytes, much longer than any real one.
 const FRAME_MAX: usize = 256 << 20;
 
-/// The highest version in which these clients write a request. Later ones have another form, such
-/// as a list of groups or the ids of topics, and the same behaviour.
+/// The highest version in which a request is written, unless its sender says otherwise. Later ones
+/// have another form, such as a list of groups or the ids of topics.
 fn highest_sent(api: Api) -> i16 {
     match api {
         Api::Produce => 11,
@@ -211,15 +211,26 @@ impl<T> NetworkClient<T> {
     /// Sends a request to a broker that [`Self::is_ready`], and returns its correlation id. Without
     /// a tag, no response is expected (acks=0).
     pub fn send(&mut self, node: BrokerId, body: &Request, tag: Option<T>, cx: &mut Cx<'_>) -> i32 {
-        self.send_internal(node, body, None, tag.map(InFlightKind::Client), cx)
+        self.send_up_to(highest_sent(body.api()), node, body, tag, cx)
     }
 
-    /// `None` for the version: the latest one that both sides support.
+    /// Like [`Self::send`], in the latest version up to `version_max` that both sides support.
+    pub fn send_up_to(
+        &mut self,
+        version_max: i16,
+        node: BrokerId,
+        body: &Request,
+        tag: Option<T>,
+        cx: &mut Cx<'_>,
+    ) -> i32 {
+        self.send_internal(node, body, version_max, tag.map(InFlightKind::Client), cx)
+    }
+
     fn send_internal(
         &mut self,
         node: BrokerId,
         body: &Request,
-        version: Option<i16>,
+        version_max: i16,
         kind: Option<InFlightKind<T>>,
         cx: &mut Cx<'_>,
     ) -> i32 {
@@ -230,8 +241,8 @@ impl<T> NetworkClient<T> {
         self.next_correlation_id = correlation_id.wrapping_add(1);
         // Produce and Fetch come first.
         let agreed = connection.api_versions.iter().find(|(known, _)| **known == api);
-        let common = version.or(agreed.map(|(_, version)| *version));
-        let version = common.unwrap_or_else(|| self.versions.latest(api));
+        let version =
+            agreed.map_or_else(|| self.versions.latest(api), |(_, it)| *it).min(version_max);
         let client_id = &self.config.client_id;
         cx.send_with(conn, |to| {
             kafka_wire::write_request(to, body, version, correlation_id, client_id)
@@ -326,7 +337,7 @@ impl<T> NetworkClient<T> {
         {
             self.metadata_request_in_flight = true;
             let request = self.metadata.request().into();
-            self.send_internal(node, &request, None, Some(InFlightKind::Metadata), cx);
+            self.send_internal(node, &request, i16::MAX, Some(InFlightKind::Metadata), cx);
         } else {
             self.retry_at = self.retry_at.min(cx.now() + RECONNECT_BACKOFF);
         }
@@ -445,7 +456,7 @@ impl<T> NetworkClient<T> {
             request.client_software_version = StrBytes::from_static_str("2.5.0");
         }
         let kind = Some(InFlightKind::ApiVersions);
-        self.send_internal(node, &request.into(), Some(version), kind, cx);
+        self.send_internal(node, &request.into(), version, kind, cx);
     }
 
     /// Responses must arrive in the order of the requests; otherwise the connection is closed.
@@ -519,7 +530,7 @@ impl<T> NetworkClient<T> {
         let versions = &self.versions;
         let common = response.api_keys.iter().filter_map(|range| {
             let api = Api::of(range.api_key)?;
-            let version = versions.latest(api).min(highest_sent(api)).min(range.max_version);
+            let version = versions.latest(api).min(range.max_version);
             versions.supports(api, version).then_some((api, version))
         });
         let common = common.collect();

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use kafka_wire::id::{Offset, TopicPartition, TransactionResult};
 use kafka_wire::messages as m;
 use m::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
-use machine::{Input, Instant};
+use machine::{Duration, Input, Instant};
 
 use crate::event::KafkaClientEvent;
 use crate::producer::Producer;
@@ -21,17 +21,26 @@ use crate::{ClientConfig, Cx, ProducerConfig};
 #[derive(Debug)]
 pub struct Pipeline {
     pub producer: Producer,
-    /// Consumed records, until they are sent or their transaction is committed.
-    input: VecDeque<(TopicPartition, Offset)>,
+    processing_time: Duration,
+    /// Consumed records, until they are sent or their transaction is committed. Each has the time
+    /// at which its output is ready.
+    input: VecDeque<(TopicPartition, Offset, Instant)>,
     /// How many of them are in the current transaction.
     processed: usize,
     /// A commit without offsets for the current assignment (`ConsumerGroupMetadata`); `None` while
     /// the partitions may belong to others.
-    pub membership: Option<m::TxnOffsetCommitRequest>,
+    membership: Option<m::TxnOffsetCommitRequest>,
+    /// Whether the group has refused offsets since the consumer last asked.
+    was_refused: bool,
 }
 
 impl Pipeline {
-    pub fn new(client: &ClientConfig, config: &ProducerConfig, cx: &mut Cx<'_>) -> Self {
+    pub fn new(
+        client: &ClientConfig,
+        config: &ProducerConfig,
+        processing_time: Duration,
+        cx: &mut Cx<'_>,
+    ) -> Self {
         let config =
             ProducerConfig { batches_max: Some(0), records_per_batch: 1, ..config.clone() };
         Self {
@@ -39,13 +48,46 @@ impl Pipeline {
             input: VecDeque::new(),
             processed: 0,
             membership: None,
+            was_refused: false,
+            processing_time,
         }
     }
 
-    pub fn consumed(&mut self, partition: &TopicPartition, offsets: impl Iterator<Item = Offset>) {
-        if self.membership.is_some() || self.producer.transactions.is_none() {
-            self.input.extend(offsets.map(|offset| (partition.clone(), offset)));
+    pub fn consumed(&mut self, partition: &TopicPartition, offsets: &[Offset], now: Instant) {
+        if self.membership.is_none() && self.producer.transactions.is_some() {
+            return;
         }
+        let mut ready_at = self.input.back().map_or(now, |(.., at)| now.max(*at));
+        for offset in offsets {
+            ready_at += self.processing_time;
+            self.input.push_back((partition.clone(), *offset, ready_at));
+        }
+    }
+
+    /// When the next output is ready, if that is after `now`.
+    pub fn next_input_at(&self, now: Instant) -> Instant {
+        let next = self.input.get(self.processed).map(|(.., at)| *at);
+        next.filter(|at| *at > now).unwrap_or(Instant::NEVER)
+    }
+
+    /// The member has got an assignment.
+    pub fn set_group_metadata(&mut self, membership: m::TxnOffsetCommitRequest) {
+        let generation = membership.generation_id_or_member_epoch;
+        self.membership = Some(membership);
+        self.set_generation(generation);
+    }
+
+    /// The member has kept its partitions into this generation.
+    pub fn set_generation(&mut self, generation: i32) {
+        let open = self.producer.transactions.as_mut().and_then(|it| it.offsets.as_mut());
+        for commit in self.membership.iter_mut().chain(open).filter(|it| !it.member_id.is_empty()) {
+            commit.generation_id_or_member_epoch = generation;
+        }
+    }
+
+    /// Whether the input was dropped, so that the consumer has to read it again.
+    pub fn take_refusal(&mut self) -> bool {
+        std::mem::take(&mut self.was_refused)
     }
 
     /// Whether the application waits for its producer, and does not poll.
@@ -64,7 +106,7 @@ impl Pipeline {
     /// Returns when the pipeline needs the next input.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> Instant {
         match self.producer.receive(input, cx) {
-            Some(Progress::Ended(result)) => {
+            Some(Progress::Ended { result, .. }) => {
                 let processed = std::mem::take(&mut self.processed);
                 if result == TransactionResult::Commit {
                     self.input.drain(..processed);
@@ -73,10 +115,12 @@ impl Pipeline {
             Some(Progress::OffsetsRefused) => {
                 self.input.clear();
                 self.membership = None;
+                self.was_refused = true;
             }
             Some(Progress::Initialized(_)) | None => {}
         }
-        while let Some((source, offset)) = self.input.get(self.processed).cloned()
+        while let Some((source, offset, ready_at)) = self.input.get(self.processed).cloned()
+            && ready_at <= cx.now()
             && let Some((to, number)) = self.producer.send_records(cx)
         {
             if let Some(transactions) = &mut self.producer.transactions {
@@ -93,7 +137,7 @@ impl Pipeline {
             let to = self.producer.partition(to);
             cx.emit(KafkaClientEvent::Processed { source, offset, to, number });
         }
-        self.producer.poll(cx)
+        self.producer.poll(cx).min(self.next_input_at(cx.now()))
     }
 }
 

@@ -2,13 +2,13 @@
 //!
 //! Without idempotence, a retried batch may be written twice, or after later batches. While `send`
 //! blocks (no metadata or producer id yet, or `buffer.memory` exhausted), the application produces
-//! nothing, and does not catch up afterwards.
+//! nothing, and does not catch up afterwards. With `max.block.ms` it gives up that record.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_wire::error::ErrorCode;
-use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid};
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::messages::StrBytes;
 use kafka_wire::messages::{InitProducerIdRequest, TopicName};
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
@@ -43,7 +43,7 @@ pub struct Producer {
     pub transactions: Option<Box<Transactions>>,
     /// This time is in the past while `send` blocks.
     next_batch_at: Instant,
-    is_blocked: bool,
+    blocked_since: Option<Instant>,
     next_batch: u64,
     next_partition: i32,
     /// When a queued batch may be sent.
@@ -93,7 +93,7 @@ impl Producer {
             transaction_manager: config.idempotent.then(TransactionManager::default),
             transactions: Transactions::new(client, &config).map(Box::new),
             next_batch_at: cx.now(),
-            is_blocked: false,
+            blocked_since: None,
             next_batch: 0,
             next_partition: 0,
             next_drain_at: Instant::NEVER,
@@ -138,7 +138,10 @@ impl Producer {
                 (NetworkEvent::Ready | NetworkEvent::MetadataUpdated, _) => {}
             }
         }
-        if let Some(Progress::Initialized(producer)) = progress {
+        if let Some(
+            Progress::Initialized(producer) | Progress::Ended { next: Some(producer), .. },
+        ) = progress
+        {
             self.transaction_manager = Some(TransactionManager::transactional(producer));
         }
         self.expire_batches(cx);
@@ -157,8 +160,9 @@ impl Producer {
         let mut transactions_at = Instant::NEVER;
         if let Some(transactions) = &mut self.transactions {
             if let Some(code) = transactions.fatal_error() {
-                let what =
-                    if code == error::INVALID_PRODUCER_EPOCH { "is fenced" } else { "fails" };
+                let is_fenced =
+                    [error::INVALID_PRODUCER_EPOCH, error::PRODUCER_FENCED].contains(&code);
+                let what = if is_fenced { "is fenced" } else { "fails" };
                 cx.exit(1, &format!("the transactional producer {what}: {}", error::name(code)));
                 return Instant::NEVER;
             }
@@ -172,8 +176,11 @@ impl Producer {
             self.drain(cx);
         }
         self.client.maybe_update_metadata(cx);
-        let is_idle = self.is_blocked || self.is_done();
-        let next_batch_at = if is_idle { Instant::NEVER } else { self.next_batch_at };
+        let next_batch_at = match self.blocked_since {
+            Some(since) => self.config.block_max.map_or(Instant::NEVER, |max| since + max),
+            None if self.is_done() => Instant::NEVER,
+            None => self.next_batch_at,
+        };
         let next =
             next_batch_at.min(self.next_drain_at).min(transactions_at).min(self.next_init_at);
         next.min(self.accumulator.expires_at()).min(self.client.wake_at())
@@ -203,18 +210,38 @@ impl Producer {
         if self.next_batch_at > now || self.is_done() {
             return;
         }
-        let was_blocked = self.is_blocked;
-        self.is_blocked = self.send_records(cx).is_none();
-        if self.is_blocked && !was_blocked {
-            cx.emit(KafkaClientEvent::SendBlocked);
-        }
-        if !self.is_blocked {
-            let interval = self.config.interval.max(Duration::from_micros(1));
-            self.next_batch_at += interval;
-            if self.next_batch_at <= now {
-                self.next_batch_at = now + interval;
+        if self.send_records(cx).is_none() {
+            if self.blocked_since.is_none() {
+                cx.emit(KafkaClientEvent::SendBlocked);
             }
+            let since = *self.blocked_since.get_or_insert(now);
+            if self.config.block_max.is_none_or(|max| now < since + max) {
+                return;
+            }
+            self.drop_records(cx);
         }
+        self.blocked_since = None;
+        let interval = self.config.interval.max(Duration::from_micros(1));
+        self.next_batch_at += interval;
+        if self.next_batch_at <= now {
+            self.next_batch_at = now + interval;
+        }
+    }
+
+    /// `send` has failed with a `TimeoutException`.
+    #[cold]
+    fn drop_records(&mut self, cx: &mut Cx<'_>) {
+        let partition = self.choose_partition().or(self.config.partition).unwrap_or(0);
+        let partition = self.partition(partition);
+        let batch = self.next_batch;
+        self.next_batch += 1;
+        let records = self.config.records_per_batch.max(1);
+        cx.emit(KafkaClientEvent::Offered { partition: partition.clone(), batch, records });
+        cx.emit(KafkaClientEvent::DeliveryFailed {
+            partition,
+            batch,
+            reason: RequestFailure::BlockedTooLong,
+        });
     }
 
     /// One call of `send`. Returns the partition and the number of the call; `None` if it blocks.
@@ -362,10 +389,7 @@ impl Producer {
     ) {
         cx.emit(KafkaClientEvent::DeliveryFailed { partition: partition.clone(), batch, reason });
         if let Some(transactions) = &mut self.transactions {
-            transactions.batch_failed(
-                reason == RequestFailure::Error(ErrorCode::INVALID_PRODUCER_EPOCH),
-                cx,
-            );
+            transactions.batch_failed(reason, cx);
         } else if let Some(manager) = &mut self.transaction_manager {
             manager.mark_sequence_unresolved(partition.partition);
         }
@@ -432,15 +456,16 @@ impl Producer {
         for batch in &mut batches {
             self.close_batch(batch, cx);
         }
+        let topic_id = self.client.metadata.topic_id();
         let data = batches.iter().map(|batch| PartitionProduceData {
             topic: self.topic.clone(),
-            topic_id: Uuid::ZERO,
+            topic_id,
             partition: batch.partition,
             records: batch.bytes.clone(),
         });
         let timeout_ms = self.config.request_timeout.as_millis();
         let request = ProduceRequest {
-            transactional_id: None,
+            transactional_id: self.transactions.as_ref().map(|it| it.transactional_id().0),
             acks: self.config.acks,
             timeout_ms: i32::try_from(timeout_ms).unwrap_or(i32::MAX),
             partitions: data.collect(),
@@ -450,11 +475,18 @@ impl Producer {
             cx.emit(KafkaClientEvent::Sent { partition, batch: batch.number, to: leader });
         }
         let request = Request::Produce(request);
+        let version_max = if self.transactions.as_ref().is_some_and(|it| !it.is_version_2) {
+            ProduceRequest::ADDS_TO_TRANSACTION_SINCE - 1
+        } else if topic_id.is_nil() {
+            ProduceRequest::TOPIC_IDS_SINCE - 1
+        } else {
+            i16::MAX
+        };
         if self.config.acks == 0 {
-            self.client.send(leader, &request, None, cx);
+            self.client.send_up_to(version_max, leader, &request, None, cx);
             batches.iter().for_each(|batch| self.complete_batch(batch, Offset::UNKNOWN, cx));
         } else {
-            self.client.send(leader, &request, Some(batches), cx);
+            self.client.send_up_to(version_max, leader, &request, Some(batches), cx);
         }
     }
 
@@ -486,7 +518,17 @@ impl Producer {
             let batch = batches.swap_remove(place);
             match answer.error_code {
                 error::NONE => self.complete_batch(&batch, answer.base_offset, cx),
-                code => self.fail_batch(batch, RequestFailure::Error(ErrorCode(code)), cx),
+                code => {
+                    self.fail_batch(batch, RequestFailure::Error(ErrorCode(code)), cx);
+                    if let Some(leader) = answer.details.as_ref().and_then(|it| it.current_leader) {
+                        self.client.metadata.follow_hint(
+                            answer.partition,
+                            leader,
+                            &response.node_endpoints,
+                            cx,
+                        );
+                    }
+                }
             }
         }
     }

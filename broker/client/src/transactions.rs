@@ -7,9 +7,10 @@
 //!        │            └───────────────────────────────────────────────────────────┘ │
 //!        └──────── a batch has failed: its sequence numbers need a new epoch ───────┘
 //! ```
+//! In version 2 (KIP-890), brokers add partitions and groups to the transaction themselves, and the
+//! end of every transaction begins a new epoch.
+//!
 //! The application repeats calls that exceed `max.block.ms`, and exits after a fatal error.
-
-use std::sync::Arc;
 
 use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
@@ -19,20 +20,24 @@ use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Request, Response, error};
 use machine::{Duration, Instant, SortedSet};
 
-use crate::event::{KafkaClientEvent, OffsetCommit};
+use crate::event::{KafkaClientEvent, OffsetCommit, RequestFailure};
 use crate::network_client::NetworkClient;
 use crate::{ClientConfig, Cx, ProducerConfig, TransactionConfig, errors};
 
 /// The markers of the previous transaction rarely take longer (KAFKA-5477).
 const ADD_PARTITIONS_BACKOFF: Duration = Duration::from_millis(20);
 
+/// The versions of EndTxn and TxnOffsetCommit that belong to transactions of version 2.
+const VERSION_2_REQUESTS: i16 = 5;
+
 #[derive(Debug)]
 pub struct Transactions {
     config: TransactionConfig,
-    id: Arc<str>,
+    transactional_id: m::TransactionalId,
     topic: m::TopicName,
     release: &'static KafkaRelease,
     retry_backoff: Duration,
+    pub is_version_2: bool,
     state: State,
     producer: ProducerIdAndEpoch,
     /// By [`CoordinatorType`].
@@ -73,7 +78,11 @@ enum CoordinatorType {
 #[derive(Clone, Copy, Debug)]
 pub enum Progress {
     Initialized(ProducerIdAndEpoch),
-    Ended(TransactionResult),
+    /// In version 2, with the producer of the next transaction.
+    Ended {
+        result: TransactionResult,
+        next: Option<ProducerIdAndEpoch>,
+    },
     /// The group has rebalanced without this consumer (`CommitFailedException`).
     OffsetsRefused,
 }
@@ -83,7 +92,12 @@ impl Transactions {
     pub fn new(client: &ClientConfig, producer: &ProducerConfig) -> Option<Self> {
         let config = producer.transactions.clone()?;
         Some(Self {
-            id: config.id.as_deref().unwrap_or(&client.id).into(),
+            transactional_id: StrBytes::from_string(
+                config.id.as_ref().unwrap_or(&client.id).clone(),
+            )
+            .into(),
+            is_version_2: !config.uses_version_1
+                && client.release.has_api(Api::EndTxn, VERSION_2_REQUESTS),
             config,
             topic: m::TopicName(producer.topic.to_string().into()),
             release: client.release,
@@ -125,7 +139,7 @@ impl Transactions {
 
     /// Whether batches for this partition may be sent.
     pub fn contains(&self, partition: i32) -> bool {
-        self.added_partitions.contains(&partition)
+        self.is_version_2 || self.added_partitions.contains(&partition)
     }
 
     /// The error after which the application exits.
@@ -140,11 +154,18 @@ impl Transactions {
         cx.emit(KafkaClientEvent::TransactionsFailed { producer: self.producer, code, ending });
     }
 
-    /// A batch was given up, or refused because the producer `is_fenced`.
-    pub fn batch_failed(&mut self, is_fenced: bool, cx: &mut Cx<'_>) {
-        self.needs_epoch_bump = true;
-        if is_fenced {
-            self.fail(error::INVALID_PRODUCER_EPOCH, cx);
+    /// A batch was given up (`maybeTransitionToErrorState`).
+    pub fn batch_failed(&mut self, reason: RequestFailure, cx: &mut Cx<'_>) {
+        self.needs_epoch_bump = !self.is_version_2;
+        if let RequestFailure::Error(error::ErrorCode(code)) = reason {
+            // Since KIP-588 the coordinator tells whether an old epoch means that it is fenced.
+            let is_fenced =
+                code == error::INVALID_PRODUCER_EPOCH && !self.release.has_api(Api::EndTxn, 2);
+            if is_fenced
+                || [error::PRODUCER_FENCED, error::INVALID_PRODUCER_ID_MAPPING].contains(&code)
+            {
+                self.fail(code, cx);
+            }
         }
         self.end(TransactionResult::Abort, cx);
     }
@@ -220,7 +241,14 @@ impl Transactions {
                 if let Request::TxnOffsetCommit(commit) = &request {
                     cx.emit(KafkaClientEvent::CommitSent(Box::new(offsets_of(commit))));
                 }
-                client.send(node, &request, Some(T::default()), cx);
+                let tag = Some(T::default());
+                if self.is_version_2
+                    && matches!(request, Request::EndTxn(_) | Request::TxnOffsetCommit(_))
+                {
+                    client.send_up_to(VERSION_2_REQUESTS, node, &request, tag, cx);
+                } else {
+                    client.send(node, &request, tag, cx);
+                }
             }
             None if node.is_none() => self.retry_at = cx.now() + self.retry_backoff,
             None if self.coordinators[to as usize].is_some() => {
@@ -230,8 +258,8 @@ impl Transactions {
         }
     }
 
-    fn transactional_id(&self) -> m::TransactionalId {
-        StrBytes::from_string(self.id.to_string()).into()
+    pub fn transactional_id(&self) -> m::TransactionalId {
+        self.transactional_id.clone()
     }
 
     fn next_request(&self, is_flushed: bool) -> Option<(CoordinatorType, Request)> {
@@ -262,7 +290,9 @@ impl Transactions {
                     .with_v3_and_below_topics(vec![topic])
                     .into()
             }
-            (State::Ending(TransactionResult::Commit), Some(offsets)) if self.is_group_added => {
+            (State::Ending(TransactionResult::Commit), Some(offsets))
+                if self.is_group_added || self.is_version_2 =>
+            {
                 let request = offsets
                     .clone()
                     .with_transactional_id(self.transactional_id())
@@ -317,10 +347,17 @@ impl Transactions {
             {
                 self.retry_at = cx.now() + ADD_PARTITIONS_BACKOFF
             }
-            code if code == error::CONCURRENT_TRANSACTIONS || errors::is_retriable(code) => {
-                self.retry_at = cx.now() + self.retry_backoff
+            code if errors::is_retriable(code) => self.retry_at = cx.now() + self.retry_backoff,
+            error::TRANSACTION_ABORTABLE
+                if self.state != State::Ending(TransactionResult::Abort) =>
+            {
+                self.end(TransactionResult::Abort, cx);
             }
-            error::UNKNOWN_MEMBER_ID | error::ILLEGAL_GENERATION | error::FENCED_INSTANCE_ID => {
+            error::UNKNOWN_MEMBER_ID
+            | error::ILLEGAL_GENERATION
+            | error::FENCED_INSTANCE_ID
+            | error::GROUP_ID_NOT_FOUND
+            | error::STALE_MEMBER_EPOCH => {
                 self.end(TransactionResult::Abort, cx);
                 return Some(Progress::OffsetsRefused);
             }
@@ -346,7 +383,7 @@ impl Transactions {
                 self.state = State::Ready;
                 self.needs_epoch_bump = false;
                 cx.emit(KafkaClientEvent::TransactionsInitialized {
-                    transactional_id: self.id.clone(),
+                    transactional_id: self.transactional_id.as_str().into(),
                     producer,
                 });
                 return Some(Progress::Initialized(producer));
@@ -360,13 +397,18 @@ impl Transactions {
             }
             (Response::AddOffsetsToTxn(_), _) => self.is_group_added = true,
             (Response::TxnOffsetCommit(_), _) => self.offsets = None,
-            (Response::EndTxn(_), State::Ending(result)) => {
+            (Response::EndTxn(body), State::Ending(result)) => {
+                let next = self.is_version_2.then_some(ProducerIdAndEpoch {
+                    id: body.producer_id.0,
+                    epoch: body.producer_epoch,
+                });
+                self.producer = next.unwrap_or(self.producer);
                 self.state = if self.needs_epoch_bump { State::Initializing } else { State::Ready };
                 self.offsets = None;
                 self.is_group_added = false;
                 self.added_partitions.clear();
-                cx.emit(KafkaClientEvent::TransactionEnded { result });
-                return Some(Progress::Ended(result));
+                cx.emit(KafkaClientEvent::TransactionEnded { result, next });
+                return Some(Progress::Ended { result, next });
             }
             _ => {}
         }

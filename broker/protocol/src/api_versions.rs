@@ -27,6 +27,8 @@ impl ApiVersionRanges {
                         | Api::DescribeProducers
                         | Api::DescribeTransactions
                         | Api::ListTransactions
+                        | Api::ConsumerGroupHeartbeat
+                        | Api::ConsumerGroupDescribe
                         | Api::AllocateProducerIds
                 )
         })

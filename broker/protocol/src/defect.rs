@@ -195,6 +195,8 @@ machine::declare_defects! {
     ExpiresOffsetsInUse,
     /// A member is removed after half of the time that its `session.timeout.ms` grants it.
     ExpiresMembersEarly,
+    /// A member of a consumer group (KIP-848) gets a partition that another one has not released.
+    AssignsUnreleasedPartitions,
     /// A member whose session is over is removed without a rebalance. The other members do not take
     /// over its partitions.
     ExpiresMembersWithoutRebalance,

@@ -114,6 +114,12 @@ impl RecordBatchHeader {
         self.attributes & TRANSACTIONAL != 0
     }
 
+    /// The same for the bytes of a batch, without reading the rest of its header.
+    #[inline(always)]
+    pub fn is_transactional_batch(bytes: &[u8]) -> bool {
+        bytes.get(ATTRIBUTES_OFFSET + 1).is_some_and(|low| i16::from(*low) & TRANSACTIONAL != 0)
+    }
+
     /// Whether it is a transaction marker.
     pub fn is_control(&self) -> bool {
         self.attributes & CONTROL != 0

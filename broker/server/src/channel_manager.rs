@@ -102,10 +102,11 @@ impl ChannelManager {
         }
     }
 
-    pub fn for_markers(config: &KafkaConfig) -> Self {
+    /// `purpose` is a part of the client id.
+    pub fn for_transactions(config: &KafkaConfig, purpose: &str) -> Self {
         Self {
             epoch: None,
-            client_id: format!("broker-{}-txn-marker-sender", config.id),
+            client_id: format!("broker-{}-{purpose}", config.id),
             timeout: config.request_timeout,
             repeats_requests: false,
             ..Self::for_controller(config, ControllerEpoch::default())

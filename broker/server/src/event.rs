@@ -424,6 +424,14 @@ pub enum GroupEvent {
     Stable { generation: i32 },
     /// The coordinator has not heard from this member for `session.timeout.ms`.
     MemberExpired(Arc<str>),
+    /// A member has joined a consumer group (KIP-848), whose sessions have this timeout.
+    MemberJoined { member: Arc<str>, session_timeout_ms: i32 },
+    /// A member of a consumer group has left, or is removed. Its partitions are free.
+    MemberRemoved(Arc<str>),
+    /// A consumer group needs a new assignment. Its members go on reading.
+    EpochBumped { epoch: i32, members: u32, reason: &'static str },
+    /// All members of a consumer group have been told their partitions for this epoch.
+    Reconciled { epoch: i32 },
     /// The offsets will be appended. `generation` is that of the request, -1 if it has none.
     CommitAccepted { generation: i32, offsets: Arc<[(TopicPartition, Offset)]> },
     /// The offset is stored, and its transaction, if any, is committed.
@@ -461,6 +469,14 @@ impl GroupEvent {
             }
             Self::MemberExpired(member) => {
                 write!(f, "removes the silent member {member} from group {group}")
+            }
+            Self::MemberJoined { member, .. } => write!(f, "adds {member} to group {group}"),
+            Self::MemberRemoved(member) => write!(f, "removes {member} from group {group}"),
+            Self::EpochBumped { epoch, members, reason } => {
+                write!(f, "starts epoch {epoch} of group {group} with {members} members: {reason}")
+            }
+            Self::Reconciled { epoch } => {
+                write!(f, "has assigned all partitions of group {group} in epoch {epoch}")
             }
             Self::CommitAccepted { generation, .. } => {
                 write!(f, "accepts a commit from generation {generation} of group {group}")
@@ -591,6 +607,8 @@ impl machine::Event for BrokerEvent {
                 _,
                 GroupEvent::Stable { .. }
                 | GroupEvent::JoinReceived { .. }
+                | GroupEvent::MemberJoined { .. }
+                | GroupEvent::MemberRemoved(_)
                 | GroupEvent::HeartbeatAccepted(_)
                 | GroupEvent::HeartbeatAcceptedWhileLoading
                 | GroupEvent::CommitAcknowledged(..)
@@ -626,9 +644,17 @@ impl machine::Event for BrokerEvent {
             Self::IsrUpdated { .. } => "isr-written",
             Self::ReassignmentStarted { .. } => "reassignment-begun",
             Self::GroupsLoaded { .. } => "groups-loaded",
-            Self::Group(_, GroupEvent::JoinReceived { .. }) => "join-received",
-            Self::Group(_, GroupEvent::RebalanceStarted { .. }) => "rebalance-begun",
-            Self::Group(_, GroupEvent::GenerationStarted { .. }) => "generation-begun",
+            Self::Group(_, GroupEvent::JoinReceived { .. } | GroupEvent::MemberJoined { .. }) => {
+                "join-received"
+            }
+            Self::Group(
+                _,
+                GroupEvent::RebalanceStarted { .. } | GroupEvent::EpochBumped { .. },
+            ) => "rebalance-begun",
+            Self::Group(
+                _,
+                GroupEvent::GenerationStarted { .. } | GroupEvent::Reconciled { .. },
+            ) => "generation-begun",
             Self::Group(_, GroupEvent::CommitAccepted { .. }) => "commit-accepted",
             Self::TransactionStateChanged { is_loaded: true, .. } => "transaction-loaded",
             Self::TransactionStateChanged { state: TransactionState::Prepare(_), .. } => {

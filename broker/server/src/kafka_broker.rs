@@ -3,9 +3,12 @@
 //! handles its [`BrokerOutput`]s. Requests are dispatched in [`kafka_apis`].
 
 mod describe_log_dirs;
+mod describe_producers;
+mod disabled_groups;
 mod kafka_apis;
 mod leader_hints;
 mod producer_id_manager;
+mod transactional_writes;
 mod write_txn_markers;
 
 use std::collections::VecDeque;
@@ -13,15 +16,16 @@ use std::sync::Arc;
 
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::BrokerEpoch;
-use machine::{Input, Instant, ListenError, Peer};
+use machine::{Input, Instant, ListenError, Peer, SortedMap};
 
 use crate::config::{Endpoint, KafkaConfig};
-use crate::coordinator::{GroupCoordinator, TransactionCoordinator};
+use crate::coordinator::{AddPartitionsToTxnManager, GroupCoordinator, TransactionCoordinator};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::metadata_cache::MetadataCache;
-use crate::replica::{IsrProposal, IsrUpdateResult, ReplicaEvent, ReplicaManager};
+use crate::replica::{IsrProposal, IsrUpdateResult, ReplicaEvent, ReplicaManager, RequestId};
 use crate::socket_server::{IncomingRequest, SocketServer};
 use producer_id_manager::ProducerIdManager;
+use transactional_writes::TransactionalWrite;
 use write_txn_markers::MarkerAppends;
 
 /// Kafka's message for a listener that cannot be opened.
@@ -53,6 +57,8 @@ pub struct KafkaBroker {
     pub metadata_cache: MetadataCache,
     pub group_coordinator: GroupCoordinator,
     transaction_coordinator: TransactionCoordinator,
+    add_partitions_manager: AddPartitionsToTxnManager,
+    transactional_writes: SortedMap<RequestId, TransactionalWrite>,
     marker_appends: MarkerAppends,
     producer_id_manager: ProducerIdManager,
     pub outputs: VecDeque<BrokerOutput>,
@@ -74,6 +80,8 @@ impl KafkaBroker {
             metadata_cache: MetadataCache::default(),
             group_coordinator: GroupCoordinator::new(config),
             transaction_coordinator: TransactionCoordinator::new(config),
+            add_partitions_manager: AddPartitionsToTxnManager::new(config),
+            transactional_writes: SortedMap::new(),
             marker_appends: MarkerAppends::default(),
             producer_id_manager: ProducerIdManager::default(),
             outputs: VecDeque::new(),
@@ -109,6 +117,8 @@ impl KafkaBroker {
                     self.handle_replica_input(input, cx);
                 } else if self.transaction_coordinator.owns(*conn) {
                     self.transaction_coordinator.handle(input, cx);
+                } else if self.add_partitions_manager.owns(*conn) {
+                    self.add_partitions_manager.handle(input, cx);
                 } else {
                     return false;
                 }
@@ -142,6 +152,9 @@ impl KafkaBroker {
         if is_due(self.transaction_coordinator.wake_at()) {
             self.transaction_coordinator.handle(&Input::Woke, cx);
         }
+        if is_due(self.add_partitions_manager.wake_at()) {
+            self.add_partitions_manager.handle(&Input::Woke, cx);
+        }
         if is_due(self.group_coordinator.wake_at()) {
             self.group_coordinator.handle_timeouts(cx);
         }
@@ -151,6 +164,7 @@ impl KafkaBroker {
         Instant::earliest([
             self.group_coordinator.wake_at(),
             self.transaction_coordinator.wake_at(),
+            self.add_partitions_manager.wake_at(),
         ])
     }
 
@@ -184,6 +198,7 @@ impl KafkaBroker {
     pub fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
         self.socket_server.shutdown(cx);
         self.transaction_coordinator.shutdown(cx);
+        self.add_partitions_manager.shutdown(cx);
         self.replica_manager.shutdown(cx, &mut self.replica_events);
     }
 

@@ -144,6 +144,7 @@ fn handle_outputs(server: &mut dyn ControlPlane, cx: &mut BrokerContext<'_>) -> 
     }
     let broker = server.broker_mut();
     is_busy
+        | broker.handle_verifications(cx)
         | broker.handle_group_outputs(cx)
         | broker.handle_transaction_outputs(cx)
         | server.poll(cx)

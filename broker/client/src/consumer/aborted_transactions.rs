@@ -5,6 +5,7 @@ use kafka_wire::id::{Offset, TransactionResult};
 use kafka_wire::record_batch::{EndTransactionMarker, RecordBatchHeader};
 
 /// The producer ids and first offsets of the aborted transactions whose markers are still ahead.
+#[derive(Debug)]
 pub struct AbortedTransactions(Vec<(i64, Offset)>);
 
 impl AbortedTransactions {

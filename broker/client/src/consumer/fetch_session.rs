@@ -20,6 +20,8 @@ pub struct FetchSessionHandler {
     id: i32,
     /// 0 for a full request.
     epoch: i32,
+    /// By which the session names the topic; `ZERO` for its name.
+    topic_id: Uuid,
     /// All partitions to fetch from this broker.
     partitions: SortedSet<i32>,
     /// The partitions that the next request must contain.
@@ -61,10 +63,14 @@ impl FetchSessionHandler {
     pub fn build_request(
         &mut self,
         topic: &TopicName,
+        topic_id: Uuid,
         config: &ConsumerConfig,
         position: impl Fn(i32) -> Option<(Offset, LeaderEpoch)>,
     ) -> FetchRequest {
         let mut forgotten: Vec<i32> = std::mem::take(&mut self.to_forget).into_iter().collect();
+        if std::mem::replace(&mut self.topic_id, topic_id) != topic_id {
+            self.epoch = 0;
+        }
         if self.epoch == 0 {
             self.changed.clone_from(&self.partitions);
             self.session_partitions.clear();
@@ -82,14 +88,14 @@ impl FetchSessionHandler {
                 log_start_offset: Offset::UNKNOWN,
                 max_bytes: PARTITION_BYTES_MAX,
                 last_fetched_epoch: LeaderEpoch::UNKNOWN,
-                topic_id: Uuid::ZERO,
+                topic_id,
             });
         }
         self.changed.clear();
         self.is_in_flight = true;
         let forgotten = forgotten.into_iter().map(|partition| ForgottenPartition {
             topic: topic.clone(),
-            topic_id: Uuid::ZERO,
+            topic_id,
             partition,
         });
         FetchRequest {
@@ -101,7 +107,7 @@ impl FetchSessionHandler {
             session_epoch: self.epoch,
             partitions,
             forgotten: forgotten.collect(),
-            rack: None,
+            rack: config.rack.clone().map(Into::into),
             replica_id: BrokerId::NONE,
             replica_epoch: BrokerEpoch::UNKNOWN,
         }

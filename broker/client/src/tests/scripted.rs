@@ -203,6 +203,7 @@ pub fn producer() -> ProducerConfig {
         request_timeout: Duration::from_secs(30),
         delivery_timeout: Duration::from_secs(120),
         buffer_bytes: 32 << 20,
+        block_max: None,
         metadata_age_max: Duration::from_secs(300),
     }
 }
@@ -219,6 +220,9 @@ pub fn consumer() -> ConsumerConfig {
         request_timeout: Duration::from_secs(30),
         retry_backoff: Duration::from_millis(100),
         metadata_age_max: Duration::from_secs(300),
+        rack: None,
+        processing_time: Duration::ZERO,
+        poll_records_max: 500,
         group: None,
     }
 }

@@ -23,6 +23,24 @@ pub struct BrokerBehaviour {
     pub has_static_quotas: bool,
     /// The file that marks a clean shutdown contains the broker epoch.
     pub stores_epoch_at_shutdown: bool,
+    /// A follower answers the fetches of consumers.
+    pub serves_consumers_as_follower: bool,
+}
+
+/// The behaviour of the coordinators of groups and transactions.
+#[derive(Clone, Copy, Debug)]
+pub struct CoordinatorBehaviour {
+    /// Groups have configs, and a commit to an unknown one is answered with GROUP_ID_NOT_FOUND.
+    pub is_new_group_coordinator: bool,
+    /// The epoch of a consumer group (KIP-848) before its first member has joined.
+    pub initial_group_epoch: i32,
+    /// A member that is still in its consumer group may join again with epoch 0. Otherwise it is
+    /// fenced until its session has ended.
+    pub accepts_rejoin: bool,
+    /// A member may commit with an old epoch for the partitions that it has had since then.
+    pub fences_commits_by_partition: bool,
+    /// In a transaction of version 2, the first batch in a partition must have sequence number 0.
+    pub checks_first_sequence: bool,
 }
 
 /// The behaviour of KRaft's quorum and controller.
@@ -68,6 +86,8 @@ pub struct ClientBehaviour {
     pub admin_timeout: AdminTimeout,
     /// The admin client asks the controller, not any broker, to describe topics.
     pub describes_topics_at_controller: bool,
+    /// A client follows the leader that a broker names in an error.
+    pub follows_leader_hints: bool,
     /// A member of a group goes on fetching while it looks for its coordinator.
     pub reads_without_coordinator: bool,
 }

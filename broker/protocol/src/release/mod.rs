@@ -27,6 +27,7 @@ pub struct KafkaRelease {
     pub api_versions: ApiVersions,
     pub config_changes: Cumulative<ConfigChange>,
     pub broker: BrokerBehaviour,
+    pub coordinators: CoordinatorBehaviour,
     pub client_defaults: ClientDefaults,
     pub clients: ClientBehaviour,
     pub tools: ToolBehaviour,

@@ -94,6 +94,14 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
         allows_shared_advertised_port: false,
         has_static_quotas: true,
         stores_epoch_at_shutdown: false,
+        serves_consumers_as_follower: false,
+    },
+    coordinators: CoordinatorBehaviour {
+        is_new_group_coordinator: false,
+        initial_group_epoch: 0,
+        accepts_rejoin: false,
+        fences_commits_by_partition: false,
+        checks_first_sequence: false,
     },
     client_defaults: ClientDefaults {
         linger: Duration::ZERO,
@@ -110,6 +118,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
         has_adaptive_partitioning: false,
         admin_timeout: AdminTimeout::OfRequest,
         describes_topics_at_controller: true,
+        follows_leader_hints: false,
         reads_without_coordinator: false,
     },
     tools: ToolBehaviour {
@@ -164,7 +173,7 @@ pub const V2_5: &KafkaRelease = &KafkaRelease {
         (Api::OffsetDelete, 0),
     ]),
     config_changes: V2_3.config_changes.with(&[
-        Added(&["fetch.max.bytes"]),
+        Added(&["fetch.max.bytes", "replica.selector.class"]),
         NewDefault("zookeeper.session.timeout.ms", "18000"), // 2.5, KIP-537
         NewDefault("replica.lag.time.max.ms", "30000"),      // 2.5, KIP-537
         NewDefault("message.max.bytes", "1048588"),
@@ -181,6 +190,7 @@ pub const V2_5: &KafkaRelease = &KafkaRelease {
         checks_cluster_id: true,            // 2.4, KAFKA-7335
         expires_unsubscribed_offsets: true, // 2.4, KIP-496
         reports_epoch_without_leader: true,
+        serves_consumers_as_follower: true, // 2.4, KIP-392
         ..V2_3.broker
     },
     client_defaults: ClientDefaults {
@@ -259,7 +269,6 @@ pub const V2_8: &KafkaRelease = &KafkaRelease {
         NewDefault("log.message.format.version", "2.8-IV1"),
         // Those of all releases from here to 4.1.
         AddedUnmodelled(&[
-            "add.partitions.to.txn.",
             "compression.gzip.",
             "compression.lz4.",
             "compression.zstd.",
@@ -287,7 +296,6 @@ pub const V2_8: &KafkaRelease = &KafkaRelease {
             "socket.connection.setup.",
             "socket.listen.backlog.",
             "telemetry.",
-            "transaction.partition.verification.",
             "transaction.two.phase.",
             "unstable.",
             "zookeeper.metadata.migration.",
@@ -370,6 +378,11 @@ const V3_0: &KafkaRelease = &KafkaRelease {
         (Api::DescribeCluster, 1),
         (Api::BrokerRegistration, 4),
         (Api::BrokerHeartbeat, 1),
+        (Api::DescribeProducers, 0),
+        (Api::DescribeTransactions, 0),
+        (Api::ListTransactions, 1),
+        (Api::ConsumerGroupHeartbeat, 0),
+        (Api::ConsumerGroupDescribe, 0),
         (Api::AllocateProducerIds, 0),
         (Api::ControllerRegistration, 0),
         (Api::AssignReplicasToDirs, 0),
@@ -380,6 +393,14 @@ const V3_0: &KafkaRelease = &KafkaRelease {
     config_changes: V2_8.config_changes.with(&[
         Added(&[
             "producer.id.expiration.ms",
+            "transaction.partition.verification.enable",
+            "group.consumer.session.timeout.ms",
+            "group.consumer.heartbeat.interval.ms",
+            "group.consumer.min.session.timeout.ms",
+            "group.consumer.max.session.timeout.ms",
+            "group.consumer.min.heartbeat.interval.ms",
+            "group.consumer.max.heartbeat.interval.ms",
+            "group.consumer.max.size",
             "node.id",
             "controller.listener.names",
             "controller.quorum.voters",
@@ -438,6 +459,7 @@ const V3_0: &KafkaRelease = &KafkaRelease {
     clients: ClientBehaviour {
         has_exponential_backoff: true,    // 3.7, KIP-580
         retries_new_leader_at_once: true, // 3.7, KAFKA-15415
+        follows_leader_hints: true,       // 3.7, KIP-951
         has_adaptive_partitioning: true,  // 3.3, KIP-794
         admin_timeout: AdminTimeout::OfCallWithName,
         ..V2_8.clients
@@ -447,11 +469,7 @@ const V3_0: &KafkaRelease = &KafkaRelease {
         describes_elr: true, // KIP-966
         ..V2_8.tools
     },
-    not_modelled: V2_8.not_modelled.with(&[
-        "tiered storage",
-        "leader hints for clients (KIP-951)",
-        "verified transactions (KIP-890)",
-    ]),
+    not_modelled: V2_8.not_modelled.with(&["tiered storage"]),
     ..*V2_8
 };
 
@@ -491,7 +509,7 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
         },
         metadata_versions: (7, 25),
         has_elr_feature: true, // KIP-966
-        // Written as Kafka writes them, but the protocols of KIP-848 and KIP-890 are not simulated.
+        // KIP-848, KIP-890
         coordinator_features: &[("group.version", 1), ("transaction.version", 2)],
     }),
     api_versions: V3_9
@@ -501,6 +519,8 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
             (Api::ListOffsets, 10),
             (Api::Metadata, 13),
             (Api::DescribeGroups, 6),
+            (Api::ConsumerGroupHeartbeat, 1),
+            (Api::ConsumerGroupDescribe, 1),
             (Api::EndTxn, 5),
             (Api::TxnOffsetCommit, 5),
             (Api::DescribeCluster, 2),
@@ -522,21 +542,28 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
             (Api::DescribeLogDirs, 1),
             (Api::AlterPartition, 2),
         ]),
-    config_changes: V3_9.config_changes.with(&[Removed(&[
-        "zookeeper.connect",
-        "zookeeper.session.timeout.ms",
-        "zookeeper.connection.timeout.ms",
-        "zookeeper.max.in.flight.requests",
-        "broker.id.generation.enable",
-        "reserved.broker.max.id",
-        "leader.imbalance.per.broker.percentage",
-        "controlled.shutdown.max.retries",
-        "controlled.shutdown.retry.backoff.ms",
-        "offsets.commit.required.acks",
-        "log.message.downconversion.enable",
-        "log.message.format.version",
-        "log.message.timestamp.difference.max.ms",
-    ])]),
+    coordinators: CoordinatorBehaviour { is_new_group_coordinator: true, ..V3_9.coordinators },
+    config_changes: V3_9.config_changes.with(&[
+        Added(&[
+            "add.partitions.to.txn.retry.backoff.ms",
+            "add.partitions.to.txn.retry.backoff.max.ms",
+        ]),
+        Removed(&[
+            "zookeeper.connect",
+            "zookeeper.session.timeout.ms",
+            "zookeeper.connection.timeout.ms",
+            "zookeeper.max.in.flight.requests",
+            "broker.id.generation.enable",
+            "reserved.broker.max.id",
+            "leader.imbalance.per.broker.percentage",
+            "controlled.shutdown.max.retries",
+            "controlled.shutdown.retry.backoff.ms",
+            "offsets.commit.required.acks",
+            "log.message.downconversion.enable",
+            "log.message.format.version",
+            "log.message.timestamp.difference.max.ms",
+        ]),
+    ]),
     client_defaults: ClientDefaults {
         linger: Duration::from_millis(5), // KIP-1030
         ..V3_9.client_defaults
@@ -544,7 +571,7 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
     clients: ClientBehaviour { rebootstraps: true, ..V3_9.clients },
     not_modelled: V3_9.not_modelled.with(&[
         "the lower limit of 1 MiB for segments (KIP-1030)",
-        "the new group coordinator (KIP-848)",
+        "groups whose members use both protocols (KIP-848)",
     ]),
     ..*V3_9
 };
@@ -563,11 +590,28 @@ pub const V4_1: &KafkaRelease = &KafkaRelease {
         metadata_versions: (7, 27),
         ..V4_0.kraft()
     }),
-    api_versions: V4_0.api_versions.with(&[
-        (Api::Produce, 13),
-        (Api::Fetch, 18),
-        (Api::AlterPartitionReassignments, 1),
-    ]),
+    api_versions: V4_0
+        .api_versions
+        .with(&[
+            (Api::Produce, 13),
+            (Api::Fetch, 18),
+            (Api::ListTransactions, 2),
+            (Api::ShareGroupHeartbeat, 1),
+            (Api::ShareGroupDescribe, 1),
+            (Api::ShareFetch, 1),
+            (Api::ShareAcknowledge, 1),
+            (Api::DescribeShareGroupOffsets, 0),
+            (Api::AlterShareGroupOffsets, 0),
+            (Api::DeleteShareGroupOffsets, 0),
+            (Api::AlterPartitionReassignments, 1),
+        ])
+        .starting_at(&[
+            (Api::ShareGroupHeartbeat, 1),
+            (Api::ShareGroupDescribe, 1),
+            (Api::ShareFetch, 1),
+            (Api::ShareAcknowledge, 1),
+        ]),
+    coordinators: CoordinatorBehaviour { checks_first_sequence: true, ..V4_0.coordinators },
     broker: BrokerBehaviour {
         mechanisms: BrokerMechanisms {
             heartbeat_retry: HeartbeatRetry::AtInterval, // KAFKA-19294
@@ -589,12 +633,21 @@ pub const V4_2: &KafkaRelease = &KafkaRelease {
         (Api::OffsetCommit, 10),
         (Api::OffsetFetch, 10),
         (Api::WriteTxnMarkers, 2),
+        (Api::ShareFetch, 2),
+        (Api::ShareAcknowledge, 2),
+        (Api::StreamsGroupHeartbeat, 0),
+        (Api::StreamsGroupDescribe, 0),
+        (Api::DescribeShareGroupOffsets, 1),
     ]),
+    coordinators: CoordinatorBehaviour {
+        accepts_rejoin: true, // KAFKA-19233
+        ..V4_1.coordinators
+    },
     config_changes: V4_1.config_changes.with(&[
         AddedUnmodelled(&["controller.quorum.auto.join.", "max.decompressed.message."]),
         AddedUnmodelledForTopics(&["max.decompressed.message.bytes"]),
     ]),
-    not_modelled: V4_1.not_modelled.with(&["share groups (KIP-932)"]),
+    not_modelled: V4_1.not_modelled.with(&["share groups (KIP-932) and Streams groups (KIP-1071)"]),
     ..*V4_1
 };
 
@@ -613,12 +666,20 @@ pub const V4_3: &KafkaRelease = &KafkaRelease {
         ..V4_2.kraft()
     }),
     api_versions: V4_2.api_versions.with(&[(Api::DescribeLogDirs, 5), (Api::BrokerHeartbeat, 2)]),
-    config_changes: V4_2.config_changes.with(&[AddedUnmodelled(&[
-        "controller.quorum.fetch.max.",
-        "controller.quorum.fetch.snapshot.",
-        "cordoned.log.dirs",
-        "follower.fetch.last.tiered.",
-    ])]),
+    coordinators: CoordinatorBehaviour {
+        initial_group_epoch: 1,
+        fences_commits_by_partition: true, // KIP-1251
+        ..V4_2.coordinators
+    },
+    config_changes: V4_2.config_changes.with(&[
+        Added(&["group.consumer.assignment.interval.ms"]),
+        AddedUnmodelled(&[
+            "controller.quorum.fetch.max.",
+            "controller.quorum.fetch.snapshot.",
+            "cordoned.log.dirs",
+            "follower.fetch.last.tiered.",
+        ]),
+    ]),
     ..*V4_2
 };
 
@@ -632,6 +693,8 @@ pub const V4_4: &KafkaRelease = &KafkaRelease {
         (Api::ApiVersions, 5),
         (Api::TxnOffsetCommit, 6),
         (Api::DeleteGroups, 3),
+        (Api::StreamsGroupHeartbeat, 1),
+        (Api::StreamsGroupDescribe, 1),
     ]),
     config_changes: V4_3.config_changes.with(&[
         AddedUnmodelled(&["errors.deadletterqueue.", "log.remote.copy.lag."]),

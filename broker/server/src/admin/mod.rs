@@ -37,6 +37,7 @@ pub use create_topics::{created_topic_configs, requested_config};
 
 /// The outputs of the admin manager, which the broker handles.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(clippy::large_enum_variant, reason = "nearly all are responses")]
 pub enum AdminOutput {
     Response(RequestId, Response),
     /// The request waits for the metadata cache and releases its request handler.

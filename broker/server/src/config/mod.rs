@@ -105,6 +105,8 @@ pub struct KafkaConfig {
     pub inter_broker_listener: String,
     /// `broker.rack`
     pub rack: Option<String>,
+    /// Whether `replica.selector.class` is `RackAwareReplicaSelector`.
+    pub selects_replicas_by_rack: bool,
     /// The first directory in `log.dirs`; the others are not used
     pub log_dir: String,
     /// `num.io.threads`
@@ -216,6 +218,14 @@ pub struct GroupConfig {
     pub offsets_commit_timeout: Duration,
     /// `offsets.commit.required.acks`
     pub offsets_commit_acks: i16,
+    /// `group.consumer.session.timeout.ms`
+    pub consumer_session_timeout: Duration,
+    /// `group.consumer.heartbeat.interval.ms`
+    pub consumer_heartbeat_interval: Duration,
+    /// `group.consumer.assignment.interval.ms`; zero in releases without it
+    pub consumer_assignment_interval: Duration,
+    /// `group.consumer.max.size`
+    pub consumer_members_max: usize,
 }
 
 /// The config of the transaction coordinator.
@@ -239,6 +249,12 @@ pub struct TransactionConfig {
     pub abort_interval: Duration,
     /// `transaction.remove.expired.transaction.cleanup.interval.ms`
     pub expiration_interval: Duration,
+    /// `transaction.partition.verification.enable`; false in releases without it
+    pub verifies_partitions: bool,
+    /// `add.partitions.to.txn.retry.backoff.ms`
+    pub add_partitions_backoff: Duration,
+    /// `add.partitions.to.txn.retry.backoff.max.ms`
+    pub add_partitions_retry_time: Duration,
 }
 
 /// A value with which a real broker does not start, or which is not supported here.

@@ -12,7 +12,7 @@ use super::keys;
 use super::topic::{TOPIC_KEYS, TopicConfig, duration_from_millis};
 use super::{
     ConfigError, ConfigWarning, GroupConfig, KafkaConfig, ProcessRoles, TransactionConfig,
-    has_broker_key,
+    has_broker_key, is_modelled_key,
 };
 use crate::mechanism::{IsrWrite, Mechanisms, ProducerIdAllocation, Truncation};
 
@@ -67,7 +67,8 @@ impl BrokerProperties {
                 Some(key) if key.exists_in(self.release) => {
                     key.config_type.check(name, value).map_err(|what| config_error(name, what))?;
                     let differs = key.default(self.release) != Some(value);
-                    if !key.is_modelled && differs {
+                    let is_plugin = name == REPLICA_SELECTOR && value != RACK_AWARE_SELECTOR;
+                    if differs && (!key.is_modelled || is_plugin) {
                         warnings.push(ConfigWarning::NotModelled(name.clone()));
                     }
                 }
@@ -285,6 +286,32 @@ impl BrokerProperties {
     }
 
     /// `KafkaConfig.validateValues`
+    /// `GroupCoordinatorConfig`
+    fn check_consumer_group_limits(&self) -> Result<(), ConfigError> {
+        for setting in ["heartbeat.interval.ms", "session.timeout.ms"] {
+            let [name, min, max] =
+                ["", "min.", "max."].map(|it| format!("group.consumer.{it}{setting}"));
+            let value = self.number(&name);
+            require(
+                value >= self.number(&min),
+                &name,
+                &format!("{name} must be greater than or equal to {min}"),
+            )?;
+            require(
+                value <= self.number(&max),
+                &name,
+                &format!("{name} must be less than or equal to {max}"),
+            )?;
+        }
+        let interval = "group.consumer.heartbeat.interval.ms";
+        let timeout = "group.consumer.session.timeout.ms";
+        require(
+            self.number(interval) < self.number(timeout),
+            interval,
+            &format!("{interval} must be less than {timeout}"),
+        )
+    }
+
     fn check_rules(&self, listeners: &Listeners) -> Result<(), ConfigError> {
         let ids = [self.int("node.id"), self.int("broker.id")];
         require(
@@ -296,6 +323,7 @@ impl BrokerProperties {
             Some(roles) => self.check_kraft_rules(roles, listeners)?,
             None => self.check_zookeeper_rules(listeners)?,
         }
+        self.check_consumer_group_limits()?;
         require(self.roll_ms() >= 1, "log.roll.ms", "log.roll.ms must be equal or greater than 1")?;
         require(
             self.jitter_ms() >= 0,
@@ -362,6 +390,7 @@ impl BrokerProperties {
 
     fn group_config(&self) -> GroupConfig {
         let minutes = self.number("offsets.retention.minutes");
+        let assignment_interval = "group.consumer.assignment.interval.ms";
         GroupConfig {
             session_timeout_min: self.duration("group.min.session.timeout.ms"),
             session_timeout_max: self.duration("group.max.session.timeout.ms"),
@@ -377,11 +406,24 @@ impl BrokerProperties {
             offsets_commit_acks: i16::try_from(self.int("offsets.commit.required.acks"))
                 .unwrap_or(i16::MAX),
             offsets_commit_timeout: self.duration("offsets.commit.timeout.ms"),
+            consumer_session_timeout: self.duration("group.consumer.session.timeout.ms"),
+            consumer_heartbeat_interval: self.duration("group.consumer.heartbeat.interval.ms"),
+            consumer_assignment_interval: if is_modelled_key(assignment_interval, self.release) {
+                self.duration(assignment_interval)
+            } else {
+                Duration::ZERO
+            },
+            consumer_members_max: self.non_negative("group.consumer.max.size") as usize,
         }
     }
 
     fn transaction_config(&self) -> TransactionConfig {
+        let verification = "transaction.partition.verification.enable";
         TransactionConfig {
+            verifies_partitions: is_modelled_key(verification, self.release)
+                && self.boolean(verification),
+            add_partitions_backoff: self.duration("add.partitions.to.txn.retry.backoff.ms"),
+            add_partitions_retry_time: self.duration("add.partitions.to.txn.retry.backoff.max.ms"),
             id_expiration: self.duration("transactional.id.expiration.ms"),
             timeout_max: self.duration("transaction.max.timeout.ms"),
             load_buffer_bytes: self.non_negative("transaction.state.log.load.buffer.size"),
@@ -457,6 +499,7 @@ impl BrokerProperties {
             security_protocols: listeners.protocols,
             inter_broker_listener: listeners.inter_broker,
             rack: self.value("broker.rack").map(str::to_owned),
+            selects_replicas_by_rack: self.value(REPLICA_SELECTOR) == Some(RACK_AWARE_SELECTOR),
             log_dir: self.log_dir().unwrap_or_default().to_owned(),
             num_io_threads: self.non_negative("num.io.threads"),
             queued_requests_max: self.non_negative("queued.max.requests") as usize,
@@ -512,6 +555,8 @@ impl BrokerProperties {
     }
 }
 
+const REPLICA_SELECTOR: &str = "replica.selector.class";
+const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 const HOUR: i64 = 3_600_000;
 const VOTERS: &str = "controller.quorum.voters";
 const CONTROLLER_NAMES: &str = "controller.listener.names";

@@ -2,12 +2,14 @@
 //! whole partition.
 
 use bytes::{BufMut, Bytes};
+use kafka_wire::codec::{Codec, Encoding, Reader};
 use kafka_wire::id::{Offset, TopicPartition};
 use kafka_wire::messages::StrBytes;
 use kafka_wire::messages::TopicName;
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{RecordBatchHeader, split_batches};
 use machine::{DiskError, Duration, Ticket};
+use regex_lite::Regex;
 
 use crate::event::BrokerContext;
 use crate::log::LogError;
@@ -70,6 +72,26 @@ impl PartitionReader {
             }
         }
     }
+}
+
+/// A key or a value, which begins with its version.
+pub fn write_versioned(content: &impl Codec, encoding: Encoding) -> Bytes {
+    let mut bytes = encoding.version.to_be_bytes().to_vec();
+    content.write(&mut bytes, encoding);
+    bytes.into()
+}
+
+/// Reads what [`write_versioned`] has written, in the `encoding` for its version.
+pub fn read_versioned<T: Codec>(bytes: &Bytes, encoding: fn(i16) -> Encoding) -> Option<T> {
+    let version = i16::from_be_bytes(*bytes.first_chunk()?);
+    T::read(&mut Reader::new(bytes.slice(2..), encoding(version)))
+}
+
+/// A regular expression that must match a whole name. Clients write those of Java or RE2.
+pub fn name_pattern(pattern: &str) -> Result<Regex, regex_lite::Error> {
+    // On its own first, so that its parentheses cannot close ours.
+    Regex::new(pattern)?;
+    Regex::new(&format!("^(?:{pattern})$"))
 }
 
 /// Whether a text fits into a record.

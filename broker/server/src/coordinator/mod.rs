@@ -6,4 +6,6 @@ mod internal_topic;
 mod transaction;
 
 pub use group::{ClientRequest, GroupCoordinator, GroupOutput};
-pub use transaction::{TransactionCoordinator, TransactionOutput};
+pub use transaction::{
+    AddPartitionsToTxnManager, TransactionCoordinator, TransactionOutput, Verification,
+};

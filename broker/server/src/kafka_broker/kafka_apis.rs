@@ -7,8 +7,10 @@ use kafka_wire::id::TopicPartition;
 use kafka_wire::{Request, Response, error};
 
 use super::describe_log_dirs::describe_log_dirs;
+use super::describe_producers::describe_producers;
 use super::leader_hints::needs_leader_hints;
-use super::{BrokerOutput, KafkaBroker};
+use super::transactional_writes::is_transactional;
+use super::{BrokerOutput, KafkaBroker, disabled_groups};
 use crate::coordinator::{ClientRequest, GroupOutput, TransactionOutput};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::replica::{InternalSender, ReplicaEvent};
@@ -24,8 +26,11 @@ impl KafkaBroker {
         let events = &mut self.replica_events;
         let metadata = &self.metadata_cache;
         match *body {
+            Request::Produce(ref produce) if is_transactional(produce) => {
+                self.handle_transactional_produce(id, version, produce, cx);
+            }
             Request::Produce(ref produce) => {
-                replicas.produce(id, produce, version, metadata, cx, events);
+                replicas.produce(id, produce, &[], metadata, cx, events);
                 self.socket_server.recycle(body);
             }
             Request::Fetch(ref fetch) => {
@@ -38,10 +43,21 @@ impl KafkaBroker {
             Request::OffsetForLeaderEpoch(body) => {
                 replicas.offsets_for_leader_epoch(id, body, version, metadata, cx, events);
             }
-            Request::InitProducerId(body) => self.handle_init_producer_id(id, body, cx),
-            Request::AddPartitionsToTxn(_) | Request::AddOffsetsToTxn(_) | Request::EndTxn(_) => {
-                self.transaction_coordinator.handle_request(id, *body, &self.metadata_cache, cx);
-                self.socket_server.release_handler(id);
+            Request::InitProducerId(body) => self.handle_init_producer_id(id, version, body, cx),
+            Request::AddPartitionsToTxn(_)
+            | Request::AddOffsetsToTxn(_)
+            | Request::EndTxn(_)
+            | Request::DescribeTransactions(_)
+            | Request::ListTransactions(_) => {
+                self.handle_transaction_request(id, version, *body, cx);
+            }
+            Request::TxnOffsetCommit(body) => {
+                let client = ClientRequest { id, version, client_id: None, client_host };
+                self.handle_txn_offset_commit(client, body, cx);
+            }
+            Request::DescribeProducers(body) => {
+                let response = describe_producers(&body, replicas, metadata, cx);
+                self.socket_server.send_response(id, &response.into(), cx);
             }
             Request::WriteTxnMarkers(body) => self.handle_write_txn_markers(id, body, cx),
             Request::DeleteRecords(body) => {
@@ -59,7 +75,8 @@ impl KafkaBroker {
             | Request::Heartbeat(_)
             | Request::LeaveGroup(_)
             | Request::OffsetCommit(_)
-            | Request::TxnOffsetCommit(_)
+            | Request::ConsumerGroupHeartbeat(_)
+            | Request::ConsumerGroupDescribe(_)
             | Request::OffsetFetch(_)
             | Request::OffsetDelete(_)
             | Request::DescribeGroups(_)
@@ -71,6 +88,9 @@ impl KafkaBroker {
                 self.socket_server.release_handler(id);
             }
             _ => {
+                if let Some(response) = disabled_groups::refusal(&body) {
+                    return self.socket_server.send_response(id, &response, cx);
+                }
                 let request =
                     IncomingRequest { id, version, listener, client_id, client_host, body };
                 self.outputs.push_back(BrokerOutput::Request(request));
@@ -112,6 +132,10 @@ impl KafkaBroker {
                 let code = body.partitions.first().map_or(error::NONE, |it| it.error_code);
                 match id.sender() {
                     InternalSender::Groups => self.group_coordinator.append_completed(id, code, cx),
+                    InternalSender::ConsumerGroups => {
+                        self.group_coordinator.group_records_appended(id, code, cx);
+                        self.group_coordinator.load(&self.replica_manager, cx);
+                    }
                     InternalSender::Transactions => {
                         self.transaction_coordinator.append_completed(id, code, cx)
                     }

@@ -4,9 +4,9 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use kafka_wire::error;
 use kafka_wire::id::ProducerIdAndEpoch;
 use kafka_wire::messages as m;
+use kafka_wire::{Request, error};
 use machine::defect;
 
 use super::{BrokerOutput, KafkaBroker};
@@ -24,8 +24,25 @@ pub(super) struct ProducerIdManager {
     block: Range<i64>,
     next_block: Range<i64>,
     is_allocating: bool,
-    /// Requests that wait for a new block. They occupy their request handlers.
-    waiting: VecDeque<(RequestId, m::InitProducerIdRequest)>,
+    /// Requests that wait for a new block, with their versions.
+    /// They occupy their request handlers.
+    waiting: VecDeque<(RequestId, i16, m::InitProducerIdRequest)>,
+}
+
+impl ProducerIdManager {
+    /// Goes on to the next block if necessary, and asks for another one if no more than `reserve`
+    /// ids are left. Returns whether that is the case.
+    fn refill(&mut self, reserve: i64, outputs: &mut VecDeque<BrokerOutput>) -> bool {
+        if self.block.is_empty() {
+            self.block = std::mem::take(&mut self.next_block);
+        }
+        let is_low = self.block.end - self.block.start <= reserve;
+        if is_low && self.next_block.is_empty() && !std::mem::replace(&mut self.is_allocating, true)
+        {
+            outputs.push_back(BrokerOutput::AllocateProducerIds);
+        }
+        is_low
+    }
 }
 
 impl KafkaBroker {
@@ -33,10 +50,11 @@ impl KafkaBroker {
     pub(super) fn handle_init_producer_id(
         &mut self,
         id: RequestId,
+        version: i16,
         request: m::InitProducerIdRequest,
         cx: &mut BrokerContext<'_>,
     ) {
-        self.producer_id_manager.waiting.push_back((id, request));
+        self.producer_id_manager.waiting.push_back((id, version, request));
         self.assign_producer_ids(cx);
     }
 
@@ -48,7 +66,7 @@ impl KafkaBroker {
                 ProducerIdAndEpoch::NONE,
                 error::UNKNOWN_SERVER_ERROR,
             );
-            for (id, _) in manager.waiting.drain(..) {
+            for (id, ..) in manager.waiting.drain(..) {
                 self.socket_server.send_response(id, &failed, cx);
             }
         }
@@ -64,28 +82,48 @@ impl KafkaBroker {
     fn assign_producer_ids(&mut self, cx: &mut BrokerContext<'_>) {
         let waits =
             self.config.mechanisms.producer_id_allocation == ProducerIdAllocation::FromZookeeper;
-        let ProducerIdManager { block, next_block, is_allocating, waiting } =
-            &mut self.producer_id_manager;
-        while let Some((id, request)) = waiting.front() {
-            if block.is_empty() {
-                *block = std::mem::take(next_block);
-            }
-            let is_low = block.end - block.start <= if waits { 0 } else { PREFETCH_THRESHOLD };
-            if is_low && next_block.is_empty() && !std::mem::replace(is_allocating, true) {
-                self.outputs.push_back(BrokerOutput::AllocateProducerIds);
-            }
-            if is_low && waits {
+        let manager = &mut self.producer_id_manager;
+        while !manager.waiting.is_empty() {
+            let reserve = if waits { 0 } else { PREFETCH_THRESHOLD };
+            if manager.refill(reserve, &mut self.outputs) && waits {
                 return;
             }
-            self.transaction_coordinator.init_producer_id(
-                *id,
-                request,
-                block,
+            let (id, version, request) = manager.waiting.pop_front().expect("there is one");
+            let coordinator = &mut self.transaction_coordinator;
+            coordinator.init_producer_id(
+                id,
+                version,
+                &request,
+                &mut manager.block,
                 &self.metadata_cache,
                 cx,
             );
-            self.socket_server.release_handler(*id);
-            waiting.pop_front();
+            self.socket_server.release_handler(id);
         }
+    }
+
+    /// Passes any other request to the transaction coordinator.
+    pub(super) fn handle_transaction_request(
+        &mut self,
+        id: RequestId,
+        version: i16,
+        request: Request,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let manager = &mut self.producer_id_manager;
+        // A producer that ends a transaction in its last epoch gets a new id (KIP-890).
+        if matches!(&request, Request::EndTxn(end) if end.producer_epoch >= i16::MAX - 1) {
+            manager.refill(PREFETCH_THRESHOLD, &mut self.outputs);
+        }
+        let coordinator = &mut self.transaction_coordinator;
+        coordinator.handle_request(
+            id,
+            version,
+            request,
+            &mut manager.block,
+            &self.metadata_cache,
+            cx,
+        );
+        self.socket_server.release_handler(id);
     }
 }

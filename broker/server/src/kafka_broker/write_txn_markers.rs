@@ -35,6 +35,7 @@ impl KafkaBroker {
         request: m::WriteTxnMarkersRequest,
         cx: &mut BrokerContext<'_>,
     ) {
+        let refusals = self.refuse_late_markers(&request, cx);
         let now = cx.wall_time().as_millis();
         let batches = request.markers.iter().flat_map(|it| {
             let marker = EndTransactionMarker {
@@ -62,7 +63,38 @@ impl KafkaBroker {
         let append = RequestId::internal(InternalSender::Markers, self.marker_appends.last_append);
         self.marker_appends.requests.insert(append, (id, request));
         self.socket_server.release_handler(id);
-        self.append_internal(append, produce, cx);
+        let events = &mut self.replica_events;
+        self.replica_manager.produce(append, &produce, &refusals, &self.metadata_cache, cx, events);
+    }
+
+    /// An error code for each partition of a request. A marker of version 2 has the epoch of the
+    /// next transaction: if that is open already, the marker is a late copy (KIP-1228).
+    fn refuse_late_markers(
+        &mut self,
+        request: &m::WriteTxnMarkersRequest,
+        cx: &mut BrokerContext<'_>,
+    ) -> Vec<i16> {
+        let mut codes = Vec::new();
+        for marker in &request.markers {
+            let producer =
+                ProducerIdAndEpoch { id: marker.producer_id.0, epoch: marker.producer_epoch };
+            for topic in &marker.topics {
+                for &number in &topic.partition_indexes {
+                    let known = self.replica_manager.producers(
+                        &topic.name,
+                        number,
+                        true,
+                        &self.metadata_cache,
+                        cx,
+                    );
+                    let is_late = marker.transaction_version >= 2
+                        && producer.epoch < i16::MAX
+                        && known.is_ok_and(|it| it.has_ongoing_transaction(producer));
+                    codes.push(if is_late { error::INVALID_PRODUCER_EPOCH } else { error::NONE });
+                }
+            }
+        }
+        codes
     }
 
     pub(super) fn append_internal(
@@ -74,7 +106,7 @@ impl KafkaBroker {
         let replicas = &mut self.replica_manager;
         let events = &mut self.replica_events;
         let metadata = &self.metadata_cache;
-        replicas.produce(id, &request, 0, metadata, cx, events);
+        replicas.produce(id, &request, &[], metadata, cx, events);
     }
 
     /// `appended` has the partitions in the order of the request.

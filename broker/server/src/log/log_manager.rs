@@ -323,6 +323,8 @@ impl LogManager {
 
     fn add_log(&mut self, mut log: Log, cx: &mut BrokerContext<'_>) -> LogId {
         let id = LogId(self.logs.len());
+        log.producer_state_manager.requires_verification =
+            self.config.transaction.verifies_partitions;
         log.producer_state_manager.forgets_deleted =
             self.config.mechanisms.producer_retention == ProducerRetention::UntilDeletion;
         // All partitions of a topic share one allocation of its name.

@@ -46,10 +46,10 @@ use files::FileOperation;
 use index::{AbortedTxn, Index, OffsetPosition, TimestampOffset};
 use leader_epoch_cache::LeaderEpochCache;
 use log_segment::LogSegment;
-use producer_state_manager::ProducerStateManager;
 use retention::RetentionRule;
 
 pub use log_manager::{LogEvent, LogId, LogManager};
+pub use producer_state_manager::{FirstBatch, ProducerStateManager, VerificationGuard};
 
 /// Why an append or a read has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -448,6 +448,15 @@ impl Log {
             self.scratch = batch;
         }
         appended.map(|()| info)
+    }
+
+    /// The state of the producers, which is loaded if necessary.
+    pub fn producers(
+        &mut self,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<&mut ProducerStateManager, DiskError> {
+        self.load_producer_state(cx)?;
+        Ok(&mut self.producer_state_manager)
     }
 
     /// Appends batches fetched from a leader, with their offsets and epochs. Compaction may have

@@ -11,7 +11,8 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
-use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition, TransactionResult};
+use kafka_wire::id::{LeaderEpoch, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
+use kafka_wire::messages::describe_producers_response::ProducerState;
 use kafka_wire::record_batch::{EndTransactionMarker, RecordBatchHeader};
 use machine::{DiskError, Duration, SortedMap};
 
@@ -34,7 +35,7 @@ const SNAPSHOT_ENTRY_BYTES: usize = 46;
 /// The checksum covers everything from here on.
 const SNAPSHOT_ENTRIES_OFFSET: usize = 6;
 
-pub(super) struct ProducerStateManager {
+pub struct ProducerStateManager {
     /// By producer id.
     producers: SortedMap<i64, ProducerStateEntry>,
     /// The first offsets of the transactions that are open, or whose marker is not committed yet,
@@ -51,6 +52,35 @@ pub(super) struct ProducerStateManager {
     /// sequence number 0. Since 2.4 (KAFKA-7190) it is remembered until it expires, and since 2.5
     /// (KIP-360) an unknown one may begin with any number.
     pub forgets_deleted: bool,
+    /// Whether the first batch of a transaction needs a verification (KIP-890).
+    pub requires_verification: bool,
+    /// By producer id.
+    verifications: SortedMap<i64, VerificationStateEntry>,
+    last_guard: u64,
+}
+
+/// Identifies a verification. A marker ends it, so that a batch whose transaction has ended while
+/// the coordinator was asked is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VerificationGuard(u64);
+
+/// The batch with which a producer wants to begin a transaction in a partition.
+#[derive(Clone, Copy, Debug)]
+pub struct FirstBatch {
+    pub producer: ProducerIdAndEpoch,
+    pub sequence: i32,
+    /// Version 2 of transactions.
+    pub has_own_epoch: bool,
+    /// Whether its sequence number must be 0 if the producer has no batches here.
+    pub must_be_first: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct VerificationStateEntry {
+    guard: VerificationGuard,
+    /// The batch with the lowest sequence number in the latest epoch. No later one may overtake it.
+    first: FirstBatch,
+    is_verified: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,6 +130,9 @@ impl ProducerStateManager {
             end: Some(start),
             snapshots: SortedMap::new(),
             forgets_deleted: false,
+            requires_verification: false,
+            verifications: SortedMap::new(),
+            last_guard: 0,
         }
     }
 
@@ -111,6 +144,86 @@ impl ProducerStateManager {
     /// Whether the state includes all batches of the log.
     pub fn is_loaded(&self, log_end: Offset) -> bool {
         self.end == Some(log_end) && !self.has_unknown_transactions
+    }
+
+    // -- transactions
+
+    /// `UnifiedLog.maybeStartTransactionVerification`; `None` if the transaction is open already.
+    pub fn start_verification(
+        &mut self,
+        batch: FirstBatch,
+    ) -> Result<Option<VerificationGuard>, LogError> {
+        let ProducerIdAndEpoch { id, epoch } = batch.producer;
+        if self.producers.get(&id).is_some_and(|known| epoch < known.epoch) {
+            return Err(LogError::InvalidProducerEpoch);
+        }
+        if self.has_ongoing_transaction(batch.producer) {
+            return Ok(None);
+        }
+        if self.verifications.len() >= PRODUCERS_MAX {
+            self.verifications.pop_first();
+        }
+        self.last_guard += 1;
+        let guard = VerificationGuard(self.last_guard);
+        let new = VerificationStateEntry { guard, first: batch, is_verified: false };
+        let entry = self.verifications.entry(id).or_insert(new);
+        let first = &mut entry.first;
+        if epoch > first.producer.epoch
+            || epoch == first.producer.epoch && batch.sequence < first.sequence
+        {
+            *first = batch;
+        }
+        Ok(Some(entry.guard))
+    }
+
+    /// The coordinator has confirmed that this partition is in the transaction.
+    pub fn complete_verification(&mut self, producer_id: i64, guard: VerificationGuard) {
+        if let Some(entry) = self.verifications.get_mut(&producer_id) {
+            entry.is_verified = entry.guard == guard;
+        }
+    }
+
+    pub fn has_ongoing_transaction(&self, producer: ProducerIdAndEpoch) -> bool {
+        let known = self.producers.get(&producer.id);
+        known.is_some_and(|it| it.epoch == producer.epoch && it.current_txn_first_offset.is_some())
+    }
+
+    /// For DescribeProducers.
+    pub fn active_producers(&self) -> Vec<ProducerState> {
+        let described = self.producers.iter().map(|(id, known)| ProducerState {
+            producer_id: (*id).into(),
+            producer_epoch: known.epoch.into(),
+            last_sequence: known.batches.back().unwrap_or(&BatchMetadata::NONE).last_sequence,
+            last_timestamp: known.last_timestamp,
+            coordinator_epoch: known.coordinator_epoch.0,
+            current_txn_start_offset: known.current_txn_first_offset.unwrap_or(Offset::UNKNOWN).0,
+        });
+        described.collect()
+    }
+
+    /// What KIP-890 demands of a batch that begins a transaction.
+    fn check_verification(
+        &self,
+        header: &RecordBatchHeader,
+        origin: AppendOrigin,
+    ) -> Result<(), LogError> {
+        let producer = ProducerIdAndEpoch { id: header.producer_id, epoch: header.producer_epoch };
+        if header.is_control() || self.has_ongoing_transaction(producer) {
+            return Ok(());
+        }
+        let entry = self.verifications.get(&producer.id);
+        if self.requires_verification && entry.is_none_or(|it| !it.is_verified) {
+            return Err(LogError::InvalidTxnState);
+        }
+        let is_new = self.producers.get(&producer.id).is_none_or(|it| it.batches.is_empty());
+        let is_too_early = entry.is_some_and(|VerificationStateEntry { first, .. }| {
+            header.base_sequence > first.sequence
+                || first.must_be_first && is_new && header.base_sequence != 0
+        });
+        if is_too_early && origin == AppendOrigin::Client {
+            return Err(LogError::OutOfOrderSequence);
+        }
+        Ok(())
     }
 
     // -- batches
@@ -126,6 +239,19 @@ impl ProducerStateManager {
         if header.producer_id < 0 {
             return Ok(None);
         }
+        let repeated = self.check_producer(header, batch, origin)?;
+        if repeated.is_none() && header.is_transactional() {
+            self.check_verification(header, origin)?;
+        }
+        Ok(repeated)
+    }
+
+    fn check_producer(
+        &self,
+        header: &RecordBatchHeader,
+        batch: &[u8],
+        origin: AppendOrigin,
+    ) -> Result<Option<(Offset, Offset)>, LogError> {
         let epoch = header.producer_epoch;
         let first = header.base_sequence;
         let Some(known) = self.producers.get(&header.producer_id) else {
@@ -165,7 +291,11 @@ impl ProducerStateManager {
     /// Adds a batch that was appended or read from the log, and with which `bytes` begin. Returns
     /// the transaction that it aborts.
     #[inline]
-    pub fn update(&mut self, header: &RecordBatchHeader, bytes: &[u8]) -> Option<AbortedTxn> {
+    pub(super) fn update(
+        &mut self,
+        header: &RecordBatchHeader,
+        bytes: &[u8],
+    ) -> Option<AbortedTxn> {
         self.end = Some(header.next_offset());
         if header.producer_id < 0 {
             return None;
@@ -175,6 +305,16 @@ impl ProducerStateManager {
 
     fn update_producer(&mut self, header: &RecordBatchHeader, bytes: &[u8]) -> Option<AbortedTxn> {
         let RecordBatchHeader { producer_id, producer_epoch: epoch, base_offset, .. } = *header;
+        if header.is_transactional()
+            && let Some(VerificationStateEntry { first, .. }) = self.verifications.get(&producer_id)
+        {
+            // With version 2, a marker has the epoch of the next transaction.
+            let is_for_next =
+                first.has_own_epoch && header.is_control() && first.producer.epoch == epoch;
+            if !is_for_next {
+                self.verifications.remove(&producer_id);
+            }
+        }
         if self.producers.len() >= PRODUCERS_MAX
             && !self.producers.contains_key(&producer_id)
             && let Some((&idle, _)) =
@@ -298,7 +438,7 @@ impl ProducerStateManager {
     /// and reads the batches after it. There is no batch of an idempotent producer from
     /// `without_producers` on. The transaction indexes are complete before `indexed`, and the rest
     /// is added to them. After `WouldBlock`, repeat the call.
-    pub fn load(
+    pub(super) fn load(
         &mut self,
         partition: &TopicPartition,
         segments: &mut VecDeque<LogSegment>,

@@ -5,20 +5,24 @@
 //! - A partition has an error, or (Kafka 2.4 and 2.5) there is a new high watermark that the
 //!   follower has not received yet.
 //! - The follower's log diverges from the leader's.
+//! - A consumer is to read from another replica.
 //! - `max_wait_ms` has passed.
 
 use bytes::Bytes;
 use kafka_wire::fetch::{FetchRequest, FetchResponse, PartitionData};
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
+use kafka_wire::messages::StrBytes;
 use kafka_wire::{error, record_batch};
 use machine::{DiskError, Duration, WallTime, defect};
 
 use super::fetch_session::{CachedPartition, FetchSession};
 use super::hosted_partitions::{HostedPartitions, LocalReplicas, PartitionIndex};
 use super::partition::FetchLimit;
+use super::replica_selector::preferred_read_replica;
 use super::{BlockedOn, RequestError, RequestId, report_rejection};
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
+use crate::log::Log;
 use crate::mechanism::{FetchFencing, HighWatermarkPropagation};
 
 #[derive(Debug)]
@@ -46,6 +50,10 @@ pub(super) struct DelayedFetch {
     /// Whether the response also contains unchanged partitions.
     full_response: bool,
     read_committed: bool,
+    /// Whether a follower may answer (KIP-392).
+    accepts_follower: bool,
+    /// The rack of a consumer, if this broker selects replicas by rack.
+    rack: Option<StrBytes>,
     min_bytes: usize,
     max_bytes: usize,
     high_watermark_propagation: HighWatermarkPropagation,
@@ -84,6 +92,7 @@ pub(super) struct LogReadResult {
     aborted_transactions: Option<Box<[(i64, Offset)]>>,
     log_start_offset: Offset,
     diverging_epoch: Option<Box<(LeaderEpoch, Offset)>>,
+    preferred_read_replica: Option<BrokerId>,
     records: Option<Bytes>,
     /// The next fetch must read the partition again, because there are more records or an error.
     pub keep_queued: bool,
@@ -104,10 +113,18 @@ impl LogReadResult {
             aborted_transactions: None,
             diverging_epoch: None,
             log_start_offset: Offset::UNKNOWN,
+            preferred_read_replica: None,
             records: None,
             keep_queued: true,
             has_new_high_watermark: false,
         }
+    }
+
+    #[inline]
+    fn set_offsets(&mut self, log: &Log) {
+        self.high_watermark = log.high_watermark();
+        self.last_stable_offset = log.last_stable_offset();
+        self.log_start_offset = log.log_start_offset();
     }
 
     /// Whether the leader's log continues the reader's at the fetch offset.
@@ -119,6 +136,7 @@ impl LogReadResult {
     fn has_changes(&self, partition: &CachedPartition) -> bool {
         !self.is_valid_position()
             || self.records.is_some()
+            || self.preferred_read_replica.is_some()
             || self.high_watermark != partition.sent_high_watermark
             || self.log_start_offset != partition.sent_log_start_offset
     }
@@ -155,6 +173,14 @@ impl DelayedFetch {
                 || config.mechanisms.fetch_fencing != FetchFencing::FirstFetch,
             full_response,
             read_committed: request.isolation_level == 1,
+            accepts_follower: is_consumer
+                && version >= 11
+                && config.release.broker.serves_consumers_as_follower,
+            rack: if is_consumer && config.selects_replicas_by_rack {
+                request.rack.clone()
+            } else {
+                None
+            },
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes),
             max_bytes,
             high_watermark_propagation: config.mechanisms.high_watermark_propagation,
@@ -199,8 +225,9 @@ impl DelayedFetch {
                 }
             }
             result.is_watched = index == partition.index;
-            results.respond_immediately |=
-                !result.is_valid_position() || result.has_new_high_watermark;
+            results.respond_immediately |= !result.is_valid_position()
+                || result.has_new_high_watermark
+                || result.preferred_read_replica.is_some();
             results.total_bytes += result.records.as_ref().map_or(0, Bytes::len);
         }
         Ok(())
@@ -228,8 +255,20 @@ impl DelayedFetch {
                 return Err(error::OFFSET_OUT_OF_RANGE.into());
             }
         });
-        let leader = partition.check_current_leader_epoch(expected_epoch)?;
-        let follower = leader.follower(self.replica_id);
+        partition.check_leader_epoch(expected_epoch)?;
+        let leader = partition.leader();
+        if leader.is_none() && !self.accepts_follower {
+            return Err(error::NOT_LEADER_FOR_PARTITION.into());
+        }
+        if let (Some(rack), Some(leader)) = (&self.rack, leader) {
+            result.preferred_read_replica =
+                preferred_read_replica(rack, cached.fetch_offset, leader, replicas.metadata);
+            if result.preferred_read_replica.is_some() {
+                result.set_offsets(log);
+                return Ok(());
+            }
+        }
+        let follower = leader.and_then(|leader| leader.follower(self.replica_id));
         if self.replica_id.is_some() && follower.is_none() {
             return Err(error::UNKNOWN_TOPIC_OR_PARTITION.into());
         }
@@ -267,12 +306,10 @@ impl DelayedFetch {
             });
             result.aborted_transactions = Some(aborted.unwrap_or_default());
         }
-        result.high_watermark = log.high_watermark();
-        result.last_stable_offset = log.last_stable_offset();
-        result.log_start_offset = log.log_start_offset();
+        result.set_offsets(log);
         // Any fetch of a follower outside the ISR may add it to the ISR.
         result.keep_queued = records.is_some()
-            || follower.is_some_and(|follower| !leader.isr.contains(&follower.id));
+            || leader.zip(follower).is_some_and(|(leader, it)| !leader.isr.contains(&it.id));
         result.has_new_high_watermark = self.high_watermark_propagation
             == HighWatermarkPropagation::Immediate
             && follower.is_some_and(|it| it.last_sent_high_watermark < result.high_watermark);
@@ -365,7 +402,7 @@ impl DelayedFetch {
                     aborted_transactions: result.aborted_transactions.take(),
                     diverging_epoch: result.diverging_epoch.take(),
                     current_leader: None,
-                    preferred_read_replica: None,
+                    preferred_read_replica: result.preferred_read_replica,
                     records: result.records.take().unwrap_or_default(),
                 });
             }

@@ -102,6 +102,15 @@ impl DelayedProduce {
         }
     }
 
+    /// Fails partitions before anything is appended. The codes are in the order of the request.
+    pub fn refuse(&mut self, codes: &[i16]) {
+        for (status, code) in self.partitions.iter_mut().zip(codes) {
+            if *code != error::NONE {
+                status.error = *code;
+            }
+        }
+    }
+
     /// The next partition whose records are to be appended.
     pub fn next_partition(&mut self) -> Option<&mut ProducePartitionStatus> {
         self.partitions.get_mut(self.processed)

@@ -25,6 +25,7 @@ mod purgatory;
 mod replica_fetcher;
 mod replica_fetcher_manager;
 mod replica_manager;
+mod replica_selector;
 
 use std::borrow::Cow;
 
@@ -58,7 +59,8 @@ impl RequestId {
         match self.0 & 3 {
             0 => InternalSender::Groups,
             1 => InternalSender::Transactions,
-            _ => InternalSender::Markers,
+            2 => InternalSender::Markers,
+            _ => InternalSender::ConsumerGroups,
         }
     }
 
@@ -68,11 +70,13 @@ impl RequestId {
 }
 
 /// The parts of the broker that send it produce requests.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InternalSender {
     Groups = 0,
     Transactions = 1,
     Markers = 2,
+    /// Their records are appended however small the ISR is (`CoordinatorPartitionWriter`).
+    ConsumerGroups = 3,
 }
 
 /// An output of a [`ReplicaManager`] for the broker.

@@ -261,6 +261,13 @@ impl Partition {
     /// Checks that this broker is the leader in the epoch that a request expects (KIP-320). Returns
     /// the error code otherwise.
     pub fn check_current_leader_epoch(&self, expected: LeaderEpoch) -> Result<&LeaderState, i16> {
+        self.check_leader_epoch(expected)?;
+        self.leader().ok_or(error::NOT_LEADER_FOR_PARTITION)
+    }
+
+    /// The same for a request that a follower may answer, too.
+    #[inline]
+    pub fn check_leader_epoch(&self, expected: LeaderEpoch) -> Result<(), i16> {
         if self.config.mechanisms.fetch_fencing != FetchFencing::Off {
             if expected >= LeaderEpoch(0) && expected < self.leader_epoch {
                 return Err(error::FENCED_LEADER_EPOCH);
@@ -269,7 +276,7 @@ impl Partition {
                 return Err(error::UNKNOWN_LEADER_EPOCH);
             }
         }
-        self.leader().ok_or(error::NOT_LEADER_FOR_PARTITION)
+        Ok(())
     }
 
     /// Where the log of a follower with this last epoch and end offset leaves the leader's, if it

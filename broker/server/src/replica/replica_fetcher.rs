@@ -29,6 +29,7 @@ use machine::{
 };
 
 use super::ByTopic;
+use super::fetch_session::{FetchSessionCache, PartitionChange};
 use super::follower_truncation::{
     TruncationStart, offset_after_out_of_range, offset_truncation_state, start_truncation,
 };
@@ -46,6 +47,8 @@ pub(super) struct FetcherContext<'a, 'c> {
     pub broker_epoch: BrokerEpoch,
     pub partitions: &'a HostedPartitions,
     pub log_manager: &'a mut LogManager,
+    /// Consumers may wait for the high watermark of a follower.
+    pub fetch_sessions: &'a mut FetchSessionCache,
     pub cx: &'a mut BrokerContext<'c>,
     /// Set when the log directory has failed.
     pub disk_error: Option<DiskError>,
@@ -886,8 +889,13 @@ impl ReplicaFetcher {
             }
         }
         let high_watermark = data.high_watermark;
-        if high_watermark >= Offset::ZERO {
+        if high_watermark >= Offset::ZERO && high_watermark != log.high_watermark() {
             partition.update_follower_hw(high_watermark, log, fx.cx);
+            fx.fetch_sessions.partition_changed(
+                index,
+                PartitionChange::HighWatermark,
+                &self.config.mechanisms,
+            );
         }
         let leader_start = high_watermark.min(log.log_end_offset()).min(data.log_start_offset);
         log.maybe_increment_log_start_offset(leader_start, fx.cx);

@@ -35,10 +35,10 @@ use super::partition::{IsrUpdateStep, Partition, PartitionView};
 use super::purgatory::{BlockedRequests, Purgatory};
 use super::replica_fetcher::FetcherContext;
 use super::replica_fetcher_manager::ReplicaFetcherManager;
-use super::{BlockedOn, ReplicaEvent, RequestError, RequestId, report_rejection};
+use super::{BlockedOn, InternalSender, ReplicaEvent, RequestError, RequestId, report_rejection};
 use crate::config::{KafkaConfig, TopicConfig};
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::log::{AppendOrigin, LogError, LogEvent, LogManager};
+use crate::log::{AppendOrigin, LogError, LogEvent, LogManager, ProducerStateManager};
 use crate::metadata_cache::MetadataCache;
 use crate::topic_names;
 
@@ -208,17 +208,20 @@ impl ReplicaManager {
         self.complete_delayed_requests(ctx);
     }
 
+    /// `refusals` is empty, or has an error code for each partition of the request.
     pub fn produce(
         &mut self,
         id: RequestId,
         request: &ProduceRequest,
-        _version: i16,
+        refusals: &[i16],
         metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
         let ctx = &mut RequestContext::new(metadata, cx, events);
-        self.append_records(DelayedProduce::new(id, request, metadata), ctx);
+        let mut produce = DelayedProduce::new(id, request, metadata);
+        produce.refuse(refusals);
+        self.append_records(produce, ctx);
         self.complete_delayed_requests(ctx);
     }
 
@@ -320,6 +323,28 @@ impl ReplicaManager {
     pub fn leader_epoch(&self, partition: &TopicPartition) -> Option<LeaderEpoch> {
         let index = self.partitions.index_of(&partition.topic, partition.partition)?;
         self.partitions.get(index).map(Partition::leader_epoch)
+    }
+
+    /// The producers of a partition that this broker hosts, or the error code. `must_lead`: it has
+    /// to be the leader, too.
+    pub fn producers(
+        &mut self,
+        topic: &str,
+        number: i32,
+        must_lead: bool,
+        metadata: &MetadataCache,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<&mut ProducerStateManager, i16> {
+        metadata.partition_metadata(topic, number).ok_or(error::UNKNOWN_TOPIC_OR_PARTITION)?;
+        let index = self.partitions.index_of(topic, number);
+        let partition = index.and_then(|index| self.partitions.get(index));
+        let partition = partition.filter(|partition| !must_lead || partition.leader().is_some());
+        let partition = partition.ok_or(error::NOT_LEADER_FOR_PARTITION)?;
+        // While the disk is being read, the client has to try again.
+        self.log_manager
+            .log_mut(partition.log)
+            .producers(cx)
+            .map_err(|_| error::KAFKA_STORAGE_ERROR)
     }
 
     /// The leader of a partition as this broker's replica knows it, or else its metadata
@@ -622,6 +647,7 @@ impl ReplicaManager {
             broker_epoch: self.fence.broker_epoch,
             partitions: &self.partitions,
             log_manager: &mut self.log_manager,
+            fetch_sessions: &mut self.fetch_sessions,
             cx: ctx.cx,
             disk_error: None,
         };
@@ -707,8 +733,10 @@ impl ReplicaManager {
     fn append_records(&mut self, mut produce: DelayedProduce, ctx: &mut RequestContext<'_, '_>) {
         let acks = produce.acks;
         let is_internal = produce.id.is_internal();
+        let ignores_min_isr = is_internal && produce.id.sender() == InternalSender::ConsumerGroups;
+        let checked_acks = if ignores_min_isr { 1 } else { acks };
         while let Some(status) = produce.next_partition() {
-            match self.append_to_local_log(status, acks, is_internal, ctx) {
+            match self.append_to_local_log(status, checked_acks, is_internal, ctx) {
                 Ok(()) => {}
                 Err(RequestError::Code(code)) => status.error = code,
                 Err(RequestError::LogDirFailed(error)) => {
@@ -747,8 +775,8 @@ impl ReplicaManager {
         is_internal: bool,
         ctx: &mut RequestContext<'_, '_>,
     ) -> Result<(), RequestError> {
-        if status.index.is_some() {
-            // The records were already appended, and are now flushed.
+        if status.index.is_some() || status.error != error::NONE {
+            // The records were already appended and are now flushed, or they were refused.
             return Ok(());
         }
         let topic = &status.topic;

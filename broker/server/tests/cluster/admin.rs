@@ -414,7 +414,7 @@ fn incremental_changes_keep_the_other_configs() {
     INVALID_REQUEST: More than 1000 configs.
     "#);
     // The error message quotes the name, and would not fit into the response.
-    let outcome = cluster.outcome(1, alter(2, &long[..32_767], &[]), 1);
+    let outcome = cluster.outcome(1, alter(2, &"x".repeat(32_767), &[]), 1);
     assert!(outcome.contains("INVALID_TOPIC_EXCEPTION"));
 }
 

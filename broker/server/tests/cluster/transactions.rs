@@ -9,7 +9,7 @@ use kafka_wire::messages as m;
 use kafka_wire::messages::StrBytes;
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{Record, build_batch, in_transaction};
-use kafka_wire::release::table;
+use kafka_wire::release::{KafkaRelease, table};
 use sim::world::Fault;
 
 use super::harness::{Cluster, topic_name};
@@ -35,7 +35,11 @@ struct Session {
 
 impl Session {
     fn start(settings: &[(&str, &str)]) -> (Self, Producer) {
-        let mut cluster = Cluster::start(table::V2_5, 3, settings);
+        Self::start_on(table::V2_5, settings)
+    }
+
+    fn start_on(release: &'static KafkaRelease, settings: &[(&str, &str)]) -> (Self, Producer) {
+        let mut cluster = Cluster::start(release, 3, settings);
         cluster.create_topic("t", &[&[1, 3]]);
         cluster.create_topic("__transaction_state", &[&[2, 3]]);
         cluster.create_topic("__consumer_offsets", &[&[2, 3]]);
@@ -79,6 +83,10 @@ impl Session {
     /// Adds the partition, whether that works or not, and sends one record.
     fn send(&mut self, producer: Producer, sequence: i32) -> i16 {
         self.add(producer, &[0]);
+        self.produce(producer, sequence)
+    }
+
+    fn produce(&mut self, producer: Producer, sequence: i32) -> i16 {
         let batch = build_batch(&[Record { timestamp: -1, key: None, value: None }]);
         let records = in_transaction(&batch, producer, sequence);
         let partitions = [PartitionProduceData {
@@ -88,8 +96,12 @@ impl Session {
             ..Default::default()
         }]
         .into();
-        let request =
-            ProduceRequest { acks: -1, timeout_ms: 5_000, partitions, ..Default::default() };
+        let request = ProduceRequest {
+            transactional_id: Some(id()),
+            acks: -1,
+            timeout_ms: 5_000,
+            partitions,
+        };
         ask!(self.cluster, 1, Produce, 8, request).partitions[0].error_code
     }
 
@@ -276,4 +288,27 @@ fn records_are_deleted_on_all_live_replicas() {
     assert_eq!(session.delete_records(1, -1), (2, REQUEST_TIMED_OUT));
     session.cluster.run(25);
     assert_eq!(session.delete_records(1, -1), (3, NONE));
+}
+
+/// KIP-890. Without that check, the batch holds up `read_committed` consumers for ever.
+#[test]
+fn a_batch_that_arrives_after_the_end_of_its_transaction_is_refused() {
+    for (verifies, code, stable) in [("true", INVALID_TXN_STATE, 4), ("false", NONE, 2)] {
+        let settings = [("transaction.partition.verification.enable", verifies)];
+        let (mut session, producer) = Session::start_on(table::V3_9, &settings);
+        assert_eq!(session.send(producer, 0), NONE);
+        assert_eq!(session.end(producer, false), NONE);
+        assert_eq!(session.produce(producer, 1), code);
+        let other = build_batch(&vec![Record { timestamp: -1, key: None, value: None }; 2]);
+        let data =
+            PartitionProduceData { topic: topic_name("t"), records: other, ..Default::default() };
+        let request = ProduceRequest {
+            acks: -1,
+            timeout_ms: 5_000,
+            partitions: [data].into(),
+            ..Default::default()
+        };
+        assert_eq!(ask!(session.cluster, 1, Produce, 8, request).partitions[0].error_code, NONE);
+        assert_eq!(session.read_committed().0, stable);
+    }
 }

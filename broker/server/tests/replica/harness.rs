@@ -127,7 +127,7 @@ impl BrokerHarness {
         self.pending.insert(id.0, false);
         let config = self.config.topic_defaults.clone();
         self.call(|manager, metadata, cx, events| match request {
-            Request::Produce(body) => manager.produce(id, &body, version, metadata, cx, events),
+            Request::Produce(body) => manager.produce(id, &body, &[], metadata, cx, events),
             Request::Fetch(body) => manager.fetch(id, &body, version, metadata, cx, events),
             Request::ListOffsets(body) => {
                 manager.list_offsets(id, body, version, metadata, cx, events)

@@ -142,6 +142,9 @@ fn broker_rule(event: &BrokerEvent) -> Option<&'static str> {
         BrokerEvent::Group(_, GroupEvent::RebalanceStarted { .. }) => {
             "Members learn of a rebalance with their next heartbeat, and wait for each other."
         }
+        BrokerEvent::Group(_, GroupEvent::EpochBumped { .. }) => {
+            "A partition moves when its owner has given it up; each step waits for a heartbeat."
+        }
         BrokerEvent::Group(_, GroupEvent::OffsetsRemoved { have_expired: true, .. }) => {
             "Offsets are kept for offsets.retention.minutes after the last member has left."
         }

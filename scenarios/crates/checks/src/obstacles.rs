@@ -3,12 +3,14 @@
 //! the time in which it held. Diagnoses turn it into the rule or setting that decided.
 
 use broker::topic_names::{TRANSACTION_STATE, partition_for};
+use kafka_client::event::RequestFailure;
+use kafka_wire::error::ErrorCode;
 use machine::{Duration, Instant, SortedMap};
 use reports::run::Symptom;
 use sim::world::NodeId;
 
 use crate::history::faults::FaultKind;
-use crate::history::kafka::{BrokerKey, ObservedKafkaClient, ObservedPartition};
+use crate::history::kafka::{BrokerKey, ObservedKafkaClient, ObservedPartition, PartitionKey};
 use crate::history::waits::Wait;
 use crate::history::{History, MetadataOwner, Service, WorldQuery};
 
@@ -62,6 +64,12 @@ pub enum Obstacle {
     /// A disk with a replica has corrupted data.
     CorruptRecords,
     Rebalance,
+    /// The application has not polled for `max.poll.interval.ms`, and reads its records again.
+    PollInterval,
+    /// The application is still processing earlier records.
+    BusyApplication,
+    /// The consumer reads from this follower, which has left the ISR or which it cannot reach.
+    ReadReplica(NodeId),
     /// A `read_committed` consumer waits for the end of a transaction.
     OpenTransaction,
     /// Nothing in the cluster: the client backs off, looks for the leader, or catches up.
@@ -205,6 +213,7 @@ impl Survey<'_> {
             return (Obstacle::MemberSession, wait.partition);
         }
         let own = wait.partition.map(|index| &kafka.partitions[index]);
+        let key = own.and_then(|it| kafka.find_partition_key(&it.name.topic, it.name.partition));
         let own_obstacle =
             own.and_then(|partition| self.in_partition(partition, client.node, need));
         if let Some(obstacle) = own_obstacle {
@@ -230,11 +239,18 @@ impl Survey<'_> {
                 return found;
             }
         }
-        let key = own.and_then(|it| kafka.find_partition_key(&it.name.topic, it.name.partition));
         let leader = own.and_then(|partition| Some(partition.state.as_ref()?.leader));
-        let obstacle = if client.group.as_ref().is_some_and(|it| kafka.groups.is_rebalancing(it)) {
+        let is_instance_taken = wait.symptom == Symptom::NotInGroup
+            && client.last_error == Some(RequestFailure::Error(ErrorCode::UNRELEASED_INSTANCE_ID));
+        let obstacle = if client.poll_timer_expired_at.is_some_and(|at| at >= wait.from) {
+            Obstacle::PollInterval
+        } else if wait.symptom == Symptom::ReadsLate && client.busy_until >= self.history.now {
+            Obstacle::BusyApplication
+        } else if let Some(follower) = key.and_then(|key| self.useless_read_replica(client, key)) {
+            Obstacle::ReadReplica(follower)
+        } else if client.group.as_ref().is_some_and(|it| kafka.groups.is_rebalancing(it)) {
             Obstacle::Rebalance
-        } else if wait.symptom == Symptom::NoMemberReads {
+        } else if wait.symptom == Symptom::NoMemberReads || is_instance_taken {
             Obstacle::MemberSession
         } else if client.is_consumer() && own.is_some_and(|it| it.may_be_corrupt) {
             Obstacle::CorruptRecords
@@ -254,6 +270,19 @@ impl Survey<'_> {
             Obstacle::None
         };
         (obstacle, wait.partition)
+    }
+
+    fn useless_read_replica(
+        &self,
+        client: &ObservedKafkaClient,
+        key: PartitionKey,
+    ) -> Option<NodeId> {
+        let kafka = &self.history.kafka;
+        let follower = kafka.broker_by_id(client.read_replica(key, self.history.now)?)?;
+        let node = kafka.broker(follower).node;
+        let is_useful =
+            kafka.partition(key).isr.contains(&follower) && self.is_connected(client.node, node);
+        (!is_useful).then_some(node)
     }
 
     /// Whether a member of a group reaches no broker, while another one could take over.

@@ -317,7 +317,8 @@ impl Check for GroupOffsetsAsCommitted {
 
 declare_check! {
     /// When a heartbeat is accepted, the member stays in its group for `session.timeout.ms`, also
-    /// under the next coordinator, and nobody takes its `group.instance.id` (KIP-345).
+    /// under the next coordinator, and nobody takes its `group.instance.id` (KIP-345). In that
+    /// time no other member gets or commits a partition that it has not given up (KIP-848).
     ///
     /// Otherwise it loses its partitions without a commit, and records are processed twice. To
     /// break it: let a new coordinator load a group without its members.
@@ -326,7 +327,7 @@ declare_check! {
     /// still loading its groups (`GroupCoordinator.handleHeartbeat`).
     HealthyMemberStays {
         name: "healthy-member-stays",
-        rule: "A member whose heartbeats are accepted is not removed or fenced.",
+        rule: "A member whose heartbeats are accepted keeps its place and its partitions.",
         subscription: Kafka(GroupChanged { .. }),
         exemptions: [ClockMoved, CorruptDisk, LostRecords, LostMetadata, ForeignBrokers, Guests],
     }
@@ -344,7 +345,8 @@ impl Check for HealthyMemberStays {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::GroupChanged { by, group, event } = change else { return };
         match **event {
-            GroupEvent::JoinReceived { session_timeout_ms, .. } => {
+            GroupEvent::JoinReceived { session_timeout_ms, .. }
+            | GroupEvent::MemberJoined { session_timeout_ms, .. } => {
                 let longest = self.session_timeouts.entry(group.clone()).or_default();
                 *longest =
                     Duration::from_millis(session_timeout_ms.unsigned_abs().into()).max(*longest);

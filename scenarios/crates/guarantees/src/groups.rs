@@ -1,11 +1,10 @@
-//! The offsets that consumer groups have committed, and the membership of their consumers
-//! ("Consumer Offset Tracking" in the documentation, KIP-229, KIP-345).
+//! The offsets that consumer groups have committed ("Consumer Offset Tracking" in the
+//! documentation, KIP-229).
 
 use std::sync::Arc;
 
 use kafka_client::cluster_contents::ClusterContents;
 use kafka_client::event::OffsetCommit;
-use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 
@@ -181,21 +180,4 @@ impl Groups {
         let finding = Finding::new(Guarantee::GroupOffsets, Subject::Group(group.clone()), message);
         Some(finding.early_by(expires_at.duration_since(read.started_at)))
     }
-}
-
-/// A member stays in its group until `session_end`, which an accepted heartbeat has promised.
-pub fn judge_rejection(
-    group: &Arc<str>,
-    code: ErrorCode,
-    session_end: &mut Option<Instant>,
-    now: Instant,
-) -> Vec<Finding> {
-    if ![ErrorCode::UNKNOWN_MEMBER_ID, ErrorCode::FENCED_INSTANCE_ID].contains(&code) {
-        return Vec::new();
-    }
-    let Some(end) = session_end.take().filter(|end| *end > now) else { return Vec::new() };
-    let left = end.duration_since(now);
-    let message =
-        format!("a member of group {group} gets {code}, {left} before the end of its session");
-    vec![Finding::new(Guarantee::Membership, Subject::Group(group.clone()), message).early_by(left)]
 }

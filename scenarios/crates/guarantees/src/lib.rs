@@ -11,6 +11,7 @@ mod finding;
 mod groups;
 mod keys;
 mod logs;
+mod members;
 mod operations;
 mod pipelines;
 mod settings;
@@ -29,6 +30,7 @@ use machine::{Duration, Instant, SortedMap};
 pub use finding::{Finding, Guarantee, Subject};
 use groups::Groups;
 use logs::Logs;
+use members::Members;
 use operations::{OperationId, Operations};
 use pipelines::Pipelines;
 pub use settings::ServerProperties;
@@ -49,6 +51,7 @@ pub struct KafkaModel {
     topics: Topics,
     logs: Logs,
     groups: Groups,
+    members: Members,
     pipelines: Pipelines,
     processes: SortedMap<ClientId, ClientProcess>,
 }
@@ -61,9 +64,8 @@ struct ClientProcess {
     has_abandoned_request: bool,
     /// The current or next transaction of a transactional producer.
     transaction: Option<OperationId>,
-    join_sent_at: Instant,
-    /// Until when its heartbeats keep a member in its group.
-    session_end: Option<Instant>,
+    /// A member asks for committed offsets after this time, if at all.
+    offsets_asked_after: Instant,
 }
 
 impl KafkaModel {
@@ -74,6 +76,7 @@ impl KafkaModel {
     /// A process of a client starts. It will ask for the metadata of these topics.
     pub fn client_started<'a>(&mut self, client: ClientId, topics: impl Iterator<Item = &'a str>) {
         self.processes.remove(&client);
+        self.members.process_ended(client);
         self.pipelines.client_started(client);
         for topic in topics {
             self.topics.client_uses(topic);
@@ -112,7 +115,8 @@ impl KafkaModel {
         event: &KafkaClientEvent,
     ) -> Vec<Finding> {
         use KafkaClientEvent::*;
-        let Self { operations, topics, logs, groups, pipelines, processes } = self;
+        let Self { operations, topics, logs, groups, members, pipelines, processes } = self;
+        let findings = members.observe(now, client, event);
         let process = processes.entry(client).or_default();
         match event {
             Retrying { partition, batch, .. } => logs.retried(partition, client, *batch),
@@ -123,7 +127,7 @@ impl KafkaModel {
                 let transaction = process.transaction.expect("transactions were initialised");
                 operations.set_requested(transaction, *result == TransactionResult::Commit);
             }
-            TransactionEnded { result } => {
+            TransactionEnded { result, .. } => {
                 let transaction = process.transaction.replace(operations.prepare(now));
                 if *result == TransactionResult::Commit {
                     operations.succeeded(transaction.expect("transactions were initialised"), now);
@@ -145,21 +149,14 @@ impl KafkaModel {
             CommitAcknowledged => {
                 operations.succeeded(process.request.take().expect("a commit was sent"), now);
             }
-            JoinGroupSent { .. } => {
-                process.join_sent_at = now;
-                process.session_end = None;
-            }
-            HeartbeatAccepted { session_left } => process.session_end = Some(now + *session_left),
-            GroupRequestRejected { group, code, .. } => {
-                return groups::judge_rejection(group, *code, &mut process.session_end, now);
-            }
+            JoinGroupSent { .. } | PartitionsAssigned { .. } => process.offsets_asked_after = now,
             OffsetFetched { group, partition, offset } => {
                 pipelines.offset_fetched(client, group, partition, *offset);
                 return groups.judge_fetch(
                     group,
                     partition,
                     *offset,
-                    process.join_sent_at,
+                    process.offsets_asked_after,
                     operations,
                 );
             }
@@ -195,7 +192,7 @@ impl KafkaModel {
             }
             _ => {}
         }
-        Vec::new()
+        findings
     }
 
     /// Judges the replicas of a partition at any moment, for example when they are assigned.

@@ -185,7 +185,7 @@ impl Story {
 
     fn end_transaction(&mut self, result: TransactionResult) {
         self.observe(CLIENT, &KafkaClientEvent::TransactionEnding { result });
-        self.observe(CLIENT, &KafkaClientEvent::TransactionEnded { result });
+        self.observe(CLIENT, &KafkaClientEvent::TransactionEnded { result, next: None });
     }
 
     fn append_marker(&mut self) {

@@ -3,13 +3,16 @@
 //! Omitted settings have the defaults of the real ZooKeeper and Kafka clients.
 
 use broker::topic_names::TRANSACTION_STATE;
-use kafka_client::{ConsumerConfig, GroupMembershipConfig, ProducerConfig, TransactionConfig};
+use kafka_client::{
+    ConsumerConfig, GroupMembershipConfig, GroupProtocol, ProducerConfig, TransactionConfig,
+};
 use kafka_wire::release::KafkaRelease;
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use toml::de::DeValue;
 
+use crate::client_properties::{CONSUMER, PRODUCER, read_with};
 use crate::file_context::{Located, ReferenceKind, Span};
 use crate::selector::{self, Selector};
 use crate::table_reader::{TableReader, describe, number};
@@ -126,6 +129,18 @@ pub struct ProducerWorkload {
     pub delivery_timeout: Option<Duration>,
     pub request_timeout: Option<Duration>,
     pub in_flight: Option<u32>,
+    /// `batch.size`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch_bytes: Option<u32>,
+    /// `buffer.memory`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub buffer_bytes: Option<u64>,
+    /// `max.block.ms`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub block_max: Option<Duration>,
+    /// `metadata.max.age.ms`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metadata_age_max: Option<Duration>,
 }
 
 /// `acks`
@@ -164,6 +179,30 @@ pub struct ConsumerWorkload {
     pub commit_interval: Option<Duration>,
     pub session_timeout: Option<Duration>,
     pub request_timeout: Option<Duration>,
+    /// Its `group.instance.id`, if that is not its name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instance_id: Option<String>,
+    /// `None` for the classic protocol with eager rebalances.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<GroupProtocol>,
+    /// `heartbeat.interval.ms`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub heartbeat_interval: Option<Duration>,
+    /// How long the application needs for one record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub processing_time: Option<Duration>,
+    /// `max.poll.records`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub poll_records_max: Option<u32>,
+    /// `max.poll.interval.ms`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub poll_interval_max: Option<Duration>,
+    /// `client.rack`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rack: Option<String>,
+    /// `metadata.max.age.ms`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metadata_age_max: Option<Duration>,
 }
 
 /// `request.timeout.ms` of producers and consumers.
@@ -204,19 +243,20 @@ impl ProducerWorkload {
             retries: self.retries.unwrap_or(2_147_483_647),
             retry_backoff: self.retry_backoff.unwrap_or(RETRY_BACKOFF),
             linger: self.linger.unwrap_or(defaults.linger),
-            batch_bytes: 16_384,
+            batch_bytes: self.batch_bytes.unwrap_or(16_384),
             in_flight_max: self.in_flight.unwrap_or(5),
             request_timeout: self.request_timeout.unwrap_or(REQUEST_TIMEOUT),
             delivery_timeout: self.delivery_timeout.unwrap_or(DELIVERY_TIMEOUT),
-            buffer_bytes: 32 * 1024 * 1024,
-            metadata_age_max: METADATA_AGE_MAX,
+            buffer_bytes: self.buffer_bytes.unwrap_or(32 * 1024 * 1024),
+            block_max: self.block_max,
+            metadata_age_max: self.metadata_age_max.unwrap_or(METADATA_AGE_MAX),
         }
     }
 }
 
 impl ConsumerWorkload {
-    /// The settings of a consumer of this release.
-    pub fn config(&self, release: &'static KafkaRelease) -> ConsumerConfig {
+    /// The settings of a consumer of this release that has this name.
+    pub fn config(&self, name: &str, release: &'static KafkaRelease) -> ConsumerConfig {
         let commits = self.output.as_ref().is_none_or(|output| output.transactions.is_none());
         let session_timeout = release.client_defaults.session_timeout;
         ConsumerConfig {
@@ -228,13 +268,19 @@ impl ConsumerWorkload {
             fetch_wait_max: Duration::from_millis(500),
             request_timeout: self.request_timeout.unwrap_or(REQUEST_TIMEOUT),
             retry_backoff: RETRY_BACKOFF,
-            metadata_age_max: METADATA_AGE_MAX,
+            metadata_age_max: self.metadata_age_max.unwrap_or(METADATA_AGE_MAX),
+            rack: self.rack.clone(),
+            processing_time: self.processing_time.unwrap_or_default(),
+            poll_records_max: self.poll_records_max.unwrap_or(500),
             group: self.group.as_deref().map(|id| GroupMembershipConfig {
                 id: id.into(),
                 session_timeout: self.session_timeout.unwrap_or(session_timeout),
-                is_static: self.is_static,
-                heartbeat_interval: HEARTBEAT_INTERVAL,
-                poll_interval_max: Duration::from_secs(300),
+                protocol: self.protocol.clone().unwrap_or_default(),
+                instance_id: self
+                    .is_static
+                    .then(|| self.instance_id.as_deref().unwrap_or(name).into()),
+                heartbeat_interval: self.heartbeat_interval.unwrap_or(HEARTBEAT_INTERVAL),
+                poll_interval_max: self.poll_interval_max.unwrap_or(Duration::from_secs(300)),
                 auto_commit: commits
                     .then_some(self.commit_interval.unwrap_or(Duration::from_secs(5))),
             }),
@@ -371,8 +417,8 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
 
 fn read_workload(work: &str, fields: &mut TableReader<'_>) -> Option<ClientWorkload> {
     match work {
-        "produce" => return read_produce(fields).map(ClientWorkload::Produce),
-        "consume" => return read_consume(fields).map(ClientWorkload::Consume),
+        "produce" => return read_with(PRODUCER, fields, read_produce).map(ClientWorkload::Produce),
+        "consume" => return read_with(CONSUMER, fields, read_consume).map(ClientWorkload::Consume),
         _ => {}
     }
     let path = read_path(fields);
@@ -469,7 +515,23 @@ fn read_produce(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     let every = read_rate(fields);
     let records = fields.number("records", "Records in a batch: 1 by default", 1..=100_000);
     let batches = fields.number("batches", "Ends after this many batches", 1..=u64::MAX);
-    Some(ProducerWorkload { every: every?, records: records.unwrap_or(1), batches, ..producer? })
+    let about = "max.block.ms: a record is given up when `send` has blocked for so long";
+    let block_max = fields.duration("max-block", about).map(|span| span.value);
+    if block_max.is_some() && producer.as_ref().is_some_and(|it| it.transactions.is_some()) {
+        let report = fields.cx.error(
+            "E0408",
+            &fields.key_span("max-block"),
+            "max.block.ms is not simulated for transactions",
+        );
+        report.help("leave it out: the application repeats a call that times out");
+    }
+    Some(ProducerWorkload {
+        every: every?,
+        records: records.unwrap_or(1),
+        batches,
+        block_max,
+        ..producer?
+    })
 }
 
 /// Reads the settings of a producer without its load.
@@ -499,6 +561,14 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
         keys: fields.number("keys", "How many different keys the records have", 1..=1_000_000),
         tombstone_every: read_tombstones(fields),
         batches: None,
+        batch_bytes: fields.number("batch-size", "batch.size in bytes", 0..=1_000_000),
+        buffer_bytes: fields.number(
+            "buffer-memory",
+            "buffer.memory in bytes: `send` blocks while it is full",
+            1..=u64::MAX,
+        ),
+        block_max: None,
+        metadata_age_max: read_interval(fields, "metadata-max-age", "metadata.max.age.ms"),
         retries: fields.number("retries", "retries", 0..=2_147_483_647),
         topic: topic?,
         every: Duration::ZERO,
@@ -519,7 +589,28 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     };
     check_delivery(&produce.config(KafkaRelease::FIXED), fields);
     check_idempotence(&produce, fields);
+    if produce.buffer_bytes.is_some_and(|buffer| {
+        buffer < u64::from(produce.bytes.max(produce.batch_bytes.unwrap_or(16_384)))
+    }) {
+        let report = fields.cx.error(
+            "E0114",
+            &fields.value_span("buffer-memory"),
+            "the buffer has no room for one batch",
+        );
+        report
+            .label("every `send` would fail")
+            .help("make it larger than `batch-size` and `bytes`");
+    }
     Some(produce)
+}
+
+/// A duration of at least a millisecond.
+fn read_interval(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<Duration> {
+    let span = fields.duration(key, about)?;
+    if span.value.as_millis() == 0 {
+        fields.cx.error("E0105", &span.span, format!("`{key}` must be at least 1ms"));
+    }
+    Some(span.value)
 }
 
 /// `None` for a producer without transactions.
@@ -531,25 +622,24 @@ fn read_transactions(fields: &mut TableReader<'_>) -> Option<TransactionConfig> 
         fields.cx.error("E0305", &id.span, "a transactional id has 1 to 255 bytes");
     }
     let mut span = |key, about, default_ms| {
-        let span = fields.duration(key, about);
-        if let Some(span) = span.as_ref().filter(|span| span.value.as_millis() == 0) {
-            fields.cx.error("E0105", &span.span, format!("`{key}` must be at least 1ms"));
-        }
-        span.map_or(Duration::from_millis(default_ms), |span| span.value)
+        read_interval(fields, key, about).unwrap_or(Duration::from_millis(default_ms))
     };
     let timeout = span("transaction-timeout", "transaction.timeout.ms: 60s by default", 60_000);
     let duration = span("commit-after", "How long a transaction is open: 100ms by default", 100);
     let abort_every =
         fields.number("abort-every", "Aborts one in this many transactions", 1..=u64::MAX);
+    let about = "1 for a client that does not know version 2 (KIP-890), which Kafka 4 uses";
+    let version: Option<u8> = fields.number("transaction-version", about, 1..=2);
     if is_transactional || id.is_some() {
         return Some(TransactionConfig {
             id: id.map(|id| id.value),
             timeout,
             duration,
             abort_every,
+            uses_version_1: version == Some(1),
         });
     }
-    let key = ["transaction-timeout", "commit-after", "abort-every"]
+    let key = ["transaction-timeout", "commit-after", "abort-every", "transaction-version"]
         .into_iter()
         .find(|key| fields.has(key))?;
     fields.report_missing("transactional").help(format!("`{key}` is for transactions"));
@@ -657,7 +747,9 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
     let from_beginning = fields.word("from", "Where it begins", &words).unwrap_or(true);
     let levels = [("read_uncommitted", false), ("read_committed", true)];
     let read_committed = fields.word("isolation-level", "isolation.level", &levels);
-    let output = fields.table("output", "Writes one record for each that it reads", read_producer);
+    let output = fields.table("output", "Writes one record for each that it reads", |fields| {
+        read_with(PRODUCER, fields, read_producer)
+    });
     if output.as_ref().is_some_and(|output| output.transactions.is_some()) {
         fields.not_both("output", "commit-interval");
     }
@@ -675,20 +767,54 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
     let is_static = fields.flag("static", "group.instance.id: a restart causes no rebalance");
     let commit_interval =
         fields.duration("commit-interval", "auto.commit.interval.ms: 5s by default");
-    let of_groups = ["members", "static", "commit-interval", "output"];
+    let instance_id =
+        fields.text("instance-id", "group.instance.id, if it is not the client's name");
+    fields.not_both("instance-id", "static");
+    let protocol = read_protocol(fields);
+    let heartbeat_interval =
+        read_interval(fields, "heartbeat-interval", "heartbeat.interval.ms: 3s by default");
+    let about = "max.poll.interval.ms: a member that needs longer leaves its group; 5m by default";
+    let poll_interval_max = read_interval(fields, "max-poll-interval", about);
+    let of_groups = [
+        "members",
+        "static",
+        "instance-id",
+        "commit-interval",
+        "output",
+        "protocol",
+        "assignor",
+        "heartbeat-interval",
+        "max-poll-interval",
+    ];
     if let Some(key) = of_groups.into_iter().find(|key| fields.has(key) && !fields.has("group")) {
         fields.report_missing("group").help(format!("`{key}` is for the members of a group"));
     }
     if let Some(group) = group.as_ref().filter(|it| it.is_empty() || it.len() > 255) {
         cx.error("E0305", &group.span, "the name of a group has 1 to 255 bytes");
     }
-    if let Some(timeout) = session_timeout.as_ref().filter(|it| it.value <= HEARTBEAT_INTERVAL) {
-        cx.error("E0105", &timeout.span, "a session must be longer than the 3s between heartbeats");
+    let between = heartbeat_interval.unwrap_or(HEARTBEAT_INTERVAL);
+    if let Some(timeout) = session_timeout.as_ref().filter(|it| it.value <= between) {
+        cx.error(
+            "E0105",
+            &timeout.span,
+            format!("a session must be longer than the {between} between heartbeats"),
+        );
     }
     if let Some(interval) = commit_interval.as_ref().filter(|it| it.value == Duration::ZERO) {
         cx.error("E0105", &interval.span, "there must be time between two commits");
     }
     let request_timeout = fields.duration("request-timeout", "request.timeout.ms");
+    let processing_time = fields.duration(
+        "processing-time",
+        "How long the application needs for one record: no time by default",
+    );
+    let poll_records_max =
+        fields.number("max-poll-records", "max.poll.records: 500 by default", 1..=2_147_483_647);
+    let rack = fields.text(
+        "rack",
+        "client.rack: it reads from a follower in this rack, if the brokers select one",
+    );
+    let metadata_age_max = read_interval(fields, "metadata-max-age", "metadata.max.age.ms");
     let partitions: Vec<_> = partitions.into_iter().collect::<Option<_>>()?;
     for (partition, span) in &partitions {
         mention_partition(topic.as_ref(), *partition, span, fields);
@@ -707,11 +833,56 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
         partitions: is_limited.then(|| partitions.into_iter().map(|(number, _)| number).collect()),
         group: group.map(|group| group.value),
         members,
-        is_static,
+        is_static: is_static || instance_id.is_some(),
+        instance_id: instance_id.map(|id| id.value),
+        protocol,
+        heartbeat_interval,
+        processing_time: processing_time.map(|span| span.value),
+        poll_records_max,
+        poll_interval_max,
+        rack: rack.map(|rack| rack.value),
+        metadata_age_max,
         commit_interval: commit_interval.map(|span| span.value),
         session_timeout: session_timeout.map(|span| span.value),
         request_timeout: request_timeout.map(|span| span.value),
     })
+}
+
+/// Like Kafka's consumer, refuses the settings of the other protocol (`ConsumerConfig`).
+fn read_protocol(fields: &mut TableReader<'_>) -> Option<GroupProtocol> {
+    let about = "group.protocol: `consumer` is that of KIP-848, since Kafka 4.0";
+    let is_new =
+        fields.word("protocol", about, &[("classic", false), ("consumer", true)]).unwrap_or(false);
+    let about =
+        "partition.assignment.strategy, or with the consumer protocol group.remote.assignor";
+    let assignor = fields.word(
+        "assignor",
+        about,
+        &["range", "cooperative-sticky", "uniform"].map(|name| (name, name)),
+    );
+    let cx = fields.cx;
+    let (protocol, foreign_assignor) =
+        if is_new { ("consumer", "cooperative-sticky") } else { ("classic", "uniform") };
+    if assignor == Some(foreign_assignor) {
+        let message = format!("the {protocol} protocol has no assignor `{foreign_assignor}`");
+        cx.error("E0114", &fields.value_span("assignor"), message)
+            .label("the consumer would not start");
+    }
+    if !is_new {
+        return (assignor == Some("cooperative-sticky")).then_some(GroupProtocol::Cooperative);
+    }
+    for (key, setting) in
+        [("session-timeout", "session.timeout.ms"), ("heartbeat-interval", "heartbeat.interval.ms")]
+    {
+        if fields.has(key) {
+            let message = format!("with the consumer protocol, the brokers decide on {setting}");
+            let report = cx
+                .error("E0114", &fields.key_span(key), message)
+                .label("the consumer would not start");
+            report.help(format!("set `group.consumer.{setting}` in `kafka-config`"));
+        }
+    }
+    Some(GroupProtocol::Consumer { assignor: assignor.map(str::to_owned) })
 }
 
 fn read_tombstones(fields: &mut TableReader<'_>) -> Option<u32> {

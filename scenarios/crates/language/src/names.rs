@@ -3,7 +3,9 @@
 use broker::config;
 use broker::mechanism::Mechanisms;
 use cluster::{Broker, Cluster};
+use kafka_client::GroupProtocol;
 use kafka_wire::id::TopicPartition;
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use machine::{SortedMap, SortedSet};
 
@@ -286,6 +288,7 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
         let checker = NameChecker { script, names, cx };
         checker.check_hosts();
         check_zones(script, cluster, cx);
+        check_group_protocols(script, cluster, cx);
         if cluster.is_kraft() {
             checker.check_fits_kraft();
         } else {
@@ -305,6 +308,33 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
         let checker = NameChecker { script, names: &ScenarioNames::default(), cx };
         for reference in &script.references {
             checker.check_in_script(reference);
+        }
+    }
+}
+
+/// Kafka's consumer fails with `UnsupportedVersionException`, or has no such assignor.
+fn check_group_protocols(script: &ScenarioFile, cluster: &Cluster, cx: &FileContext) {
+    for client in &script.clients {
+        let ClientWorkload::Consume(consume) = &client.work else { continue };
+        let (what, since, has_it): (_, _, fn(&KafkaRelease) -> bool) = match consume.protocol {
+            Some(GroupProtocol::Consumer { .. }) => {
+                ("the consumer protocol (KIP-848)", "4.0", |it| {
+                    it.coordinators.is_new_group_coordinator
+                })
+            }
+            Some(GroupProtocol::Cooperative) => {
+                ("cooperative rebalancing (KIP-429)", "2.5", |it| {
+                    it.clients.reads_without_coordinator
+                })
+            }
+            _ => continue,
+        };
+        if let Some(broker) = cluster.brokers.iter().find(|broker| !has_it(broker.release)) {
+            let message = format!("Kafka {} does not have {what}", broker.release.name());
+            let report =
+                cx.error("E0408", &client.id.span, message).label("this consumer needs it");
+            report.help(format!("it is simulated since Kafka {since}"));
+            return;
         }
     }
 }

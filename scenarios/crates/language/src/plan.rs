@@ -89,7 +89,9 @@ impl Client {
     ) -> Option<ClientConfig> {
         let kind = match &self.work {
             ClientWorkload::Produce(produce) => ClientKind::Producer(produce.config(release)),
-            ClientWorkload::Consume(consume) => ClientKind::Consumer(consume.config(release)),
+            ClientWorkload::Consume(consume) => {
+                ClientKind::Consumer(consume.config(&self.id, release))
+            }
             _ => return None,
         };
         let id = self.id.clone();

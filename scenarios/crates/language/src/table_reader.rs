@@ -53,6 +53,12 @@ pub fn describe<T>(source: &str, read: impl FnOnce(&mut TableReader<'_>) -> T) -
     reader.schema.expect("it was just set")
 }
 
+/// Formats a TOML string.
+pub fn toml_string(text: &str) -> String {
+    // JSON strings are valid TOML, except that TOML also requires DEL to be escaped.
+    serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007F")
+}
+
 /// The schema of a string.
 pub fn string() -> Json {
     json!({ "type": "string" })
@@ -93,10 +99,15 @@ impl<'a> TableReader<'a> {
         Self::new(cx, document.get_ref(), 0..0, name).read_all(read)
     }
 
-    fn read_all<T>(mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+    /// Reports all keys that `read` does not request.
+    pub fn read_all<T>(mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
         let result = read(&mut self);
         self.report_unknown_keys();
         result
+    }
+
+    pub fn entries(&self) -> &'a DeTable<'a> {
+        self.table
     }
 
     /// The value at `key`. `schema` returns the schema of valid values.

@@ -14,6 +14,14 @@ use crate::config::GroupConfig;
 use crate::event::{BrokerContext, BrokerEvent, GroupEvent};
 use crate::replica::RequestId;
 
+/// What identifies a request and its client.
+pub struct ClientRequest {
+    pub id: RequestId,
+    pub version: i16,
+    pub client_id: Option<String>,
+    pub client_host: Arc<str>,
+}
+
 pub struct GroupContext<'a, 'c> {
     pub config: &'a GroupConfig,
     pub cx: &'a mut BrokerContext<'c>,

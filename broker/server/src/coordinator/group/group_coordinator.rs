@@ -2,7 +2,7 @@
 //! `GroupMetadataManager`): answers the requests of their members, stores their state, and loads it
 //! when the broker becomes the leader of a partition.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,7 +14,7 @@ use kafka_wire::record_batch::{
     EndTransactionMarker, RecordBatchHeader, build_batch, in_transaction, read_records,
 };
 use kafka_wire::release::KafkaRelease;
-use kafka_wire::{Request, Response};
+use kafka_wire::{ApiError, Request, Response};
 use m::delete_groups_response::DeletableGroupResult;
 use m::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use m::leave_group_request::MemberIdentity;
@@ -22,33 +22,33 @@ use m::leave_group_response::MemberResponse;
 use m::list_groups_response::ListedGroup;
 use m::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use m::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
-use m::offset_fetch_response::{OffsetFetchResponsePartition, OffsetFetchResponseTopic};
+use m::offset_fetch_request::OffsetFetchRequestGroup;
+use m::offset_fetch_response::{
+    OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
+};
 use machine::{Duration, Instant, SortedMap, Ticket, defect};
 
-use super::group_context::{AfterAppend, GroupAppend, GroupContext, GroupEffects};
+use super::consumer::{ConsumerGroupManager, ConsumerGroupRecord};
+use super::group_context::{AfterAppend, ClientRequest, GroupAppend, GroupContext, GroupEffects};
 use super::group_metadata::{
     DelayedRequest, GroupMetadata, GroupState, JoinRequest, MemberMetadata, text,
 };
 use super::group_records::{GroupRecord, OffsetAndMetadata, StoredGroup};
+use super::offset_fetch::{fetch_response, requested_groups};
 use super::transactional_offsets::{OffsetKey, PendingOffsets, commit_response, plain_request};
 use crate::config::{GroupConfig, KafkaConfig};
-use crate::coordinator::internal_topic::{PartitionReader, append_request, fits, partition_count};
-use crate::event::{BrokerContext, BrokerEvent, GroupEvent};
+use crate::coordinator::internal_topic::{PartitionReader, append_request, partition_count};
+use crate::event::{BrokerContext, BrokerEvent, GroupEvent, LoadedGroup};
 use crate::metadata_cache::MetadataCache;
 use crate::replica::{InternalSender, ReplicaManager, RequestId};
 use crate::topic_names::{CONSUMER_OFFSETS, MAX_NAME_LENGTH, partition_for};
+use crate::wire_lists::group_by_topic;
 
 /// READ, DELETE and DESCRIBE as bits (`AclOperation`): everything that is allowed for a group
 /// without an authorizer.
 const ALL_GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8;
-
-/// What identifies a request and its client.
-pub struct ClientRequest {
-    pub id: RequestId,
-    pub version: i16,
-    pub client_id: Option<String>,
-    pub client_host: Arc<str>,
-}
+/// DESCRIBE_CONFIGS and ALTER_CONFIGS, for releases in which groups have configs.
+const CONFIG_OPERATIONS: i32 = 1 << 10 | 1 << 11;
 
 /// An output for the broker.
 #[derive(Debug)]
@@ -66,6 +66,7 @@ pub struct GroupCoordinator {
     /// By loaded partition.
     pending_offsets: SortedMap<i32, PendingOffsets>,
     groups: SortedMap<Arc<str>, GroupMetadata>,
+    consumer_groups: ConsumerGroupManager,
     effects: GroupEffects,
     /// Appends in progress, by their internal requests.
     appends: SortedMap<RequestId, AfterAppend>,
@@ -78,6 +79,7 @@ pub struct GroupCoordinator {
 struct PartitionLoad {
     pending_offsets: PendingOffsets,
     groups: SortedMap<String, StoredGroup>,
+    consumer_groups: Vec<ConsumerGroupRecord>,
     offsets: SortedMap<(String, TopicPartition), OffsetAndMetadata>,
 }
 
@@ -88,9 +90,12 @@ impl PartitionLoad {
                 .offsets
                 .extend(self.pending_offsets.complete(header.producer_id, marker.result));
         }
-        let records = read_records(batch).unwrap_or_default();
-        let records = records.iter().filter_map(|(_, it)| GroupRecord::from_record(it));
-        records.for_each(|record| self.apply(record, header));
+        for (_, record) in read_records(batch).unwrap_or_default() {
+            match GroupRecord::from_record(&record) {
+                Some(record) => self.apply(record, header),
+                None => self.consumer_groups.extend(ConsumerGroupRecord::from_record(&record)),
+            }
+        }
     }
 
     fn apply(&mut self, record: GroupRecord, header: &RecordBatchHeader) {
@@ -123,6 +128,7 @@ impl GroupCoordinator {
             partitions: SortedMap::new(),
             pending_offsets: SortedMap::new(),
             groups: SortedMap::new(),
+            consumer_groups: ConsumerGroupManager::new(config.release.coordinators),
             effects: GroupEffects::default(),
             appends: SortedMap::new(),
             last_append: 0,
@@ -135,7 +141,11 @@ impl GroupCoordinator {
     }
 
     pub fn take_outputs(&mut self, cx: &BrokerContext<'_>) -> Vec<GroupOutput> {
-        if self.effects.responses.is_empty() && self.effects.appends.is_empty() {
+        let of_consumer_groups = self.consumer_groups.take_appends();
+        if self.effects.responses.is_empty()
+            && self.effects.appends.is_empty()
+            && of_consumer_groups.is_empty()
+        {
             return Vec::new();
         }
         let responses = std::mem::take(&mut self.effects.responses).into_iter();
@@ -160,7 +170,38 @@ impl GroupCoordinator {
             };
             outputs.push(GroupOutput::Append(id, request));
         }
+        for (id, partition, records) in of_consumer_groups {
+            // The responses have timeouts of their own.
+            let timeout = Duration::from_secs(u32::MAX.into());
+            let request =
+                append_request(CONSUMER_OFFSETS, partition, build_batch(&records), timeout);
+            outputs.push(GroupOutput::Append(id, request));
+        }
         outputs
+    }
+
+    /// The partition of the offsets topic that stores a group.
+    pub fn partition_of(&self, group: &str, metadata: &MetadataCache) -> TopicPartition {
+        let count =
+            partition_count(CONSUMER_OFFSETS, self.config.offsets_topic_partitions, metadata);
+        TopicPartition::new(CONSUMER_OFFSETS, partition_for(group, count))
+    }
+
+    /// Answers TxnOffsetCommit with an error for all partitions.
+    pub fn refuse_commit(&mut self, id: RequestId, request: m::TxnOffsetCommitRequest, code: i16) {
+        let topics = plain_request(request).topics.into_iter().map(|topic| {
+            let partitions = topic.partitions.iter().map(|it| OffsetCommitResponsePartition {
+                partition_index: it.partition_index,
+                error_code: code,
+            });
+            OffsetCommitResponseTopic {
+                partitions: partitions.collect(),
+                name: topic.name,
+                topic_id: topic.topic_id,
+            }
+        });
+        let response = m::OffsetCommitResponse::default().with_topics(topics.collect());
+        self.effects.responses.push((id, commit_response(response, true)));
     }
 
     /// Handles a request of a group member or an admin client.
@@ -178,27 +219,53 @@ impl GroupCoordinator {
             Request::JoinGroup(body) => return self.join(client, body, partitions, cx),
             Request::SyncGroup(body) => return self.sync(client, &body, partitions, cx),
             Request::OffsetCommit(body) => {
-                return self.commit_offsets(client, &body, None, partitions, metadata, cx);
+                return self.commit_offsets(client, body, None, partitions, metadata, cx);
             }
             Request::TxnOffsetCommit(body) => {
                 let id = body.producer_id.0;
                 let epoch = body.producer_epoch;
                 let body = plain_request(body);
                 let producer = Some(ProducerIdAndEpoch { id, epoch });
-                return self.commit_offsets(client, &body, producer, partitions, metadata, cx);
+                return self.commit_offsets(client, body, producer, partitions, metadata, cx);
             }
             Request::Heartbeat(body) => self.heartbeat(&body, partitions, cx).into(),
-            Request::LeaveGroup(body) => self.leave(client.version, body, partitions, cx).into(),
+            Request::LeaveGroup(body) => return self.leave(&client, body, partitions, cx),
+            Request::ConsumerGroupHeartbeat(body) => {
+                match self.consumer_group_heartbeat(&client, body, partitions, metadata, cx) {
+                    Ok(()) => return,
+                    Err(error) => ConsumerGroupManager::failed_heartbeat(error),
+                }
+            }
+            Request::ConsumerGroupDescribe(body) => {
+                self.describe_consumer_groups(&body, partitions, metadata).into()
+            }
             Request::OffsetFetch(body) => {
-                let response = self.fetch_offsets(client.version, &body, partitions);
-                report_fetched(&body.group_id.0, &response, metadata, cx);
-                response.into()
+                let require_stable = body.require_stable;
+                let mut groups = Vec::new();
+                // Each only once: a short request could ask for a large group a million times.
+                let mut seen = BTreeSet::new();
+                for asked in requested_groups(body, client.version) {
+                    if seen.insert(asked.group_id.clone()) {
+                        let group = self.fetch_offsets(
+                            client.version,
+                            &asked,
+                            require_stable,
+                            partitions,
+                            metadata,
+                        );
+                        report_fetched(&group, metadata, cx);
+                        groups.push(group);
+                    }
+                }
+                fetch_response(groups, client.version).into()
             }
             Request::OffsetDelete(body) => {
                 self.delete_offsets(&body, partitions, metadata, cx).into()
             }
-            Request::DescribeGroups(body) => self.describe_groups(&body, partitions).into(),
-            Request::ListGroups(_) => self.list_groups().into(),
+            Request::DescribeGroups(body) => {
+                self.describe_groups(&body, client.version, partitions).into()
+            }
+            Request::ListGroups(body) => self.list_groups(&body).into(),
             Request::DeleteGroups(body) => self.delete_groups(&body, partitions, cx).into(),
             other => unreachable!("{} is answered elsewhere", other.api().name()),
         };
@@ -260,6 +327,15 @@ impl GroupCoordinator {
         }
     }
 
+    /// The same for the records of consumer groups. Call [`Self::load`] next.
+    pub fn group_records_appended(&mut self, id: RequestId, code: i16, cx: &mut BrokerContext<'_>) {
+        let (consumer_groups, mut ctx) = self.split_consumer_groups(cx);
+        if let Some(partition) = consumer_groups.append_completed(id, code, &mut ctx) {
+            self.leader_resigned(partition, cx);
+            self.leader_elected(partition);
+        }
+    }
+
     /// A marker is committed in a partition of the offsets topic (`handleTxnCompletion`).
     pub fn transaction_completed(
         &mut self,
@@ -304,11 +380,13 @@ impl GroupCoordinator {
                 group.next_timeout().into_iter().for_each(|at| ctx.schedule(at));
             }
             groups.retain(|_, group| !group.was_never_used());
+            let (consumer_groups, mut ctx) = self.split_consumer_groups(cx);
+            consumer_groups.handle_timeouts(&mut ctx);
         }
         if self.next_expiration.is_some_and(|at| at <= now) {
             self.remove_expired_groups(cx);
             let interval = self.config.offsets_retention_check_interval;
-            self.next_expiration = (!self.groups.is_empty()).then(|| now + interval);
+            self.next_expiration = self.has_groups().then(|| now + interval);
         }
     }
 
@@ -318,6 +396,18 @@ impl GroupCoordinator {
     ) -> (&'a mut SortedMap<Arc<str>, GroupMetadata>, GroupContext<'a, 'c>) {
         let Self { config, groups, effects, .. } = self;
         (groups, GroupContext { config, cx, effects })
+    }
+
+    fn split_consumer_groups<'a, 'c>(
+        &'a mut self,
+        cx: &'a mut BrokerContext<'c>,
+    ) -> (&'a mut ConsumerGroupManager, GroupContext<'a, 'c>) {
+        let Self { config, consumer_groups, effects, .. } = self;
+        (consumer_groups, GroupContext { config, cx, effects })
+    }
+
+    fn has_groups(&self) -> bool {
+        !self.groups.is_empty() || self.consumer_groups.groups().next().is_some()
     }
 }
 
@@ -337,6 +427,8 @@ impl GroupCoordinator {
         let (groups, mut ctx) = self.split(cx);
         let unloaded = groups.extract_if(|_, group| group.partition == partition);
         unloaded.for_each(|(_, group)| group.unload(&mut ctx));
+        let (consumer_groups, mut ctx) = self.split_consumer_groups(cx);
+        consumer_groups.unload(partition, &mut ctx);
     }
 
     /// Whether a partition can be read further after this disk response.
@@ -368,7 +460,9 @@ impl GroupCoordinator {
 
     fn finish_load(&mut self, partition: i32, load: PartitionLoad, cx: &mut BrokerContext<'_>) {
         self.pending_offsets.insert(partition, load.pending_offsets);
-        let (groups, mut ctx) = self.split(cx);
+        let Self { config, groups, consumer_groups, effects, .. } = self;
+        let mut ctx = GroupContext { config, cx, effects };
+        consumer_groups.load(partition, load.consumer_groups, &mut ctx);
         let mut loaded: SortedMap<String, GroupMetadata> = SortedMap::new();
         for (id, stored) in load.groups {
             let mut group = GroupMetadata::new(&id, partition);
@@ -380,16 +474,29 @@ impl GroupCoordinator {
                 loaded.entry(id.clone()).or_insert_with(|| GroupMetadata::new(&id, partition));
             group.offsets.insert(partition_of_offset, offset);
         }
+        let mut found: SortedMap<_, _> =
+            loaded.values().map(|it| (it.id.clone(), it.as_loaded())).collect();
+        for group in consumer_groups.groups().filter(|group| group.partition == partition) {
+            let offsets = found.remove(&group.id).map(|it| it.offsets).unwrap_or_default();
+            let id = group.id.clone();
+            let described = LoadedGroup {
+                id,
+                generation: group.epoch(),
+                members: group.member_count(),
+                offsets,
+            };
+            found.insert(group.id.clone(), described);
+        }
         ctx.cx.emit(BrokerEvent::GroupsLoaded {
             partition: TopicPartition::new(CONSUMER_OFFSETS, partition),
-            groups: loaded.values().map(GroupMetadata::as_loaded).collect(),
+            groups: found.into_values().collect(),
         });
         groups.extend(loaded.into_values().map(|group| (group.id.clone(), group)));
         self.schedule_expiration(cx.now());
     }
 
     fn schedule_expiration(&mut self, now: Instant) {
-        if !self.groups.is_empty() {
+        if self.has_groups() {
             let interval = self.config.offsets_retention_check_interval;
             self.next_expiration.get_or_insert(now + interval);
         }
@@ -401,15 +508,24 @@ impl GroupCoordinator {
         // A deletion would follow the pending commit in the log, and undo it.
         let committing = self.groups.keys().filter(|id| !self.unstable_partitions(id).is_empty());
         let committing: Vec<_> = committing.cloned().collect();
-        let (groups, mut ctx) = self.split(cx);
+        let Self { config, groups, consumer_groups, effects, .. } = self;
+        let mut ctx = GroupContext { config, cx, effects };
         groups.retain(|id, group| {
             if committing.contains(id) {
                 return true;
             }
-            let expired = group.remove_expired_offsets(by_subscription, &ctx);
+            let is_in_use =
+                |topic: &str| consumer_groups.get(id).is_some_and(|it| it.is_subscribed_to(topic));
+            let expired = group.remove_expired_offsets(by_subscription, is_in_use, &ctx);
             ctx.delete_records(group, expired, Removal::Expiration);
             !group.is_unused()
         });
+        let ids = consumer_groups.groups().map(|group| group.id.clone());
+        for id in ids.filter(|id| !groups.contains_key(id)).collect::<Vec<_>>() {
+            if !self.pending_offsets.values().any(|it| it.partitions_of(&id).next().is_some()) {
+                consumer_groups.delete_if_empty(&id, &mut ctx);
+            }
+        }
     }
 
     /// A new topic with the same name must not be read from the old offsets
@@ -472,9 +588,6 @@ impl GroupCoordinator {
     /// Checks that this broker coordinates the group (`validateGroupStatus`). Returns the partition
     /// of the group, or the error code.
     fn find_partition(&self, group: &str, partitions: i32) -> Result<i32, i16> {
-        if !fits(group) {
-            return Err(error::INVALID_GROUP_ID);
-        }
         let partition = partition_for(group, partitions);
         match self.partitions.get(&partition) {
             None => Err(error::NOT_COORDINATOR),
@@ -504,23 +617,21 @@ impl GroupCoordinator {
         let duration = |ms: i32| Duration::from_millis(u64::try_from(ms).unwrap_or(0));
         let session_timeout = duration(body.session_timeout_ms);
         let allowed = self.config.session_timeout_min..=self.config.session_timeout_max;
-        let protocols = body.protocols.iter();
-        let texts = protocols.map(|protocol| &*protocol.name).chain([
-            &*body.protocol_type,
-            client.client_id.as_deref().unwrap_or_default(),
-            body.group_instance_id.as_deref().unwrap_or_default(),
-        ]);
-        let are_short = texts.into_iter().all(fits);
+        let has_other_protocol =
+            self.consumer_groups.get(group_id).is_some_and(|it| !it.is_empty());
         let partition = match self.find_named(group_id, partitions) {
             Ok(_) if !allowed.contains(&session_timeout) => Err(error::INVALID_SESSION_TIMEOUT),
-            // Kafka fails to write such texts.
-            Ok(_) if !are_short => Err(error::UNKNOWN_SERVER_ERROR),
+            Ok(_) if has_other_protocol => Err(error::INCONSISTENT_GROUP_PROTOCOL),
             Ok(_) if !member_id.is_empty() && !self.groups.contains_key(group_id) => {
                 Err(error::UNKNOWN_MEMBER_ID)
             }
             found => found,
         };
         let now = cx.now();
+        if partition.is_ok() {
+            let (consumer_groups, mut ctx) = self.split_consumer_groups(cx);
+            consumer_groups.delete_if_empty(group_id, &mut ctx);
+        }
         let (groups, mut ctx) = self.split(cx);
         let partition = match partition {
             Ok(partition) => partition,
@@ -601,37 +712,89 @@ impl GroupCoordinator {
         m::HeartbeatResponse::default().with_error_code(code_of(result))
     }
 
-    /// Before version 3, a request contains one member.
+    /// Before version 3, a request contains one member. Admin clients also remove the members of
+    /// consumer groups in this way.
     fn leave(
         &mut self,
-        version: i16,
+        client: &ClientRequest,
         body: m::LeaveGroupRequest,
         partitions: i32,
         cx: &mut BrokerContext<'_>,
-    ) -> m::LeaveGroupResponse {
-        if let Err(code) = self.find_named(&body.group_id.0, partitions) {
-            return m::LeaveGroupResponse::default().with_error_code(code);
-        }
-        let (groups, mut ctx) = self.split(cx);
-        let mut group = groups.get_mut(&*body.group_id.0);
-        let mut leave = |member: &MemberIdentity| match &mut group {
+    ) {
+        let id = body.group_id.as_str();
+        let found = self.find_named(id, partitions);
+        let Self { config, groups, consumer_groups, effects, .. } = self;
+        let ctx = &mut GroupContext { config, cx, effects };
+        let partition = match found {
+            Ok(partition) => partition,
+            Err(code) => {
+                return ctx
+                    .respond(client.id, m::LeaveGroupResponse::default().with_error_code(code));
+            }
+        };
+        let is_consumer_group = consumer_groups.get(id).is_some();
+        let mut leave = |member: &MemberIdentity| match groups.get_mut(id) {
+            _ if is_consumer_group => code_of(consumer_groups.remove_member(id, member, ctx)),
             Some(group) => {
-                let instance = member.group_instance_id.as_deref();
-                code_of(group.leave(&member.member_id, instance, &mut ctx))
+                code_of(group.leave(&member.member_id, member.group_instance_id.as_deref(), ctx))
             }
             None => error::UNKNOWN_MEMBER_ID,
         };
-        if version < 3 {
-            let code = leave(&MemberIdentity::default().with_member_id(body.member_id));
-            return m::LeaveGroupResponse::default().with_error_code(code);
+        let mut response = m::LeaveGroupResponse::default();
+        if client.version < 3 {
+            response.error_code = leave(&MemberIdentity::default().with_member_id(body.member_id));
         }
-        let members = body.members.into_iter().map(|member| {
-            MemberResponse::default()
-                .with_error_code(leave(&member))
-                .with_member_id(member.member_id)
-                .with_group_instance_id(member.group_instance_id)
-        });
-        m::LeaveGroupResponse::default().with_members(members.collect())
+        for member in body.members {
+            let error_code = leave(&member);
+            let MemberIdentity { member_id, group_instance_id, .. } = member;
+            response.members.push(MemberResponse { member_id, group_instance_id, error_code });
+        }
+        if is_consumer_group {
+            consumer_groups.respond(partition, client.id, response.into(), ctx);
+        } else {
+            ctx.respond(client.id, response);
+        }
+    }
+
+    /// An empty classic group makes way for a consumer group, and leaves it its offsets.
+    fn consumer_group_heartbeat(
+        &mut self,
+        client: &ClientRequest,
+        body: m::ConsumerGroupHeartbeatRequest,
+        partitions: i32,
+        metadata: &MetadataCache,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<(), ApiError> {
+        if metadata.feature_level("group.version") < 1 {
+            return Err(error::UNSUPPORTED_VERSION.into());
+        }
+        ConsumerGroupManager::validate(&body, client.version)?;
+        let id = body.group_id.as_str();
+        let partition = self.find_partition(id, partitions)?;
+        let (groups, mut ctx) = self.split(cx);
+        if let Some(classic) = groups.get_mut(id).filter(|it| it.protocol_type.is_some()) {
+            if body.member_epoch != 0 {
+                return Err(ApiError::new(
+                    error::GROUP_ID_NOT_FOUND,
+                    format!("Group {id} is not a consumer group."),
+                ));
+            }
+            if classic.state != GroupState::Empty {
+                let message = format!(
+                    "Cannot upgrade classic group {id} to consumer group because online upgrade is \
+                     disabled."
+                );
+                return Err(ApiError::new(error::GROUP_ID_NOT_FOUND, message));
+            }
+            ctx.delete_records(classic, Vec::new(), Removal::Group);
+            let offsets = std::mem::take(&mut classic.offsets);
+            *classic = GroupMetadata::new(id, partition);
+            classic.offsets = offsets;
+        }
+        let (consumer_groups, mut ctx) = self.split_consumer_groups(cx);
+        consumer_groups.heartbeat(client, body, partition, metadata, &mut ctx)?;
+        self.schedule_expiration(cx.now());
+        Ok(())
     }
 }
 
@@ -640,23 +803,39 @@ impl GroupCoordinator {
     fn commit_offsets(
         &mut self,
         client: ClientRequest,
-        body: &m::OffsetCommitRequest,
+        mut body: m::OffsetCommitRequest,
         producer: Option<ProducerIdAndEpoch>,
         partitions: i32,
         metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
     ) {
+        for topic in &mut body.topics {
+            if let Some(name) = metadata.topic_name(topic.topic_id) {
+                topic.name = name.clone();
+            }
+        }
+        let body = &body;
         let group_id = &*body.group_id.0;
+        let names_group_since = if producer.is_some() { 6 } else { 9 };
+        let names_group = self.release.coordinators.is_new_group_coordinator
+            && client.version >= names_group_since;
         let now = cx.wall_time().as_millis();
         let found = self.find_partition(group_id, partitions);
         let allowed = found.and_then(|partition| {
+            if producer.is_some_and(|it| it.id < 0) {
+                return Err(error::INVALID_REQUEST);
+            }
+            if let Some(group) = self.consumer_groups.get(group_id) {
+                group.check_commit(body, client.version, producer.is_some(), metadata)?;
+                return Ok(partition);
+            }
             let (groups, mut ctx) = self.split(cx);
             match groups.get_mut(group_id) {
-                _ if producer.is_some_and(|it| it.id < 0) => return Err(error::INVALID_REQUEST),
                 Some(group) if producer.is_some() => group.check_transactional_commit(body)?,
                 Some(group) => group.check_commit(body, &mut ctx)?,
                 // A client without a group: it only stores its offsets here.
                 None if body.generation_id_or_member_epoch < 0 => {}
+                None if names_group => return Err(error::GROUP_ID_NOT_FOUND),
                 None => return Err(error::ILLEGAL_GENERATION),
             }
             Ok(partition)
@@ -671,9 +850,10 @@ impl GroupCoordinator {
                 let text = commit.committed_metadata.as_deref().unwrap_or_default();
                 let known = metadata.partition_metadata(name, index);
                 let code = match allowed {
+                    _ if name.is_empty() && !topic.topic_id.is_nil() => error::UNKNOWN_TOPIC_ID,
                     _ if known.is_none() => error::UNKNOWN_TOPIC_OR_PARTITION,
                     Err(code) => code,
-                    Ok(_) if text.len() > self.config.offset_metadata_bytes_max || !fits(text) => {
+                    Ok(_) if text.len() > self.config.offset_metadata_bytes_max => {
                         error::OFFSET_METADATA_TOO_LARGE
                     }
                     Ok(_) => {
@@ -696,6 +876,7 @@ impl GroupCoordinator {
             topics.push(
                 OffsetCommitResponseTopic::default()
                     .with_name(topic.name.clone())
+                    .with_topic_id(topic.topic_id)
                     .with_partitions(committed),
             );
         }
@@ -750,65 +931,74 @@ impl GroupCoordinator {
     fn fetch_offsets(
         &self,
         version: i16,
-        body: &m::OffsetFetchRequest,
+        asked: &OffsetFetchRequestGroup,
+        require_stable: bool,
         partitions: i32,
-    ) -> m::OffsetFetchResponse {
-        let code = code_of(self.find_partition(&body.group_id.0, partitions).map(drop));
-        let offsets = self.groups.get(&*body.group_id.0).map(|group| &group.offsets);
+        metadata: &MetadataCache,
+    ) -> OffsetFetchResponseGroup {
+        let id = asked.group_id.as_str();
+        let code = code_of(self.find_partition(id, partitions).and_then(|_| {
+            let group = self.consumer_groups.get(id);
+            group
+                .map_or(Ok(()), |it| it.check_fetch(asked.member_id.as_deref(), asked.member_epoch))
+        }));
+        let offsets = self.groups.get(id).map(|group| &group.offsets);
         // KIP-447: the consumer asks again until the transaction has ended.
-        let unstable = body.require_stable.then(|| self.unstable_partitions(&body.group_id.0));
-        let partition = |topic: &str, index: i32| {
+        let unstable = if require_stable { self.unstable_partitions(id) } else { Vec::new() };
+        let partition = |topic: &str, index: i32, code: i16| {
             let is_unstable =
-                unstable.iter().flatten().any(|it| it.partition == index && *it.topic == *topic);
+                unstable.iter().any(|it| it.partition == index && *it.topic == *topic);
             let code = if is_unstable { error::UNSTABLE_OFFSET_COMMIT } else { code };
             let offset = if code == error::NONE && topic.len() <= MAX_NAME_LENGTH {
                 offsets.and_then(|it| it.get(&TopicPartition::new(topic, index)))
             } else {
                 None
             };
-            let partition = OffsetFetchResponsePartition::default()
-                .with_partition_index(index)
-                .with_error_code(code)
-                .with_committed_offset(-1)
-                .with_committed_leader_epoch(-1)
-                .with_metadata(Some(text("")));
-            match offset {
-                None => partition,
-                Some(offset) => partition
-                    .with_committed_offset(offset.offset.0)
-                    .with_committed_leader_epoch(offset.leader_epoch.0)
-                    .with_metadata(Some(text(&offset.metadata))),
+            OffsetFetchResponsePartitions {
+                partition_index: index,
+                committed_offset: offset.map_or(-1, |it| it.offset.0),
+                committed_leader_epoch: offset.map_or(-1, |it| it.leader_epoch.0),
+                metadata: Some(text(offset.map_or("", |it| &it.metadata))),
+                error_code: code,
             }
         };
-        let mut topics: Vec<OffsetFetchResponseTopic> = Vec::new();
+        let mut topics = Vec::new();
         // Each only once: every repetition would add its metadata to the response.
-        let mut seen: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
-        match &body.topics {
+        let mut seen = BTreeSet::new();
+        match &asked.topics {
             // Since version 2, an error is reported once.
             _ if code != error::NONE && version >= 2 => {}
-            Some(asked) => topics.extend(asked.iter().map(|topic| {
-                let seen = seen.entry(topic.name.as_str()).or_default();
-                let indexes = topic.partition_indexes.iter().filter(|index| seen.insert(**index));
-                OffsetFetchResponseTopic::default()
-                    .with_partitions(
-                        indexes.map(|index| partition(&topic.name.0, *index)).collect(),
-                    )
-                    .with_name(topic.name.clone())
-            })),
+            Some(asked) => {
+                for topic in asked {
+                    let topic_id = topic.topic_id;
+                    let name = metadata.topic_name(topic_id).unwrap_or(&topic.name);
+                    let is_unknown = name.is_empty() && !topic_id.is_nil();
+                    let code = if is_unknown { error::UNKNOWN_TOPIC_ID } else { code };
+                    let indexes = topic
+                        .partition_indexes
+                        .iter()
+                        .filter(|it| seen.insert((name, topic_id, **it)));
+                    let partitions = indexes.map(|index| partition(name, *index, code)).collect();
+                    topics.push(OffsetFetchResponseTopics {
+                        name: name.clone(),
+                        topic_id,
+                        partitions,
+                    });
+                }
+            }
             None => {
-                for TopicPartition { topic, partition: index } in
-                    offsets.into_iter().flat_map(SortedMap::keys)
-                {
-                    if topics.last().is_none_or(|last| *last.name.0 != **topic) {
-                        let name = m::TopicName(text(topic));
-                        topics.push(OffsetFetchResponseTopic::default().with_name(name));
+                let all = offsets.into_iter().flat_map(SortedMap::keys);
+                let all = all.map(|it| (it.clone(), partition(&it.topic, it.partition, code)));
+                for (name, partitions) in group_by_topic(all) {
+                    let topic_id = metadata.topic_id(&name);
+                    // Version 10 has only the ids.
+                    if version < 10 || !topic_id.is_nil() {
+                        topics.push(OffsetFetchResponseTopics { name, topic_id, partitions });
                     }
-                    let last = topics.last_mut().expect("one was added");
-                    last.partitions.push(partition(topic, *index));
                 }
             }
         }
-        m::OffsetFetchResponse::default().with_topics(topics).with_error_code(code)
+        OffsetFetchResponseGroup { group_id: asked.group_id.clone(), topics, error_code: code }
     }
 
     /// The offsets of a topic to which the group is subscribed cannot be deleted (KIP-496).
@@ -821,9 +1011,13 @@ impl GroupCoordinator {
     ) -> m::OffsetDeleteResponse {
         let found = self.find_named(&body.group_id.0, partitions);
         let failed = |code| m::OffsetDeleteResponse::default().with_error_code(code);
-        let (groups, mut ctx) = self.split(cx);
+        let Self { config, groups, consumer_groups, effects, .. } = self;
+        let mut ctx = GroupContext { config, cx, effects };
+        let consumer_group = consumer_groups.get(&body.group_id);
+        let mut without_offsets = GroupMetadata::new(&body.group_id, 0);
         let group = match (found, groups.get_mut(&*body.group_id.0)) {
             (Err(code), _) => return failed(code),
+            (Ok(_), None) if consumer_group.is_some() => &mut without_offsets,
             (Ok(_), None) => return failed(error::GROUP_ID_NOT_FOUND),
             (Ok(_), Some(group)) => group,
         };
@@ -831,7 +1025,9 @@ impl GroupCoordinator {
         if group.state != GroupState::Empty && !is_consumer {
             return failed(error::NON_EMPTY_GROUP);
         }
-        let unused = group.unsubscribed(body.topics.iter().map(|it| it.name.to_string()).collect());
+        let mut unused =
+            group.unsubscribed(body.topics.iter().map(|it| it.name.to_string()).collect());
+        unused.retain(|topic| consumer_group.is_none_or(|it| !it.is_subscribed_to(topic)));
         let mut deleted = Vec::new();
         let topics = body.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {
@@ -864,6 +1060,7 @@ impl GroupCoordinator {
     fn describe_groups(
         &self,
         body: &m::DescribeGroupsRequest,
+        version: i16,
         partitions: i32,
     ) -> m::DescribeGroupsResponse {
         // Each only once: a short request could ask for a large group a million times.
@@ -871,26 +1068,89 @@ impl GroupCoordinator {
         let groups = body.groups.iter().filter(|id| seen.insert(id.as_str())).map(|id| {
             let described = DescribedGroup::default().with_group_id(id.clone());
             let described = if body.include_authorized_operations {
-                described.with_authorized_operations(ALL_GROUP_OPERATIONS)
+                described.with_authorized_operations(self.authorized_operations())
             } else {
                 described
             };
             match (self.find_partition(&id.0, partitions), self.groups.get(&*id.0)) {
                 (Err(code), _) => described.with_error_code(code),
-                (Ok(_), None) => described.with_group_state(text("Dead")),
-                (Ok(_), Some(group)) => describe(group, described),
+                (Ok(_), Some(group)) if self.consumer_groups.get(id).is_none() => {
+                    describe(group, described)
+                }
+                (Ok(_), _) if version < 6 => described.with_group_state(text("Dead")),
+                (Ok(_), _) => DescribedGroup::default()
+                    .with_group_id(id.clone())
+                    .with_group_state(text("Dead"))
+                    .with_error_code(error::GROUP_ID_NOT_FOUND)
+                    .with_error_message(Some(self.why_not_found(id, "classic"))),
             }
         });
         m::DescribeGroupsResponse::default().with_groups(groups.collect())
     }
 
-    fn list_groups(&self) -> m::ListGroupsResponse {
+    fn describe_consumer_groups(
+        &self,
+        body: &m::ConsumerGroupDescribeRequest,
+        partitions: i32,
+        metadata: &MetadataCache,
+    ) -> m::ConsumerGroupDescribeResponse {
+        let failed = |code| {
+            m::consumer_group_describe_response::DescribedGroup::default().with_error_code(code)
+        };
+        let mut seen = BTreeSet::new();
+        let groups = body.group_ids.iter().filter(|id| seen.insert(id.as_str())).map(|id| {
+            let described = match (self.find_named(id, partitions), self.consumer_groups.get(id)) {
+                _ if metadata.feature_level("group.version") < 1 => {
+                    failed(error::UNSUPPORTED_VERSION)
+                }
+                (Err(code), _) => failed(code),
+                (Ok(_), None) => failed(error::GROUP_ID_NOT_FOUND)
+                    .with_error_message(Some(self.why_not_found(id, "consumer"))),
+                (Ok(_), Some(group)) if body.include_authorized_operations => group
+                    .describe(metadata)
+                    .with_authorized_operations(self.authorized_operations()),
+                (Ok(_), Some(group)) => group.describe(metadata),
+            };
+            described.with_group_id(id.clone())
+        });
+        m::ConsumerGroupDescribeResponse::default().with_groups(groups.collect())
+    }
+
+    fn why_not_found(&self, id: &str, wanted_type: &str) -> m::StrBytes {
+        if self.groups.contains_key(id) || self.consumer_groups.get(id).is_some() {
+            format!("Group {id} is not a {wanted_type} group.").into()
+        } else {
+            format!("Group {id} not found.").into()
+        }
+    }
+
+    fn authorized_operations(&self) -> i32 {
+        let has_configs = self.release.coordinators.is_new_group_coordinator;
+        if has_configs { ALL_GROUP_OPERATIONS | CONFIG_OPERATIONS } else { ALL_GROUP_OPERATIONS }
+    }
+
+    fn list_groups(&self, body: &m::ListGroupsRequest) -> m::ListGroupsResponse {
         let is_loading = self.partitions.values().any(Option::is_some);
         let code = if is_loading { error::COORDINATOR_LOAD_IN_PROGRESS } else { error::NONE };
-        let groups = self.groups.values().map(|group| {
-            ListedGroup::default()
-                .with_group_id(m::GroupId(text(&group.id)))
-                .with_protocol_type(text(group.protocol_type.as_deref().unwrap_or_default()))
+        let classic = self.groups.values().filter(|it| self.consumer_groups.get(&it.id).is_none());
+        let classic = classic.map(|group| ListedGroup {
+            group_id: text(&group.id).into(),
+            protocol_type: text(group.protocol_type.as_deref().unwrap_or_default()),
+            group_state: group.state.name().into(),
+            group_type: "classic".into(),
+        });
+        let consumer = self.consumer_groups.groups().map(|group| ListedGroup {
+            group_id: text(&group.id).into(),
+            protocol_type: "consumer".into(),
+            group_state: group.state_name().into(),
+            group_type: "consumer".into(),
+        });
+        let passes = |filter: &[m::StrBytes], name: &str| {
+            filter.is_empty() || filter.iter().any(|it| it.trim().eq_ignore_ascii_case(name))
+        };
+        let groups = classic.chain(consumer).filter(|it| {
+            passes(&body.states_filter, &it.group_state)
+                && passes(&body.types_filter, &it.group_type)
         });
         m::ListGroupsResponse::default().with_error_code(code).with_groups(groups.collect())
     }
@@ -903,9 +1163,14 @@ impl GroupCoordinator {
     ) -> m::DeleteGroupsResponse {
         let results = body.groups_names.iter().map(|id| {
             let found = self.find_partition(&id.0, partitions);
+            let (consumer_groups, mut ctx) = self.split_consumer_groups(cx);
+            let is_consumer_group = consumer_groups.get(id).is_some();
+            let has_members = !consumer_groups.delete_if_empty(id, &mut ctx);
             let (groups, mut ctx) = self.split(cx);
             let code = match (found, groups.get_mut(&*id.0)) {
                 (Err(code), _) => code,
+                (Ok(_), _) if has_members => error::NON_EMPTY_GROUP,
+                (Ok(_), None) if is_consumer_group => error::NONE,
                 (Ok(_), None) => error::GROUP_ID_NOT_FOUND,
                 (Ok(_), Some(group)) if group.state != GroupState::Empty => error::NON_EMPTY_GROUP,
                 (Ok(_), Some(group)) => {
@@ -947,12 +1212,11 @@ fn describe(group: &GroupMetadata, described: DescribedGroup) -> DescribedGroup 
 
 /// Emits an event for each existing partition that has no error in the response.
 fn report_fetched(
-    group: &str,
-    response: &m::OffsetFetchResponse,
+    response: &OffsetFetchResponseGroup,
     metadata: &MetadataCache,
     cx: &mut BrokerContext<'_>,
 ) {
-    let group: Arc<str> = group.into();
+    let group: Arc<str> = response.group_id.as_str().into();
     for topic in &response.topics {
         for it in topic.partitions.iter().filter(|it| it.error_code == error::NONE) {
             if metadata.partition_metadata(&topic.name, it.partition_index).is_some() {

@@ -1,4 +1,4 @@
-//! One consumer group (`GroupMetadata`, and the steps of a rebalance in `GroupCoordinator`): its
+//! One classic group (`GroupMetadata`, and the steps of a rebalance in `GroupCoordinator`): its
 //! members, its generation and its committed offsets.
 //!
 //! ```text
@@ -8,7 +8,8 @@
 //!     └── nobody has joined ─────┘    │      └── a member joins or leaves ───┘     ▼ assignment
 //!                                     └── a member joins, leaves or fails ──── Stable  is stored
 //! ```
-//! A group that is no longer kept is what Kafka calls `Dead`.
+//! A group that is no longer kept is what Kafka calls `Dead`. The offsets of a consumer group
+//! (KIP-848) are kept in an empty one with the same id.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -458,10 +459,15 @@ impl GroupMetadata {
             self.change_member_id(&new_id, old_id);
             return ctx.fail_join(request, "", code);
         }
-        // With the old leader's id, the member does not compute an assignment.
         let mut response = self.join_response(&new_id);
-        response.leader = text(old_leader.as_deref().unwrap_or_default());
-        response.members.clear();
+        if request.version >= 9 {
+            // A leader learns that it is one, and watches for new partitions (KIP-814).
+            response.skip_assignment = response.leader == response.member_id;
+        } else {
+            // With the old leader's id, the member does not compute an assignment.
+            response.leader = text(old_leader.as_deref().unwrap_or_default());
+            response.members.clear();
+        }
         ctx.respond(request.id, response);
     }
 
@@ -920,9 +926,11 @@ impl GroupMetadata {
     /// Removes the offsets that are no longer kept (KIP-211): `offsets.retention.minutes` after the
     /// last member has left, or after the commit if there never were members. With
     /// `by_subscription`, also those of topics that a stable group no longer reads (KIP-496).
+    /// `is_in_use` tells the topics that the members of a consumer group (KIP-848) read.
     pub fn remove_expired_offsets(
         &mut self,
         by_subscription: bool,
+        is_in_use: impl Fn(&str) -> bool,
         ctx: &GroupContext<'_, '_>,
     ) -> Vec<TopicPartition> {
         let topics = self.offsets.keys().map(|name| name.topic.to_string()).collect();
@@ -938,7 +946,7 @@ impl GroupMetadata {
         let was_left = self.state == GroupState::Empty && self.protocol_type.is_some();
         let empty_since = (was_left && self.state_since >= 0).then_some(self.state_since);
         let expired = self.offsets.extract_if(|name, offset| match offset.expires_at {
-            _ if !unused.contains(&*name.topic) => false,
+            _ if !unused.contains(&*name.topic) || is_in_use(&name.topic) => false,
             Some(at) => at <= now,
             None => now - empty_since.unwrap_or(offset.committed_at) >= retention,
         });

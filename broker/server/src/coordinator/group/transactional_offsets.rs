@@ -69,6 +69,7 @@ pub fn plain_request(request: m::TxnOffsetCommitRequest) -> m::OffsetCommitReque
         });
         OffsetCommitRequestTopic::default()
             .with_name(topic.name)
+            .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
     });
     m::OffsetCommitRequest::default()
@@ -96,6 +97,7 @@ pub fn commit_response(
         TxnOffsetCommitResponseTopic::default()
             .with_partitions(partitions.collect())
             .with_name(topic.name)
+            .with_topic_id(topic.topic_id)
     });
     m::TxnOffsetCommitResponse::default().with_topics(topics.collect()).into()
 }

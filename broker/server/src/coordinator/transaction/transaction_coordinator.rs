@@ -13,18 +13,20 @@ use kafka_wire::messages as m;
 use kafka_wire::produce::ProduceRequest;
 use kafka_wire::record_batch::{EndTransactionMarker, build_batch, read_records};
 use kafka_wire::{Request, Response, error};
+use m::add_partitions_to_txn_request::AddPartitionsToTxnTransaction;
 use m::add_partitions_to_txn_response::{
-    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
 };
 use machine::{
     Conn, Duration, Input, Instant, SortedMap, SortedSet, Ticket, Timers, defect, invariant,
 };
 
+use super::describe_transactions::{describe_transaction, list_transactions};
 use super::transaction_log;
 use super::transaction_marker_channel_manager::TransactionMarkerChannelManager;
-use super::transaction_metadata::TransactionMetadata;
+use super::transaction_metadata::{EPOCH_MAX, TransactionMetadata};
 use crate::config::KafkaConfig;
-use crate::coordinator::internal_topic::{PartitionReader, append_request, fits, partition_count};
+use crate::coordinator::internal_topic::{PartitionReader, append_request, partition_count};
 use crate::event::{BrokerContext, BrokerEvent, TransactionState};
 use crate::metadata_cache::MetadataCache;
 use crate::replica::{InternalSender, ReplicaManager, RequestId};
@@ -44,6 +46,11 @@ pub struct TransactionCoordinator {
     /// Changes that are being appended, by their internal requests.
     transitions: SortedMap<RequestId, Transition>,
     last_append: u64,
+    /// The level of the feature `transaction.version`.
+    transaction_version: i16,
+    /// The requests of leaders, each for several transactions: how many results are missing, and
+    /// the others.
+    batches: SortedMap<RequestId, (usize, m::AddPartitionsToTxnResponse)>,
     markers: TransactionMarkerChannelManager,
     timers: Timers<PeriodicTask>,
     outputs: Vec<TransactionOutput>,
@@ -71,7 +78,11 @@ struct Transition {
 }
 
 /// A request, with its response if it succeeds.
-struct Reply(RequestId, Response);
+struct Reply {
+    request: RequestId,
+    version: i16,
+    response: Response,
+}
 
 /// The partition of a transactional id and its next state, `None` if it stays; or an error code.
 type TxnTransition = Result<(i32, Option<TransactionMetadata>), i16>;
@@ -90,6 +101,8 @@ impl TransactionCoordinator {
             partitions: SortedMap::new(),
             transitions: SortedMap::new(),
             last_append: 0,
+            transaction_version: 0,
+            batches: SortedMap::new(),
             markers: TransactionMarkerChannelManager::new(config),
             timers: Timers::new(),
             outputs: Vec::new(),
@@ -116,6 +129,7 @@ impl TransactionCoordinator {
         metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
     ) -> Vec<TransactionOutput> {
+        self.transaction_version = metadata.feature_level("transaction.version");
         for id in self.markers.poll(metadata, cx) {
             // After partitions were added to the topic, an id can be in two of them.
             let is_ready =
@@ -166,7 +180,7 @@ impl TransactionCoordinator {
                 let to = match task {
                     _ if owned.changing.contains(id) => continue,
                     PeriodicTask::AbortTimedOut if known.has_timed_out(now) => {
-                        let mut to = known.prepare_fence();
+                        let mut to = known.prepare_fence(self.transaction_version);
                         defect!(cx, TimeoutKeepsProducerEpoch => to.producer = known.producer);
                         defect!(cx, CommitsTimedOutTransactions => {
                             to.state = TransactionState::Prepare(TransactionResult::Commit);
@@ -267,7 +281,12 @@ impl TransactionCoordinator {
             to.updated_at = now;
             timeout = Duration::from_millis(to.timeout_ms.unsigned_abs().into());
         }
-        let batch = build_batch(&[transaction_log::to_record(id, to.as_ref(), now)]);
+        let batch = build_batch(&[transaction_log::to_record(
+            id,
+            to.as_ref(),
+            self.transaction_version,
+            now,
+        )]);
         let mut request = append_request(TRANSACTION_STATE, *partition, batch, timeout);
         defect!(cx, StoresTransactionsWithoutReplicas => request.acks = 1);
         let owned = self.partitions.get_mut(partition).expect("the id was found there");
@@ -378,7 +397,7 @@ impl OwnedPartition {
             && let TransactionState::Prepare(result) = known.state
         {
             let marker = EndTransactionMarker { result, coordinator_epoch: self.coordinator_epoch };
-            markers.add(id.clone(), known.producer, marker, partitions, now);
+            markers.add(id.clone(), known, marker, partitions, now);
         }
     }
 }
@@ -389,6 +408,7 @@ impl TransactionCoordinator {
     pub fn init_producer_id(
         &mut self,
         request: RequestId,
+        version: i16,
         body: &m::InitProducerIdRequest,
         producer_ids: &mut Range<i64>,
         metadata: &MetadataCache,
@@ -400,7 +420,11 @@ impl TransactionCoordinator {
             cx.emit(BrokerEvent::ProducerIdGenerated(id));
             ProducerIdAndEpoch { id, epoch: 0 }
         };
-        let reply = |producer, code| Reply(request, Self::init_response(producer, code));
+        let reply = |producer, code| Reply {
+            request,
+            version,
+            response: Self::init_response(producer, code),
+        };
         let Some(id) = &body.transactional_id else {
             if !has_ids {
                 let reply = reply(ProducerIdAndEpoch::NONE, error::COORDINATOR_LOAD_IN_PROGRESS);
@@ -423,12 +447,15 @@ impl TransactionCoordinator {
             Ok((partition, owned)) => {
                 let current = Some(current).filter(|it| *it != ProducerIdAndEpoch::NONE);
                 let mut to = match owned.transactions.get(&*id.0) {
-                    known
-                        if !has_ids && known.is_none_or(|it| it.producer.epoch >= i16::MAX - 1) =>
-                    {
+                    known if !has_ids && known.is_none_or(|it| it.producer.epoch >= EPOCH_MAX) => {
                         Err(error::COORDINATOR_LOAD_IN_PROGRESS)
                     }
-                    Some(known) => known.prepare_init(current, timeout_ms, new_producer),
+                    Some(known) => known.prepare_init(
+                        current,
+                        timeout_ms,
+                        self.transaction_version,
+                        new_producer,
+                    ),
                     None => Ok(TransactionMetadata::new(new_producer(), timeout_ms)),
                 };
                 defect!(cx, InitSkipsAbort => {
@@ -459,68 +486,170 @@ impl TransactionCoordinator {
             .into()
     }
 
-    /// Handles the requests within a transaction.
+    /// Handles the requests within a transaction, and those of admin clients. EndTxn may need one
+    /// of the `producer_ids`.
     pub fn handle_request(
         &mut self,
         request: RequestId,
+        version: i16,
         body: Request,
+        producer_ids: &mut Range<i64>,
         metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
     ) {
         let now = cx.wall_time().as_millis();
-        let (id, decision, response) = match body {
+        let reply = |response| Reply { request, version, response };
+        match body {
             Request::AddPartitionsToTxn(body) => {
-                let (partitions, response) = partitions_to_add(&body, metadata);
-                let id = body.v3_and_below_transactional_id;
-                let producer_id = body.v3_and_below_producer_id;
-                let epoch = body.v3_and_below_producer_epoch;
-                let decision = partitions.and_then(|added| {
-                    self.decide(&id, producer_id, epoch, metadata, |it| {
-                        defect!(cx, KeepsTransactionStartTime if it.started_at >= 0 => {
-                            return it.prepare_add_partitions(added, it.started_at);
-                        });
-                        it.prepare_add_partitions(added, now)
-                    })
-                });
-                (id, decision, response.into())
+                self.handle_add_partitions(request, version, body, metadata, cx);
             }
             Request::AddOffsetsToTxn(body) => {
-                let count = partition_count(
-                    CONSUMER_OFFSETS,
-                    self.config.group.offsets_topic_partitions,
-                    metadata,
-                );
+                let configured = self.config.group.offsets_topic_partitions;
+                let count = partition_count(CONSUMER_OFFSETS, configured, metadata);
                 let added =
-                    [TopicPartition::new(CONSUMER_OFFSETS, partition_for(&body.group_id, count))]
-                        .into();
+                    TopicPartition::new(CONSUMER_OFFSETS, partition_for(&body.group_id, count));
                 let id = body.transactional_id;
-                let producer_id = body.producer_id;
-                let epoch = body.producer_epoch;
-                let decision = self.decide(&id, producer_id, epoch, metadata, |it| {
-                    it.prepare_add_partitions(added, now)
-                });
-                (id, decision, m::AddOffsetsToTxnResponse::default().into())
+                let decision =
+                    self.decide(&id, body.producer_id, body.producer_epoch, metadata, |it| {
+                        it.prepare_add_partitions([added].into(), now)
+                    });
+                self.carry_out(
+                    &id,
+                    decision,
+                    reply(m::AddOffsetsToTxnResponse::default().into()),
+                    cx,
+                );
             }
             Request::EndTxn(body) => {
-                let result = TransactionResult::from_committed(body.committed);
-                let id = body.transactional_id;
-                let producer_id = body.producer_id;
-                let epoch = body.producer_epoch;
-                let mut decision =
-                    self.decide(&id, producer_id, epoch, metadata, |it| it.prepare_end(result));
-                defect!(cx, RefusesAborts => {
-                if !body.committed { decision = Err(error::INVALID_TXN_STATE); }
+                let mut response = m::EndTxnResponse::default();
+                let mut decision = if version >= 5 {
+                    self.decide_end_with_epoch_bump(
+                        &body,
+                        &mut response,
+                        producer_ids,
+                        metadata,
+                        cx,
+                    )
+                } else {
+                    let result = TransactionResult::from_committed(body.committed);
+                    let id = &body.transactional_id;
+                    self.decide(id, body.producer_id, body.producer_epoch, metadata, |it| {
+                        it.prepare_end(result)
+                    })
+                };
+                defect!(cx, RefusesAborts if !body.committed => {
+                    decision = Err(error::INVALID_TXN_STATE);
                 });
-                (id, decision, m::EndTxnResponse::default().into())
+                self.carry_out(&body.transactional_id, decision, reply(response.into()), cx);
+            }
+            Request::DescribeTransactions(body) => {
+                // Each only once: a short request could ask for a large one a million times.
+                let ids: SortedSet<_> = body.transactional_ids.into_iter().collect();
+                let described = ids.iter().map(|id| {
+                    let found = self.find(id, metadata).and_then(|(_, owned)| {
+                        owned.transactions.get(id.as_str()).ok_or(error::TRANSACTIONAL_ID_NOT_FOUND)
+                    });
+                    describe_transaction(id, found)
+                });
+                let response = m::DescribeTransactionsResponse::default()
+                    .with_transaction_states(described.collect());
+                self.respond(reply(response.into()), error::NONE);
+            }
+            Request::ListTransactions(body) => {
+                let response = if self.partitions.values().any(|owned| owned.reader.is_some()) {
+                    m::ListTransactionsResponse::default()
+                        .with_error_code(error::COORDINATOR_LOAD_IN_PROGRESS)
+                } else {
+                    let all = self.partitions.values().flat_map(|owned| &owned.transactions);
+                    list_transactions(&body, all.map(|(id, known)| (&**id, known)), now)
+                };
+                self.respond(reply(response.into()), error::NONE);
             }
             other => unreachable!("{} is answered elsewhere", other.api().name()),
-        };
-        self.carry_out(&id, decision, Reply(request, response), cx);
+        }
+    }
+
+    /// A producer's request has one transaction. Since version 4, the request is a leader's.
+    fn handle_add_partitions(
+        &mut self,
+        request: RequestId,
+        version: i16,
+        mut body: m::AddPartitionsToTxnRequest,
+        metadata: &MetadataCache,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let now = cx.wall_time().as_millis();
+        let is_from_leader = version >= 4;
+        if !is_from_leader {
+            body.transactions.push(AddPartitionsToTxnTransaction {
+                transactional_id: body.v3_and_below_transactional_id,
+                producer_id: body.v3_and_below_producer_id,
+                producer_epoch: body.v3_and_below_producer_epoch,
+                verify_only: false,
+                topics: body.v3_and_below_topics,
+            });
+        }
+        if body.transactions.is_empty() {
+            let response = m::AddPartitionsToTxnResponse::default().into();
+            return self.respond(Reply { request, version, response }, error::NONE);
+        }
+        self.batches.insert(request, (body.transactions.len(), Default::default()));
+        for asked in body.transactions {
+            let (partitions, result) = partitions_to_add(&asked, is_from_leader, metadata);
+            let id = &asked.transactional_id;
+            let decision = partitions.and_then(|added| {
+                if asked.verify_only {
+                    let (partition, known) =
+                        self.find_producer(id, asked.producer_id, asked.producer_epoch, metadata)?;
+                    return known.verify(&added).map(|()| (partition, None));
+                }
+                if is_from_leader {
+                    self.check_unchanging(id, metadata)?;
+                }
+                self.decide(id, asked.producer_id, asked.producer_epoch, metadata, |it| {
+                    defect!(cx, KeepsTransactionStartTime if it.started_at >= 0 => {
+                        return it.prepare_add_partitions(added, it.started_at);
+                    });
+                    it.prepare_add_partitions(added, now)
+                })
+            });
+            let response =
+                m::AddPartitionsToTxnResponse::default().with_results_by_transaction(vec![result]);
+            self.carry_out(id, decision, Reply { request, version, response: response.into() }, cx);
+        }
+    }
+
+    /// EndTxn with version 2 of transactions. The `response` gets the producer of the next one.
+    fn decide_end_with_epoch_bump(
+        &self,
+        body: &m::EndTxnRequest,
+        response: &mut m::EndTxnResponse,
+        producer_ids: &mut Range<i64>,
+        metadata: &MetadataCache,
+        cx: &mut BrokerContext<'_>,
+    ) -> TxnTransition {
+        let id = body.transactional_id.as_str();
+        self.check_unchanging(id, metadata)?;
+        let (partition, owned) = self.find(id, metadata)?;
+        let known = owned.transactions.get(id).ok_or(error::INVALID_PRODUCER_ID_MAPPING)?;
+        let mut from = ProducerIdAndEpoch { id: body.producer_id.0, epoch: body.producer_epoch };
+        defect!(cx, AcceptsFencedProducers => from = known.producer);
+        let result = TransactionResult::from_committed(body.committed);
+        let to =
+            known.prepare_end_with_epoch_bump(from, result, cx.wall_time().as_millis(), || {
+                let id = producer_ids.next().ok_or(error::COORDINATOR_LOAD_IN_PROGRESS)?;
+                cx.emit(BrokerEvent::ProducerIdGenerated(id));
+                Ok(id)
+            })?;
+        let next = to.as_ref().unwrap_or(known).next_producer();
+        response.producer_id = next.id.into();
+        response.producer_epoch = next.epoch;
+        Ok((partition, to))
     }
 
     /// The partition of a transactional id, if this broker coordinates it.
     fn find(&self, id: &str, metadata: &MetadataCache) -> Result<(i32, &OwnedPartition), i16> {
-        if id.is_empty() || !fits(id) {
+        if id.is_empty() {
             return Err(error::INVALID_REQUEST);
         }
         let configured = self.config.transaction.topic_partitions;
@@ -532,25 +661,41 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Calls `prepare` if this is the current producer of the transactional id.
-    fn decide(
+    fn check_unchanging(&self, id: &str, metadata: &MetadataCache) -> Result<(), i16> {
+        let (_, owned) = self.find(id, metadata)?;
+        if owned.changing.contains(id) { Err(error::CONCURRENT_TRANSACTIONS) } else { Ok(()) }
+    }
+
+    /// The partition and the state of a transactional id, if this is its current producer.
+    fn find_producer(
         &self,
         id: &str,
         producer_id: m::ProducerId,
         mut epoch: i16,
         metadata: &MetadataCache,
-        prepare: impl FnOnce(&TransactionMetadata) -> Result<Option<TransactionMetadata>, i16>,
-    ) -> TxnTransition {
+    ) -> Result<(i32, &TransactionMetadata), i16> {
         let (partition, owned) = self.find(id, metadata)?;
         let known = owned.transactions.get(id).filter(|it| it.producer.id == producer_id.0);
         let known = known.ok_or(error::INVALID_PRODUCER_ID_MAPPING)?;
         defect!(self.config.mechanisms, AcceptsFencedProducers => epoch = known.producer.epoch);
-        if epoch != known.producer.epoch {
-            return Err(error::INVALID_PRODUCER_EPOCH);
+        if epoch == known.producer.epoch {
+            Ok((partition, known))
+        } else {
+            Err(error::PRODUCER_FENCED)
         }
-        if owned.changing.contains(id) {
-            return Err(error::CONCURRENT_TRANSACTIONS);
-        }
+    }
+
+    /// Calls `prepare` if this is the current producer of the transactional id.
+    fn decide(
+        &self,
+        id: &str,
+        producer_id: m::ProducerId,
+        epoch: i16,
+        metadata: &MetadataCache,
+        prepare: impl FnOnce(&TransactionMetadata) -> Result<Option<TransactionMetadata>, i16>,
+    ) -> TxnTransition {
+        let (partition, known) = self.find_producer(id, producer_id, epoch, metadata)?;
+        self.check_unchanging(id, metadata)?;
         Ok((partition, prepare(known)?))
     }
 
@@ -570,37 +715,69 @@ impl TransactionCoordinator {
         }
     }
 
-    fn respond(&mut self, Reply(request, mut response): Reply, code: i16) {
+    fn respond(&mut self, Reply { request, version, mut response }: Reply, mut code: i16) {
+        // KIP-588
+        let fenced_since = if let Response::InitProducerId(_) = response { 4 } else { 2 };
+        if code == error::PRODUCER_FENCED && version < fenced_since {
+            code = error::INVALID_PRODUCER_EPOCH;
+        }
         match &mut response {
-            _ if code == error::NONE => {}
             Response::AddPartitionsToTxn(body) => {
-                let topics = body.results_by_topic_v3_and_below.iter_mut();
-                let codes = topics
-                    .flat_map(|it| &mut it.results_by_partition)
-                    .map(|it| &mut it.partition_error_code);
-                codes.filter(|it| **it == error::NONE).for_each(|it| *it = code);
+                let topics =
+                    body.results_by_transaction.iter_mut().flat_map(|it| &mut it.topic_results);
+                let results = topics.flat_map(|it| &mut it.results_by_partition);
+                for result in results.filter(|it| it.partition_error_code == error::NONE) {
+                    result.partition_error_code = code;
+                }
+                if !self.complete_batch(request, body) {
+                    return;
+                }
             }
+            _ if code == error::NONE => {}
             Response::AddOffsetsToTxn(body) => body.error_code = code,
-            Response::EndTxn(body) => body.error_code = code,
+            Response::EndTxn(body) => *body = m::EndTxnResponse::default().with_error_code(code),
             _ => response = Self::init_response(ProducerIdAndEpoch::NONE, code),
         }
         self.outputs.push(TransactionOutput::Response(request, response));
         self.has_work = true;
     }
+
+    /// Takes the result for one transaction of a request. If that was the last one, makes it the
+    /// whole response, for all versions, and returns true.
+    fn complete_batch(
+        &mut self,
+        request: RequestId,
+        part: &mut m::AddPartitionsToTxnResponse,
+    ) -> bool {
+        let Some((missing, whole)) = self.batches.get_mut(&request) else { return true };
+        whole.results_by_transaction.append(&mut part.results_by_transaction);
+        *missing -= 1;
+        if *missing > 0 {
+            return false;
+        }
+        *part = std::mem::take(whole);
+        part.results_by_topic_v3_and_below = part.results_by_transaction[0].topic_results.clone();
+        self.batches.remove(&request);
+        true
+    }
 }
 
-/// The partitions of a request and its response. If one cannot be added, none is
-/// (`KafkaApis.handleAddPartitionToTxnRequest`).
+/// The partitions for one transaction and their result. If one cannot be added, none is
+/// (`KafkaApis.handleAddPartitionsToTxnRequest`).
 fn partitions_to_add(
-    body: &m::AddPartitionsToTxnRequest,
+    asked: &AddPartitionsToTxnTransaction,
+    is_from_leader: bool,
     metadata: &MetadataCache,
-) -> (Result<SortedSet<TopicPartition>, i16>, m::AddPartitionsToTxnResponse) {
+) -> (Result<SortedSet<TopicPartition>, i16>, AddPartitionsToTxnResult) {
     let mut added = Ok(SortedSet::new());
-    let mut response = m::AddPartitionsToTxnResponse::default();
-    for topic in &body.v3_and_below_topics {
+    let mut response =
+        AddPartitionsToTxnResult::default().with_transactional_id(asked.transactional_id.clone());
+    for topic in &asked.topics {
         let results = topic.partitions.iter().map(|&index| {
             let code = match metadata.partition_metadata(&topic.name, index) {
-                _ if topic_names::is_internal(&topic.name) => error::TOPIC_AUTHORIZATION_FAILED,
+                _ if topic_names::is_internal(&topic.name) && !is_from_leader => {
+                    error::TOPIC_AUTHORIZATION_FAILED
+                }
                 None => error::UNKNOWN_TOPIC_OR_PARTITION,
                 Some(_) => error::NONE,
             };
@@ -617,7 +794,7 @@ fn partitions_to_add(
         let result = AddPartitionsToTxnTopicResult::default()
             .with_name(topic.name.clone())
             .with_results_by_partition(results.collect());
-        response.results_by_topic_v3_and_below.push(result);
+        response.topic_results.push(result);
     }
     (added, response)
 }

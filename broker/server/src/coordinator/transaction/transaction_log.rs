@@ -1,68 +1,95 @@
 //! The records of `__transaction_state` in Kafka's binary format (`TransactionLog`). Without a
 //! value, a record deletes its transactional id.
 
-use bytes::BufMut;
+use kafka_wire::codec::Encoding;
 use kafka_wire::id::TransactionResult::{Abort, Commit};
 use kafka_wire::id::{ProducerIdAndEpoch, TopicPartition};
+use kafka_wire::messages::TopicName;
 use kafka_wire::record_batch::Record;
 
 use super::transaction_metadata::TransactionMetadata;
-use crate::coordinator::internal_topic::{FieldReader, put_text};
+use crate::coordinator::internal_topic::{read_versioned, write_versioned};
 use crate::event::TransactionState::{self, Complete, Empty, Ongoing, Prepare};
-
-/// Of keys and of values.
-const VERSION: i16 = 0;
+use crate::wire_lists::group_by_topic;
 
 /// By their numbers in records.
-const STATES: [TransactionState; 6] =
+pub const STATES: [TransactionState; 6] =
     [Empty, Ongoing, Prepare(Commit), Prepare(Abort), Complete(Commit), Complete(Abort)];
 
-/// `timestamp` is in ms since 1970.
-pub fn to_record(id: &str, metadata: Option<&TransactionMetadata>, timestamp: i64) -> Record {
-    let mut key = VERSION.to_be_bytes().to_vec();
-    put_text(&mut key, id);
-    Record { timestamp, key: Some(key.into()), value: metadata.map(|it| write_value(it).into()) }
+kafka_wire::message_structs! {
+    struct TransactionLogValue {
+        producer_id: i64,
+        producer_epoch: i16,
+        timeout_ms: i32,
+        state: i8,
+        topics: Option<Vec<TransactionTopic>>,
+        updated_at: i64,
+        started_at: i64,
+        previous_producer_id: i64 as tag 0 = -1,
+        next_producer_id: i64 as tag 1 = -1,
+        version: i16 as tag 2,
+    }
+
+    struct TransactionTopic {
+        name: TopicName,
+        partitions: Vec<i32>,
+    }
 }
 
-fn write_value(metadata: &TransactionMetadata) -> Vec<u8> {
-    let mut value = VERSION.to_be_bytes().to_vec();
-    value.put_i64(metadata.producer.id);
-    value.put_i16(metadata.producer.epoch);
-    value.put_i32(metadata.timeout_ms);
-    value.put_u8(STATES.iter().position(|it| *it == metadata.state).expect("all are listed") as u8);
-    let topics = || metadata.partitions.chunk_by(|one, other| one.topic == other.topic);
-    value.put_i32(if metadata.state == Empty { -1 } else { topics().count() as i32 });
-    for partitions in topics() {
-        put_text(&mut value, &partitions[0].topic);
-        value.put_i32(partitions.len() as i32);
-        partitions.iter().for_each(|it| value.put_i32(it.partition));
+/// Keys have version 0. Values of version 1 are flexible.
+fn encoding(version: i16) -> Encoding {
+    Encoding { version, is_flexible: version > 0 }
+}
+
+/// `level` is that of `transaction.version`. `timestamp` is in ms since 1970.
+pub fn to_record(
+    id: &str,
+    metadata: Option<&TransactionMetadata>,
+    level: i16,
+    timestamp: i64,
+) -> Record {
+    let key = write_versioned(&id.to_owned(), encoding(0));
+    let value = metadata.map(|it| write_versioned(&to_value(it), encoding(level.min(1))));
+    Record { timestamp, key: Some(key), value }
+}
+
+fn to_value(metadata: &TransactionMetadata) -> TransactionLogValue {
+    let topics = group_by_topic(metadata.partitions.iter().map(|it| (it.clone(), it.partition)));
+    let topics = topics.map(|(name, partitions)| TransactionTopic { name, partitions });
+    TransactionLogValue {
+        producer_id: metadata.producer.id,
+        producer_epoch: metadata.producer.epoch,
+        timeout_ms: metadata.timeout_ms,
+        state: STATES.iter().position(|it| *it == metadata.state).expect("all are listed") as i8,
+        topics: (metadata.state != Empty).then(|| topics.collect()),
+        updated_at: metadata.updated_at,
+        started_at: metadata.started_at,
+        previous_producer_id: metadata.previous_producer_id,
+        next_producer_id: metadata.next_producer_id,
+        version: metadata.version,
     }
-    value.put_i64(metadata.updated_at);
-    value.put_i64(metadata.started_at);
-    value
 }
 
 /// A transactional id and its state; `None` for records that Kafka does not write.
 pub fn from_record(record: &Record) -> Option<(String, Option<TransactionMetadata>)> {
-    let fields = |bytes| {
-        let mut fields = FieldReader(bytes);
-        (fields.i16()? == VERSION).then_some(fields)
+    let id = read_versioned(record.key.as_ref()?, encoding)?;
+    let Some(value) = &record.value else { return Some((id, None)) };
+    let value: TransactionLogValue = read_versioned(value, encoding)?;
+    let partitions = value.topics.iter().flatten().flat_map(|topic| {
+        topic.partitions.iter().map(|number| TopicPartition::new(topic.name.as_str(), *number))
+    });
+    let metadata = TransactionMetadata {
+        producer: ProducerIdAndEpoch { id: value.producer_id, epoch: value.producer_epoch },
+        last_producer: None,
+        previous_producer_id: value.previous_producer_id,
+        next_producer_id: value.next_producer_id,
+        version: value.version,
+        timeout_ms: value.timeout_ms,
+        state: *STATES.get(usize::try_from(value.state).ok()?)?,
+        partitions: partitions.collect(),
+        started_at: value.started_at,
+        updated_at: value.updated_at,
     };
-    let id = fields(record.key.as_deref()?)?.text()?;
-    let Some(value) = record.value.as_deref() else { return Some((id, None)) };
-    let mut value = fields(value)?;
-    let producer = ProducerIdAndEpoch { id: value.i64()?, epoch: value.i16()? };
-    let mut metadata = TransactionMetadata::new(producer, value.i32()?);
-    let [state] = value.take()?;
-    metadata.state = *STATES.get(usize::from(state))?;
-    for _ in 0..value.i32()? {
-        let topic = value.text()?;
-        for _ in 0..value.i32()? {
-            metadata.partitions.insert(TopicPartition::new(&*topic, value.i32()?));
-        }
-    }
-    metadata.updated_at = value.i64()?;
-    metadata.started_at = value.i64()?;
     Some((id, Some(metadata)))
 }
 
@@ -80,12 +107,14 @@ mod tests {
             updated_at: 6,
             ..TransactionMetadata::new(ProducerIdAndEpoch { id: 7, epoch: 8 }, 9)
         };
-        let hex: String = write_value(&metadata).iter().map(|it| format!("{it:02x}")).collect();
+        let value = write_versioned(&to_value(&metadata), encoding(0));
+        let hex: String = value.iter().map(|it| format!("{it:02x}")).collect();
         let expected = "0000 0000000000000007 0008 00000009 03 00000001 0001 74 00000002 00000001 \
                         00000002 0000000000000006 0000000000000005";
         assert_eq!(hex, expected.replace(' ', ""));
-        for value in [Some(metadata), None] {
-            let record = to_record("x", value.as_ref(), 1);
+        let bumped = TransactionMetadata { next_producer_id: 3, version: 2, ..metadata.clone() };
+        for (value, level) in [(Some(metadata), 0), (Some(bumped), 2), (None, 0)] {
+            let record = to_record("x", value.as_ref(), level, 1);
             assert_eq!(record.key.as_deref(), Some(&b"\0\0\0\x01x"[..]));
             assert_eq!(from_record(&record), Some(("x".to_owned(), value)));
         }

@@ -10,6 +10,7 @@ use kafka_wire::{Response, error};
 use m::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use machine::{Duration, Input, Instant, SortedMap};
 
+use super::transaction_metadata::TransactionMetadata;
 use crate::channel_manager::ChannelManager;
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
@@ -30,6 +31,7 @@ pub struct TransactionMarkerChannelManager {
 
 struct PendingMarkers {
     producer: ProducerIdAndEpoch,
+    transaction_version: i16,
     marker: EndTransactionMarker,
     /// Those that do not have the marker yet.
     partitions: SortedMap<TopicPartition, MarkerDelivery>,
@@ -46,7 +48,7 @@ enum MarkerDelivery {
 impl TransactionMarkerChannelManager {
     pub fn new(config: &KafkaConfig) -> Self {
         Self {
-            channels: ChannelManager::for_markers(config),
+            channels: ChannelManager::for_transactions(config, "txn-marker-sender"),
             listener: config.inter_broker_listener.clone(),
             pending: SortedMap::new(),
             next_attempt: None,
@@ -61,7 +63,7 @@ impl TransactionMarkerChannelManager {
     pub fn add(
         &mut self,
         id: Arc<str>,
-        producer: ProducerIdAndEpoch,
+        transaction: &TransactionMetadata,
         marker: EndTransactionMarker,
         partitions: &[TopicPartition],
         now: Instant,
@@ -69,7 +71,10 @@ impl TransactionMarkerChannelManager {
         let complete_at = if partitions.is_empty() { now + BACKOFF } else { now };
         let partitions =
             partitions.iter().map(|it| (it.clone(), MarkerDelivery::Due(now))).collect();
-        self.pending.insert(id, PendingMarkers { producer, marker, partitions, complete_at });
+        let TransactionMetadata { producer, version: transaction_version, .. } = *transaction;
+        let pending =
+            PendingMarkers { producer, transaction_version, marker, partitions, complete_at };
+        self.pending.insert(id, pending);
     }
 
     pub fn remove(&mut self, id: &str) {
@@ -151,6 +156,7 @@ impl PendingMarkers {
             .with_producer_epoch(self.producer.epoch)
             .with_transaction_result(self.marker.result == TransactionResult::Commit)
             .with_coordinator_epoch(self.marker.coordinator_epoch.0)
+            .with_transaction_version(self.transaction_version as i8)
     }
 
     /// Returns `false` if a later coordinator has taken over

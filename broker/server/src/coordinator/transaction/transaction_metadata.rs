@@ -7,6 +7,9 @@
 //!                    │                        └───────────────────────────────────────┘  │
 //!                    └─────────────────────────── InitProducerId ────────────────────────┘
 //! ```
+//! With version 2 (KIP-890), the step to `Prepare` begins a new epoch, and an abort needs no
+//! partitions.
+//!
 //! Methods return the next state or an error code. It takes effect when it is committed in the log.
 
 use kafka_wire::error;
@@ -16,7 +19,10 @@ use machine::SortedSet;
 use crate::event::TransactionState;
 
 /// The last epoch that a producer gets. One more is needed to fence it.
-const EPOCH_MAX: i16 = i16::MAX - 1;
+pub const EPOCH_MAX: i16 = i16::MAX - 1;
+
+/// The level of `transaction.version` since which every transaction has an epoch of its own.
+pub const EPOCH_BUMP_VERSION: i16 = 2;
 
 /// Times are in ms since 1970.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +31,12 @@ pub struct TransactionMetadata {
     /// The producer before it asked for a new epoch itself, to recognise a repeated request
     /// (KIP-360). Not stored.
     pub last_producer: Option<ProducerIdAndEpoch>,
+    /// The id before the last change, -1 if unknown.
+    pub previous_producer_id: i64,
+    /// The id after this transaction, which has used the last epoch; otherwise -1.
+    pub next_producer_id: i64,
+    /// The version of the transaction that has ended last.
+    pub version: i16,
     pub timeout_ms: i32,
     pub state: TransactionState,
     pub partitions: SortedSet<TopicPartition>,
@@ -38,6 +50,9 @@ impl TransactionMetadata {
         Self {
             producer,
             last_producer: None,
+            previous_producer_id: -1,
+            next_producer_id: -1,
+            version: 0,
             timeout_ms,
             state: TransactionState::Empty,
             partitions: SortedSet::new(),
@@ -52,18 +67,19 @@ impl TransactionMetadata {
         &self,
         current: Option<ProducerIdAndEpoch>,
         timeout_ms: i32,
+        version: i16,
         new_producer: impl FnOnce() -> ProducerIdAndEpoch,
     ) -> Result<Self, i16> {
         let is_repeated = current.is_some() && current == self.last_producer;
         let producer = match self.state {
             _ if !is_repeated && current.is_some_and(|it| it.id != self.producer.id) => {
-                return Err(error::INVALID_PRODUCER_EPOCH);
+                return Err(error::PRODUCER_FENCED);
             }
             TransactionState::Prepare(_) => return Err(error::CONCURRENT_TRANSACTIONS),
-            TransactionState::Ongoing => return Ok(self.prepare_fence()),
+            TransactionState::Ongoing => return Ok(self.prepare_fence(version)),
             _ if is_repeated => self.producer,
             _ if current.is_some_and(|it| it != self.producer) => {
-                return Err(error::INVALID_PRODUCER_EPOCH);
+                return Err(error::PRODUCER_FENCED);
             }
             _ if self.producer.epoch >= EPOCH_MAX => new_producer(),
             _ => self.next_epoch(),
@@ -73,9 +89,10 @@ impl TransactionMetadata {
 
     /// Aborts the ongoing transaction in a new epoch. The markers bring it to the partitions, which
     /// then reject the producer.
-    pub fn prepare_fence(&self) -> Self {
+    pub fn prepare_fence(&self, version: i16) -> Self {
         let state = TransactionState::Prepare(TransactionResult::Abort);
-        Self { producer: self.next_epoch(), last_producer: None, state, ..self.clone() }
+        let last_producer = (version >= EPOCH_BUMP_VERSION).then_some(self.producer);
+        Self { producer: self.next_epoch(), last_producer, version, state, ..self.clone() }
     }
 
     fn next_epoch(&self) -> ProducerIdAndEpoch {
@@ -101,9 +118,11 @@ impl TransactionMetadata {
     /// `None` if the transaction has already ended with this result.
     pub fn prepare_end(&self, result: TransactionResult) -> Result<Option<Self>, i16> {
         match self.state {
-            TransactionState::Ongoing => {
-                Ok(Some(Self { state: TransactionState::Prepare(result), ..self.clone() }))
-            }
+            TransactionState::Ongoing => Ok(Some(Self {
+                state: TransactionState::Prepare(result),
+                version: 0,
+                ..self.clone()
+            })),
             TransactionState::Prepare(known) if known == result => {
                 Err(error::CONCURRENT_TRANSACTIONS)
             }
@@ -112,14 +131,71 @@ impl TransactionMetadata {
         }
     }
 
+    /// The same for version 2 (`TransactionCoordinator.endTransaction`). A request in the epoch
+    /// before the current one counts as a repetition. `new_producer_id` is only called if the
+    /// epochs are used up.
+    pub fn prepare_end_with_epoch_bump(
+        &self,
+        from: ProducerIdAndEpoch,
+        result: TransactionResult,
+        now: i64,
+        new_producer_id: impl FnOnce() -> Result<i64, i16>,
+    ) -> Result<Option<Self>, i16> {
+        use TransactionState::{Complete, Empty, Ongoing, Prepare};
+        let has_changed_id = from.id == self.previous_producer_id
+            && from.epoch == EPOCH_MAX
+            && self.producer.epoch == 0;
+        if from.id != self.producer.id && !has_changed_id {
+            return Err(error::INVALID_PRODUCER_ID_MAPPING);
+        }
+        let is_repeated = has_changed_id || from.epoch.checked_add(1) == Some(self.producer.epoch);
+        let started_at = match self.state {
+            Prepare(known) if is_repeated && known == result => {
+                return Err(error::CONCURRENT_TRANSACTIONS);
+            }
+            Complete(known) if is_repeated && known == result => return Ok(None),
+            Prepare(_) | Complete(_) if is_repeated => return Err(error::INVALID_TXN_STATE),
+            Prepare(_) => return Err(error::PRODUCER_FENCED),
+            _ if from != self.producer => return Err(error::PRODUCER_FENCED),
+            Ongoing => self.started_at,
+            Empty | Complete(_) if result == TransactionResult::Abort => now,
+            Empty | Complete(_) => return Err(error::INVALID_TXN_STATE),
+        };
+        let next_producer_id =
+            if self.producer.epoch >= EPOCH_MAX { new_producer_id()? } else { -1 };
+        let fenced = self.prepare_fence(EPOCH_BUMP_VERSION);
+        Ok(Some(Self { state: Prepare(result), started_at, next_producer_id, ..fenced }))
+    }
+
+    /// The producer that may begin the next transaction.
+    pub fn next_producer(&self) -> ProducerIdAndEpoch {
+        match self.next_producer_id {
+            -1 => self.producer,
+            id => ProducerIdAndEpoch { id, epoch: 0 },
+        }
+    }
+
     /// `None` unless the transaction is waiting for its markers.
     pub fn prepare_complete(&self) -> Option<Self> {
         let TransactionState::Prepare(result) = self.state else { return None };
         Some(Self {
+            producer: self.next_producer(),
+            previous_producer_id: self.producer.id,
+            next_producer_id: -1,
             state: TransactionState::Complete(result),
             partitions: SortedSet::new(),
             ..*self
         })
+    }
+
+    /// Whether leaders may append for these partitions
+    /// (`TransactionCoordinator.handleVerifyPartitionsInTransaction`).
+    pub fn verify(&self, partitions: &SortedSet<TopicPartition>) -> Result<(), i16> {
+        match self.state {
+            TransactionState::Prepare(_) => Err(error::CONCURRENT_TRANSACTIONS),
+            _ if partitions.is_subset(&self.partitions) => Ok(()),
+            _ => Err(error::TRANSACTION_ABORTABLE),
+        }
     }
 
     /// `TransactionMetadata.validPreviousStates`. `None` is an id that is unknown or expires.
@@ -129,6 +205,9 @@ impl TransactionMetadata {
             (None, Some(Empty)) => true,
             (Some(Empty | Complete(_)), None | Some(Empty | Ongoing)) => true,
             (Some(Ongoing), Some(Ongoing | Prepare(_))) => true,
+            (Some(Empty | Complete(_)), Some(Prepare(TransactionResult::Abort))) => {
+                to.is_some_and(|it| it.version >= EPOCH_BUMP_VERSION)
+            }
             (Some(Prepare(decided)), Some(Complete(result))) => decided == result,
             _ => false,
         }

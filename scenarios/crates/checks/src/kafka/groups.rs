@@ -50,7 +50,7 @@ declare_check! {
     GroupProgress {
         name: "group-commits-and-owners",
         rule: "A group keeps its commits, and a partition has one owner per generation.",
-        subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. }),
+        subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. } | Revoked { .. }),
         exemptions: [CorruptDisk, LostRecords, LostMetadata],
     }
 }
@@ -109,6 +109,11 @@ impl Check for GroupProgress {
                         ));
                     }
                 }
+            }
+            StateChange::Revoked { client, partitions } => {
+                self.owners.retain(|(.., partition), owner| {
+                    owner != client || !partitions.contains(partition)
+                });
             }
             StateChange::Assigned { client, group, generation, partitions }
                 if intact_partition(group, cx).is_some() =>
@@ -295,6 +300,12 @@ impl Check for OffsetRetention {
                 *known = members;
                 self.changed_at.insert((*by, group.clone()), cx.state.now);
             }
+            // Such a group counts the retention from each commit, which `group-offsets-as-committed`
+            // judges (`ConsumerGroup.offsetExpirationCondition`).
+            GroupEvent::EpochBumped { members, .. } => {
+                *known = members;
+                self.changed_at.remove(&(*by, group.clone()));
+            }
             // Offsets that a transaction commits later belong to a new group without a history.
             GroupEvent::Removed => _ = self.changed_at.remove(&(*by, group.clone())),
             GroupEvent::OffsetsRemoved { have_expired: true, .. } if *known > 0 => {
@@ -352,7 +363,8 @@ impl Check for MemberSessions {
         let timeout_ms = self.timeouts.entry(group.clone()).or_insert(i32::MAX);
         let known = self.groups.entry((*by, group.clone())).or_default();
         match &**event {
-            GroupEvent::JoinReceived { session_timeout_ms, .. } => {
+            GroupEvent::JoinReceived { session_timeout_ms, .. }
+            | GroupEvent::MemberJoined { session_timeout_ms, .. } => {
                 *timeout_ms = (*timeout_ms).min(*session_timeout_ms);
             }
             GroupEvent::HeartbeatAccepted(member) => {
@@ -363,6 +375,7 @@ impl Check for MemberSessions {
                 known.unbalanced_since = None;
             }
             GroupEvent::GenerationStarted { .. } => known.is_rebalancing = false,
+            GroupEvent::EpochBumped { .. } => known.unbalanced_since = None,
             GroupEvent::MemberExpired(member) => {
                 known.unbalanced_since = (!known.is_rebalancing).then_some(cx.state.now);
                 let Some(heard_at) = known.last_heartbeats.remove(member) else { return };
@@ -470,7 +483,8 @@ declare_check! {
     /// Otherwise nobody reads a partition that was added. To break it: assign only once.
     ///
     /// Static members are not judged: a leader that has restarted does not watch for new partitions
-    /// (KAFKA-13435), and KIP-814, which mends that, is not simulated.
+    /// (KAFKA-13435), and since KIP-814 misses those that were added in its absence. Nor are members
+    /// with the consumer protocol, whose coordinator assigns the partitions.
     AllPartitionsAssigned {
         name: "group-reads-all-partitions",
         rule: "A group assigns every partition that its members know.",

@@ -166,6 +166,10 @@ impl ConnectionCauses {
                 client.leaders.extend_from_slice(leaders);
                 client.last_metadata = Some(ReceivedMetadata { at: now, from, partitions });
             }
+            KafkaClientEvent::LeaderHintFollowed { ref partition, leader } => {
+                client.leaders.retain(|(name, _)| name != partition);
+                client.leaders.push((partition.clone(), leader));
+            }
             KafkaClientEvent::JoinGroupSent { to } => {
                 let coordinator = history.kafka.broker_by_id(to).map(|it| history.kafka.broker(it));
                 client.join = coordinator.map(|broker| (broker.node, broker.incarnation));

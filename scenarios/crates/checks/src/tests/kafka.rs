@@ -263,7 +263,14 @@ fn send(kafka: &mut CheckHarness, batch: u64, crc: u32) {
 fn consume(kafka: &mut CheckHarness, base: i64, crc: u32) {
     let partition = orders();
     let base = Offset(base);
-    kafka.client_event(KafkaClientEvent::Consumed { partition, base, last: base, crc, records: 1 });
+    kafka.client_event(KafkaClientEvent::Consumed {
+        partition,
+        base,
+        last: base,
+        crc,
+        records: 1,
+        next: Offset(base.0 + 1),
+    });
 }
 
 fn seek(kafka: &mut CheckHarness, offset: i64) {

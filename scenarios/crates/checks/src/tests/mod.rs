@@ -212,6 +212,7 @@ impl CheckHarness {
             request_timeout: Duration::ZERO,
             delivery_timeout: Duration::ZERO,
             buffer_bytes: 0,
+            block_max: None,
             metadata_age_max: Duration::ZERO,
         };
         let config = ClientConfig {

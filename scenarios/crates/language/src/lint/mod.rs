@@ -5,6 +5,7 @@
 
 mod constant_conditions;
 mod impossible_expectations;
+mod ineffective_racks;
 mod ineffective_steps;
 mod not_simulated;
 mod selector_bounds;
@@ -26,6 +27,7 @@ impl ScenarioFile {
             if !self.cluster_section.is_moved_to(cluster) {
                 constant_conditions::check(lint);
             }
+            ineffective_racks::check(lint);
             ineffective_steps::check(lint);
             impossible_expectations::check(lint);
             lint.cx.take_sorted()

@@ -256,11 +256,44 @@ keys!(WorkloadEntry {
     session_timeout = "session-timeout",
     /// `auto.commit.interval.ms`
     commit_interval = "commit-interval",
+    /// `batch.size`
+    batch_size = "batch-size",
+    /// `buffer.memory`
+    buffer_memory = "buffer-memory",
+    /// `max.block.ms`
+    max_block = "max-block",
+    /// `metadata.max.age.ms`
+    metadata_max_age = "metadata-max-age",
+    /// 1 for a client that does not know transactions of version 2.
+    transaction_version = "transaction-version",
+    /// `group.protocol`: `classic` or `consumer`.
+    protocol = "protocol",
+    /// `range`, `cooperative-sticky` or `uniform`.
+    assignor = "assignor",
+    /// `group.instance.id`
+    instance_id = "instance-id",
+    /// `heartbeat.interval.ms`
+    heartbeat_interval = "heartbeat-interval",
+    /// How long the application needs for one record.
+    processing_time = "processing-time",
+    /// `max.poll.records`
+    max_poll_records = "max-poll-records",
+    /// `max.poll.interval.ms`
+    max_poll_interval = "max-poll-interval",
+    /// `client.rack`
+    rack = "rack",
     /// Consumes only these partitions.
     partitions = "partitions",
 });
 
 impl WorkloadEntry {
+    /// A setting under Kafka's own name, such as `max.poll.records`.
+    #[must_use]
+    pub fn config(mut self, key: &str, value: impl Into<Value>) -> Self {
+        self.table.table("config").set(key, value);
+        self
+    }
+
     /// Makes a consumer write one record with this [`produce`] for each one that it reads.
     #[must_use]
     pub fn output(self, producer: Self) -> Self {

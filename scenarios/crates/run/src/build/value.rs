@@ -1,5 +1,6 @@
 //! TOML values and tables of a scenario file. Their meaning is not interpreted here.
 
+pub(crate) use scenario::toml_string;
 use std::fmt;
 use std::time::Duration;
 
@@ -199,12 +200,6 @@ impl Table {
 
 /// Longer lists are split into one item per line.
 const LIST_WIDTH_MAX: usize = 90;
-
-/// Formats a TOML string.
-pub(crate) fn toml_string(text: &str) -> String {
-    // JSON strings are valid TOML, except that TOML also requires DEL to be escaped.
-    serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007F")
-}
 
 /// Formats a TOML key, with quotes if necessary.
 fn toml_key(key: &str) -> String {

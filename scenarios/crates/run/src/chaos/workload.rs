@@ -1,6 +1,7 @@
 //! The clusters and clients of random runs that have no scenario of their own.
 
 use cluster::Cluster;
+use kafka_client::GroupProtocol;
 use machine::Rng;
 use scenario::chaos::ChaosFault;
 
@@ -13,7 +14,7 @@ use crate::build::{
 
 /// Adds the settings and topics of some clients to a cluster, and returns these clients. They may
 /// use the given topic.
-type AddWorkload = fn(build::Cluster, &str, &mut Rng) -> (build::Cluster, Vec<Client>);
+type AddWorkload = fn(build::Cluster, &str, &Protocols, &mut Rng) -> (build::Cluster, Vec<Client>);
 
 /// Settings that go together, each with its smallest and its largest value.
 type SettingRanges = &'static [(&'static str, u64, u64)];
@@ -108,18 +109,21 @@ pub fn default_scenario(
     }
     // Other people's clusters may have too few brokers for the internal topics.
     if let (None, Some(topic)) = (imported, topics.first()) {
+        let protocols = Protocols::draw(platform, &mut stream(seed, "protocols"));
+        section = protocols.configure(section);
         for (purpose, one_in, add) in WORKLOADS {
             let rng = &mut stream(seed, purpose);
             // Long runs are rare, and have more to show with these.
             if rng.random_ratio(1, if goes_on(seed) { 2 } else { one_in }) {
                 let clients;
-                (section, clients) = add(section, topic, rng);
+                (section, clients) = add(section, topic, &protocols, rng);
                 scenario = clients.into_iter().fold(scenario, Builder::client);
             }
         }
         if destructive_operations(seed).contains(&ChaosFault::DeleteTopic) {
             let clients;
-            (section, clients) = short_lived_topic(section, &mut stream(seed, "deleted-topic"));
+            (section, clients) =
+                short_lived_topic(section, &protocols, &mut stream(seed, "deleted-topic"));
             scenario = clients.into_iter().fold(scenario, Builder::client);
         }
     }
@@ -345,15 +349,70 @@ fn with_busy_cleaner(section: build::Cluster, rng: &mut Rng) -> build::Cluster {
     section.kafka_config("log.cleaner.backoff.ms", rng.between(500, 4_000) as u32)
 }
 
-fn members(group: &str, topic: &str, rng: &mut Rng) -> WorkloadEntry {
-    consume(topic)
-        .group(group)
-        .members(rng.between(1, 3) as u32)
-        .static_membership(rng.random_ratio(2, 5))
-        .session_timeout(format!("{}s", rng.between(6, 10)))
+/// The protocols that the groups and the transactional producers of one seed speak.
+struct Protocols {
+    group: GroupProtocol,
+    /// With the consumer protocol, the brokers have these settings.
+    session_timeout_ms: u32,
+    heartbeat_interval_ms: u32,
+    /// Whether producers use transactions of version 1 although the brokers have version 2.
+    has_old_producers: bool,
 }
 
-fn in_transactions(producer: WorkloadEntry, rng: &mut Rng) -> WorkloadEntry {
+impl Protocols {
+    fn draw(platform: Option<Platform>, rng: &mut Rng) -> Self {
+        let has_new_protocols =
+            platform.is_some_and(|it| it.version.coordinators.is_new_group_coordinator);
+        let group = if has_new_protocols && rng.random_ratio(3, 5) {
+            GroupProtocol::Consumer { assignor: rng.random_ratio(1, 3).then(|| "range".to_owned()) }
+        } else if rng.random_ratio(1, 3)
+            && platform.is_some_and(|it| it.version.clients.reads_without_coordinator)
+        {
+            GroupProtocol::Cooperative
+        } else {
+            GroupProtocol::Eager
+        };
+        Self {
+            group,
+            session_timeout_ms: rng.between(6_000, 10_000) as u32,
+            heartbeat_interval_ms: rng.between(500, 3_000) as u32,
+            has_old_producers: has_new_protocols && rng.random_ratio(1, 5),
+        }
+    }
+
+    fn configure(&self, section: build::Cluster) -> build::Cluster {
+        if !matches!(self.group, GroupProtocol::Consumer { .. }) {
+            return section;
+        }
+        section
+            .kafka_config("group.consumer.min.session.timeout.ms", self.session_timeout_ms)
+            .kafka_config("group.consumer.session.timeout.ms", self.session_timeout_ms)
+            .kafka_config("group.consumer.min.heartbeat.interval.ms", self.heartbeat_interval_ms)
+            .kafka_config("group.consumer.heartbeat.interval.ms", self.heartbeat_interval_ms)
+    }
+}
+
+fn members(group: &str, topic: &str, protocols: &Protocols, rng: &mut Rng) -> WorkloadEntry {
+    let members = consume(topic)
+        .group(group)
+        .members(rng.between(1, 3) as u32)
+        .static_membership(rng.random_ratio(2, 5));
+    let session_timeout = format!("{}s", rng.between(6, 10));
+    match &protocols.group {
+        GroupProtocol::Eager => members.session_timeout(session_timeout),
+        GroupProtocol::Cooperative => {
+            members.session_timeout(session_timeout).assignor("cooperative-sticky")
+        }
+        GroupProtocol::Consumer { assignor: None } => members.protocol("consumer"),
+        GroupProtocol::Consumer { assignor: Some(name) } => {
+            members.protocol("consumer").assignor(name.as_str())
+        }
+    }
+}
+
+fn in_transactions(producer: WorkloadEntry, protocols: &Protocols, rng: &mut Rng) -> WorkloadEntry {
+    let producer =
+        if protocols.has_old_producers { producer.transaction_version(1u32) } else { producer };
     producer
         .commit_after(format!("{}ms", rng.between(100, 600)))
         .transaction_timeout(format!("{}s", rng.between(4, 20)))
@@ -371,9 +430,11 @@ fn replicated_topic(name: &str, rng: &mut Rng) -> build::Topic {
 fn consumer_group(
     section: build::Cluster,
     topic: &str,
+    protocols: &Protocols,
     rng: &mut Rng,
 ) -> (build::Cluster, Vec<Client>) {
-    let members = members("workers", topic, rng).commit_interval(format!("{}s", rng.between(1, 5)));
+    let members = members("workers", topic, protocols, rng)
+        .commit_interval(format!("{}s", rng.between(1, 5)));
     (with_offsets_topic(section, rng), vec![client("worker").does(members)])
 }
 
@@ -381,9 +442,11 @@ fn consumer_group(
 fn transactional_clients(
     section: build::Cluster,
     topic: &str,
+    protocols: &Protocols,
     rng: &mut Rng,
 ) -> (build::Cluster, Vec<Client>) {
-    let producer = in_transactions(produce(topic).rate("3/s").transactional_id("shop"), rng);
+    let producer =
+        in_transactions(produce(topic).rate("3/s").transactional_id("shop"), protocols, rng);
     let consumer = consume(topic).isolation_level("read_committed");
     let mut clients = vec![
         client("transactional-producer").does(producer.clone()),
@@ -401,16 +464,18 @@ fn transactional_clients(
 fn pipeline(
     mut section: build::Cluster,
     topic: &str,
+    protocols: &Protocols,
     rng: &mut Rng,
 ) -> (build::Cluster, Vec<Client>) {
     const OUTPUT: &str = "invoices";
     section = with_offsets_topic(section, rng).topic(replicated_topic(OUTPUT, rng));
     let mut output = produce(OUTPUT).acks("all");
     if rng.random_ratio(5, 6) {
-        output = in_transactions(output.transactional(true), rng);
+        output = in_transactions(output.transactional(true), protocols, rng);
         section = with_transaction_log(section, rng);
     }
-    let members = members("billing", topic, rng).isolation_level("read_committed").output(output);
+    let members =
+        members("billing", topic, protocols, rng).isolation_level("read_committed").output(output);
     (section, vec![client("biller").does(members)])
 }
 
@@ -418,6 +483,7 @@ fn pipeline(
 fn compacted_topic(
     section: build::Cluster,
     _: &str,
+    protocols: &Protocols,
     rng: &mut Rng,
 ) -> (build::Cluster, Vec<Client>) {
     const NAME: &str = "accounts";
@@ -439,7 +505,7 @@ fn compacted_topic(
         .batches(rng.between(30, 120) as u32);
     if rng.random_ratio(1, 3) {
         let producer = if rng.random_ratio(1, 2) { &mut steady } else { &mut passing };
-        *producer = in_transactions(producer.clone().transactional(true), rng);
+        *producer = in_transactions(producer.clone().transactional(true), protocols, rng);
         section = with_transaction_log(section, rng);
         // Longer than any absence: a replica that misses a marker could show anything.
         topic = topic.config("delete.retention.ms", rng.between(50_000, 60_000) as u32);
@@ -455,7 +521,11 @@ fn compacted_topic(
 }
 
 /// The topic that `delete-topic` deletes. If the operator is late, its clients create it again.
-fn short_lived_topic(section: build::Cluster, rng: &mut Rng) -> (build::Cluster, Vec<Client>) {
+fn short_lived_topic(
+    section: build::Cluster,
+    protocols: &Protocols,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
     const NAME: &str = "sessions";
     let mut section = section
         .kafka_config("num.partitions", 2u32)
@@ -464,11 +534,11 @@ fn short_lived_topic(section: build::Cluster, rng: &mut Rng) -> (build::Cluster,
     let mut consumer = consume(NAME);
     if rng.random_ratio(1, 2) {
         section = with_offsets_topic(section, rng);
-        consumer = members("visitors", NAME, rng).commit_interval("1s");
+        consumer = members("visitors", NAME, protocols, rng).commit_interval("1s");
     }
     if rng.random_ratio(1, 4) {
         section = with_transaction_log(section, rng);
-        producer = in_transactions(producer.transactional(true), rng);
+        producer = in_transactions(producer.transactional(true), protocols, rng);
     }
     section = section.topic(replicated_topic(NAME, rng));
     let clients =

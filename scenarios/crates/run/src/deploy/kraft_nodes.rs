@@ -20,6 +20,8 @@ pub(crate) struct KRaftNodes {
     observed_quorum: Vec<(HostId, u16)>,
     /// The longest `broker.session.timeout.ms` of the controllers.
     pub session_timeout: Duration,
+    /// The shortest `group.consumer.session.timeout.ms` of the brokers.
+    pub consumer_session_timeout: Option<Duration>,
 }
 
 impl KRaftNodes {
@@ -40,6 +42,11 @@ impl KRaftNodes {
         known.extend(found);
         if config.roles.is_some_and(|roles| roles.controller) {
             self.session_timeout = self.session_timeout.max(config.broker_session_timeout);
+        }
+        if config.roles.is_some_and(|roles| roles.broker) {
+            let timeout = config.group.consumer_session_timeout;
+            self.consumer_session_timeout =
+                Some(timeout.min(self.consumer_session_timeout.unwrap_or(timeout)));
         }
         true
     }

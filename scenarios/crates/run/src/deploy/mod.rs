@@ -15,7 +15,7 @@ use checks::history::zk_server::EnsembleConfig;
 use checks::history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
 use checks::obstacles::ObstacleLog;
 use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
-use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command};
+use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command, ConsumerConfig, GroupProtocol};
 use kafka_wire::id::BrokerId;
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, SortedSet};
@@ -502,6 +502,11 @@ impl Deployment {
     /// Adds a producer, consumer or admin tool on its own host. It only connects to the observed
     /// cluster if it knows any broker there.
     fn add_kafka_client(&mut self, mut config: ClientConfig) -> NodeId {
+        if let ClientKind::Consumer(ConsumerConfig { group: Some(group), .. }) = &mut config.kind
+            && matches!(group.protocol, GroupProtocol::Consumer { .. })
+        {
+            group.session_timeout = self.kraft_nodes.consumer_session_timeout.unwrap_or_default();
+        }
         let is_observed = |address: &String| !self.other_cluster_brokers.contains(address);
         if config.bootstrap.iter().any(is_observed) {
             config.bootstrap.retain(is_observed);

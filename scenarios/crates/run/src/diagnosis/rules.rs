@@ -2,9 +2,11 @@
 
 use broker::config::broker_key_default;
 use checks::history::MetadataOwner;
+use checks::history::kafka::ObservedKafkaClient;
 use checks::history::waits::INTERRUPTION_MIN;
 use checks::obstacles::Obstacle;
 use cluster::{Broker, Cluster, Origin, Property, ZooKeeper};
+use kafka_client::GroupProtocol;
 use machine::{Duration, Instant};
 use reports::diagnosis::DecidingSetting;
 use sim::world::NodeId;
@@ -210,17 +212,35 @@ impl Rules<'_> {
                 "its processor, disk or links are slow or stuck, but it stays in the cluster",
             ),
             Obstacle::RequestTimeout => self.request_timeout(),
-            Obstacle::Rebalance => fact(
-                "a rebalance of the group",
-                "nobody reads until all members have joined again, or their sessions have ended",
-            ),
+            Obstacle::Rebalance => match self.consumer().protocol {
+                GroupProtocol::Eager => fact(
+                    "a rebalance of the group",
+                    "nobody reads until all members have joined again, or their sessions have ended",
+                ),
+                GroupProtocol::Cooperative => fact(
+                    "a rebalance of the group",
+                    "a partition that moves waits until all members have joined again, twice",
+                ),
+                GroupProtocol::Consumer { .. } => broker_setting("group.consumer.heartbeat.interval.ms", &cluster.brokers[0])
+                    .decides("a partition that moves waits for a heartbeat of its old owner, and one of its new owner"),
+            },
             Obstacle::MemberSession => {
-                let client = deployment.history.kafka.client_on(self.client).expect("a member");
-                let value = client.session_timeout.as_millis().to_string();
-                let origin = Origin::Derived("the consumers".to_owned());
-                Setting { key: "session.timeout.ms", value, origin }
-                    .decides("a member that is gone keeps its partitions this long")
+                let setting = match self.consumer().protocol {
+                    GroupProtocol::Consumer { .. } => broker_setting("group.consumer.session.timeout.ms", &cluster.brokers[0]),
+                    _ => consumer_setting("session.timeout.ms", self.consumer().session_timeout),
+                };
+                setting.decides("a member that is gone keeps its partitions this long")
             }
+            Obstacle::PollInterval => consumer_setting("max.poll.interval.ms", self.consumer().poll_interval_max).decides(
+                "the application needs longer between two polls, so it leaves its group and gets the same records again. Lower max.poll.records",
+            ),
+            Obstacle::BusyApplication => fact(
+                format!("processing-time={}", self.consumer().processing_time),
+                "the application is still busy with earlier records",
+            ),
+            Obstacle::ReadReplica(node) => consumer_setting("metadata.max.age.ms", self.consumer().metadata_age_max).decides(
+                format!("a consumer with client.rack stays this long with the follower on {}, which gives it nothing", name(node)),
+            ),
             Obstacle::ClientExited => fact(
                 format!("the exit of {}", name(self.client)),
                 "it has ended with an error, and nothing starts it again",
@@ -235,6 +255,10 @@ impl Rules<'_> {
             ),
             Obstacle::None => no_obstacle(),
         }
+    }
+
+    fn consumer(&self) -> &ObservedKafkaClient {
+        self.deployment.history.kafka.client_on(self.client).expect("it has waited as a consumer")
     }
 
     fn owner(&self) -> MetadataOwner {
@@ -405,4 +429,9 @@ fn server_setting(key: &'static str, server: &ZooKeeper) -> Setting {
 /// The last line with this key, which overrides earlier ones.
 fn line<'p>(key: &str, properties: &'p [Property]) -> Option<&'p Property> {
     properties.iter().rfind(|property| property.key == key)
+}
+
+fn consumer_setting(key: &'static str, value: Duration) -> Setting {
+    let origin = Origin::Derived("the consumers".to_owned());
+    Setting { key, value: value.as_millis().to_string(), origin }
 }

@@ -138,19 +138,20 @@ fn topic_table(topic: &Topic) -> Table {
     table
 }
 
-/// Kafka's names for the settings of clients, and those of the scenario language.
-const PRODUCER_KEYS: [(&str, &str); 7] = [
-    ("delivery.timeout.ms", "delivery-timeout"),
-    ("enable.idempotence", "idempotent"),
-    ("linger.ms", "linger"),
-    ("max.in.flight.requests.per.connection", "in-flight"),
-    ("request.timeout.ms", "request-timeout"),
-    ("retries", "retries"),
-    ("retry.backoff.ms", "retry-backoff"),
+/// The settings of clients that decide what they notice of a failure.
+const PRODUCER_KEYS: [&str; 8] = [
+    "delivery.timeout.ms",
+    "enable.idempotence",
+    "linger.ms",
+    "max.in.flight.requests.per.connection",
+    "metadata.max.age.ms",
+    "request.timeout.ms",
+    "retries",
+    "retry.backoff.ms",
 ];
-const CONSUMER_KEYS: [(&str, &str); 2] =
-    [("isolation.level", "isolation-level"), ("request.timeout.ms", "request-timeout")];
-const MEMBER_KEYS: [(&str, &str); 1] = [("session.timeout.ms", "session-timeout")];
+const CONSUMER_KEYS: [&str; 4] =
+    ["client.rack", "isolation.level", "metadata.max.age.ms", "request.timeout.ms"];
+const MEMBER_KEYS: [&str; 3] = ["group.protocol", "heartbeat.interval.ms", "session.timeout.ms"];
 
 /// With more topics, records are small. Their size decides nothing, and they stay in memory.
 const MANY_TOPICS: usize = 100;
@@ -160,19 +161,13 @@ pub const COMMIT_INTERVAL: Duration = Duration::from_millis(500);
 
 fn with_settings(
     mut load: WorkloadEntry,
-    keys: &[(&str, &str)],
+    keys: &[&str],
     settings: &SortedMap<String, Property>,
 ) -> WorkloadEntry {
-    for (kafka, ours) in keys {
-        let Some(text) = settings.get(*kafka).map(|line| line.value.to_lowercase()) else {
-            continue;
-        };
-        load = match (text.parse::<i64>(), text.parse::<bool>()) {
-            (Ok(number), _) if kafka.ends_with(".ms") => load.with(ours, format!("{number}ms")),
-            (Ok(number), _) => load.with(ours, number),
-            (_, Ok(flag)) => load.with(ours, flag),
-            _ => load.with(ours, text.replace('-', "_")),
-        };
+    for key in keys {
+        if let Some(line) = settings.get(*key) {
+            load = load.config(key, line.value.as_str());
+        }
     }
     load
 }

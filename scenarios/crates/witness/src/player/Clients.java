@@ -87,6 +87,12 @@ public class Clients {
         System.out.println(words.collect(Collectors.joining("\t")));
     }
 
+    static void sayAll(List<Object> first, Collection<TopicPartition> partitions) {
+        List<Object> fields = new ArrayList<>(first);
+        fields.addAll(partitions);
+        say(fields.toArray());
+    }
+
     static long number(String key, long otherwise) {
         return SETTINGS.containsKey(key) ? Long.parseLong(SETTINGS.get(key)) : otherwise;
     }
@@ -135,8 +141,8 @@ public class Clients {
 
         Writer() {
             var settings = settingsOf("producer.");
-            // The application repeats a call that times out.
-            settings.put("max.block.ms", Integer.MAX_VALUE);
+            // Without this setting, the application repeats a call that times out.
+            settings.putIfAbsent("max.block.ms", Integer.MAX_VALUE);
             say("blocked");
             var text = new StringSerializer();
             producer = new KafkaProducer<>(settings, text, text);
@@ -225,6 +231,9 @@ public class Clients {
             if (error instanceof TimeoutException && error.getMessage().startsWith("Expiring")) {
                 return "expired";
             }
+            if (error instanceof BufferExhaustedException) {
+                return "blocked";
+            }
             if (error instanceof NetworkException) {
                 return "disconnected";
             }
@@ -261,8 +270,11 @@ public class Clients {
         final String topic = SETTINGS.get("input");
         final boolean isMember = SETTINGS.containsKey("consumer.group.id");
         final Writer output = SETTINGS.containsKey("output") ? new Writer() : null;
-        final KafkaConsumer<String, String> consumer = new KafkaConsumer<>(
-            settingsOf("consumer."), new StringDeserializer(), new StringDeserializer());
+        /** Whether it keeps some of its partitions in a rebalance. */
+        final boolean isIncremental = SETTINGS.containsKey("consumer.group.protocol")
+            || SETTINGS.containsKey("consumer.partition.assignment.strategy");
+        final long processingNanos = 1_000 * number("processing.micros", 0);
+        KafkaConsumer<String, String> consumer;
         /** The positions that were told, or follow from the records that were. */
         final Map<TopicPartition, Long> positions = new HashMap<>();
         /** The first and the next offsets of the input of the open transaction. */
@@ -280,17 +292,32 @@ public class Clients {
                     Thread.currentThread().interrupt();
                 }
             }));
-            if (isMember) {
-                consumer.subscribe(List.of(topic), this);
-            }
+            createConsumer();
             while (!isStopping) {
                 if (!isMember) {
                     assignKnownPartitions();
                 }
-                poll();
+                try {
+                    poll();
+                } catch (UnreleasedInstanceIdException | FencedInstanceIdException
+                        | GroupIdNotFoundException e) {
+                    say("replaced", Errors.forException(e).code());
+                    consumer.close(Duration.ZERO);
+                    positions.clear();
+                    sleepUntil(System.nanoTime() + 1_000_000_000);
+                    createConsumer();
+                }
             }
             consumer.close();
             closed.countDown();
+        }
+
+        void createConsumer() {
+            var text = new StringDeserializer();
+            consumer = new KafkaConsumer<>(settingsOf("consumer."), text, text);
+            if (isMember) {
+                consumer.subscribe(List.of(topic), this);
+            }
         }
 
         void assignKnownPartitions() {
@@ -327,11 +354,20 @@ public class Clients {
                 String described = describe(record.timestamp(), record.key(), record.value());
                 say("consumed", partition, record.offset(), described);
                 positions.put(partition, record.offset() + 1);
-                if (output != null) {
-                    process(partition, record.offset());
-                }
             }
             reportFetches();
+            if (processingNanos > 0 && !records.isEmpty()) {
+                long busyMicros = processingNanos * records.count() / 1_000;
+                sayAll(List.of("busy", busyMicros), consumer.assignment());
+            }
+            long doneAt = System.nanoTime();
+            for (ConsumerRecord<String, String> record : records) {
+                doneAt += processingNanos;
+                sleepUntil(doneAt);
+                if (output != null) {
+                    process(new TopicPartition(topic, record.partition()), record.offset());
+                }
+            }
             if (output == null) {
                 return;
             }
@@ -403,7 +439,10 @@ public class Clients {
         @Override
         public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
             endTransaction();
-            positions.clear();
+            positions.keySet().removeAll(partitions);
+            if (isIncremental && !partitions.isEmpty()) {
+                sayAll(List.of("revoked"), partitions);
+            }
         }
 
         @Override
@@ -411,15 +450,14 @@ public class Clients {
             if (output != null) {
                 output.hasFailed = output.isInTransaction;
             }
-            onPartitionsRevoked(partitions);
+            endTransaction();
+            positions.clear();
         }
 
         @Override
         public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
             int generation = consumer.groupMetadata().generationId();
-            List<Object> fields = new ArrayList<>(List.of("assigned", generation));
-            fields.addAll(partitions);
-            say(fields.toArray());
+            sayAll(List.of("assigned", generation), consumer.assignment());
             if (output != null && output.isTransactional) {
                 // The check of exactly-once needs to know where the group has left off.
                 var committed = consumer.committed(new HashSet<>(partitions), Duration.ofDays(1));

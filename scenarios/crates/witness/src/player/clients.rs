@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
-use kafka_client::{ClientConfig, ClientKind, ConsumerConfig, ProducerConfig};
+use kafka_client::{ClientConfig, ClientKind, ConsumerConfig, GroupProtocol, ProducerConfig};
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch};
+use machine::Duration;
 
 /// The line that starts a client: `key=value`, separated by tabs. Keys that begin with `producer.`
 /// and `consumer.` are settings of Kafka's clients.
@@ -54,6 +55,10 @@ impl Settings {
         self.set("producer.max.in.flight.requests.per.connection", config.in_flight_max);
         self.set("producer.request.timeout.ms", config.request_timeout.as_millis());
         self.set("producer.delivery.timeout.ms", config.delivery_timeout.as_millis());
+        self.set("producer.batch.size", config.batch_bytes);
+        self.set("producer.buffer.memory", config.buffer_bytes);
+        self.set_if_some("producer.max.block.ms", config.block_max.map(|it| it.as_millis()));
+        self.set("producer.metadata.max.age.ms", config.metadata_age_max.as_millis());
         if let Some(transactions) = &config.transactions {
             self.set("producer.transactional.id", transactions.id.as_deref().unwrap_or(id));
             self.set("producer.transaction.timeout.ms", transactions.timeout.as_millis());
@@ -72,13 +77,28 @@ impl Settings {
         let isolation = if config.read_committed { "read_committed" } else { "read_uncommitted" };
         self.set("consumer.isolation.level", isolation);
         self.set("consumer.request.timeout.ms", config.request_timeout.as_millis());
+        self.set("consumer.metadata.max.age.ms", config.metadata_age_max.as_millis());
+        self.set("consumer.max.poll.records", config.poll_records_max);
+        self.set_if_some("consumer.client.rack", config.rack.as_ref());
+        self.set("processing.micros", config.processing_time.as_micros());
         let auto_commit = config.group.as_ref().and_then(|group| group.auto_commit);
         self.set("consumer.enable.auto.commit", auto_commit.is_some());
         self.set_if_some("consumer.auto.commit.interval.ms", auto_commit.map(|it| it.as_millis()));
         if let Some(group) = &config.group {
             self.set("consumer.group.id", &group.id);
-            self.set_if_some("consumer.group.instance.id", group.is_static.then_some(id));
-            self.set("consumer.session.timeout.ms", group.session_timeout.as_millis());
+            self.set_if_some("consumer.group.instance.id", group.instance_id.as_ref());
+            self.set("consumer.max.poll.interval.ms", group.poll_interval_max.as_millis());
+            if let GroupProtocol::Consumer { assignor } = &group.protocol {
+                self.set("consumer.group.protocol", "consumer");
+                self.set_if_some("consumer.group.remote.assignor", assignor.as_ref());
+            } else {
+                self.set("consumer.session.timeout.ms", group.session_timeout.as_millis());
+                self.set("consumer.heartbeat.interval.ms", group.heartbeat_interval.as_millis());
+            }
+            if group.protocol == GroupProtocol::Cooperative {
+                let class = "org.apache.kafka.clients.consumer.CooperativeStickyAssignor";
+                self.set("consumer.partition.assignment.strategy", class);
+            }
         }
         if let Some(output) = &config.output {
             self.add_producer(output, id);
@@ -120,6 +140,7 @@ pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEv
             batch: fields.next()?,
             reason: match fields.0.next()? {
                 "expired" => RequestFailure::Expired,
+                "blocked" => RequestFailure::BlockedTooLong,
                 "disconnected" => RequestFailure::Disconnected,
                 code => RequestFailure::Error(ErrorCode(code.parse().ok()?)),
             },
@@ -132,12 +153,17 @@ pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEv
             }
         }
         "ending" => TransactionEnding { result: fields.transaction_result()? },
-        "ended" => TransactionEnded { result: fields.transaction_result()? },
+        "ended" => TransactionEnded { result: fields.transaction_result()?, next: None },
         "assigned" => {
             let generation = fields.next()?;
-            let partitions: Option<Arc<[_]>> = fields.0.map(|name| name.parse().ok()).collect();
-            PartitionsAssigned { group: group()?, generation, partitions: partitions? }
+            PartitionsAssigned { group: group()?, generation, partitions: fields.partitions()? }
         }
+        "revoked" => PartitionsRevoked { group: group()?, partitions: fields.partitions()? },
+        "busy" => {
+            let busy_for = Duration::from_micros(fields.next()?);
+            FetchesDeferred { partitions: fields.partitions()?, busy_for }
+        }
+        "replaced" => ConsumerFailed { group: group()?, code: ErrorCode(fields.next()?) },
         "committed" => OffsetFetched {
             group: group()?,
             partition: fields.next()?,
@@ -151,7 +177,15 @@ pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEv
         "consumed" => {
             let partition = fields.next()?;
             let offset = Offset(fields.next()?);
-            Consumed { partition, base: offset, last: offset, crc: fields.record()?.1, records: 1 }
+            let crc = fields.record()?.1;
+            Consumed {
+                partition,
+                base: offset,
+                last: offset,
+                crc,
+                records: 1,
+                next: Offset(offset.0 + 1),
+            }
         }
         "fetched" => FetchedNothing { partition: fields.next()? },
         "processed" => Processed {
@@ -170,6 +204,10 @@ struct Fields<'a>(Split<'a, char>);
 impl Fields<'_> {
     fn next<T: FromStr>(&mut self) -> Option<T> {
         self.0.next()?.parse().ok()
+    }
+
+    fn partitions(&mut self) -> Option<Arc<[TopicPartition]>> {
+        self.0.by_ref().map(|name| name.parse().ok()).collect()
     }
 
     fn transaction_result(&mut self) -> Option<TransactionResult> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use kafka_client::event::{AdminCommandResult, RequestFailure};
-use kafka_client::{ClientConfig, ClientKind};
+use kafka_client::{ClientConfig, ClientKind, GroupProtocol};
 use kafka_wire::id::{BrokerId, Offset, TransactionResult};
 use machine::{Duration, Instant, SortedMap};
 use reports::run::Symptom;
@@ -38,6 +38,15 @@ pub struct ObservedKafkaClient {
     transactions: Option<(Arc<str>, Duration)>,
     /// The `session.timeout.ms` of a member of a group.
     pub session_timeout: Duration,
+    pub protocol: GroupProtocol,
+    /// The `max.poll.interval.ms` of a member, and when it has last exceeded that.
+    pub poll_interval_max: Duration,
+    pub poll_timer_expired_at: Option<Instant>,
+    /// How long the application of a consumer needs for a record, and until when it is busy.
+    pub processing_time: Duration,
+    pub busy_until: Instant,
+    /// The `metadata.max.age.ms` of a consumer.
+    pub metadata_age_max: Duration,
     /// Whether it has a `group.instance.id`.
     pub is_static: bool,
     /// The brokers in its last metadata.
@@ -173,6 +182,8 @@ struct ConsumerPartition {
     unread: VecDeque<(Offset, Instant)>,
     /// The group has given it to another member, and this one does not know that yet.
     is_taken_over: bool,
+    /// The follower from which it reads, and until when.
+    read_replica: Option<(BrokerId, Instant)>,
 }
 
 impl ObservedKafkaClient {
@@ -201,7 +212,13 @@ impl ObservedKafkaClient {
             topic: consumer.map(|it| &it.topic).or(producer.map(|it| &it.topic)).cloned(),
             group: group.map(|it| it.id.clone()),
             session_timeout: group.map(|it| it.session_timeout).unwrap_or_default(),
-            is_static: group.is_some_and(|it| it.is_static),
+            is_static: group.is_some_and(|it| it.instance_id.is_some()),
+            protocol: group.map(|it| it.protocol.clone()).unwrap_or_default(),
+            poll_interval_max: group.map(|it| it.poll_interval_max).unwrap_or_default(),
+            poll_timer_expired_at: None,
+            processing_time: consumer.map(|it| it.processing_time).unwrap_or_default(),
+            busy_until: Instant::ZERO,
+            metadata_age_max: consumer.map(|it| it.metadata_age_max).unwrap_or_default(),
             known_brokers: None,
             generation: 0,
             orphans: SortedMap::new(),
@@ -594,6 +611,7 @@ impl ObservedKafkaClient {
             empty_at: Instant::ZERO,
             unread: VecDeque::new(),
             is_taken_over: false,
+            read_replica: None,
         })
     }
 
@@ -610,6 +628,13 @@ impl ObservedKafkaClient {
         self.generation = generation;
         self.assigned_partitions = partitions.len() as u64;
         self.has_started(now);
+    }
+
+    pub(super) fn revoked(&mut self, partitions: &[PartitionKey], now: Moment) {
+        for key in partitions {
+            self.stop_consuming(*key, now);
+        }
+        self.assigned_partitions = self.consuming.len() as u64;
     }
 
     /// Another member has got these partitions. If that is news, nobody waits for this one.
@@ -704,11 +729,34 @@ impl ObservedKafkaClient {
         let partition = self.consuming_mut(key, now);
         partition.fetch_due_at = partition.fetch_due_at.min(now);
         partition.has_failed = true;
+        partition.read_replica = None;
+    }
+
+    pub(super) fn read_replica_chosen(
+        &mut self,
+        key: PartitionKey,
+        replica: BrokerId,
+        now: Instant,
+    ) {
+        let until = now + self.metadata_age_max;
+        self.consuming_mut(key, now).read_replica = Some((replica, until));
+    }
+
+    /// The follower from which it reads a partition.
+    pub fn read_replica(&self, key: PartitionKey, now: Instant) -> Option<BrokerId> {
+        let (replica, until) = self.consuming.get(&key)?.read_replica?;
+        (now < until).then_some(replica)
     }
 
     pub(super) fn fetched_nothing(&mut self, key: PartitionKey, now: Moment) {
         self.fetch_succeeded(key, now);
         self.consuming_mut(key, now.at).empty_at = now.at;
+    }
+
+    /// The consumer does not fetch while its application is busy.
+    pub(super) fn fetch_deferred(&mut self, key: PartitionKey, busy_for: Duration, now: Moment) {
+        self.fetch_succeeded(key, now);
+        self.consuming_mut(key, now.at).fetch_due_at += busy_for;
     }
 
     fn fetch_succeeded(&mut self, key: PartitionKey, now: Moment) {

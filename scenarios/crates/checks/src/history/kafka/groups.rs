@@ -79,8 +79,15 @@ impl ObservedGroups {
                 group.generation = *generation;
                 group.members = *members;
             }
+            GroupEvent::EpochBumped { epoch, members, .. } => {
+                group.generation = *epoch;
+                group.members = *members;
+                group.is_rebalancing = *members > 0;
+            }
             GroupEvent::RebalanceStarted { .. } => group.is_rebalancing = true,
-            GroupEvent::Stable { .. } => group.is_rebalancing = false,
+            GroupEvent::Stable { .. } | GroupEvent::Reconciled { .. } => {
+                group.is_rebalancing = false
+            }
             GroupEvent::OffsetCommitted(partition, offset) => {
                 group.committed.insert(partition.clone(), *offset);
             }

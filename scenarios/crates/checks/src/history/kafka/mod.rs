@@ -1051,7 +1051,7 @@ impl KafkaState {
                     }
                 }
             }
-            KafkaClientEvent::Consumed { partition, base, last, crc, records } => {
+            KafkaClientEvent::Consumed { partition, base, last, crc, records, next } => {
                 let partition = self.key_in_use(client, partition);
                 let base = *base;
                 let last = *last;
@@ -1064,8 +1064,8 @@ impl KafkaState {
                 } else {
                     self.partitions[partition.index()].record_consumed(base, last, crc)
                 };
-                let first = Offset(last.0 + 1 - i64::from(*records));
-                let next = Offset(last.0 + 1);
+                let next = *next;
+                let first = Offset(next.0 - i64::from(*records));
                 self.groups.consumed(client, partition, first, next);
                 let position = self.clients[index].consumed(partition, first, next, now);
                 self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
@@ -1113,6 +1113,28 @@ impl KafkaState {
                 let generation = *generation;
                 self.changes.push(StateChange::Assigned { client, group, generation, partitions });
             }
+            KafkaClientEvent::PartitionsRevoked { partitions, .. } => {
+                let partitions: Vec<_> =
+                    partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
+                self.clients[index].revoked(&partitions, now);
+                self.changes.push(StateChange::Revoked { client, partitions });
+            }
+            KafkaClientEvent::PollTimerExpired { .. } => {
+                self.clients[index].poll_timer_expired_at = Some(now.at)
+            }
+            KafkaClientEvent::ReadReplicaChosen { partition, replica } => {
+                let partition = self.key_or_insert(partition);
+                self.clients[index].read_replica_chosen(partition, *replica, now.at);
+            }
+            KafkaClientEvent::FetchesDeferred { partitions, busy_for } => {
+                self.clients[index].busy_until = now.at + *busy_for;
+                for partition in partitions.iter() {
+                    let partition = self.key_or_insert(partition);
+                    self.clients[index].fetch_deferred(partition, *busy_for, now);
+                    self.members_with(index)
+                        .for_each(|member| member.orphan_adopted(partition, now));
+                }
+            }
             KafkaClientEvent::GroupRequestRejected { is_commit, code, .. } => {
                 self.clients[index].last_error = Some(RequestFailure::Error(*code));
                 if *is_commit {
@@ -1131,10 +1153,11 @@ impl KafkaState {
                 self.clients[index].call_began(now.at);
                 self.transactions.ending(client, *result);
             }
-            KafkaClientEvent::TransactionEnded { result } => {
+            KafkaClientEvent::TransactionEnded { result, next } => {
                 self.clients[index].transaction_ended(*result, now);
-                self.changes
-                    .extend(self.transactions.ended(client).map(StateChange::TransactionEnded));
+                self.changes.extend(
+                    self.transactions.ended(client, *next).map(StateChange::TransactionEnded),
+                );
             }
             KafkaClientEvent::TransactionsFailed { producer, code, ending } => {
                 let producer = *producer;
@@ -1201,6 +1224,9 @@ impl KafkaState {
             | KafkaClientEvent::EndTxnSent { .. }
             | KafkaClientEvent::EndTxnAbandoned { .. }
             | KafkaClientEvent::JoinGroupEnded
+            | KafkaClientEvent::LeaveGroupSent
+            | KafkaClientEvent::ConsumerFailed { .. }
+            | KafkaClientEvent::LeaderHintFollowed { .. }
             | KafkaClientEvent::CommitSent(_)
             | KafkaClientEvent::CommitAcknowledged
             | KafkaClientEvent::OffsetFetched { .. }

@@ -151,6 +151,11 @@ pub enum StateChange {
         generation: i32,
         partitions: Vec<PartitionKey>,
     },
+    // A member of a group gives up these partitions.
+    Revoked {
+        client: ClientKey,
+        partitions: Vec<PartitionKey>,
+    },
     // A consumer starts or continues at this offset.
     PositionSet {
         client: ClientKey,

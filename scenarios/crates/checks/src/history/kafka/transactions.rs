@@ -225,14 +225,19 @@ impl ObservedTransactions {
         };
         let stored = self.ids.get(id).and_then(|known| known.producer);
         self.transactions[*index].requested = Some(result);
-        self.transactions[*index].fenced_by = stored.filter(|stored| stored != own);
+        self.transactions[*index].fenced_by =
+            stored.filter(|stored| stored.id != own.id || stored.epoch > own.epoch);
     }
 
-    /// Returns the index of the transaction.
-    pub(super) fn ended(&mut self, client: ClientKey) -> Option<usize> {
+    /// Returns the index of the transaction. `next` is the producer from now on, if it changes.
+    pub(super) fn ended(
+        &mut self,
+        client: ClientKey,
+        next: Option<ProducerIdAndEpoch>,
+    ) -> Option<usize> {
         let (id, producer, index) = self.producers.get_mut(&client)?.session.take()?;
         self.transactions[index].is_confirmed = true;
-        self.begin(client, id, producer);
+        self.begin(client, id, next.unwrap_or(producer));
         Some(index)
     }
 

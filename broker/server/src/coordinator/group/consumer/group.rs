@@ -1,0 +1,611 @@
+//! One consumer group (`ConsumerGroup`, and its part of `GroupMetadataManager`).
+//!
+//! The group's epoch rises with each change of its members, their subscriptions or their topics.
+//! The next heartbeat then computes the target assignment of that epoch. Every change is a record,
+//! which is applied at once and in the same way as when the group is loaded.
+
+use std::sync::Arc;
+
+use kafka_wire::id::Uuid;
+use kafka_wire::messages as m;
+use kafka_wire::release::CoordinatorBehaviour;
+use kafka_wire::{ApiError, error};
+use m::consumer_group_describe_response as describe;
+use m::consumer_group_heartbeat_response as heartbeat;
+use machine::{Duration, Instant, SortedMap, SortedSet, defect};
+
+use super::assignors::{ASSIGNORS, Assignment, PartitionId, Subscriber, assign};
+use super::member::{
+    ConsumerGroupMember, CurrentAssignment, MemberState, STATIC_LEAVE_EPOCH, by_topic,
+};
+use super::records::{
+    Change, GroupMetadataValue, MemberMetadataValue, StoredPartitions,
+    TargetAssignmentMetadataValue, TargetAssignmentValue,
+};
+use crate::coordinator::group::group_context::{ClientRequest, GroupContext};
+use crate::coordinator::internal_topic::name_pattern;
+use crate::event::GroupEvent;
+use crate::metadata_cache::MetadataCache;
+
+#[derive(Debug)]
+pub struct ConsumerGroup {
+    pub id: Arc<str>,
+    /// The partition of the offsets topic.
+    pub partition: i32,
+    behaviour: CoordinatorBehaviour,
+    metadata: GroupMetadataValue,
+    target: TargetAssignmentMetadataValue,
+    members: SortedMap<String, ConsumerGroupMember>,
+    /// Applied, and not yet appended.
+    changes: Vec<Change>,
+}
+
+/// State.
+impl ConsumerGroup {
+    pub fn new(id: &str, partition: i32, behaviour: CoordinatorBehaviour) -> Self {
+        let epoch = behaviour.initial_group_epoch;
+        Self {
+            id: id.into(),
+            partition,
+            behaviour,
+            metadata: GroupMetadataValue { epoch, metadata_hash: 0 },
+            target: TargetAssignmentMetadataValue { epoch, timestamp: 0 },
+            members: SortedMap::new(),
+            changes: Vec::new(),
+        }
+    }
+
+    /// In a compacted log, the records of a group may come in any order.
+    pub fn replay(&mut self, change: Change) {
+        match change {
+            Change::Group(value) => self.metadata = value.unwrap_or_default(),
+            Change::TargetEpoch(value) => self.target = value.unwrap_or_default(),
+            Change::Member(id, None) => drop(self.members.remove(&id)),
+            Change::Member(id, Some(value)) => {
+                let member = self.members.entry(id).or_default();
+                member.pattern = value.topic_regex.as_deref().and_then(|it| name_pattern(it).ok());
+                member.metadata = value;
+            }
+            Change::Target(id, Some(value)) => {
+                let topics = value.topics.iter();
+                let partitions =
+                    topics.flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number)));
+                self.members.entry(id).or_default().target = partitions.collect();
+            }
+            Change::Current(id, Some(value)) => {
+                self.members.entry(id).or_default().current = CurrentAssignment::from_value(&value);
+            }
+            // The member's own deletion follows.
+            Change::Target(_, None) | Change::Current(_, None) => {}
+        }
+    }
+
+    fn write(&mut self, change: Change) {
+        self.changes.push(change.clone());
+        self.replay(change);
+    }
+
+    pub fn take_changes(&mut self) -> Vec<Change> {
+        std::mem::take(&mut self.changes)
+    }
+
+    pub fn epoch(&self) -> i32 {
+        self.metadata.epoch
+    }
+
+    pub fn member_count(&self) -> u32 {
+        u32::try_from(self.members.len()).unwrap_or(u32::MAX)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.members.is_empty()
+    }
+
+    pub fn is_subscribed_to(&self, topic: &str) -> bool {
+        self.members.values().any(|member| member.is_subscribed_to(topic))
+    }
+
+    pub fn state_name(&self) -> &'static str {
+        if self.is_empty() {
+            "Empty"
+        } else if self.metadata.epoch > self.target.epoch {
+            "Assigning"
+        } else if self.is_reconciled() {
+            "Stable"
+        } else {
+            "Reconciling"
+        }
+    }
+
+    fn is_reconciled(&self) -> bool {
+        self.members.values().all(|member| member.current.is_reconciled_to(self.metadata.epoch))
+    }
+
+    fn member(&self, id: &str) -> Result<&ConsumerGroupMember, ApiError> {
+        self.members.get(id).ok_or_else(|| {
+            let message = format!("Member {id} is not a member of group {}.", self.id);
+            ApiError::new(error::UNKNOWN_MEMBER_ID, message)
+        })
+    }
+
+    /// The member id that has this `group.instance.id`.
+    fn static_member(&self, instance: &str) -> Option<&String> {
+        let is_it =
+            |member: &ConsumerGroupMember| member.metadata.instance_id.as_deref() == Some(instance);
+        self.members.iter().find(|(_, member)| is_it(member)).map(|(id, _)| id)
+    }
+
+    /// The id of a member that is named by its own id, by its `group.instance.id`, or by both.
+    fn identify(&self, id: &str, instance: Option<&str>) -> Result<String, ApiError> {
+        let Some(instance) = instance else { return self.member(id).map(|_| id.to_owned()) };
+        match self.static_member(instance) {
+            None => Err(ApiError::new(
+                error::UNKNOWN_MEMBER_ID,
+                format!("Instance id {instance} is unknown."),
+            )),
+            Some(known) if known == id || id.is_empty() => Ok(known.clone()),
+            Some(known) => {
+                let message = format!(
+                    "Static member {id} with instance id {instance} was fenced by member {known}."
+                );
+                Err(ApiError::new(error::FENCED_INSTANCE_ID, message))
+            }
+        }
+    }
+
+    /// The assignor that most members ask for.
+    fn assignor(&self) -> &'static str {
+        let votes = |name: &&str| {
+            self.members
+                .values()
+                .filter(|it| it.metadata.server_assignor.as_deref() == Some(name))
+                .count()
+        };
+        ASSIGNORS.into_iter().rev().max_by_key(votes).expect("there are assignors")
+    }
+}
+
+/// Heartbeats.
+impl ConsumerGroup {
+    /// Handles a valid heartbeat of a member that joins or stays.
+    pub fn heartbeat(
+        &mut self,
+        client: &ClientRequest,
+        body: &m::ConsumerGroupHeartbeatRequest,
+        metadata: &MetadataCache,
+        ctx: &mut GroupContext<'_, '_>,
+    ) -> Result<m::ConsumerGroupHeartbeatResponse, ApiError> {
+        let id = body.member_id.as_str();
+        let owned: Option<Assignment> = body.topic_partitions.as_ref().map(|topics| {
+            topics
+                .iter()
+                .flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number)))
+                .collect()
+        });
+        let was_reconciled = self.is_reconciled() && !self.is_empty();
+        let epoch_before = self.epoch();
+        let is_new = self.admit(body, owned.as_ref(), ctx)?;
+        let before = self.members.get(id).map(|it| it.current.clone()).unwrap_or_default();
+        let assignor_before = self.assignor();
+        let has_new_subscription = self.update_member(client, body);
+
+        let topics = self.subscribed_topics(metadata);
+        let metadata_hash = hash_of(&topics);
+        let reason = if has_new_subscription {
+            Some(if is_new { "a new member joins" } else { "a member changes its subscription" })
+        } else if self.assignor() != assignor_before {
+            Some("the members prefer another assignor")
+        } else {
+            (metadata_hash != self.metadata.metadata_hash).then_some("its topics have changed")
+        };
+        if let Some(reason) = reason {
+            self.bump_epoch(metadata_hash, reason, ctx);
+        }
+        self.maybe_update_target(&topics, metadata, ctx);
+        self.reconcile(id, owned.as_ref(), has_new_subscription, metadata, ctx);
+
+        let member = self.members.get_mut(id).expect("it was admitted");
+        let deadline = ctx.now() + ctx.config.consumer_session_timeout;
+        member.session_deadline = Some(deadline);
+        ctx.schedule(deadline);
+        ctx.emit(&self.id, GroupEvent::HeartbeatAccepted(id.into()));
+        if (!was_reconciled || self.epoch() != epoch_before) && self.is_reconciled() {
+            ctx.emit(&self.id, GroupEvent::Reconciled { epoch: self.epoch() });
+        }
+
+        let current = &self.members[id].current;
+        let has_subscription =
+            body.subscribed_topic_names.is_some() || body.subscribed_topic_regex.is_some();
+        let is_full = body.rebalance_timeout_ms != -1 && has_subscription && owned.is_some();
+        let has_changed = !current.assigned.keys().eq(before.assigned.keys());
+        let assignment = (is_full || has_changed).then(|| {
+            let topics = by_topic(current.assigned.keys()).into_iter();
+            let topics = topics
+                .map(|(topic_id, partitions)| heartbeat::TopicPartitions { topic_id, partitions });
+            heartbeat::Assignment { topic_partitions: topics.collect() }
+        });
+        Ok(m::ConsumerGroupHeartbeatResponse::default()
+            .with_member_id(Some(body.member_id.clone()))
+            .with_member_epoch(current.epoch)
+            .with_heartbeat_interval_ms(milliseconds(ctx.config.consumer_heartbeat_interval))
+            .with_assignment(assignment))
+    }
+
+    /// Checks that the sender is a member in this epoch, or may become one. Returns whether it is
+    /// new. Nothing changes after an error.
+    fn admit(
+        &mut self,
+        body: &m::ConsumerGroupHeartbeatRequest,
+        owned: Option<&Assignment>,
+        ctx: &mut GroupContext<'_, '_>,
+    ) -> Result<bool, ApiError> {
+        let id = body.member_id.as_str();
+        let instance = body.instance_id.as_deref();
+        if body.member_epoch != 0 {
+            let known = self.identify(id, instance)?;
+            return self.members[&known]
+                .current
+                .check_epoch(body.member_epoch, owned)
+                .map(|()| false);
+        }
+        if let Some(instance) = instance
+            && let Some(known) = self.static_member(instance).cloned()
+        {
+            if self.members[&known].current.epoch != STATIC_LEAVE_EPOCH {
+                let message = format!(
+                    "Static member {id} with instance id {instance} cannot join the group because \
+                     the instance id is owned by {known} member."
+                );
+                return Err(ApiError::new(error::UNRELEASED_INSTANCE_ID, message));
+            }
+            self.replace_static_member(&known, id, ctx);
+        } else if let Some(known) = self.members.get(id) {
+            if !self.behaviour.accepts_rejoin {
+                known.current.check_epoch(0, owned)?;
+            }
+            return Ok(false);
+        } else if self.members.len() >= ctx.config.consumer_members_max {
+            let limit = ctx.config.consumer_members_max;
+            let message =
+                format!("The consumer group has reached its maximum capacity of {limit} members.");
+            return Err(ApiError::new(error::GROUP_MAX_SIZE_REACHED, message));
+        }
+        let session_timeout_ms = milliseconds(ctx.config.consumer_session_timeout);
+        ctx.emit(&self.id, GroupEvent::MemberJoined { member: id.into(), session_timeout_ms });
+        Ok(true)
+    }
+
+    /// The new process of a static member takes over the partitions of the one that has left.
+    fn replace_static_member(&mut self, old_id: &str, id: &str, ctx: &mut GroupContext<'_, '_>) {
+        let old = &self.members[old_id];
+        let metadata = old.metadata.clone();
+        let target = target_value(&old.target);
+        let current = CurrentAssignment { epoch: 0, previous_epoch: 0, ..old.current.clone() };
+        self.remove_member(old_id, ctx);
+        self.write(Change::Member(id.to_owned(), Some(metadata)));
+        self.write(Change::Target(id.to_owned(), Some(target)));
+        self.write(Change::Current(id.to_owned(), Some(current.to_value())));
+    }
+
+    /// Takes over the fields that the heartbeat has. Returns whether the subscription has changed.
+    fn update_member(
+        &mut self,
+        client: &ClientRequest,
+        body: &m::ConsumerGroupHeartbeatRequest,
+    ) -> bool {
+        let id = body.member_id.as_str();
+        let known = self.members.get(id).map(|member| &member.metadata);
+        let old = known.cloned().unwrap_or_default();
+        let text = |given: &Option<m::StrBytes>| given.as_deref().map(str::to_owned);
+        let names = body.subscribed_topic_names.as_ref().map(|names| {
+            let sorted: SortedSet<_> = names.iter().map(|name| name.to_string()).collect();
+            sorted.into_iter().collect()
+        });
+        let regex = text(&body.subscribed_topic_regex).or(old.topic_regex.clone());
+        let new = MemberMetadataValue {
+            instance_id: text(&body.instance_id).or(old.instance_id),
+            rack_id: text(&body.rack_id).or(old.rack_id),
+            client_id: client.client_id.clone().unwrap_or_default(),
+            client_host: format!("/{}", client.client_host),
+            topic_names: names.unwrap_or_else(|| old.topic_names.clone()),
+            topic_regex: regex.filter(|regex| !regex.is_empty()),
+            rebalance_timeout_ms: match body.rebalance_timeout_ms {
+                -1 => old.rebalance_timeout_ms,
+                given => given,
+            },
+            server_assignor: text(&body.server_assignor).or(old.server_assignor),
+        };
+        let has_changed = new.topic_names != old.topic_names || new.topic_regex != old.topic_regex;
+        if known != Some(&new) {
+            self.write(Change::Member(id.to_owned(), Some(new)));
+        }
+        has_changed
+    }
+
+    /// The existing topics to which any member is subscribed, with their numbers of partitions.
+    fn subscribed_topics(&self, metadata: &MetadataCache) -> SortedMap<Uuid, i32> {
+        let ids: SortedSet<_> =
+            self.members.values().flat_map(|it| topics_of(it, metadata)).collect();
+        let count = |id| metadata.topics.get(metadata.topic_name(id)?.as_str()).map(SortedMap::len);
+        ids.into_iter().filter_map(|id| Some((id, i32::try_from(count(id)?).ok()?))).collect()
+    }
+
+    fn bump_epoch(
+        &mut self,
+        metadata_hash: i64,
+        reason: &'static str,
+        ctx: &mut GroupContext<'_, '_>,
+    ) {
+        let epoch = self.epoch().saturating_add(1);
+        self.write(Change::Group(Some(GroupMetadataValue { epoch, metadata_hash })));
+        ctx.emit(&self.id, GroupEvent::EpochBumped { epoch, members: self.member_count(), reason });
+    }
+
+    fn maybe_update_target(
+        &mut self,
+        topics: &SortedMap<Uuid, i32>,
+        metadata: &MetadataCache,
+        ctx: &GroupContext<'_, '_>,
+    ) {
+        let now = ctx.cx.wall_time().as_millis();
+        let interval = i64::from(milliseconds(ctx.config.consumer_assignment_interval));
+        let is_too_soon = interval > 0 && now < self.target.timestamp.saturating_add(interval);
+        if self.target.epoch >= self.epoch() || is_too_soon {
+            return;
+        }
+        // Static members come first, so that ranges stay where they are when those restart.
+        let mut order: Vec<_> = self.members.iter().collect();
+        order.sort_by_key(|(_, it)| (it.metadata.instance_id.is_none(), &it.metadata.instance_id));
+        let subscribers = order.iter().map(|(_, member)| Subscriber {
+            topics: topics_of(member, metadata),
+            assignment: member.target.clone(),
+        });
+        let mut subscribers: Vec<_> = subscribers.collect();
+        assign(self.assignor(), topics, &mut subscribers);
+        let mut changes = Vec::new();
+        for ((id, member), new) in order.into_iter().zip(subscribers) {
+            if member.target != new.assignment {
+                changes.push(Change::Target(id.clone(), Some(target_value(&new.assignment))));
+            }
+        }
+        changes.into_iter().for_each(|change| self.write(change));
+        let target = TargetAssignmentMetadataValue { epoch: self.epoch(), timestamp: now };
+        self.write(Change::TargetEpoch(Some(target)));
+    }
+
+    /// Moves a member one step towards its target (`maybeReconcile`).
+    fn reconcile(
+        &mut self,
+        id: &str,
+        owned: Option<&Assignment>,
+        has_new_subscription: bool,
+        metadata: &MetadataCache,
+        ctx: &mut GroupContext<'_, '_>,
+    ) {
+        let member = &self.members[id];
+        if !has_new_subscription && member.current.is_reconciled_to(self.target.epoch) {
+            return;
+        }
+        let topics = topics_of(member, metadata);
+        let target =
+            member.target.iter().filter(|(topic, _)| topics.contains(topic)).copied().collect();
+        let is_taken = |partition: &PartitionId| {
+            defect!(ctx.cx, AssignsUnreleasedPartitions => return false);
+            self.members
+                .iter()
+                .any(|(other, it)| other != id && it.current.epoch_of(partition).is_some())
+        };
+        let mut next = member.current.reconcile(self.target.epoch, &target, owned, is_taken);
+        if has_new_subscription {
+            next.keep_only(&topics, owned);
+        }
+        if next != member.current {
+            self.write(Change::Current(id.to_owned(), Some(next.to_value())));
+            self.members.get_mut(id).expect("it was written").restart_rebalance_timer(ctx);
+        }
+    }
+
+    /// Handles a heartbeat with a negative epoch, or LeaveGroup of an admin client.
+    pub fn leave(
+        &mut self,
+        id: &str,
+        instance: Option<&str>,
+        epoch: i32,
+        ctx: &mut GroupContext<'_, '_>,
+    ) -> Result<(), ApiError> {
+        let id = self.identify(id, instance)?;
+        if epoch != STATIC_LEAVE_EPOCH {
+            self.fence(&id, "a member leaves", ctx);
+            return Ok(());
+        }
+        // It keeps its partitions until its session ends.
+        let mut current = self.members[&id].current.clone();
+        current.epoch = epoch;
+        current.pending_revocation.clear();
+        current.assigned.values_mut().for_each(|since| *since = 0);
+        self.write(Change::Current(id.clone(), Some(current.to_value())));
+        self.members.get_mut(&id).expect("it was written").rebalance_deadline = None;
+        Ok(())
+    }
+
+    /// `consumerGroupFenceMember`
+    fn fence(&mut self, id: &str, reason: &'static str, ctx: &mut GroupContext<'_, '_>) {
+        self.remove_member(id, ctx);
+        // If the group has fewer topics now, the next heartbeat notices that.
+        let metadata_hash = if self.is_empty() { 0 } else { self.metadata.metadata_hash };
+        self.bump_epoch(metadata_hash, reason, ctx);
+        if self.is_empty() {
+            let target = TargetAssignmentMetadataValue { epoch: self.epoch(), timestamp: 0 };
+            self.write(Change::TargetEpoch(Some(target)));
+        }
+    }
+
+    fn remove_member(&mut self, id: &str, ctx: &mut GroupContext<'_, '_>) {
+        self.write(Change::Current(id.to_owned(), None));
+        self.write(Change::Target(id.to_owned(), None));
+        self.write(Change::Member(id.to_owned(), None));
+        ctx.emit(&self.id, GroupEvent::MemberRemoved(id.into()));
+    }
+}
+
+impl ConsumerGroupMember {
+    fn restart_rebalance_timer(&mut self, ctx: &mut GroupContext<'_, '_>) {
+        let timeout = u64::try_from(self.metadata.rebalance_timeout_ms).unwrap_or(0);
+        let is_revoking = self.current.state == MemberState::Unrevoked;
+        self.rebalance_deadline = is_revoking.then(|| ctx.now() + Duration::from_millis(timeout));
+        self.rebalance_deadline.into_iter().for_each(|at| ctx.schedule(at));
+    }
+}
+
+/// Time.
+impl ConsumerGroup {
+    /// After the group was loaded, its members have a whole session to find this coordinator.
+    pub fn start_timers(&mut self, ctx: &mut GroupContext<'_, '_>) {
+        let deadline = ctx.now() + ctx.config.consumer_session_timeout;
+        for member in self.members.values_mut() {
+            member.session_deadline = Some(deadline);
+            member.restart_rebalance_timer(ctx);
+            ctx.schedule(deadline);
+        }
+    }
+
+    /// Removes the members that are silent, or do not give up their partitions.
+    pub fn handle_timeouts(&mut self, ctx: &mut GroupContext<'_, '_>) {
+        let now = ctx.now();
+        let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
+        for id in self.members.keys().cloned().collect::<Vec<_>>() {
+            let ConsumerGroupMember { session_deadline, rebalance_deadline, .. } =
+                self.members[&id];
+            if is_due(session_deadline) {
+                ctx.emit(&self.id, GroupEvent::MemberExpired(id.as_str().into()));
+                self.fence(&id, "a member has failed", ctx);
+            } else if is_due(rebalance_deadline) {
+                self.fence(&id, "a member has not given up its partitions in time", ctx);
+            } else {
+                session_deadline
+                    .into_iter()
+                    .chain(rebalance_deadline)
+                    .for_each(|at| ctx.schedule(at));
+            }
+        }
+    }
+}
+
+/// Offsets and admin clients.
+impl ConsumerGroup {
+    /// `validateOffsetCommit`. The request has the names of its topics.
+    pub fn check_commit(
+        &self,
+        body: &m::OffsetCommitRequest,
+        version: i16,
+        is_transactional: bool,
+        metadata: &MetadataCache,
+    ) -> Result<(), i16> {
+        let epoch = body.generation_id_or_member_epoch;
+        let is_anonymous =
+            epoch == -1 && body.member_id.is_empty() && body.group_instance_id.is_none();
+        if epoch < 0 && self.is_empty() || is_transactional && is_anonymous {
+            return Ok(());
+        }
+        let current = &self.member(&body.member_id).map_err(|it| it.code)?.current;
+        if !is_transactional && version < 9 {
+            return Err(error::UNSUPPORTED_VERSION);
+        }
+        let has_had_all = || {
+            body.topics.iter().all(|topic| {
+                let id = metadata.topic_id(&topic.name);
+                let mut since =
+                    topic.partitions.iter().map(|it| current.epoch_of(&(id, it.partition_index)));
+                since.all(|since| since.is_some_and(|since| since <= epoch))
+            })
+        };
+        if epoch == current.epoch
+            || self.behaviour.fences_commits_by_partition && epoch < current.epoch && has_had_all()
+        {
+            Ok(())
+        } else if is_transactional && version < 6 {
+            Err(error::ILLEGAL_GENERATION)
+        } else {
+            Err(error::STALE_MEMBER_EPOCH)
+        }
+    }
+
+    /// `validateOffsetFetch`. Admin clients name no member.
+    pub fn check_fetch(&self, member: Option<&str>, epoch: i32) -> Result<(), i16> {
+        if member.is_none() && epoch < 0 {
+            return Ok(());
+        }
+        let known = self.member(member.unwrap_or_default()).map_err(|it| it.code)?;
+        if known.current.epoch == epoch { Ok(()) } else { Err(error::STALE_MEMBER_EPOCH) }
+    }
+
+    pub fn describe(&self, metadata: &MetadataCache) -> describe::DescribedGroup {
+        let described = |partitions: &Assignment| {
+            let topics = by_topic(partitions).into_iter().filter_map(|(topic_id, partitions)| {
+                let topic_name = metadata.topic_name(topic_id)?.clone();
+                Some(describe::TopicPartitions { topic_id, topic_name, partitions })
+            });
+            describe::Assignment { topic_partitions: topics.collect() }
+        };
+        let members = self.members.iter().map(|(id, member)| {
+            let ConsumerGroupMember { metadata: known, current, target, .. } = member;
+            let owned = current.assigned.keys().chain(current.pending_revocation.keys());
+            let names = known.topic_names.iter().map(|name| m::TopicName(name.clone().into()));
+            describe::Member {
+                member_id: id.clone().into(),
+                instance_id: known.instance_id.clone().map(Into::into),
+                rack_id: known.rack_id.clone().map(Into::into),
+                member_epoch: current.epoch,
+                client_id: known.client_id.clone().into(),
+                client_host: known.client_host.clone().into(),
+                subscribed_topic_names: names.collect(),
+                subscribed_topic_regex: Some(known.topic_regex.clone().unwrap_or_default().into()),
+                assignment: described(&owned.copied().collect()),
+                target_assignment: described(target),
+                member_type: 1,
+            }
+        });
+        describe::DescribedGroup::default()
+            .with_group_state(self.state_name().into())
+            .with_group_epoch(self.epoch())
+            .with_assignment_epoch(self.target.epoch)
+            .with_assignor_name(self.assignor().into())
+            .with_members(members.collect())
+    }
+}
+
+/// The ids of the existing topics to which a member is subscribed.
+fn topics_of(member: &ConsumerGroupMember, metadata: &MetadataCache) -> SortedSet<Uuid> {
+    let mut ids: SortedSet<_> =
+        member.metadata.topic_names.iter().map(|it| metadata.topic_id(it)).collect();
+    if let Some(pattern) = &member.pattern {
+        let matching = metadata.topics.keys().filter(|name| pattern.is_match(name));
+        ids.extend(matching.map(|name| metadata.topic_id(name)));
+    }
+    ids.remove(&Uuid::ZERO);
+    ids
+}
+
+/// 0 without topics. Kafka's hash also covers the racks of the replicas.
+fn hash_of(topics: &SortedMap<Uuid, i32>) -> i64 {
+    let mut hash = 0;
+    for (id, count) in topics {
+        hash = crc32c::crc32c_append(hash, &id.0.to_be_bytes());
+        hash = crc32c::crc32c_append(hash, &count.to_be_bytes());
+    }
+    hash.into()
+}
+
+fn target_value(target: &Assignment) -> TargetAssignmentValue {
+    let topics = by_topic(target).into_iter();
+    let topics = topics.map(|(topic_id, partitions)| StoredPartitions {
+        topic_id,
+        partitions,
+        assignment_epochs: None,
+    });
+    TargetAssignmentValue { topics: topics.collect() }
+}
+
+fn milliseconds(duration: Duration) -> i32 {
+    i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
+}

@@ -1,0 +1,22 @@
+//! Finds consumers whose `client.rack` has no effect.
+
+use super::LintContext;
+use crate::client::ClientWorkload;
+
+pub(super) fn check(lint: &LintContext<'_>) {
+    let brokers = &lint.cluster.brokers;
+    let has_selector = brokers.iter().any(|it| it.property("replica.selector.class").is_some());
+    for client in &lint.script.clients {
+        let ClientWorkload::Consume(consume) = &client.work else { continue };
+        let Some(rack) = &consume.rack else { continue };
+        let why = if !brokers.iter().any(|broker| broker.rack() == Some(rack)) {
+            format!("no broker is in the rack `{rack}`")
+        } else if !has_selector {
+            "the brokers have no `replica.selector.class`".to_owned()
+        } else {
+            continue;
+        };
+        lint.cx.warn("W0612", &client.id.span, format!("this consumer reads from leaders: {why}"));
+        return;
+    }
+}
