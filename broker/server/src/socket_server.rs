@@ -7,7 +7,8 @@
 //! ```
 //!
 //! No further request is read from a connection while one of its requests is active, as with a
-//! muted channel in Kafka. Only ApiVersions is answered here.
+//! muted channel in Kafka. A client that sends on is slowed down by TCP. Only ApiVersions is
+//! answered here.
 
 #[cfg(test)]
 mod tests;
@@ -31,8 +32,8 @@ use crate::config::{Endpoint, KafkaConfig};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::replica::RequestId;
 
-/// How much a client may send ahead of its responses, besides one request of the largest size.
-const UNREAD_BYTES_MAX: usize = 64 << 20;
+/// How many bytes of later requests are read while a connection waits. Kafka reads none.
+const READ_AHEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// The names of the listeners in the environment, in the order of `listeners`.
 const LISTENER_NAMES: [&str; 8] = [
@@ -78,6 +79,24 @@ struct Connection {
     client_host: Arc<str>,
     frames: FrameDecoder,
     state: ConnectionState,
+    /// False while the environment is told not to read from it.
+    is_reading: bool,
+}
+
+impl Connection {
+    fn limit_read_ahead(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {
+        if self.is_reading && self.frames.buffered_len() > READ_AHEAD_BYTES_MAX {
+            self.is_reading = false;
+            cx.set_reading(conn, false);
+        }
+    }
+
+    fn resume_reading(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {
+        if !self.is_reading {
+            self.is_reading = true;
+            cx.set_reading(conn, true);
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -236,10 +255,13 @@ impl SocketServer {
             Input::Opened { conn, peer: Peer::Accepted { listener, from } } => {
                 match self.listener_names.iter().position(|name| name == listener) {
                     Some(listener) => {
-                        let frames = FrameDecoder::new(self.max_request_bytes);
-                        let state = ConnectionState::Reading;
-                        let client_host = from.clone();
-                        let connection = Connection { listener, client_host, frames, state };
+                        let connection = Connection {
+                            listener,
+                            client_host: from.clone(),
+                            frames: FrameDecoder::new(self.max_request_bytes),
+                            state: ConnectionState::Reading,
+                            is_reading: true,
+                        };
                         self.connections.insert(*conn, connection);
                     }
                     None => cx.close(*conn),
@@ -412,7 +434,7 @@ impl SocketServer {
         } else {
             connection.state = ConnectionState::Reading;
             // Most clients wait for the response before they send the next request.
-            if connection.frames.buffered_len() > 0 {
+            if connection.frames.buffered_len() > 0 || !connection.is_reading {
                 self.read_request(conn, cx);
             }
         }
@@ -425,22 +447,18 @@ impl SocketServer {
         if !self.processing_requests
             || matches!(state, ConnectionState::Muted | ConnectionState::Sending)
         {
-            // Kafka stops reading from the socket, which a machine cannot do.
-            if frames.buffered_len() > self.max_request_bytes + UNREAD_BYTES_MAX {
-                self.close(conn, cx);
-            }
-            return;
+            return connection.limit_read_ahead(conn, cx);
         }
-        if self.request_queue.len() >= self.max_queued_requests {
-            if *state == ConnectionState::Reading && frames.buffered_len() > 0 {
+        if self.request_queue.len() >= self.max_queued_requests && frames.buffered_len() > 0 {
+            if *state == ConnectionState::Reading {
                 *state = ConnectionState::QueueFull;
                 self.blocked_connections.push_back(conn);
             }
-            return;
+            return connection.limit_read_ahead(conn, cx);
         }
         *state = ConnectionState::Reading;
         let frame = match frames.next_frame() {
-            Ok(None) => return,
+            Ok(None) => return connection.resume_reading(conn, cx),
             Ok(Some(frame)) => frame,
             Err(_) => return self.close(conn, cx),
         };

@@ -105,7 +105,7 @@ pub(super) async fn run_process<M: Machine>(
         let input = match next {
             LoopEvent::Signal(ProcessSignal::Kill) => return ExitCause::Killed,
             LoopEvent::Signal(ProcessSignal::Stop) => Some(Input::Stop),
-            LoopEvent::Input(input) => environment.is_current(&input).then_some(input),
+            LoopEvent::Input(input) => environment.take_from_inbox(&input).then_some(input),
             LoopEvent::Accepted(listener, Ok((socket, from))) => {
                 environment.accept(listener, socket, from)
             }
@@ -209,11 +209,15 @@ impl LiveEnvironment {
         self.closing.retain(|stream| !stream.is_finished());
     }
 
-    /// Whether the connection of an input is still open for the machine.
-    fn is_current(&mut self, input: &Input) -> bool {
+    /// Notes that an input has left the inbox. Returns whether its connection is still open for the
+    /// machine.
+    fn take_from_inbox(&mut self, input: &Input) -> bool {
         match input {
-            Input::Opened { conn, .. } | Input::Received { conn, .. } | Input::Drained { conn } => {
-                self.streams.contains_key(conn)
+            Input::Opened { conn, .. } | Input::Drained { conn } => self.streams.contains_key(conn),
+            Input::Received { conn, .. } => {
+                let Some(stream) = self.streams.get(conn) else { return false };
+                stream.acknowledge_received();
+                true
             }
             Input::Closed { conn, .. } => self.streams.remove(conn).is_some(),
             _ => true,
@@ -324,6 +328,12 @@ impl Environment for LiveEnvironment {
 
     fn queued_bytes(&self, conn: Conn) -> usize {
         self.streams.get(&conn).map_or(0, Stream::queued_bytes)
+    }
+
+    fn set_reading(&mut self, conn: Conn, is_reading: bool) {
+        if let Some(stream) = self.streams.get(&conn) {
+            stream.set_reading(is_reading);
+        }
     }
 
     fn close(&mut self, conn: Conn) {

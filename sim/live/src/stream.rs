@@ -1,7 +1,8 @@
 //! One connection over a TCP socket. A task connects it, then sends queued bytes and delivers
 //! received ones.
 //!
-//! Reading stops while the node's inbox is full, so a slow machine slows its peers down.
+//! The next bytes are read when the machine has handled the last ones, unless it has stopped
+//! reading. So a slow machine slows its peers down, and a fast peer does not delay the others.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::VecDeque;
@@ -27,7 +28,12 @@ use super::file_handles::HandlePermit;
 const LINGER: Duration = Duration::from_secs(2);
 
 /// The most bytes that a machine receives at once.
-const READ_MAX: usize = 64 * 1024;
+const READ_MAX: usize = 256 * 1024;
+
+thread_local! {
+    /// Shared by the connections of a node, so that an idle one needs no memory for it.
+    static READ_BUFFER: RefCell<Vec<u8>> = RefCell::new(vec![0; READ_MAX]);
+}
 
 /// How many queued byte strings are offered to the socket in one call.
 const SLICES_MAX: usize = 32;
@@ -51,10 +57,15 @@ struct SharedStream {
     was_full: Cell<bool>,
     /// The machine has closed: it receives nothing more, and the queue ends with a FIN.
     is_closing: Cell<bool>,
+    /// The machine has stopped reading.
+    is_paused: Cell<bool>,
+    /// Received bytes are in the inbox.
+    awaits_machine: Cell<bool>,
     /// The peer has ended its direction.
     has_read_all: Cell<bool>,
     /// Why a write failed; the reader reports it when it finds the end of the connection.
     write_error: Cell<Option<CloseReason>>,
+    wake_reader: Notify,
     wake_writer: Notify,
 }
 
@@ -107,7 +118,10 @@ impl Stream {
             queued_bytes: Cell::new(0),
             was_full: Cell::new(false),
             is_closing: Cell::new(false),
+            is_paused: Cell::new(false),
+            awaits_machine: Cell::new(false),
             write_error: Cell::new(None),
+            wake_reader: Notify::new(),
             wake_writer: Notify::new(),
         });
         let stream = shared.clone();
@@ -137,9 +151,21 @@ impl Stream {
         self.shared.wake_writer.notify_one();
     }
 
+    pub(super) fn set_reading(&self, is_reading: bool) {
+        self.shared.is_paused.set(!is_reading);
+        self.shared.wake_reader.notify_one();
+    }
+
+    /// The received bytes have left the inbox.
+    pub(super) fn acknowledge_received(&self) {
+        self.shared.awaits_machine.set(false);
+        self.shared.wake_reader.notify_one();
+    }
+
     /// Ends the connection after the queued bytes.
     pub(super) fn close(&self) {
         self.shared.is_closing.set(true);
+        self.shared.wake_reader.notify_one();
         self.shared.wake_writer.notify_one();
     }
 
@@ -199,6 +225,7 @@ impl SharedStream {
             () = &mut writing => {}
         }
         if self.write_error.get().is_some() {
+            self.wake_reader.notify_one();
             reading.await;
         } else {
             // The socket is closed in either case.
@@ -206,22 +233,26 @@ impl SharedStream {
         }
     }
 
+    /// A connection that has failed is read to its end, or the machine would never learn of that.
+    fn may_read(&self) -> bool {
+        let is_wanted = !self.is_paused.get() || self.write_error.get().is_some();
+        self.is_closing.get() || (is_wanted && !self.awaits_machine.get())
+    }
+
     /// Delivers received bytes until the connection ends, and then the reason.
     async fn read(&self, socket: &TcpStream) {
         let conn = self.conn;
-        let mut buffer = vec![0; READ_MAX];
         let reason = loop {
             let readable = socket.readable().await;
+            while !self.may_read() {
+                self.wake_reader.notified().await;
+            }
             self.faults.wait_while_isolated().await;
-            let read = match readable {
-                Ok(()) => socket.try_read(&mut buffer),
-                Err(error) => Err(error),
-            };
-            match read {
-                Ok(0) => break CloseReason::EndOfStream,
+            match readable.and_then(|()| read_available(socket)) {
+                Ok(bytes) if bytes.is_empty() => break CloseReason::EndOfStream,
                 Ok(_) if self.is_closing.get() => {}
-                Ok(length) => {
-                    let bytes = Bytes::copy_from_slice(&buffer[..length]);
+                Ok(bytes) => {
+                    self.awaits_machine.set(true);
                     self.deliver(Input::Received { conn, bytes }).await;
                 }
                 Err(error) if is_transient(&error) => {}
@@ -280,6 +311,14 @@ impl SharedStream {
         }
         Ok(())
     }
+}
+
+/// Empty at the end of the stream.
+fn read_available(socket: &TcpStream) -> io::Result<Bytes> {
+    READ_BUFFER.with_borrow_mut(|buffer| {
+        let length = socket.try_read(buffer)?;
+        Ok(Bytes::copy_from_slice(&buffer[..length]))
+    })
 }
 
 fn is_transient(error: &io::Error) -> bool {

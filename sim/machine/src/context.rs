@@ -31,6 +31,8 @@ pub trait Environment {
         self.send(conn, bytes.into());
     }
     fn queued_bytes(&self, conn: Conn) -> usize;
+    /// Ignored by default: simulated peers limit what they send without a response.
+    fn set_reading(&mut self, _conn: Conn, _is_reading: bool) {}
     fn close(&mut self, conn: Conn);
     fn abort(&mut self, conn: Conn);
     fn exit(&mut self, code: i32, reason: &str);
@@ -92,8 +94,7 @@ impl<'a, E> Context<'a, E> {
 
     /// Accepts connections on `address` (`host:port`, `0.0.0.0:2181` for all interfaces) under the
     /// name `listener`, until [`Self::close_listener`] or the end of the process. The address comes
-    /// comes from the machine's own configuration, so a wrong one fails as it does for the real
-    /// server.
+    /// from the machine's own configuration, so a wrong one fails as it does for the real server.
     ///
     /// # Errors
     /// The port is taken on this host, or the address is not this host's.
@@ -131,6 +132,12 @@ impl<'a, E> Context<'a, E> {
     /// [`crate::Input::Drained`] will follow.
     pub fn is_full(&self, conn: Conn) -> bool {
         self.queued_bytes(conn) > Self::SEND_BUFFER_LIMIT
+    }
+
+    /// Stops or resumes reading from a connection, so that TCP slows its peer down. While it is
+    /// stopped, bytes that were under way may still arrive, and its end may go unnoticed.
+    pub fn set_reading(&mut self, conn: Conn, is_reading: bool) {
+        self.environment.set_reading(conn, is_reading);
     }
 
     /// Sends what is queued, then ends the connection. No input follows for this handle.

@@ -251,6 +251,10 @@ impl Environment for HarnessEnvironment {
     fn queued_bytes(&self, _conn: Conn) -> usize {
         0
     }
+    fn set_reading(&mut self, conn: Conn, is_reading: bool) {
+        let verb = if is_reading { "resumes" } else { "stops" };
+        self.transcript.line(format_args!("  {conn:?} {verb} reading"));
+    }
     fn close(&mut self, conn: Conn) {
         self.transcript.line(format_args!("  {conn:?} closes"));
     }

@@ -220,3 +220,20 @@ fn a_broker_that_stops_closes_listeners_and_connections() {
     assert!(transcript.contains(&format!("{conn:?} closes")), "{transcript}");
     assert!(harness.responses(conn).is_empty());
 }
+
+#[test]
+fn a_client_that_sends_far_ahead_is_slowed_down() {
+    let mut harness = Harness::started();
+    let conn = harness.connect();
+    harness.0.receive(conn, request(1));
+    let ahead = READ_AHEAD_BYTES_MAX / request(2).len() + 1;
+    let transcript = harness.0.receive(conn, request(2).repeat(ahead)).take_transcript();
+    assert!(transcript.ends_with("stops reading\n"), "{transcript}");
+    for _ in 0..ahead {
+        harness.order(RESPOND);
+    }
+    assert!(!harness.0.take_transcript().contains("reading"), "a request is still active");
+    harness.order(RESPOND);
+    assert!(harness.0.take_transcript().ends_with("resumes reading\n"));
+    assert_eq!(harness.responses(conn).len(), 1 + ahead);
+}

@@ -1,6 +1,6 @@
 //! Connections: order, backpressure, the ways they end, names and listeners.
 
-use machine::{CloseReason, Input, ListenError, Peer};
+use machine::{CloseReason, Conn, Input, ListenError, Peer};
 
 use crate::harness::{Cx, Node, Test};
 
@@ -340,4 +340,37 @@ pub fn constant_wakes_leave_room_for_other_inputs(test: &mut Test) {
         }
     });
     test.wait("b", "done");
+}
+
+/// The simulated network has no flow control.
+#[test]
+fn nothing_is_received_while_reading_is_stopped() {
+    let mut test = Test::live();
+    let mut stopped = None;
+    test.start("b", move |input, cx, me| match input {
+        Input::Booted => listen(cx, me),
+        Input::Opened { conn, .. } if stopped.is_none() => {
+            stopped = Some(conn);
+            cx.set_reading(conn, false);
+            cx.send(conn, vec![0]);
+        }
+        Input::Received { conn, .. } if Some(conn) == stopped => me.log("received"),
+        Input::Closed { conn, .. } if Some(conn) != stopped => {
+            me.log("resumes");
+            cx.set_reading(stopped.expect("it was opened first"), true);
+        }
+        _ => {}
+    });
+    test.wait("b", "listens");
+    // The end of a second connection tells `b` that the byte was sent long ago.
+    test.start_client("a", |input, cx, _| match input {
+        Input::Received { conn, .. } => {
+            cx.send(conn, vec![1]);
+            cx.connect("b:1000");
+        }
+        Input::Opened { conn: conn @ Conn(2), .. } => cx.close(conn),
+        _ => {}
+    });
+    test.wait("b", "received");
+    assert_eq!(test.lines("b"), ["listens", "resumes", "received"]);
 }
