@@ -88,7 +88,8 @@ impl Api {
         )
     }
 
-    const fn is_for_controller(self) -> bool {
+    /// Whether only nodes send it, and only to a controller.
+    pub const fn is_for_controller(self) -> bool {
         matches!(
             self,
             Self::AlterPartition

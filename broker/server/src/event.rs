@@ -72,6 +72,11 @@ pub enum BrokerEvent {
         handlers: u32,
     },
     HandlersAvailable,
+    /// The broker has closed the connection of an external client.
+    ClientDisconnected {
+        host: Arc<str>,
+        reason: String,
+    },
 
     // -- the controller
     /// An event of a KRaft controller.
@@ -570,6 +575,7 @@ impl machine::Event for BrokerEvent {
             | Self::TooFewBrokersForTransactionTopic { .. }
             | Self::ProducerFenced { .. }
             | Self::CorruptRecords { .. } => Level::Notice,
+            Self::ClientDisconnected { .. } => Level::Warning,
             Self::ControlRequestSent { .. }
             | Self::ControlRequestApplied { .. }
             | Self::MetadataUpdated(_)
@@ -708,6 +714,9 @@ impl fmt::Display for BrokerEvent {
                 write!(f, "answers nothing: all {handlers} request handlers are busy")
             }
             Self::HandlersAvailable => f.write_str("has a free request handler again"),
+            Self::ClientDisconnected { host, reason } => {
+                write!(f, "disconnects a client at {host}: {reason}")
+            }
             Self::Controller(event) => event.fmt(f),
             Self::ControllerElected { epoch } => {
                 write!(f, "becomes the controller (epoch {epoch})")

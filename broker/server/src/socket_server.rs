@@ -10,6 +10,7 @@
 //! muted channel in Kafka. A client that sends on is slowed down by TCP. Only ApiVersions is
 //! answered here.
 
+mod external_requests;
 #[cfg(test)]
 mod tests;
 
@@ -77,6 +78,8 @@ struct Connection {
     /// The listener's index in `listeners`.
     listener: usize,
     client_host: Arc<str>,
+    /// See [`machine::Context::is_external`].
+    is_external: bool,
     frames: FrameDecoder,
     state: ConnectionState,
     /// False while the environment is told not to read from it.
@@ -258,6 +261,7 @@ impl SocketServer {
                         let connection = Connection {
                             listener,
                             client_host: from.clone(),
+                            is_external: cx.is_external(*conn),
                             frames: FrameDecoder::new(self.max_request_bytes),
                             state: ConnectionState::Reading,
                             is_reading: true,
@@ -443,7 +447,7 @@ impl SocketServer {
     /// Queues the next request of a connection, if its state allows it.
     fn read_request(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
-        let Connection { frames, state, .. } = connection;
+        let Connection { frames, state, is_external, .. } = connection;
         if !self.processing_requests
             || matches!(state, ConnectionState::Muted | ConnectionState::Sending)
         {
@@ -462,43 +466,69 @@ impl SocketServer {
             Ok(Some(frame)) => frame,
             Err(_) => return self.close(conn, cx),
         };
-        if let Some(raft_requests) = self.raft_requests.as_mut()
-            && is_raft_request(&frame)
-        {
-            *state = ConnectionState::Muted;
-            self.last_request_id += 1;
-            let id = RequestId(self.last_request_id);
-            let request =
-                ActiveRequest { conn, version: 0, correlation_id: 0, holds_handler: false };
-            self.active_requests.insert(id, request);
-            return raft_requests.push_back((id, frame));
+        *state = ConnectionState::Muted;
+        let is_external = *is_external;
+        if self.raft_requests.is_some() && is_raft_request(&frame) {
+            return self.queue_raft_request(conn, frame, is_external, cx);
         }
+        // Kafka closes the connection without a response.
+        let Some(request) = self.decode_request(conn, frame) else { return self.close(conn, cx) };
+        if is_external {
+            self.queue_external_request(request, cx);
+        } else {
+            self.request_queue.push_back(request);
+        }
+    }
+
+    #[inline(always)]
+    fn decode_request(&mut self, conn: Conn, frame: Bytes) -> Option<QueuedRequest> {
         if let Some(spare) = frame.get(1).and_then(|key| self.spare_bodies.get_mut(*key as usize))
             && let Some(earlier) = spare
             && let Some((version, correlation_id)) =
                 kafka_wire::read_request(&frame, &self.api_versions, earlier)
         {
-            *state = ConnectionState::Muted;
-            let client_id = None;
             let body = spare.take();
-            let request = QueuedRequest { conn, version, correlation_id, client_id, body };
-            return self.request_queue.push_back(request);
+            return Some(QueuedRequest { conn, version, correlation_id, client_id: None, body });
         }
-        let request = match decode_request(frame, &self.api_versions) {
-            Ok(DecodedRequest { version, correlation_id, client_id, body }) => QueuedRequest {
-                conn,
-                version,
-                correlation_id,
-                client_id,
-                body: Some(Box::new(body)),
-            },
-            Err(RequestError::ApiVersions { correlation_id }) => {
-                QueuedRequest { conn, version: 0, correlation_id, client_id: None, body: None }
+        match decode_request(frame, &self.api_versions) {
+            Ok(DecodedRequest { version, correlation_id, client_id, body }) => {
+                let body = Some(Box::new(body));
+                Some(QueuedRequest { conn, version, correlation_id, client_id, body })
             }
-            // Kafka closes the connection without a response.
-            Err(_) => return self.close(conn, cx),
-        };
-        *state = ConnectionState::Muted;
+            Err(RequestError::ApiVersions { correlation_id }) => Some(QueuedRequest {
+                conn,
+                version: 0,
+                correlation_id,
+                client_id: None,
+                body: None,
+            }),
+            Err(_) => None,
+        }
+    }
+
+    fn queue_raft_request(
+        &mut self,
+        conn: Conn,
+        frame: Bytes,
+        is_external: bool,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let key = i16::from_be_bytes([frame[0], frame[1]]);
+        if is_external && let Some(reason) = external_requests::raft_refusal(key) {
+            return self.disconnect(conn, reason, cx);
+        }
+        self.last_request_id += 1;
+        let id = RequestId(self.last_request_id);
+        let request = ActiveRequest { conn, version: 0, correlation_id: 0, holds_handler: false };
+        self.active_requests.insert(id, request);
+        self.raft_requests.as_mut().expect("this is a controller").push_back((id, frame));
+    }
+
+    #[inline(never)]
+    fn queue_external_request(&mut self, request: QueuedRequest, cx: &mut BrokerContext<'_>) {
+        if let Some(reason) = request.body.as_deref().and_then(external_requests::refusal) {
+            return self.disconnect(request.conn, reason, cx);
+        }
         self.request_queue.push_back(request);
     }
 
@@ -508,6 +538,16 @@ impl SocketServer {
         {
             self.read_request(conn, cx);
         }
+    }
+
+    /// Closes a connection, and tells the operator why.
+    #[cold]
+    fn disconnect(&mut self, conn: Conn, reason: String, cx: &mut BrokerContext<'_>) {
+        if let Some(connection) = self.connections.get(&conn) {
+            let host = connection.client_host.clone();
+            cx.emit(BrokerEvent::ClientDisconnected { host, reason });
+        }
+        self.close(conn, cx);
     }
 
     fn close(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {

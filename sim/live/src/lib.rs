@@ -9,6 +9,7 @@ mod disk;
 mod faults;
 mod file_handles;
 mod node;
+mod origin;
 mod signals;
 mod stream;
 
@@ -34,6 +35,7 @@ use address_map::AddressMap;
 use faults::FaultReceiver;
 pub use faults::NodeFaults;
 use node::{ProcessConfig, ProcessSignal};
+pub use origin::{InternalOrigin, connect_internally};
 use signals::SignalWatcher;
 
 /// How a [`LiveCluster`] is run.

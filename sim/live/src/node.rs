@@ -24,8 +24,8 @@ use super::ExitCause;
 use super::address_map::AddressMap;
 use super::disk::LiveDisk;
 use super::faults::FaultReceiver;
-use super::file_handles;
-use super::stream::{Stream, close_reason};
+use super::stream::{AcceptedSocket, Stream, close_reason};
+use super::{file_handles, origin};
 
 /// How many inputs may wait for the machine before its connections stop reading.
 const INBOX_MAX: usize = 256;
@@ -201,6 +201,7 @@ impl LiveEnvironment {
     fn deliver<M: Machine>(&mut self, machine: &mut M, input: Input) {
         let node = &*Arc::clone(&self.process.name);
         let mut emit = |event: M::Event| match event.level() {
+            Level::Warning => tracing::warn!(node, "{event}"),
             Level::Info | Level::Notice => tracing::info!(node, "{event}"),
             Level::Debug => tracing::debug!(node, "{event}"),
         };
@@ -238,7 +239,9 @@ impl LiveEnvironment {
         let conn = self.next_conn();
         let inbox = self.inbox.clone();
         let faults = self.process.faults.clone();
-        self.streams.insert(conn, Stream::accepted(conn, inbox, faults, socket, permit));
+        let is_external = origin::is_external(&socket, from);
+        let accepted = AcceptedSocket { socket, permit, is_external };
+        self.streams.insert(conn, Stream::accepted(conn, inbox, faults, accepted));
         let from = from.ip().to_canonical().to_string().into();
         Some(Input::Opened { conn, peer: Peer::Accepted { listener, from } })
     }
@@ -312,7 +315,7 @@ impl Environment for LiveEnvironment {
         let address = address.to_owned();
         let connecting = async move {
             let addresses = names.resolve(&hosts, &address).await?;
-            TcpStream::connect(&addresses[..]).await.map_err(|error| close_reason(&error))
+            origin::connect_to_any(&addresses).await.map_err(|error| close_reason(&error))
         };
         let inbox = self.inbox.clone();
         let faults = self.process.faults.clone();
@@ -334,6 +337,10 @@ impl Environment for LiveEnvironment {
         if let Some(stream) = self.streams.get(&conn) {
             stream.set_reading(is_reading);
         }
+    }
+
+    fn is_external(&self, conn: Conn) -> bool {
+        self.streams.get(&conn).is_some_and(Stream::is_external)
     }
 
     fn close(&mut self, conn: Conn) {

@@ -22,6 +22,7 @@ use tokio::time::timeout;
 
 use super::faults::FaultReceiver;
 use super::file_handles::HandlePermit;
+use super::origin::InternalOrigin;
 
 /// After our FIN, how long the peer's bytes are still read (and dropped) before the socket is
 /// closed: closing it with unread bytes would reset the connection and lose our last bytes.
@@ -38,11 +39,18 @@ thread_local! {
 /// How many queued byte strings are offered to the socket in one call.
 const SLICES_MAX: usize = 32;
 
+pub(super) struct AcceptedSocket {
+    pub(super) socket: TcpStream,
+    pub(super) permit: HandlePermit,
+    pub(super) is_external: bool,
+}
+
 /// A connection as the node's event loop holds it. Dropping it resets the connection, unless it was
 /// closed and everything has been handed to the operating system.
 pub(super) struct Stream {
     shared: Rc<SharedStream>,
     task: AbortHandle,
+    is_external: bool,
 }
 
 /// What the event loop and the connection's task share.
@@ -75,12 +83,12 @@ impl Stream {
         conn: Conn,
         inbox: Sender<Input>,
         faults: FaultReceiver,
-        connecting: impl Future<Output = Result<TcpStream, CloseReason>> + 'static,
+        connecting: impl Future<Output = Result<(TcpStream, InternalOrigin), CloseReason>> + 'static,
     ) -> Self {
         Self::spawn(conn, inbox, faults, async move |stream: &SharedStream| {
             stream.faults.wait_while_isolated().await;
             match connecting.await {
-                Ok(socket) => {
+                Ok((socket, _origin)) => {
                     stream.deliver(Input::Opened { conn, peer: Peer::Connected }).await;
                     stream.carry(socket).await;
                 }
@@ -93,13 +101,15 @@ impl Stream {
         conn: Conn,
         inbox: Sender<Input>,
         faults: FaultReceiver,
-        socket: TcpStream,
-        permit: HandlePermit,
+        accepted: AcceptedSocket,
     ) -> Self {
-        Self::spawn(conn, inbox, faults, async move |stream: &SharedStream| {
+        let AcceptedSocket { socket, permit, is_external } = accepted;
+        let mut stream = Self::spawn(conn, inbox, faults, async move |stream: &SharedStream| {
             stream.carry(socket).await;
             drop(permit);
-        })
+        });
+        stream.is_external = is_external;
+        stream
     }
 
     fn spawn(
@@ -126,7 +136,11 @@ impl Stream {
         });
         let stream = shared.clone();
         let task = spawn_local(async move { run(&stream).await }).abort_handle();
-        Self { shared, task }
+        Self { shared, task, is_external: false }
+    }
+
+    pub(super) fn is_external(&self) -> bool {
+        self.is_external
     }
 
     pub(super) fn is_open(&self) -> bool {

@@ -33,6 +33,10 @@ pub trait Environment {
     fn queued_bytes(&self, conn: Conn) -> usize;
     /// Ignored by default: simulated peers limit what they send without a response.
     fn set_reading(&mut self, _conn: Conn, _is_reading: bool) {}
+    /// False by default: in a simulation, all peers are nodes.
+    fn is_external(&self, _conn: Conn) -> bool {
+        false
+    }
     fn close(&mut self, conn: Conn);
     fn abort(&mut self, conn: Conn);
     fn exit(&mut self, code: i32, reason: &str);
@@ -138,6 +142,12 @@ impl<'a, E> Context<'a, E> {
     /// stopped, bytes that were under way may still arrive, and its end may go unnoticed.
     pub fn set_reading(&mut self, conn: Conn, is_reading: bool) {
         self.environment.set_reading(conn, is_reading);
+    }
+
+    /// Whether an accepted connection comes from another program than the one that runs this node
+    /// and its peers. Real servers learn that from a login, or from the listener.
+    pub fn is_external(&self, conn: Conn) -> bool {
+        self.environment.is_external(conn)
     }
 
     /// Sends what is queued, then ends the connection. No input follows for this handle.

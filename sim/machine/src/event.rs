@@ -11,6 +11,8 @@ pub enum Level {
     Info,
     /// A transition that clients notice: an election, a change of an ISR, an expired session.
     Notice,
+    /// Something that the operator should know, or mend: a refused login, an ignored config.
+    Warning,
 }
 
 /// A typed fact, emitted where it becomes true. `Display` renders it as a predicate whose subject

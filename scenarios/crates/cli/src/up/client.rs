@@ -1,4 +1,4 @@
-//! Blocking requests to the servers and brokers, as any other client would send them.
+//! Blocking requests to the servers and brokers, which treat them like those of their peers.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -8,6 +8,7 @@ use bytes::Bytes;
 use kafka_wire::messages as m;
 use kafka_wire::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_wire::{Request, Response, decode_response, encode_request, error};
+use live::InternalOrigin;
 use zookeeper::error_code;
 use zookeeper::id::{SessionId, Zxid};
 use zookeeper::server::session_tracker::generate_password;
@@ -18,11 +19,11 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longer answers are not expected.
 const ANSWER_BYTES_MAX: u32 = 100 << 20;
 
-fn connect_and_send(to: SocketAddr, bytes: &[u8]) -> io::Result<TcpStream> {
-    let mut stream = TcpStream::connect_timeout(&to, ANSWER_TIMEOUT)?;
+fn connect_and_send(to: SocketAddr, bytes: &[u8]) -> io::Result<(TcpStream, InternalOrigin)> {
+    let (mut stream, origin) = live::connect_internally(to, ANSWER_TIMEOUT)?;
     stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
     stream.write_all(bytes)?;
-    Ok(stream)
+    Ok((stream, origin))
 }
 
 fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
@@ -39,7 +40,8 @@ fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
 
 pub fn ask(broker: SocketAddr, request: impl Into<Request>, version: i16) -> io::Result<Response> {
     let request = request.into();
-    let mut stream = connect_and_send(broker, &encode_request(&request, version, 1, "rehearsal"))?;
+    let (mut stream, _origin) =
+        connect_and_send(broker, &encode_request(&request, version, 1, "rehearsal"))?;
     let invalid = |_| ErrorKind::InvalidData.into();
     decode_response(read_frame(&mut stream)?, request.api(), version).map_err(invalid)
 }
@@ -79,7 +81,8 @@ pub fn fence_broker(controller: SocketAddr, id: i32) -> bool {
 
 /// `leader`, `follower`, `standalone` or `read-only`; `None` if the server serves no clients.
 pub fn server_mode(server: SocketAddr) -> Option<String> {
-    let text = connect_and_send(server, b"srvr").and_then(io::read_to_string).ok()?;
+    let (stream, _origin) = connect_and_send(server, b"srvr").ok()?;
+    let text = io::read_to_string(stream).ok()?;
     text.lines().find_map(|line| line.strip_prefix("Mode: ")).map(str::to_owned)
 }
 
@@ -101,7 +104,8 @@ pub fn use_and_close_session(
     // All at once, so that the owner of the session has no time to take it back.
     let all = requests.iter().chain([&zk::Request::CloseSession]);
     let frames: Vec<_> = all.zip(1..).map(|(request, xid)| request.frame(xid)).collect();
-    let mut stream = connect_and_send(server, &[&connect.frame()[..], &frames.concat()].concat())?;
+    let (mut stream, _origin) =
+        connect_and_send(server, &[&connect.frame()[..], &frames.concat()].concat())?;
     let response = ConnectResponse::decode(read_frame(&mut stream)?).map_err(io::Error::other)?;
     if response.timeout_ms <= 0 {
         return Ok(None);

@@ -1,7 +1,11 @@
 //! `rehearsal up` on the files of an earlier process, which was killed or stopped, and `ctl`.
 
+mod attacks;
+
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use bytes::Bytes;
@@ -10,36 +14,83 @@ use kafka_wire::messages::StrBytes;
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{Record, build_batch};
 use kafka_wire::{Request, Response, decode_response, encode_request, error};
+use tempfile::NamedTempFile;
 
 use crate::{assert_has, command, run};
 
-/// Starts three brokers and waits until they are ready. Returns the address of one of them.
-fn start(servers: &str, data: &str) -> (Child, String) {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_rehearsal"))
-        .args(["up", servers, "1", "--topic", "orders", "--data", data])
-        .env("XDG_CACHE_HOME", data)
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()
-        .expect("the command starts");
-    let out = BufReader::new(child.stdout.take().expect("it is piped"));
-    let lines = out.lines().map(|line| line.expect("it is text"));
-    let lines: Vec<_> = lines.take_while(|line| line != "ready").collect();
-    let bootstrap = lines.last().and_then(|line| line.strip_prefix("bootstrap  "));
-    let first = bootstrap.and_then(|all| all.split(',').next()).expect("what clients connect to");
-    (child, first.to_owned())
+/// A process of `rehearsal up` that is ready. Dropping it kills it.
+struct Up {
+    child: Child,
+    /// The printed lines, by their first word.
+    printed: BTreeMap<String, String>,
+    log: NamedTempFile,
 }
 
-fn ask(broker: &str, request: impl Into<Request>, version: i16) -> Response {
-    let request = request.into();
-    let mut stream = TcpStream::connect(broker).expect("the broker accepts connections");
-    let frame = encode_request(&request, version, 1, "test");
-    stream.write_all(&frame).expect("the broker reads");
+impl Up {
+    fn start(options: &str, data: &Path) -> Self {
+        let log = NamedTempFile::new().expect("a file");
+        let mut child = command(&["up"])
+            .args(options.split_whitespace())
+            .arg("--data")
+            .arg(data)
+            .env("XDG_CACHE_HOME", data)
+            .stdout(Stdio::piped())
+            .stderr(log.reopen().expect("it exists"))
+            .spawn()
+            .expect("the command starts");
+        let out = BufReader::new(child.stdout.take().expect("it is piped"));
+        let mut up = Self { child, printed: BTreeMap::new(), log };
+        for line in out.lines() {
+            let line = line.expect("it is text");
+            let Some((name, value)) = line.split_once("  ") else { return up };
+            up.printed.insert(name.to_owned(), value.to_owned());
+        }
+        panic!("it has ended: {}", up.log());
+    }
+
+    fn printed(&self, name: &str) -> &str {
+        self.printed.get(name).unwrap_or_else(|| panic!("no `{name}` in {:?}", self.printed))
+    }
+
+    /// The address of the first broker.
+    fn broker(&self) -> &str {
+        self.printed("bootstrap").split(',').next().expect("there is a broker")
+    }
+
+    /// What it has written to stderr.
+    fn log(&self) -> String {
+        std::fs::read_to_string(self.log.path()).expect("it is text")
+    }
+}
+
+impl Drop for Up {
+    fn drop(&mut self) {
+        self.child.kill().and_then(|()| self.child.wait()).expect("it ends");
+    }
+}
+
+/// Sends a frame and returns the next one; `None` if the connection is closed instead.
+fn exchange(stream: &mut TcpStream, frame: &[u8]) -> Option<Bytes> {
+    stream.write_all(frame).ok()?;
     let mut length = [0; 4];
-    stream.read_exact(&mut length).expect("the broker answers");
+    stream.read_exact(&mut length).ok()?;
     let mut response = vec![0; u32::from_be_bytes(length) as usize];
     stream.read_exact(&mut response).expect("the answer is complete");
-    decode_response(response.into(), request.api(), version).expect("the answer is valid")
+    Some(response.into())
+}
+
+fn connect(address: &str) -> TcpStream {
+    TcpStream::connect(address).expect("the node accepts connections")
+}
+
+fn try_ask(node: &str, request: impl Into<Request>, version: i16) -> Option<Response> {
+    let request = request.into();
+    let response = exchange(&mut connect(node), &encode_request(&request, version, 1, "test"))?;
+    Some(decode_response(response, request.api(), version).expect("the answer is valid"))
+}
+
+fn ask(node: &str, request: impl Into<Request>, version: i16) -> Response {
+    try_ask(node, request, version).expect("the node answers")
 }
 
 fn orders() -> m::TopicName {
@@ -89,12 +140,12 @@ fn assert_records_survive(servers: &str, other_servers: &str) {
     let folder = tempfile::tempdir().expect("a folder");
     let data = folder.path().display().to_string();
     for (round, signal) in (0..).zip(["-KILL", "-INT", "-KILL", "-KILL", "-TERM", "-KILL"]) {
-        let (mut child, broker) = start(servers, &data);
-        assert_eq!(produce(&leader(&broker)), round, "all records before this one are there");
-        let id = child.id().to_string();
+        let mut up = Up::start(&format!("{servers} 1 --topic orders"), folder.path());
+        assert_eq!(produce(&leader(up.broker())), round, "all records before this one are there");
+        let id = up.child.id().to_string();
         let sent = Command::new("kill").args([signal, &id]).status().expect("kill is there");
         assert!(sent.success());
-        child.wait().expect("it ends");
+        up.child.wait().expect("it ends");
     }
     let output = run(&mut command(&["up", other_servers, "1", "--data", &data]));
     assert_has(&output.err, &["has the files of another cluster"]);
@@ -109,8 +160,8 @@ fn ctl_finds_the_cluster_and_injects_faults() {
         assert_eq!(output.code, Some(code), "{line}: {}", output.err);
         output.out + &output.err
     };
-    let (mut child, broker) = start("--zookeepers", &data);
-    assert_eq!(produce(&leader(&broker)), 0);
+    let up = Up::start("--zookeepers 1 --topic orders", folder.path());
+    assert_eq!(produce(&leader(up.broker())), 0);
     let victim = ctl("kill leader(orders-0)", 0).trim().to_owned();
     assert_has(&ctl("wait", 1), &[&victim, "is dead"]);
     assert_has(&ctl(&format!("pause {victim}"), 1), &["is not running"]);
@@ -124,6 +175,6 @@ fn ctl_finds_the_cluster_and_injects_faults() {
     assert_has(&ctl("kill kafka-9", 3), &["`kafka-9` is no node"]);
     assert_has(&ctl("kill", 3), &["rehearsal ctl kill NODE"]);
     assert_has(&ctl("slow-disk zk-1 soon", 3), &["`soon` is not a time"]);
-    child.kill().and_then(|()| child.wait()).expect("it ends");
+    drop(up);
     assert_has(&ctl("status", 3), &["no cluster was found"]);
 }

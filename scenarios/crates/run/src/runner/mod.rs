@@ -350,7 +350,7 @@ impl<'w> Runner<'w> {
         let kind = match event.level() {
             Level::Debug => None,
             Level::Info => Some(TimelineKind::Event),
-            Level::Notice => Some(TimelineKind::KeyEvent),
+            Level::Notice | Level::Warning => Some(TimelineKind::KeyEvent),
         };
         if let Some(kind) = kind {
             let entry =
