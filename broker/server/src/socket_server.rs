@@ -10,6 +10,7 @@
 //! muted channel in Kafka. A client that sends on is slowed down by TCP. Only ApiVersions is
 //! answered here.
 
+mod connection_memory;
 mod external_requests;
 #[cfg(test)]
 mod tests;
@@ -32,6 +33,7 @@ use machine::{Conn, FrameDecoder, Input, ListenError, Peer, SortedMap};
 use crate::config::{Endpoint, KafkaConfig};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::replica::RequestId;
+use connection_memory::ConnectionMemory;
 
 /// How many bytes of later requests are read while a connection waits. Kafka reads none.
 const READ_AHEAD_BYTES_MAX: usize = 64 * 1024;
@@ -141,6 +143,7 @@ pub struct SocketServer {
     /// False until the broker is registered.
     processing_requests: bool,
     connections: SortedMap<Conn, Connection>,
+    memory: ConnectionMemory,
     request_queue: VecDeque<QueuedRequest>,
     /// By API key.
     spare_bodies: [Option<Box<Request>>; 2],
@@ -168,6 +171,7 @@ impl SocketServer {
             api_versions,
             processing_requests: false,
             connections: SortedMap::new(),
+            memory: ConnectionMemory::new(config.request_bytes_max),
             request_queue: VecDeque::new(),
             spare_bodies: [None, None],
             max_queued_requests: config.queued_requests_max.max(1),
@@ -231,6 +235,7 @@ impl SocketServer {
             cx.close_listener(name);
         }
         for conn in std::mem::take(&mut self.connections).into_keys() {
+            self.memory.set(conn, 0);
             cx.close(conn);
         }
         self.processing_requests = false;
@@ -274,16 +279,19 @@ impl SocketServer {
             Input::Received { conn, bytes } => {
                 let Some(connection) = self.connections.get_mut(conn) else { return };
                 connection.frames.push(bytes);
+                let is_external = connection.is_external;
                 self.read_request(*conn, cx);
-            }
-            Input::Drained { conn } => {
-                let Some(connection) = self.connections.get_mut(conn) else { return };
-                if connection.state == ConnectionState::Sending {
-                    connection.state = ConnectionState::Reading;
-                    self.read_request(*conn, cx);
+                if is_external {
+                    self.limit_memory(*conn, cx);
                 }
             }
-            Input::Closed { conn, .. } => drop(self.connections.remove(conn)),
+            Input::Drained { conn } => {
+                let Some(connection) = self.connections.get(conn) else { return };
+                if connection.state == ConnectionState::Sending {
+                    self.unmute(*conn, cx);
+                }
+            }
+            Input::Closed { conn, .. } => drop(self.remove_connection(*conn)),
             _ => {}
         }
     }
@@ -433,6 +441,7 @@ impl SocketServer {
     #[inline(always)]
     fn unmute(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
+        let is_external = connection.is_external;
         if cx.is_full(conn) {
             connection.state = ConnectionState::Sending;
         } else {
@@ -441,6 +450,26 @@ impl SocketServer {
             if connection.frames.buffered_len() > 0 || !connection.is_reading {
                 self.read_request(conn, cx);
             }
+        }
+        if is_external {
+            self.limit_memory(conn, cx);
+        }
+    }
+
+    /// Notes what an external connection holds now, and makes room if all hold too much.
+    #[inline(never)]
+    fn limit_memory(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {
+        let Some(connection) = self.connections.get(&conn) else { return };
+        let is_sending = connection.state == ConnectionState::Sending;
+        let unsent = if is_sending { cx.queued_bytes(conn) } else { 0 };
+        self.memory.set(conn, connection.frames.buffered_len() + unsent);
+        while let Some((largest, bytes)) = self.memory.largest_beyond_limit() {
+            let reason = format!(
+                "clients hold too much memory in unfinished requests and unread responses, and \
+                 this one the most ({} kB)",
+                bytes / 1000
+            );
+            self.disconnect(largest, reason, cx);
         }
     }
 
@@ -525,9 +554,12 @@ impl SocketServer {
     }
 
     #[inline(never)]
-    fn queue_external_request(&mut self, request: QueuedRequest, cx: &mut BrokerContext<'_>) {
+    fn queue_external_request(&mut self, mut request: QueuedRequest, cx: &mut BrokerContext<'_>) {
         if let Some(reason) = request.body.as_deref().and_then(external_requests::refusal) {
             return self.disconnect(request.conn, reason, cx);
+        }
+        if let Some(Request::Fetch(fetch)) = request.body.as_deref_mut() {
+            fetch.max_bytes = fetch.max_bytes.min(self.memory.fetch_bytes_max());
         }
         self.request_queue.push_back(request);
     }
@@ -540,19 +572,24 @@ impl SocketServer {
         }
     }
 
-    /// Closes a connection, and tells the operator why.
+    /// Resets a connection, and tells the operator why.
     #[cold]
     fn disconnect(&mut self, conn: Conn, reason: String, cx: &mut BrokerContext<'_>) {
-        if let Some(connection) = self.connections.get(&conn) {
-            let host = connection.client_host.clone();
-            cx.emit(BrokerEvent::ClientDisconnected { host, reason });
-        }
-        self.close(conn, cx);
+        let connection = self.remove_connection(conn).expect("only open ones are disconnected");
+        cx.emit(BrokerEvent::ClientDisconnected { host: connection.client_host, reason });
+        cx.abort(conn);
     }
 
     fn close(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {
-        if self.connections.remove(&conn).is_some() {
+        if self.remove_connection(conn).is_some() {
             cx.close(conn);
         }
+    }
+
+    fn remove_connection(&mut self, conn: Conn) -> Option<Connection> {
+        self.memory.set(conn, 0);
+        // They may keep the bytes of its last request alive.
+        self.spare_bodies = [None, None];
+        self.connections.remove(&conn)
     }
 }

@@ -1,8 +1,8 @@
 //! Runs machines on TCP sockets and real files, with the clocks of this computer.
 //!
-//! Each node has a thread of its own for its machine, its sockets and its timer; syncs run on other
-//! threads. Events of machines become `tracing` events with the field `node`. [`LiveCluster`]
-//! controls all nodes; its methods block until they are done.
+//! Each node has a thread of its own for its machine, its sockets and its timer; syncs run on a few
+//! more. Events of machines become `tracing` events with the field `node`. [`LiveCluster`] controls
+//! all nodes; its methods block until they are done.
 
 mod address_map;
 mod disk;
@@ -37,6 +37,9 @@ pub use faults::NodeFaults;
 use node::{ProcessConfig, ProcessSignal};
 pub use origin::{InternalOrigin, connect_internally};
 use signals::SignalWatcher;
+
+/// How many syncs of one node are in progress at a time.
+const SYNC_THREADS_MAX: usize = 4;
 
 /// How a [`LiveCluster`] is run.
 #[derive(Clone, Copy, Debug, Default)]
@@ -417,7 +420,8 @@ impl std::fmt::Display for ExitCause {
 }
 
 fn run_process<M: Machine>(machine: M, config: ProcessConfig) -> ExitCause {
-    let runtime = match Builder::new_current_thread().enable_all().build() {
+    let mut builder = Builder::new_current_thread();
+    let runtime = match builder.enable_all().max_blocking_threads(SYNC_THREADS_MAX).build() {
         Ok(runtime) => runtime,
         Err(error) => return ExitCause::Panicked(format!("no runtime: {error}")),
     };

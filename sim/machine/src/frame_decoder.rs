@@ -2,6 +2,9 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 
+/// The memory of a longer frame is not used again.
+const RETAINED_BYTES_MAX: usize = 64 * 1024;
+
 /// A peer announced a frame longer than allowed (or a negative length).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FrameTooLong {
@@ -66,8 +69,17 @@ impl FrameDecoder {
     fn split_to(&mut self, len: usize) -> Bytes {
         match &mut self.chunk {
             Some(chunk) => chunk.split_to(len),
-            None => self.joined.split_to(len).freeze(),
+            None => self.split_joined_to(len),
         }
+    }
+
+    fn split_joined_to(&mut self, len: usize) -> Bytes {
+        let frame = self.joined.split_to(len).freeze();
+        if len > RETAINED_BYTES_MAX && len > self.joined.len() {
+            // Otherwise an idle connection would keep the memory of its largest frame.
+            self.joined = BytesMut::from(&self.joined[..]);
+        }
+        frame
     }
 
     /// Takes the remaining bytes, for connections that stop using frames.
@@ -114,6 +126,16 @@ mod tests {
             prop_assert_eq!(read, frames);
             prop_assert_eq!(reader.buffered_len(), 0);
         }
+    }
+
+    #[test]
+    fn the_memory_of_a_long_frame_belongs_to_that_frame() {
+        let mut reader = FrameDecoder::new(1 << 20);
+        reader.push(&Bytes::from_static(&[0, 0x10, 0, 0]));
+        reader.push(&vec![0; (1 << 20) + 1].into());
+        let frame = reader.next_frame().expect("it is not too long").expect("it is complete");
+        assert!(frame.is_unique());
+        assert_eq!(reader.buffered_len(), 1);
     }
 
     #[test]

@@ -11,7 +11,9 @@ use std::process::{Child, Command, Stdio};
 use bytes::Bytes;
 use kafka_wire::messages as m;
 use kafka_wire::messages::StrBytes;
-use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
+use kafka_wire::fetch::{FetchPartition, FetchRequest};
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
+use kafka_wire::produce::{PartitionProduceData, PartitionProduceResponse, ProduceRequest};
 use kafka_wire::record_batch::{Record, build_batch};
 use kafka_wire::{Request, Response, decode_response, encode_request, error};
 use tempfile::NamedTempFile;
@@ -108,22 +110,51 @@ fn leader(broker: &str) -> String {
     format!("{}:{}", broker.host, broker.port)
 }
 
+fn batch_of(value: impl Into<Bytes>) -> Bytes {
+    build_batch(&[Record { timestamp: 1, key: None, value: Some(value.into()) }])
+}
+
+fn produce_request(records: Bytes) -> ProduceRequest {
+    let partition = PartitionProduceData { topic: orders(), records, ..Default::default() };
+    let partitions = vec![partition].into();
+    ProduceRequest { acks: -1, timeout_ms: 30_000, partitions, ..Default::default() }
+}
+
+fn produce_batch(leader: &str, batch: Bytes) -> PartitionProduceResponse {
+    let response = ask(leader, produce_request(batch), 8);
+    let Response::Produce(response) = response else { panic!("another answer") };
+    response.partitions[0].clone()
+}
+
 /// Produces one record with acks=all. Returns its offset.
 fn produce(leader: &str) -> i64 {
-    let record = Record { timestamp: 1, key: None, value: Some(Bytes::from_static(b"value")) };
-    let partition = PartitionProduceData {
-        topic: orders(),
-        partition: 0,
-        records: build_batch(&[record]),
-        ..Default::default()
-    };
-    let partitions = vec![partition].into();
-    let request =
-        ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 30_000, partitions };
-    let Response::Produce(response) = ask(leader, request, 7) else { panic!("another answer") };
-    let partition = &response.partitions[0];
+    let partition = produce_batch(leader, batch_of("value"));
     assert_eq!(partition.error_code, error::NONE);
     partition.base_offset.0
+}
+
+fn fetch_everything() -> FetchRequest {
+    let partition = FetchPartition {
+        topic: orders(),
+        current_leader_epoch: LeaderEpoch::UNKNOWN,
+        fetch_offset: Offset::ZERO,
+        max_bytes: i32::MAX,
+        ..Default::default()
+    };
+    FetchRequest {
+        replica_id: BrokerId::NONE,
+        max_bytes: i32::MAX,
+        session_epoch: -1,
+        partitions: vec![partition].into(),
+        ..Default::default()
+    }
+}
+
+/// The first batches of the partition.
+fn fetch(leader: &str) -> Bytes {
+    let response = ask(leader, fetch_everything(), 11);
+    let Response::Fetch(response) = response else { panic!("another answer") };
+    response.partitions[0].records.clone()
 }
 
 #[test]

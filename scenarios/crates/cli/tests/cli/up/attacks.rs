@@ -1,10 +1,17 @@
 //! What a hostile or careless program can do to `rehearsal up` through its ports.
 
+use std::io::{ErrorKind, Read, Write};
+use std::time::Duration;
+
 use kafka_wire::messages as m;
 use kafka_wire::fetch::FetchRequest;
 use kafka_wire::id::BrokerId;
+use kafka_wire::{encode_request, error};
 
-use super::{Up, connect, exchange, leader, produce, try_ask};
+use super::{
+    Up, batch_of, connect, exchange, fetch, fetch_everything, leader, produce, produce_batch,
+    produce_request, try_ask,
+};
 use crate::assert_has;
 
 /// Vote in version 1, without a cluster id: node 77 is a candidate in the last possible epoch.
@@ -46,4 +53,75 @@ fn a_stranger_cannot_speak_for_a_controller_with_zookeeper() {
     assert_eq!(try_ask(up.broker(), m::UpdateMetadataRequest::default(), 6), None);
     assert_eq!(try_ask(up.broker(), m::StopReplicaRequest::default(), 2), None);
     assert_eq!(try_ask(up.broker(), m::ControlledShutdownRequest::default(), 3), None);
+}
+
+/// A figure of `/proc/PID/status`, such as `Threads`; `None` on other systems than Linux.
+fn process_status(up: &Up, name: &str) -> Option<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", up.child.id())).ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    line?.split_whitespace().next()?.parse().ok()
+}
+
+fn assert_peak_memory_below(up: &Up, megabytes: u64) {
+    let peak = process_status(up, "VmHWM").unwrap_or_default() / 1000;
+    assert!(peak < megabytes, "it has used {peak} MB");
+}
+
+#[test]
+fn unfinished_requests_take_limited_memory() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let up = Up::start("--controllers 1 --brokers 1 --topic orders", folder.path());
+    let mut beginning = vec![0; 60_000_000];
+    beginning[..4].copy_from_slice(&90_000_000_u32.to_be_bytes());
+    let mut streams: Vec<_> = (0..20).map(|_| connect(up.broker())).collect();
+    for stream in &mut streams {
+        // It may be disconnected.
+        let _ = stream.write_all(&beginning);
+    }
+    assert_eq!(produce(up.broker()), 0);
+    assert_has(&up.log(), &["clients hold too much memory"]);
+    assert_peak_memory_below(&up, 600);
+}
+
+#[test]
+fn unread_responses_take_limited_memory() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let up = Up::start("--controllers 1 --brokers 1 --topic orders", folder.path());
+    let batch = batch_of(vec![0; 500_000]);
+    for _ in 0..100 {
+        assert_eq!(produce_batch(up.broker(), batch.clone()).error_code, error::NONE);
+    }
+    let request = encode_request(&fetch_everything().into(), 11, 1, "test");
+    let mut streams: Vec<_> = (0..30).map(|_| connect(up.broker())).collect();
+    for stream in &mut streams {
+        stream.write_all(&request).and_then(|()| stream.read_exact(&mut [0])).expect("it answers");
+    }
+    assert!(!fetch(up.broker()).is_empty(), "others are served");
+    assert_peak_memory_below(&up, 600);
+}
+
+#[test]
+fn a_fast_producer_is_slowed_down_while_its_first_request_waits() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let up = Up::start("--controllers 1 --brokers 1 --topic orders", folder.path());
+    let mut stream = connect(up.broker());
+    let waiting = FetchRequest { max_wait_ms: 60_000, min_bytes: 1, ..fetch_everything() };
+    stream.write_all(&encode_request(&waiting.into(), 11, 1, "test")).expect("it reads");
+    let request =
+        encode_request(&produce_request(batch_of(vec![0; 1_000_000])).into(), 7, 2, "test");
+    stream.set_write_timeout(Some(Duration::from_millis(200))).expect("it is connected");
+    let error = (0..200).find_map(|_| stream.write_all(&request).err());
+    assert_eq!(error.map(|error| error.kind()), Some(ErrorKind::WouldBlock));
+    assert_eq!(produce(up.broker()), 0);
+    for what in ["the fetch", "the first batch"] {
+        assert!(exchange(&mut stream, &[]).is_some(), "{what} is answered");
+    }
+}
+
+#[test]
+fn many_partitions_need_few_threads() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let up = Up::start("--controllers 1 --brokers 1 --topic orders:300", folder.path());
+    let threads = process_status(&up, "Threads").unwrap_or_default();
+    assert!(threads < 20, "{threads} threads");
 }
