@@ -30,7 +30,7 @@ use kraft::raft::{self, is_raft_request};
 use m::api_versions_response::ApiVersion;
 use machine::{Conn, FrameDecoder, Input, ListenError, Peer, SortedMap};
 
-use crate::config::{Endpoint, KafkaConfig};
+use crate::config::{Endpoint, KafkaConfig, LISTENERS_MAX};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::replica::RequestId;
 use connection_memory::ConnectionMemory;
@@ -39,7 +39,7 @@ use connection_memory::ConnectionMemory;
 const READ_AHEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// The names of the listeners in the environment, in the order of `listeners`.
-const LISTENER_NAMES: [&str; 8] = [
+const LISTENER_NAMES: [&str; LISTENERS_MAX] = [
     "listener-0",
     "listener-1",
     "listener-2",
@@ -50,7 +50,7 @@ const LISTENER_NAMES: [&str; 8] = [
     "listener-7",
 ];
 
-const CONTROLLER_LISTENER_NAMES: [&str; 8] = [
+const CONTROLLER_LISTENER_NAMES: [&str; LISTENERS_MAX] = [
     "controller-0",
     "controller-1",
     "controller-2",

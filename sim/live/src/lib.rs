@@ -159,6 +159,16 @@ impl LiveCluster {
     /// # Errors
     /// No port is free.
     pub fn reserve_port(&mut self, host: &str, port: u16) -> io::Result<SocketAddr> {
+        let address = self.reserve_free_port()?;
+        self.map_address(host, port, address);
+        Ok(address)
+    }
+
+    /// Reserves a free port of 127.0.0.1 for a node that is configured with it.
+    ///
+    /// # Errors
+    /// No port is free.
+    pub fn reserve_free_port(&mut self) -> io::Result<SocketAddr> {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
         socket.set_reuse_address(true)?;
         socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into())?;
@@ -167,7 +177,6 @@ impl LiveCluster {
         if cfg!(target_os = "linux") {
             self.reserved_sockets.push(socket);
         }
-        self.map_address(host, port, address);
         Ok(address)
     }
 

@@ -19,6 +19,9 @@ pub use endpoint::Endpoint;
 pub use topic::TopicConfig;
 pub(crate) use topic::{TOPIC_KEYS, topic_key};
 
+/// The maximum number of listeners of a broker here.
+pub const LISTENERS_MAX: usize = 8;
+
 /// The broker keys of 2.5 that are modelled or are defaults of topic configs.
 pub fn broker_keys() -> impl Iterator<Item = &'static str> {
     broker_keys_of(KafkaRelease::FIXED)
@@ -54,6 +57,11 @@ pub fn is_broker_key(name: &str) -> bool {
 
 pub fn topic_keys() -> impl Iterator<Item = &'static str> {
     TOPIC_KEYS.iter().map(|key| key.name)
+}
+
+/// The broker key that has the default of a topic config.
+pub fn broker_key_of_topic_key(name: &str) -> Option<&'static str> {
+    topic_key(name)?.broker_key
 }
 
 /// The config of one broker or controller. Each field names its key.

@@ -102,6 +102,10 @@ pub fn print_error(message: &str, help: Option<&str>) {
     print_to_stderr(&stderr_style().error(message, help));
 }
 
+pub fn print_warning(message: &str) {
+    print_to_stderr(&stderr_style().wrap_after("warning: ", message));
+}
+
 /// ``did you mean `a` or `b`?``
 pub fn did_you_mean(names: &[&str]) -> Option<String> {
     let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();

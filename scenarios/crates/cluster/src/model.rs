@@ -3,7 +3,7 @@
 //!
 //! Created by [`crate::import`] from users' files, or by the scenario language from `[cluster]`.
 
-use broker::config::{self as kafka, ConfigWarning as KafkaWarning, KafkaConfig};
+use broker::config::{self as kafka, ConfigWarning as KafkaWarning, KafkaConfig, LISTENERS_MAX};
 use broker::mechanism::HighWatermarkUnderMinIsr;
 use kafka_wire::id::BrokerId;
 use kafka_wire::topic_names::TRANSACTION_STATE;
@@ -419,9 +419,6 @@ pub const MYID: &str = "dataDir/myid";
 
 /// The key under which the cluster id of a KRaft node is reported.
 pub(crate) const CLUSTER_ID: &str = "meta.properties/cluster.id";
-
-/// The maximum number of listeners of a simulated broker.
-const LISTENERS_MAX: usize = 8;
 
 /// Keys that tell the nodes apart. Dedicated controllers do not take them over from brokers.
 pub fn is_key_of_one_node(key: &str) -> bool {

@@ -137,7 +137,8 @@ impl ControlInterface {
 
     /// All nodes, without their roles.
     fn nodes(&self) -> Result<Vec<LiveNodeStatus>, Response> {
-        let addresses = [&self.expected.servers[..], &self.expected.brokers].concat();
+        let addresses = self.expected.servers.iter().chain(self.expected.brokers.values());
+        let addresses: Vec<_> = addresses.copied().collect();
         let nodes = self.names.clone().into_iter().zip(addresses);
         self.call(|live| {
             let status = |(node, address): (String, _)| {

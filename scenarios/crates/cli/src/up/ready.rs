@@ -22,20 +22,26 @@ const REPORT_DELAY: Duration = Duration::from_secs(30);
 
 const CREATE_TOPICS_VERSION: i16 = 2;
 
-/// The `node.id` of controller-1. Brokers count from 1.
-pub const FIRST_CONTROLLER_ID: i32 = 101;
-
 /// `--topic NAME[:PARTITIONS[:REPLICAS]]`
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTopic {
     pub name: String,
-    pub partitions: i32,
-    /// `None` for the default of the brokers.
+    /// `None` for the default of the brokers, as with the replicas.
+    pub partitions: Option<i32>,
     pub replicas: Option<u16>,
     pub config: SortedMap<String, String>,
 }
 
 impl NewTopic {
+    pub fn of(topic: &cluster::Topic) -> Self {
+        Self {
+            name: topic.name.clone(),
+            partitions: Some(topic.partitions),
+            replicas: topic.replication_factor.try_into().ok(),
+            config: topic.config.clone(),
+        }
+    }
+
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut parts = text.split(':');
         let name = parts.next().unwrap_or_default().to_owned();
@@ -53,7 +59,7 @@ impl NewTopic {
         match parts.next() {
             None => Ok(Self {
                 name,
-                partitions: partitions.unwrap_or(1).into(),
+                partitions: partitions.map(i32::from),
                 replicas,
                 config: SortedMap::new(),
             }),
@@ -68,11 +74,12 @@ pub struct Expected {
     pub is_kraft: bool,
     /// ZooKeeper servers or KRaft controllers.
     pub servers: Vec<SocketAddr>,
-    /// In the order of their ids, from 1.
-    pub brokers: Vec<SocketAddr>,
+    /// By id.
+    pub brokers: SortedMap<i32, SocketAddr>,
     pub topics: Vec<NewTopic>,
-    /// The replicas of topics that do not say how many.
-    pub replicas: u16,
+    /// For topics that do not say how many.
+    pub partitions: i32,
+    pub replicas: i16,
 }
 
 impl Expected {
@@ -105,8 +112,8 @@ impl Expected {
         Ok(())
     }
 
-    /// Returns the index of the controller, or what is missing.
-    fn check_nodes(&self, needs_full_isr: bool) -> Result<Option<usize>, String> {
+    /// Returns the address of the controller, or what is missing.
+    fn check_nodes(&self, needs_full_isr: bool) -> Result<Option<SocketAddr>, String> {
         if self.is_kraft {
             let voters = self.servers.iter().find_map(|controller| caught_up_voters(*controller));
             if voters.ok_or("there is no active controller")?.len() < self.servers.len() {
@@ -121,13 +128,13 @@ impl Expected {
         }
         let mut controller = None;
         let mut first_leaders = None;
-        for (id, broker) in (1..).zip(&self.brokers) {
+        for (id, broker) in &self.brokers {
             let metadata = metadata(*broker).ok_or_else(|| format!("{broker} does not answer"))?;
             // The registrations of an earlier process may have other ports.
             let is_known = |address: &&SocketAddr| {
                 metadata.brokers.iter().any(|known| known.port == i32::from(address.port()))
             };
-            let known = self.brokers.iter().filter(is_known).count();
+            let known = self.brokers.values().filter(is_known).count();
             if known != self.brokers.len() || known != metadata.brokers.len() {
                 return Err(format!("{broker} knows {known} brokers"));
             }
@@ -143,7 +150,7 @@ impl Expected {
                     return Err(format!("{name} has partitions without leaders"));
                 }
             }
-            if !serves_its_partitions(id, *broker, &metadata) {
+            if !serves_its_partitions(*id, *broker, &metadata) {
                 return Err(format!("{broker} does not lead its partitions yet"));
             }
             // Each broker learns of changes at its own time.
@@ -152,14 +159,15 @@ impl Expected {
             if *first_leaders.get_or_insert_with(|| leaders.clone()) != leaders {
                 return Err("the brokers do not agree on the leaders".to_owned());
             }
-            controller = usize::try_from(metadata.controller_id.0 - 1).ok();
+            controller = self.brokers.get(&metadata.controller_id.0).copied();
         }
         Ok(controller)
     }
 
     /// Returns what is missing.
     fn check(&mut self, report: &impl Fn(&str)) -> Result<(), String> {
-        let known = self.brokers.first().and_then(|broker| metadata(*broker)).unwrap_or_default();
+        let known = self.brokers.values().next().and_then(|broker| metadata(*broker));
+        let known = known.unwrap_or_default();
         for name in known.topics.iter().filter_map(|topic| topic.name.as_ref()) {
             self.topics.retain(|topic| topic.name != name.as_str());
         }
@@ -167,7 +175,6 @@ impl Expected {
         if self.topics.is_empty() {
             return Ok(());
         }
-        let controller = controller.and_then(|index| self.brokers.get(index).copied());
         self.create_topics(controller.ok_or("there is no controller")?, report)?;
         // Another round finds their leaders.
         Err("the topics have no leaders yet".to_owned())
@@ -179,7 +186,7 @@ impl Expected {
         report: &impl Fn(&str),
     ) -> Result<(), String> {
         let topics = self.topics.iter().map(|topic| {
-            let replicas = topic.replicas.unwrap_or(self.replicas);
+            let replicas = topic.replicas.map(|count| i16::try_from(count).unwrap_or(i16::MAX));
             let configs = topic.config.iter().map(|(key, value)| {
                 CreatableTopicConfig::default()
                     .with_name(key.clone().into())
@@ -188,8 +195,8 @@ impl Expected {
             CreatableTopic::default()
                 .with_configs(configs.collect())
                 .with_name(m::TopicName(StrBytes::from_string(topic.name.clone())))
-                .with_num_partitions(topic.partitions)
-                .with_replication_factor(i16::try_from(replicas).unwrap_or(i16::MAX))
+                .with_num_partitions(topic.partitions.unwrap_or(self.partitions))
+                .with_replication_factor(replicas.unwrap_or(self.replicas))
         });
         let timeout_ms = ANSWER_TIMEOUT.as_millis() as i32 / 2;
         let request = m::CreateTopicsRequest::default()

@@ -1,0 +1,290 @@
+//! Which nodes and topics `up` starts, and with which settings: those of the command line, over
+//! those of a cluster's files. Addresses and folders are always its own.
+
+use std::path::PathBuf;
+
+use broker::config::{broker_keys_of, has_broker_key, is_broker_key};
+use clap::{Args, ValueHint};
+use cluster::import::ImportOptions;
+use cluster::{Broker, Cluster};
+use kafka_wire::release::KafkaRelease;
+use machine::{SortedMap, SortedSet};
+use rehearsal::Platform;
+
+use super::error::UpError;
+use super::ready::NewTopic;
+use crate::{diagnostics, load};
+
+#[derive(Args, Debug)]
+pub struct SettingsArgs {
+    /// The release and its quorum: kafka-3.9-zookeeper, kafka-4.1-kraft, … [default: the newest
+    /// with KRaft; kafka-fixed-zookeeper with --zookeepers]
+    #[arg(long, value_name = "NAME")]
+    platform: Option<Platform>,
+    /// Number of KRaft controllers [default: 3]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]
+    #[arg(conflicts_with = "zookeepers")]
+    controllers: Option<u16>,
+    /// Number of ZooKeeper servers instead; a single one is standalone [default: 3 on their
+    /// platforms]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]
+    zookeepers: Option<u16>,
+    /// Number of Kafka brokers; 0 for the quorum alone [default: 3]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(0..=99))]
+    brokers: Option<u16>,
+    /// The id of the first broker; the other brokers follow
+    #[arg(long, value_name = "ID", default_value_t = 1, conflicts_with = "cluster")]
+    first_broker_id: u16,
+    /// The racks of the brokers, which take them in turns
+    #[arg(long, value_name = "RACK,…", value_delimiter = ',')]
+    racks: Vec<String>,
+    /// A line of server.properties for all brokers and controllers; can be repeated
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
+    set: Vec<(String, String)>,
+    /// Takes the release, the nodes, their settings and the topics from a cluster's files
+    #[arg(long, value_name = "FILE", num_args = 1.., value_hint = ValueHint::FilePath)]
+    cluster: Vec<PathBuf>,
+    /// Creates a topic unless it exists; can be repeated
+    #[arg(long = "topic", value_name = "NAME[:PARTITIONS[:REPLICAS]]")]
+    #[arg(value_parser = NewTopic::parse)]
+    topics: Vec<NewTopic>,
+    /// Creates the topics of a scenario or of a compose file, and takes nothing else from it
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    topics_from: Option<PathBuf>,
+}
+
+fn parse_setting(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').ok_or("write it as in num.partitions=3")?;
+    Ok((key.trim().to_owned(), value.to_owned()))
+}
+
+pub type Properties = SortedMap<String, String>;
+
+pub fn properties(settings: &[(&str, &str)]) -> Properties {
+    settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+}
+
+/// The cluster to start, without its addresses.
+pub struct ClusterSettings {
+    pub platform: Platform,
+    /// The number of controllers or ZooKeeper servers.
+    pub servers: u16,
+    /// Those of every controller.
+    pub controller: Properties,
+    /// By id.
+    pub brokers: SortedMap<i32, Properties>,
+    pub topics: Vec<NewTopic>,
+    /// What was not taken from the files.
+    pub warnings: Vec<String>,
+}
+
+const NODES_DEFAULT: u16 = 3;
+
+/// The keys that `up` sets itself, and the options that change them. A final dot makes a prefix.
+const RESERVED_KEYS: [(&[&str], &str); 6] = [
+    (
+        &[
+            "advertised.",
+            "control.plane.listener.name",
+            "controller.listener.names",
+            "host.name",
+            "inter.broker.listener.name",
+            "listener.",
+            "listeners",
+            "port",
+        ],
+        "--host, --kafka-port and --advertised-host",
+    ),
+    (&["broker.id", "broker.id.generation.enable", "node.id"], "--first-broker-id"),
+    (&["log.dir", "log.dirs", "metadata.log.dir"], "--data"),
+    (
+        &[
+            "controller.quorum.bootstrap.servers",
+            "controller.quorum.voters",
+            "process.roles",
+            "zookeeper.connect",
+        ],
+        "--controllers or --zookeepers",
+    ),
+    (&["security.inter.broker.protocol", "ssl."], "--tls"),
+    (&["sasl."], "--user"),
+];
+
+/// The options to use instead of a key that `up` sets itself.
+fn options_for(key: &str) -> Option<&'static str> {
+    let matches = |name: &&str| key == *name || (name.ends_with('.') && key.starts_with(name));
+    let reserved = RESERVED_KEYS.iter().find(|(names, _)| names.iter().any(matches));
+    reserved.map(|(_, options)| *options)
+}
+
+impl SettingsArgs {
+    pub fn resolve(&self) -> Result<ClusterSettings, UpError> {
+        let options =
+            ImportOptions { brokers: self.brokers.map(usize::from), ..Default::default() };
+        let imported = load::load_cluster(&self.cluster, &options)
+            .inspect_err(diagnostics::print_error)
+            .map_err(|_| "cannot take the cluster from its files")?;
+        let mut settings = match &imported {
+            Some(cluster) => self.settings_of_files(cluster)?,
+            None => self.default_settings()?,
+        };
+        for (key, _) in &self.set {
+            check_key(key, settings.platform.version)?;
+        }
+        for node in settings.brokers.values_mut().chain([&mut settings.controller]) {
+            // All brokers stop together, so that there is none to take over.
+            node.entry("controlled.shutdown.enable".to_owned()).or_insert("false".to_owned());
+            node.extend(self.set.iter().cloned());
+        }
+        for (broker, rack) in settings.brokers.values_mut().zip(self.racks.iter().cycle()) {
+            broker.insert("broker.rack".to_owned(), rack.clone());
+        }
+        let brokers = settings.brokers.len();
+        let other = self.cluster_of_topics()?;
+        for topic in other.iter().chain(&imported).flat_map(Cluster::user_topics) {
+            if settings.topics.iter().all(|given| given.name != topic.name) {
+                settings.topics.push(NewTopic::of(topic));
+            }
+        }
+        for NewTopic { name, replicas, .. } in &settings.topics {
+            let needed = replicas.unwrap_or(1);
+            if usize::from(needed) > brokers {
+                return Err(format!("topic `{name}` needs --brokers {needed} or more").into());
+            }
+        }
+        Ok(settings)
+    }
+
+    fn default_settings(&self) -> Result<ClusterSettings, UpError> {
+        let count = self.brokers.unwrap_or(NODES_DEFAULT);
+        let replicas = count.clamp(1, 3);
+        let shared = properties(&[
+            ("default.replication.factor", &replicas.to_string()),
+            ("offsets.topic.replication.factor", &replicas.to_string()),
+            ("transaction.state.log.replication.factor", &replicas.to_string()),
+            // A cluster of two can lose one.
+            ("transaction.state.log.min.isr", &replicas.div_ceil(2).to_string()),
+            // As in the `server.properties` that Kafka is shipped with: nobody waits for more
+            // members.
+            ("group.initial.rebalance.delay.ms", "0"),
+        ]);
+        let ids = (i32::from(self.first_broker_id)..).take(count.into());
+        Ok(ClusterSettings {
+            platform: self.platform(None)?,
+            servers: self.controllers.or(self.zookeepers).unwrap_or(NODES_DEFAULT),
+            brokers: ids.map(|id| (id, shared.clone())).collect(),
+            controller: shared,
+            topics: self.topics.clone(),
+            warnings: Vec::new(),
+        })
+    }
+
+    fn settings_of_files(&self, cluster: &Cluster) -> Result<ClusterSettings, UpError> {
+        let own_properties = |node: &Broker| -> Properties {
+            let lines = node.properties.iter().filter(|line| options_for(&line.key).is_none());
+            lines.map(|line| (line.key.clone(), line.value.clone())).collect()
+        };
+        let mut brokers = SortedMap::new();
+        for broker in &cluster.brokers {
+            let id = broker.id().filter(|id| *id >= 0 && !brokers.contains_key(id));
+            let Some(id) = id else {
+                let message = format!("{} has no id of its own in the files", broker.name);
+                return Err(UpError::new(message, "`rehearsal check` finds the mistakes in them"));
+            };
+            brokers.insert(id, own_properties(broker));
+        }
+        if self.brokers.is_some_and(|count| usize::from(count) != brokers.len()) {
+            let message = format!("the files describe {} brokers", brokers.len());
+            return Err(UpError::new(message, "omit --brokers"));
+        }
+        let voters = u16::try_from(cluster.voters().len()).unwrap_or(u16::MAX).max(1);
+        let controller = cluster.all_controllers().next().or(cluster.brokers.first());
+        Ok(ClusterSettings {
+            platform: self.platform(Platform::of(cluster))?,
+            servers: self.controllers.or(self.zookeepers).unwrap_or(voters),
+            controller: controller.map(own_properties).unwrap_or_default(),
+            brokers,
+            topics: self.topics.clone(),
+            warnings: differences_from(cluster),
+        })
+    }
+
+    /// That of `--platform` or of the files, if it has the servers that the options ask for.
+    fn platform(&self, of_files: Option<Platform>) -> Result<Platform, String> {
+        let is_zookeeper_alone = !self.cluster.is_empty();
+        match self.platform.or(of_files) {
+            None if self.zookeepers.is_some() || is_zookeeper_alone => {
+                Ok(Platform { version: KafkaRelease::FIXED, is_kraft: false })
+            }
+            None => Ok(Platform::KRAFT),
+            Some(platform) if platform.is_kraft && self.zookeepers.is_some() => {
+                Err(format!("{platform} has no ZooKeeper: write --controllers"))
+            }
+            Some(platform) if !platform.is_kraft && self.controllers.is_some() => {
+                Err(format!("{platform} has no KRaft controllers: write --zookeepers"))
+            }
+            Some(platform) => Ok(platform),
+        }
+    }
+
+    /// That of `--topics-from`.
+    fn cluster_of_topics(&self) -> Result<Option<Cluster>, String> {
+        let Some(file) = &self.topics_from else { return Ok(None) };
+        let name = file.to_string_lossy();
+        let options = Default::default();
+        let cluster = if name.ends_with(".toml") {
+            load::load_scenario(&name, None, &options).map(|loaded| Some(loaded.cluster))
+        } else {
+            load::load_cluster(std::slice::from_ref(file), &options)
+        };
+        let cluster = cluster
+            .inspect_err(diagnostics::print_error)
+            .map_err(|_| format!("cannot take topics from `{name}`"))?;
+        let cluster = cluster.filter(|cluster| cluster.user_topics().next().is_some());
+        cluster.map(Some).ok_or_else(|| format!("`{name}` has no topics"))
+    }
+}
+
+/// Checks a key of `--set`.
+fn check_key(key: &str, release: &'static KafkaRelease) -> Result<(), UpError> {
+    if let Some(options) = options_for(key) {
+        return Err(UpError::new(format!("`up` sets `{key}` itself"), format!("use {options}")));
+    }
+    if has_broker_key(key, release) {
+        return Ok(());
+    }
+    let message = format!("Kafka {release} has no broker setting `{key}`");
+    let help = if is_broker_key(key) {
+        Some("other releases have it: see --platform".to_owned())
+    } else if let Some(default) = broker::config::broker_key_of_topic_key(key) {
+        Some(format!("that is a config of topics, whose default is `{default}`"))
+    } else {
+        cluster::did_you_mean(key, broker_keys_of(release))
+    };
+    Err(UpError { message, help })
+}
+
+/// How the cluster that starts differs from the one in the files.
+fn differences_from(cluster: &Cluster) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let lines = cluster.kafka_nodes().flat_map(|node| &node.properties);
+    let written = lines.filter(|line| line.origin.location().is_some()).map(|line| &*line.key);
+    let is_replaced = |key: &&str| !key.ends_with(".id") && options_for(key).is_some();
+    let replaced: SortedSet<&str> = written.filter(is_replaced).collect();
+    if !replaced.is_empty() {
+        let keys = replaced.into_iter().collect::<Vec<_>>().join(", ");
+        warnings.push(format!(
+            "addresses, folders, TLS and logins are those of the options, not of the files: {keys}"
+        ));
+    }
+    if cluster.brokers.iter().any(Broker::is_controller) {
+        warnings.push("the controllers are nodes of their own, not combined with brokers".into());
+    }
+    if !cluster.zookeepers.is_empty() {
+        warnings.push("the ZooKeeper servers do not get the settings in the files".to_owned());
+    }
+    if cluster.user_topics().any(|topic| !topic.assignment.is_empty()) {
+        warnings.push("the replicas of topics are not placed as in the files".to_owned());
+    }
+    warnings
+}
