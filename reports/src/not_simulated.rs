@@ -22,6 +22,8 @@ pub enum NotSimulated {
     ClientQuotas { settings: Vec<String> },
     /// These settings let brokers set the timestamps of records (KIP-32).
     LogAppendTime { settings: Vec<String> },
+    /// These settings let brokers refuse records because of their timestamps (KIP-937).
+    TimestampLimits { settings: Vec<String> },
     /// These producers send records without keys while a broker is slow (KIP-794).
     AdaptivePartitioning { producers: Vec<String> },
 }
@@ -57,6 +59,11 @@ impl fmt::Display for NotSimulated {
                 f,
                 "`LogAppendTime` ({}): here records keep the time of their producer, and \
                  retention and compaction count from that",
+                first_names(settings, 3)
+            ),
+            Self::TimestampLimits { settings } => write!(
+                f,
+                "limits of timestamps ({}): here no record is refused for its time",
                 first_names(settings, 3)
             ),
             Self::AdaptivePartitioning { producers } => write!(

@@ -2,10 +2,33 @@
 
 use std::io::{Read, Write};
 
-const GZIP: i16 = 1;
-const SNAPPY: i16 = 2;
-const LZ4: i16 = 3;
-const ZSTD: i16 = 4;
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Compression {
+    None = 0,
+    Gzip = 1,
+    Snappy = 2,
+    Lz4 = 3,
+    Zstd = 4,
+}
+
+impl Compression {
+    pub(crate) fn of_id(id: i16) -> Option<Self> {
+        let all = [Self::None, Self::Gzip, Self::Snappy, Self::Lz4, Self::Zstd];
+        all.into_iter().find(|codec| *codec as i16 == id)
+    }
+
+    /// A value of a topic's `compression.type` (`BrokerCompressionType`); `None` for `producer`.
+    pub fn of_broker_name(name: &str) -> Option<Self> {
+        match name {
+            "uncompressed" => Some(Self::None),
+            "gzip" => Some(Self::Gzip),
+            "snappy" => Some(Self::Snappy),
+            "lz4" => Some(Self::Lz4),
+            "zstd" => Some(Self::Zstd),
+            _ => None,
+        }
+    }
+}
 
 /// The largest size of the records of one batch. A few bytes can expand to any size.
 const DECOMPRESSED_BYTES_MAX: usize = 32 << 20;
@@ -14,14 +37,14 @@ const DECOMPRESSED_BYTES_MAX: usize = 32 << 20;
 /// its length. Other clients send a single block.
 const XERIAL_HEADER: &[u8; 16] = b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 
-/// `None` for an unknown codec, invalid data, or too much of it.
-pub(crate) fn decompress(codec: i16, bytes: &[u8]) -> Option<Vec<u8>> {
+/// `None` for invalid data, or too much of it.
+pub(crate) fn decompress(codec: Compression, bytes: &[u8]) -> Option<Vec<u8>> {
     let reader: &mut dyn Read = match codec {
-        GZIP => &mut flate2::read::MultiGzDecoder::new(bytes),
-        SNAPPY => return decompress_snappy(bytes),
-        LZ4 => &mut lz4_flex::frame::FrameDecoder::new(bytes),
-        ZSTD => return decompress_zstd(bytes),
-        _ => return None,
+        Compression::None => return Some(bytes.to_vec()),
+        Compression::Gzip => &mut flate2::read::MultiGzDecoder::new(bytes),
+        Compression::Snappy => return decompress_snappy(bytes),
+        Compression::Lz4 => &mut lz4_flex::frame::FrameDecoder::new(bytes),
+        Compression::Zstd => return decompress_zstd(bytes),
     };
     let mut records = Vec::new();
     read_within_limit(reader, &mut records).map(|()| records)
@@ -67,28 +90,27 @@ fn decompress_snappy(bytes: &[u8]) -> Option<Vec<u8>> {
     Some(records)
 }
 
-/// `None` for an unknown codec.
-pub(crate) fn compress(codec: i16, records: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn compress(codec: Compression, records: &[u8]) -> Vec<u8> {
+    const IN_MEMORY: &str = "writing to memory does not fail";
     match codec {
-        GZIP => {
+        Compression::None => records.to_vec(),
+        Compression::Gzip => {
             let mut encoder = flate2::write::GzEncoder::new(Vec::new(), Default::default());
-            encoder.write_all(records).ok()?;
-            encoder.finish().ok()
+            encoder.write_all(records).expect(IN_MEMORY);
+            encoder.finish().expect(IN_MEMORY)
         }
-        SNAPPY => {
-            let block = snap::raw::Encoder::new().compress_vec(records).ok()?;
-            Some([&XERIAL_HEADER[..], &(block.len() as u32).to_be_bytes(), &block].concat())
+        Compression::Snappy => {
+            let block = snap::raw::Encoder::new().compress_vec(records).expect(IN_MEMORY);
+            [&XERIAL_HEADER[..], &(block.len() as u32).to_be_bytes(), &block].concat()
         }
-        LZ4 => {
+        Compression::Lz4 => {
             let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
-            encoder.write_all(records).ok()?;
-            encoder.finish().ok()
+            encoder.write_all(records).expect(IN_MEMORY);
+            encoder.finish().expect(IN_MEMORY)
         }
-        ZSTD => Some(ruzstd::encoding::compress_to_vec(
-            records,
-            ruzstd::encoding::CompressionLevel::Fastest,
-        )),
-        _ => None,
+        Compression::Zstd => {
+            ruzstd::encoding::compress_to_vec(records, ruzstd::encoding::CompressionLevel::Fastest)
+        }
     }
 }
 
@@ -99,8 +121,8 @@ mod tests {
     #[test]
     fn every_codec_reads_what_it_writes_and_survives_damage() {
         let records = b"records ".repeat(20);
-        for codec in [GZIP, SNAPPY, LZ4, ZSTD] {
-            let bytes = compress(codec, &records).expect("the codec is known");
+        for codec in [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd] {
+            let bytes = compress(codec, &records);
             assert_eq!(decompress(codec, &bytes).as_ref(), Some(&records));
             for index in 0..bytes.len() {
                 let mut damaged = bytes.clone();
@@ -112,7 +134,7 @@ mod tests {
 
     #[test]
     fn the_size_of_the_records_is_limited() {
-        assert_eq!(decompress(SNAPPY, &[0xff, 0xff, 0xff, 0xff, 0x0f, 0]), None);
+        assert_eq!(decompress(Compression::Snappy, &[0xff, 0xff, 0xff, 0xff, 0x0f, 0]), None);
         let mut almost_full = vec![0; DECOMPRESSED_BYTES_MAX - 10];
         assert_eq!(read_within_limit(&mut std::io::repeat(0), &mut almost_full), None);
     }

@@ -1,11 +1,12 @@
 //! Record batches of format 2.
 //!
-//! Brokers store the bytes of a batch and change only its offset and leader epoch. Compressed
-//! records stay compressed, except for compaction. Formats 0 and 1 are not supported.
+//! Brokers store the bytes of a batch, and usually change only its offset and leader epoch. Formats
+//! 0 and 1 are not supported.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::{Malformed, compression};
+pub use crate::compression::Compression;
 use crate::id::{LeaderEpoch, Offset, ProducerIdAndEpoch, TransactionResult};
 
 /// The size of a batch without records.
@@ -19,6 +20,7 @@ const ATTRIBUTES_OFFSET: usize = 21;
 
 /// Bits of the attributes.
 const CODEC: i16 = 0x07;
+const LOG_APPEND_TIME: i16 = 0x08;
 const TRANSACTIONAL: i16 = 0x10;
 const CONTROL: i16 = 0x20;
 
@@ -91,6 +93,16 @@ impl RecordBatchHeader {
 
     pub fn is_compressed(&self) -> bool {
         self.attributes & CODEC != 0
+    }
+
+    /// `None` for an unknown codec.
+    pub fn compression(&self) -> Option<Compression> {
+        Compression::of_id(self.attributes & CODEC)
+    }
+
+    /// Whether the largest timestamp is the time of the append, which then holds for all records.
+    pub fn has_append_time(&self) -> bool {
+        self.attributes & LOG_APPEND_TIME != 0
     }
 
     /// Whether the length and the checksum of the batch with this header are correct.
@@ -428,16 +440,39 @@ pub fn visit_records(
     batch: &Bytes,
     visit: &mut dyn FnMut(Offset, &Record, &[u8]),
 ) -> Result<(), Malformed> {
-    let mut bytes = batch.slice(RECORD_BATCH_OVERHEAD..);
-    if header.is_compressed() {
-        let records = compression::decompress(header.attributes & CODEC, &bytes);
-        bytes = records.ok_or_else(|| Malformed::new("invalid compressed records"))?.into();
+    visit_uncompressed_records(header, &uncompressed_records(header, batch)?, visit)
+}
+
+/// The bytes of all records of a complete batch.
+///
+/// # Errors
+/// An unknown codec, invalid compressed data, or more than 32 MiB of it.
+pub fn uncompressed_records(header: &RecordBatchHeader, batch: &Bytes) -> Result<Bytes, Malformed> {
+    let bytes = batch.slice(RECORD_BATCH_OVERHEAD..);
+    if !header.is_compressed() {
+        return Ok(bytes);
     }
-    let mut reader = RecordReader { bytes: &bytes, position: 0 };
+    let records = header.compression().and_then(|codec| compression::decompress(codec, &bytes));
+    records.map(Bytes::from).ok_or_else(|| Malformed::new("invalid compressed records"))
+}
+
+/// [`visit_records`] for the result of [`uncompressed_records`].
+///
+/// # Errors
+/// Invalid records, or another number of them than the header says.
+pub fn visit_uncompressed_records(
+    header: &RecordBatchHeader,
+    records: &Bytes,
+    visit: &mut dyn FnMut(Offset, &Record, &[u8]),
+) -> Result<(), Malformed> {
+    let mut reader = RecordReader { bytes: records, position: 0 };
     for _ in 0..header.record_count {
         let start = reader.position;
         let (offset, record) = reader.record(header)?;
-        visit(offset, &record, &bytes[start..reader.position]);
+        visit(offset, &record, &records[start..reader.position]);
+    }
+    if reader.position != records.len() {
+        return Err(Malformed::new("bytes after the last record of a batch"));
     }
     Ok(())
 }
@@ -456,17 +491,32 @@ pub fn decompress_records(batch: &Bytes) -> Result<Vec<(Offset, Record)>, Malfor
 /// The batch with only some of its records, as [`visit_records`] has shown them
 /// (`MemoryRecords.filterTo`). It keeps its range of offsets and its producer, also if it is empty.
 pub fn with_records(header: &RecordBatchHeader, batch: &[u8], records: &[u8], count: i32) -> Bytes {
+    let mut head = batch[..RECORD_BATCH_OVERHEAD].to_vec();
+    head[57..].copy_from_slice(&count.to_be_bytes());
+    let codec = if count > 0 { header.compression() } else { None };
+    with_compression(&head, records, codec.unwrap_or(Compression::None))
+}
+
+/// The header of a batch, followed by these uncompressed records in another codec.
+pub fn with_compression(batch: &[u8], records: &[u8], codec: Compression) -> Bytes {
     let mut batch = batch[..RECORD_BATCH_OVERHEAD].to_vec();
-    match (count > 0).then(|| compression::compress(header.attributes & CODEC, records)).flatten() {
-        Some(compressed) => batch.extend(compressed),
-        None => {
-            batch[ATTRIBUTES_OFFSET + 1] &= !CODEC as u8;
-            batch.extend(records);
-        }
-    }
+    batch[ATTRIBUTES_OFFSET + 1] &= !CODEC as u8;
+    batch[ATTRIBUTES_OFFSET + 1] |= codec as u8;
+    batch.extend(compression::compress(codec, records));
     let length = (batch.len() - LOG_OVERHEAD) as u32;
     batch[8..LOG_OVERHEAD].copy_from_slice(&length.to_be_bytes());
-    batch[57..RECORD_BATCH_OVERHEAD].copy_from_slice(&count.to_be_bytes());
+    set_checksum(&mut batch, crc32c::crc32c);
+    batch.into()
+}
+
+/// The batch with another largest timestamp (`DefaultRecordBatch.setMaxTimestamp`).
+pub fn with_max_timestamp(batch: &[u8], timestamp: i64, is_append_time: bool) -> Bytes {
+    let mut batch = batch.to_vec();
+    batch[ATTRIBUTES_OFFSET + 1] &= !LOG_APPEND_TIME as u8;
+    if is_append_time {
+        batch[ATTRIBUTES_OFFSET + 1] |= LOG_APPEND_TIME as u8;
+    }
+    batch[35..43].copy_from_slice(&timestamp.to_be_bytes());
     set_checksum(&mut batch, crc32c::crc32c);
     batch.into()
 }
@@ -483,7 +533,8 @@ impl RecordReader<'_> {
         let length = self.varint()?;
         let end = self.end(length)?;
         self.take(1)?;
-        let timestamp = header.first_timestamp.checked_add(self.varint()?).ok_or_else(outside)?;
+        let created = header.first_timestamp.checked_add(self.varint()?).ok_or_else(outside)?;
+        let timestamp = if header.has_append_time() { header.max_timestamp } else { created };
         let offset = header.base_offset.0.checked_add(self.varint()?).ok_or_else(outside)?;
         let key = self.field()?;
         let value = self.field()?;

@@ -77,6 +77,11 @@ pub enum BrokerEvent {
         host: Arc<str>,
         reason: String,
     },
+    /// A topic has configs that have no effect.
+    ConfigsIgnored {
+        topic: Arc<str>,
+        keys: Vec<String>,
+    },
 
     // -- the controller
     /// An event of a KRaft controller.
@@ -575,7 +580,7 @@ impl machine::Event for BrokerEvent {
             | Self::TooFewBrokersForTransactionTopic { .. }
             | Self::ProducerFenced { .. }
             | Self::CorruptRecords { .. } => Level::Notice,
-            Self::ClientDisconnected { .. } => Level::Warning,
+            Self::ClientDisconnected { .. } | Self::ConfigsIgnored { .. } => Level::Warning,
             Self::ControlRequestSent { .. }
             | Self::ControlRequestApplied { .. }
             | Self::MetadataUpdated(_)
@@ -714,6 +719,10 @@ impl fmt::Display for BrokerEvent {
                 write!(f, "answers nothing: all {handlers} request handlers are busy")
             }
             Self::HandlersAvailable => f.write_str("has a free request handler again"),
+            Self::ConfigsIgnored { topic, keys } => {
+                let keys = keys.join(", ");
+                write!(f, "ignores configs of topic {topic} that have no effect here: {keys}")
+            }
             Self::ClientDisconnected { host, reason } => {
                 write!(f, "disconnects a client at {host}: {reason}")
             }

@@ -282,8 +282,6 @@ pub const V2_8: &KafkaRelease = &KafkaRelease {
             "log.dir.failure.",
             "log.initial.task.",
             "log.local.retention.",
-            "log.message.timestamp.after.",
-            "log.message.timestamp.before.",
             "max.connection.creation.rate",
             "max.request.partition.",
             "metadata.log.segment.min.",
@@ -392,6 +390,8 @@ const V3_0: &KafkaRelease = &KafkaRelease {
     ]),
     config_changes: V2_8.config_changes.with(&[
         Added(&[
+            "log.message.timestamp.after.max.ms",  // 3.6, KIP-937
+            "log.message.timestamp.before.max.ms", // 3.6, KIP-937
             "producer.id.expiration.ms",
             "transaction.partition.verification.enable",
             "group.consumer.session.timeout.ms",
@@ -563,6 +563,7 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
             "log.message.format.version",
             "log.message.timestamp.difference.max.ms",
         ]),
+        NewDefault("log.message.timestamp.after.max.ms", "3600000"), // KIP-1030
     ]),
     client_defaults: ClientDefaults {
         linger: Duration::from_millis(5), // KIP-1030

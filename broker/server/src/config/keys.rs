@@ -5,14 +5,13 @@
 use kafka_wire::release::{ConfigChange, KafkaRelease};
 
 use super::config_type::{ANY_INT, ANY_LONG, ConfigType};
-use super::topic::{CLEANUP_POLICIES, COMPRESSION_TYPES, TIMESTAMP_TYPES};
 
 pub(crate) struct BrokerConfigKey {
     pub name: &'static str,
     pub config_type: ConfigType,
     /// The first default; `None` for null.
     default: Option<&'static str>,
-    /// Whether it has an effect.
+    /// Whether it has an effect in simulated runs.
     pub is_modelled: bool,
 }
 
@@ -56,6 +55,10 @@ pub(crate) fn broker_key(name: &str) -> Option<&'static BrokerConfigKey> {
     BROKER_KEYS.iter().find(|key| key.name == name)
 }
 
+pub(super) const COMPRESSION_TYPES: &[&str] =
+    &["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"];
+pub(super) const CLEANUP_POLICIES: &[&str] = &["compact", "delete"];
+pub(super) const TIMESTAMP_TYPES: &[&str] = &["CreateTime", "LogAppendTime"];
 const LONG_MAX: &str = "9223372036854775807";
 
 /// The keys that are modelled or are defaults of topic configs.
@@ -177,6 +180,10 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     with_default("log.cleaner.min.cleanable.ratio", ConfigType::Double, "0.5"),
     with_default("log.message.downconversion.enable", ConfigType::Boolean, "true").not_modelled(),
     with_default("log.message.format.version", ConfigType::Text, "2.3-IV1").not_modelled(),
+    with_default("log.message.timestamp.after.max.ms", ConfigType::Long(0), LONG_MAX)
+        .not_modelled(),
+    with_default("log.message.timestamp.before.max.ms", ConfigType::Long(0), LONG_MAX)
+        .not_modelled(),
     with_default("log.message.timestamp.difference.max.ms", ConfigType::Long(0), LONG_MAX)
         .not_modelled(),
     with_default(

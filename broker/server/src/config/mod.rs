@@ -5,6 +5,7 @@ pub(crate) mod config_type;
 mod endpoint;
 pub(crate) mod keys;
 mod parse;
+mod record_config;
 mod topic;
 use std::fmt;
 
@@ -16,6 +17,7 @@ use machine::{Duration, SortedMap};
 use crate::mechanism::Mechanisms;
 
 pub use endpoint::Endpoint;
+pub use record_config::{RecordConfig, is_record_key};
 pub use topic::TopicConfig;
 pub(crate) use topic::{TOPIC_KEYS, topic_key};
 
@@ -186,6 +188,9 @@ pub struct KafkaConfig {
     /// Not a key of Kafka: a starting broker replaces a registration of its id. Only for a process
     /// that knows that the registered broker no longer runs.
     pub replaces_registration: bool,
+    /// Not a key of Kafka: whether the [`RecordConfig`] of topics has an effect. It has none in
+    /// simulated runs, whose checks know each batch by the checksum that its producer gave it.
+    pub applies_record_configs: bool,
     /// The values in `server.properties`
     pub originals: SortedMap<String, String>,
 }

@@ -9,6 +9,7 @@ use machine::{Duration, SortedMap, SortedSet};
 use super::config_type::parse_boolean;
 use super::endpoint::{Endpoint, parse_endpoints, split_list};
 use super::keys;
+use super::record_config::{TIMESTAMP_AFTER_MAX, TIMESTAMP_BEFORE_MAX};
 use super::topic::{TOPIC_KEYS, TopicConfig, duration_from_millis};
 use super::{
     ConfigError, ConfigWarning, GroupConfig, KafkaConfig, ProcessRoles, TransactionConfig,
@@ -379,6 +380,11 @@ impl BrokerProperties {
         for key in TOPIC_KEYS {
             let value = key.broker_key.map(|broker| self.topic_default(broker)).unwrap_or_default();
             config.set(key.name, &value);
+            config.records.set(key.name, &value).expect("all values were checked");
+        }
+        for name in [TIMESTAMP_BEFORE_MAX, TIMESTAMP_AFTER_MAX] {
+            let value = self.topic_default(&format!("log.{name}"));
+            config.records.set(name, &value).expect("all values were checked");
         }
         for change in self.release.config_changes.newest_first() {
             if let ConfigChange::AddedUnmodelledForTopics(names) = change {
@@ -550,6 +556,7 @@ impl BrokerProperties {
             transaction: self.transaction_config(),
             topic_defaults: self.topic_defaults(),
             replaces_registration: false,
+            applies_record_configs: false,
             originals: self.originals,
         })
     }

@@ -1,9 +1,11 @@
 //! Topic configs (`kafka.log.LogConfig`): their names, their types, and the broker configs that are
 //! their defaults.
 
-use machine::{Duration, SortedMap};
+use machine::{Duration, SortedMap, SortedSet};
 
 use super::config_type::{ANY_LONG, ConfigType, parse_boolean};
+use super::keys::{CLEANUP_POLICIES, COMPRESSION_TYPES, TIMESTAMP_TYPES, broker_key};
+use super::record_config::{RecordConfig, is_record_key};
 
 /// The config of one topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,9 +46,11 @@ pub struct TopicConfig {
     pub compaction_lag_max_ms: i64,
     /// `min.cleanable.dirty.ratio`, in millionths
     pub dirty_ratio_min: u64,
-    /// The policy and the ratio as they were written, and configs that have no effect here
-    /// (`compression.type`, …).
+    pub records: RecordConfig,
+    /// The policy and the ratio as they were written, and the configs without a field here.
     pub verbatim: SortedMap<String, String>,
+    /// The topic's own configs that differ from the defaults, and have no effect.
+    pub ignored: SortedSet<String>,
 }
 
 pub(crate) struct TopicKey {
@@ -55,11 +59,6 @@ pub(crate) struct TopicKey {
     /// The broker key that provides the default; `None` if the default is empty.
     pub broker_key: Option<&'static str>,
 }
-
-pub(super) const COMPRESSION_TYPES: &[&str] =
-    &["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"];
-pub(super) const CLEANUP_POLICIES: &[&str] = &["compact", "delete"];
-pub(super) const TIMESTAMP_TYPES: &[&str] = &["CreateTime", "LogAppendTime"];
 
 const fn key(name: &'static str, config_type: ConfigType, broker_key: &'static str) -> TopicKey {
     TopicKey { name, config_type, broker_key: Some(broker_key) }
@@ -111,6 +110,11 @@ pub(crate) fn topic_key(name: &str) -> Option<&'static TopicKey> {
     TOPIC_KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|index| &TOPIC_KEYS[index])
 }
 
+fn has_effect(name: &str) -> bool {
+    let default = topic_key(name).and_then(|key| broker_key(key.broker_key?));
+    default.is_some_and(|key| key.is_modelled) || is_record_key(name)
+}
+
 impl TopicConfig {
     /// This config, overridden by a topic's own values.
     ///
@@ -125,6 +129,10 @@ impl TopicConfig {
         }
         for (name, value) in overrides {
             let value = value.trim();
+            config.records.set(name, value)?;
+            if !has_effect(name) && self.get(name).is_none_or(|default| default != value) {
+                config.ignored.insert(name.clone());
+            }
             let Some(key) = topic_key(name) else { continue };
             key.config_type.check(name, value)?;
             config.set(name, value);

@@ -32,21 +32,6 @@ const SLICE_BYTES: usize = 256 * 1024;
 const OFFSET_MAP_BYTES_MAX: usize = 128 << 20;
 const OFFSET_MAP_ENTRY_BYTES: usize = 64;
 
-/// Checks a batch of a client for a compacted topic (`LogValidator.validateKey`).
-pub(super) fn validate_keys(header: &RecordBatchHeader, batch: &Bytes) -> Result<(), LogError> {
-    let mut next = header.base_offset;
-    let mut result = Ok(());
-    let visited = visit_records(header, batch, &mut |offset, record, _| {
-        if offset != next {
-            result = Err(LogError::Corrupt);
-        } else if record.key.is_none() {
-            result = Err(LogError::MissingKey);
-        }
-        next.0 += 1;
-    });
-    visited.map_or(Err(LogError::Corrupt), |()| result)
-}
-
 /// One pass over one log.
 pub(super) struct Cleaner {
     /// In millionths.

@@ -330,7 +330,9 @@ impl LogManager {
         // All partitions of a topic share one allocation of its name.
         log.partition = self.ids.topic_partition(&log.partition.topic, log.partition.partition);
         self.ids.insert(&log.partition, id);
+        log.applies_record_config = self.config.applies_record_configs;
         cx.emit(log.configured_event());
+        log.report_ignored_configs(cx);
         self.logs.push(Some(log));
         self.collect_manager_work(id);
         id
@@ -345,8 +347,11 @@ impl LogManager {
         let config = Arc::new(config.clone());
         for id in self.ids.topic_values(topic) {
             if let Some(log) = &mut self.logs[id.0] {
-                log.config = Arc::clone(&config);
+                let before = std::mem::replace(&mut log.config, Arc::clone(&config));
                 cx.emit(log.configured_event());
+                if before.ignored != config.ignored {
+                    log.report_ignored_configs(cx);
+                }
             }
         }
     }

@@ -129,6 +129,7 @@ impl LogSegment {
             last_offset: header.last_offset(),
             bytes: header.size as u64,
             max_timestamp_and_offset: (header.max_timestamp, header.last_offset()),
+            log_append_time: None,
         };
         self.record_append(&info, interval_bytes);
     }

@@ -25,6 +25,7 @@ mod log_loader;
 mod log_manager;
 mod log_segment;
 mod log_truncation;
+mod log_validator;
 mod meta_properties;
 mod producer_state_manager;
 mod record_timestamps;
@@ -46,13 +47,15 @@ use files::FileOperation;
 use index::{AbortedTxn, Index, OffsetPosition, TimestampOffset};
 use leader_epoch_cache::LeaderEpochCache;
 use log_segment::LogSegment;
+use log_validator::{LogValidator, ValidatedBatch};
 use retention::RetentionRule;
 
 pub use log_manager::{LogEvent, LogId, LogManager};
+pub use log_validator::RejectedRecords;
 pub use producer_state_manager::{FirstBatch, ProducerStateManager, VerificationGuard};
 
 /// Why an append or a read has failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogError {
     /// After `WouldBlock`, repeat the call on [`machine::Input::DiskReady`].
     Disk(DiskError),
@@ -63,8 +66,12 @@ pub enum LogError {
     /// The records of one append do not fit into a segment (`RecordBatchTooLargeException`).
     LargerThanSegment,
     OutOfRange,
-    /// A record for a compacted topic has no key.
-    MissingKey,
+    /// The batch of a client has the right checksum, but breaks a rule of the format.
+    InvalidRecord,
+    /// Its records cannot be decompressed.
+    InvalidCompression,
+    /// Some of its records lack a key, or have an invalid timestamp.
+    RejectedRecords(Box<RejectedRecords>),
     /// A batch of an idempotent producer does not follow its last one.
     OutOfOrderSequence,
     /// The producer has a newer epoch.
@@ -99,6 +106,8 @@ pub struct LogAppendInfo {
     pub bytes: u64,
     /// The largest timestamp (ms), and the offset in its index entry.
     pub max_timestamp_and_offset: (i64, Offset),
+    /// The time (ms) that a leader has given to the records, if they do not keep their own.
+    pub log_append_time: Option<i64>,
 }
 
 /// The log of one replica.
@@ -108,6 +117,8 @@ pub struct Log {
     topic_id: Uuid,
     dir: String,
     config: Arc<TopicConfig>,
+    /// See [`crate::config::KafkaConfig::applies_record_configs`].
+    applies_record_config: bool,
     /// By base offset. Never empty; the last segment is the active one.
     segments: VecDeque<LogSegment>,
     log_start_offset: Offset,
@@ -180,6 +191,7 @@ impl Log {
             dir,
             config,
             segments,
+            applies_record_config: false,
             topic_id: Uuid::ZERO,
             log_start_offset: start,
             log_end_offset: start,
@@ -207,6 +219,15 @@ impl Log {
         BrokerEvent::LogConfigured {
             partition: self.partition.clone(),
             config: self.config.clone(),
+        }
+    }
+
+    /// The first partition speaks for its topic. Simulated runs have their own list of such configs.
+    fn report_ignored_configs(&self, cx: &mut BrokerContext<'_>) {
+        let ignored = &self.config.ignored;
+        if self.applies_record_config && self.partition.partition == 0 && !ignored.is_empty() {
+            let topic = self.partition.topic.clone();
+            cx.emit(BrokerEvent::ConfigsIgnored { topic, keys: ignored.iter().cloned().collect() });
         }
     }
 
@@ -394,18 +415,14 @@ impl Log {
         cx: &mut BrokerContext<'_>,
     ) -> Result<LogAppendInfo, LogError> {
         let mut header = RecordBatchHeader::read(records).map_err(|_| LogError::Corrupt)?;
-        if header.size > self.config.message_bytes_max as usize {
-            return Err(LogError::TooLarge);
+        let validated = self.validate(&header, records, origin, cx)?;
+        if let Some(rewritten) = &validated.rewritten {
+            header = RecordBatchHeader::read(rewritten).expect("it was just built");
+            if header.size > self.config.message_bytes_max as usize {
+                return Err(LogError::TooLarge);
+            }
         }
-        if header.base_offset != Offset::ZERO
-            || header.validation_error().is_some() && origin == AppendOrigin::Client
-            || !header.is_valid_with(records, |bytes| cx.crc32c(bytes))
-        {
-            return Err(LogError::Corrupt);
-        }
-        if self.config.compact && origin == AppendOrigin::Client {
-            log_cleaner::validate_keys(&header, records)?;
-        }
+        let records = validated.rewritten.as_ref().unwrap_or(records);
         self.load_producer_state(cx)?;
         let mut duplicate = self.producer_state_manager.check_batch(&header, records, origin);
         defect!(cx, AppendsRepeatedBatches => duplicate = Ok(None));
@@ -416,12 +433,17 @@ impl Log {
             duplicate = Ok(None);
         });
         if let Some((first_offset, last_offset)) = duplicate? {
-            let max_timestamp_and_offset = (header.max_timestamp, last_offset);
+            let log_append_time = if header.has_append_time() {
+                self.append_time_of(first_offset, cx)?
+            } else {
+                None
+            };
             return Ok(LogAppendInfo {
                 first_offset,
                 last_offset,
                 bytes: 0,
-                max_timestamp_and_offset,
+                max_timestamp_and_offset: (header.max_timestamp, last_offset),
+                log_append_time,
             });
         }
         if self.producer_state_manager.continues_unknown_producer(&header) {
@@ -429,14 +451,13 @@ impl Log {
             cx.emit(BrokerEvent::UnknownProducerAccepted { partition, crc: header.crc });
         }
         header.base_offset = self.log_end_offset;
-        let max_timestamp_and_offset =
-            record_timestamps::max_timestamp_and_offset(records, &header)
-                .ok_or(LogError::Corrupt)?;
+        let (max_timestamp, delta) = validated.max_timestamp_and_offset;
         let info = LogAppendInfo {
             first_offset: header.base_offset,
             last_offset: header.last_offset(),
             bytes: records.len() as u64,
-            max_timestamp_and_offset,
+            max_timestamp_and_offset: (max_timestamp, Offset(header.base_offset.0 + delta.0)),
+            log_append_time: header.has_append_time().then_some(header.max_timestamp),
         };
         let mut batch = std::mem::take(&mut self.scratch);
         batch.clear();
@@ -457,6 +478,58 @@ impl Log {
     ) -> Result<&mut ProducerStateManager, DiskError> {
         self.load_producer_state(cx)?;
         Ok(&mut self.producer_state_manager)
+    }
+
+    /// `UnifiedLog.analyzeAndValidateRecords`, and then the records.
+    #[inline]
+    fn validate(
+        &self,
+        header: &RecordBatchHeader,
+        records: &Bytes,
+        origin: AppendOrigin,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<ValidatedBatch, LogError> {
+        if header.size > self.config.message_bytes_max as usize {
+            return Err(LogError::TooLarge);
+        }
+        let batch = records.get(..header.size).ok_or(LogError::Corrupt)?;
+        if !header.is_valid_with(batch, |bytes| cx.crc32c(bytes)) {
+            return Err(LogError::Corrupt);
+        }
+        let is_of_client = origin == AppendOrigin::Client;
+        if batch.len() < records.len()
+            || header.base_offset != Offset::ZERO
+            || is_of_client && header.validation_error().is_some()
+        {
+            return Err(LogError::InvalidRecord);
+        }
+        let is_compacted = self.config.compact;
+        if !is_of_client || !(is_compacted || header.is_compressed() || self.applies_record_config)
+        {
+            return ValidatedBatch::unchanged(header, batch);
+        }
+        let validator = LogValidator {
+            partition: &self.partition,
+            is_compacted,
+            config: self.applies_record_config.then_some(&self.config.records),
+            now: cx.wall_time().as_millis(),
+        };
+        validator.validate(header, records)
+    }
+
+    /// The time that a leader has given to the batch at this offset, if it is still in the log.
+    #[cold]
+    fn append_time_of(
+        &self,
+        offset: Offset,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<Option<i64>, LogError> {
+        if offset < self.log_start_offset {
+            return Ok(None);
+        }
+        let batch = self.read(offset, self.log_end_offset, 0, cx)?;
+        let header = RecordBatchHeader::read(&batch).ok();
+        Ok(header.filter(RecordBatchHeader::has_append_time).map(|header| header.max_timestamp))
     }
 
     /// Appends batches fetched from a leader, with their offsets and epochs. Compaction may have
@@ -511,7 +584,13 @@ impl Log {
         self.load_producer_state(cx)?;
         let last_offset = Offset(next.0 - 1);
         let bytes = at as u64;
-        let info = LogAppendInfo { first_offset, last_offset, bytes, max_timestamp_and_offset };
+        let info = LogAppendInfo {
+            first_offset,
+            last_offset,
+            bytes,
+            max_timestamp_and_offset,
+            log_append_time: None,
+        };
         self.append(&records[..at], &info, false, cx)?;
         Ok(Some(info))
     }

@@ -12,7 +12,8 @@ use bytes::Bytes;
 use kafka_wire::id::{Offset, Uuid};
 use kafka_wire::messages::TopicName;
 use kafka_wire::produce::{
-    PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
+    PartitionProduceData, PartitionProduceResponse, ProduceErrorDetails, ProduceRequest,
+    ProduceResponse,
 };
 use kafka_wire::{Partitions, Response, error};
 use machine::{Duration, defect};
@@ -20,7 +21,7 @@ use machine::{Duration, defect};
 use super::hosted_partitions::{HostedPartitions, PartitionIndex};
 use super::{ReplicaEvent, RequestId};
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::log::{LogAppendInfo, LogManager};
+use crate::log::{LogAppendInfo, LogError, LogManager};
 use crate::metadata_cache::MetadataCache;
 
 /// The high watermark of this partition has reached this offset.
@@ -51,6 +52,9 @@ pub(super) struct ProducePartitionStatus {
     base_offset: Offset,
     last_offset: Offset,
     log_start_offset: Offset,
+    /// -1 if the records keep their timestamps.
+    log_append_time_ms: i64,
+    details: Option<Box<ProduceErrorDetails>>,
     acks_pending: bool,
 }
 
@@ -65,6 +69,24 @@ impl ProducePartitionStatus {
         self.records = Bytes::new();
         self.base_offset = info.first_offset;
         self.last_offset = info.last_offset;
+        self.log_start_offset = log_start_offset;
+        self.log_append_time_ms = info.log_append_time.unwrap_or(-1);
+    }
+
+    /// Adds what the response says about invalid records, besides its code.
+    #[cold]
+    pub fn describe_rejection(&mut self, error: &LogError, log_start_offset: Offset) {
+        match error {
+            LogError::RejectedRecords(rejected) => {
+                self.details = Some(Box::new(ProduceErrorDetails {
+                    record_errors: rejected.record_errors(),
+                    error_message: Some(rejected.message().into()),
+                    current_leader: None,
+                }));
+            }
+            LogError::InvalidRecord | LogError::InvalidCompression => {}
+            _ => return,
+        }
         self.log_start_offset = log_start_offset;
     }
 
@@ -90,6 +112,8 @@ impl DelayedProduce {
             base_offset: Offset::UNKNOWN,
             last_offset: Offset::UNKNOWN,
             log_start_offset: Offset::UNKNOWN,
+            log_append_time_ms: -1,
+            details: None,
             acks_pending: false,
         };
         let partitions: Vec<_> = request.partitions.iter().map(status).collect();
@@ -198,9 +222,9 @@ impl DelayedProduce {
                 partition: status.partition,
                 error_code: status.error,
                 base_offset: status.base_offset,
-                log_append_time_ms: -1,
+                log_append_time_ms: status.log_append_time_ms,
                 log_start_offset: status.log_start_offset,
-                details: None,
+                details: status.details.clone(),
             };
             defect!(cx, AnswersWrongOffset if is_acknowledged => response.base_offset.0 += 1);
             body.partitions.push(response);

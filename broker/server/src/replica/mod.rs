@@ -136,7 +136,14 @@ impl From<LogError> for RequestError {
             LogError::Disk(DiskError::WouldBlock(ticket)) => Self::Blocked(BlockedOn::Disk(ticket)),
             LogError::Disk(error) => Self::LogDirFailed(error),
             LogError::Corrupt => Self::Code(error::CORRUPT_MESSAGE),
-            LogError::MissingKey => Self::Code(error::INVALID_RECORD),
+            LogError::RejectedRecords(rejected) if rejected.has_invalid_timestamp => {
+                Self::Code(error::INVALID_TIMESTAMP)
+            }
+            LogError::InvalidRecord | LogError::RejectedRecords(_) => {
+                Self::Code(error::INVALID_RECORD)
+            }
+            // Kafka has no code for the exceptions of its codecs.
+            LogError::InvalidCompression => Self::Code(error::UNKNOWN_SERVER_ERROR),
             LogError::TooLarge => Self::Code(error::MESSAGE_TOO_LARGE),
             LogError::LargerThanSegment => Self::Code(error::RECORD_LIST_TOO_LARGE),
             LogError::OutOfRange => Self::Code(error::OFFSET_OUT_OF_RANGE),

@@ -819,6 +819,9 @@ impl ReplicaManager {
         let old_end = log.log_end_offset();
         let origin = if is_internal { AppendOrigin::Coordinator } else { AppendOrigin::Client };
         let appended = partition.append_records_to_leader(&status.records, origin, log, ctx.cx);
+        if let Err(error) = &appended {
+            status.describe_rejection(error, log.log_start_offset());
+        }
         let info = appended.map_err(RequestError::from).inspect_err(|error| {
             if let RequestError::Code(code) = error {
                 report_rejection(&partition.id, *code, ctx.cx);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::log::{AppendOrigin, LogError};
+use broker::log::AppendOrigin;
 use bytes::Bytes;
 use kafka_wire::id::{LeaderEpoch, Offset, ProducerIdAndEpoch, TransactionResult};
 use kafka_wire::record_batch::{
@@ -10,7 +10,7 @@ use kafka_wire::record_batch::{
 };
 use proptest::prelude::*;
 
-use super::harness::{LogHarness, batch, config};
+use super::harness::{LogHarness, config};
 use crate::environment::{EPOCH_MS, FaultyDisk};
 
 const COMPACT: (&str, &str) = ("log.cleanup.policy", "compact");
@@ -80,16 +80,6 @@ fn the_settings_say_when_a_log_is_cleaned() {
     assert_eq!(last(&[("log.cleaner.max.compaction.lag.ms", "10000")]), "b2c3d4a5e6");
     assert_eq!(last(&[("log.cleaner.min.compaction.lag.ms", "90000")]), "a0a1b2c3d4a5e6");
     assert_eq!(last(&[("log.cleaner.enable", "false")]), "a0a1b2c3d4a5e6");
-}
-
-#[test]
-fn records_need_keys() {
-    let mut harness = LogHarness::new(&[COMPACT]);
-    let records = batch(EPOCH_MS, &["a"]);
-    let refused = harness.with_log(|log, cx| {
-        log.append_as_leader(&records, LeaderEpoch(0), AppendOrigin::Client, cx)
-    });
-    assert_eq!(refused, Err(LogError::MissingKey));
 }
 
 #[test]

@@ -192,9 +192,9 @@ fn invalid_batches_are_rejected() {
     let cases = [
         ("an old format", altered(16), "Corrupt"),
         ("a wrong checksum", altered(68), "Corrupt"),
-        ("an offset", altered(7), "Corrupt"),
+        ("an offset", altered(7), "InvalidRecord"),
         ("an incomplete batch", valid[..40].to_vec(), "Corrupt"),
-        ("two batches", [&valid[..], &valid].concat(), "Corrupt"),
+        ("two batches", [&valid[..], &valid].concat(), "InvalidRecord"),
         ("nothing", Vec::new(), "Corrupt"),
         ("a large batch", batch(0, &[&"x".repeat(200)]).to_vec(), "TooLarge"),
     ];

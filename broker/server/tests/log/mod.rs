@@ -10,3 +10,4 @@ mod producers;
 mod reads;
 mod recovery;
 mod truncation;
+mod validation;

@@ -25,14 +25,14 @@ fn append(harness: &mut LogHarness, batch: &Bytes) -> Result<i64, LogError> {
 #[test]
 fn repeated_batches_are_answered_and_missing_ones_are_errors() {
     let mut harness = LogHarness::new(&[]);
-    let gap = Err(LogError::OutOfOrderSequence);
+    let gap = || Err(LogError::OutOfOrderSequence);
     let fenced = Err(LogError::InvalidProducerEpoch);
     let last = i32::MAX - 1;
     for (producer, epoch, sequence, expected) in [
         (7, 0, 0, Ok(0)),
         (7, 0, 2, Ok(2)),
-        (7, 0, 6, gap),
-        (7, 0, 1, gap),
+        (7, 0, 6, gap()),
+        (7, 0, 1, gap()),
         (7, 0, 0, Ok(0)),
         (8, 0, 0, Ok(4)),
         (7, 0, 4, Ok(6)),
@@ -41,9 +41,9 @@ fn repeated_batches_are_answered_and_missing_ones_are_errors() {
         // The first of the last five, and the one before them.
         (7, 0, 0, Ok(0)),
         (7, 0, 10, Ok(12)),
-        (7, 0, 0, gap),
+        (7, 0, 0, gap()),
         // A new epoch begins with 0, and ends the old one.
-        (7, 1, 12, gap),
+        (7, 1, 12, gap()),
         (7, 1, 0, Ok(14)),
         (7, 0, 12, fenced),
         // An unknown producer may continue, and the numbers begin again after the largest one.

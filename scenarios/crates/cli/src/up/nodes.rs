@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use broker::config::{ConfigWarning, KafkaConfig, LISTENERS_MAX};
+use broker::config::{ConfigWarning, KafkaConfig, LISTENERS_MAX, is_record_key};
 use broker::kafka_process::KafkaProcess;
 use clap::Args;
 use live::{LiveCluster, NodeSpec};
@@ -285,10 +285,16 @@ impl NodeBuilder<'_> {
         let (mut config, warnings) = KafkaConfig::from_properties(&all, release, mechanisms)
             .map_err(|error| error.message)?;
         for warning in warnings {
-            if let ConfigWarning::NotModelled(key) | ConfigWarning::UnknownKey(key) = warning {
-                self.ignored_keys.insert(key);
+            match warning {
+                ConfigWarning::NotModelled(key) if is_record_key(&key) => {}
+                ConfigWarning::NotModelled(key) | ConfigWarning::UnknownKey(key) => {
+                    self.ignored_keys.insert(key);
+                }
+                // These are about listeners and folders, which are not the user's.
+                ConfigWarning::Other(_) => {}
             }
         }
+        config.applies_record_configs = true;
         // All brokers of an earlier process ended with it.
         config.replaces_registration = true;
         CLUSTER_ID.clone_into(&mut config.format.cluster_id);

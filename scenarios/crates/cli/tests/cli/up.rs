@@ -10,10 +10,10 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use bytes::Bytes;
-use kafka_wire::messages as m;
-use kafka_wire::messages::StrBytes;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
+use kafka_wire::messages as m;
+use kafka_wire::messages::StrBytes;
 use kafka_wire::produce::{PartitionProduceData, PartitionProduceResponse, ProduceRequest};
 use kafka_wire::record_batch::{Record, build_batch};
 use kafka_wire::{Request, Response, decode_response, encode_request, error};

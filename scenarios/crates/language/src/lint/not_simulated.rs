@@ -15,6 +15,12 @@ const THROTTLED_RATES: [&str; 2] =
     ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 const THROTTLED_REPLICAS: [&str; 2] =
     ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+/// Topics have them without `log.`.
+const TIMESTAMP_LIMITS: [&str; 3] = [
+    "log.message.timestamp.after.max.ms",
+    "log.message.timestamp.before.max.ms",
+    "log.message.timestamp.difference.max.ms",
+];
 /// Kafka 3.0 has removed them.
 const DEFAULT_QUOTAS: [&str; 2] = ["quota.producer.default", "quota.consumer.default"];
 
@@ -26,6 +32,7 @@ pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
         throttles(lint),
         quotas(lint),
         log_append_time(lint),
+        timestamp_limits(lint),
         adaptive_partitioning(lint),
     ];
     found.into_iter().flatten().collect()
@@ -132,6 +139,14 @@ fn log_append_time(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
         lint,
     )?;
     Some(Located { value: NotSimulated::LogAppendTime { settings }, span })
+}
+
+fn timestamp_limits(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let is_limit = |value: &str| value.trim().parse().is_ok_and(|ms: i64| ms < i64::MAX);
+    let topic_keys = TIMESTAMP_LIMITS.map(|key| key.trim_start_matches("log."));
+    let Located { value: settings, span } =
+        find_settings(&TIMESTAMP_LIMITS, &topic_keys, is_limit, lint)?;
+    Some(Located { value: NotSimulated::TimestampLimits { settings }, span })
 }
 
 fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {

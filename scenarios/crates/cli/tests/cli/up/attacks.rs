@@ -3,9 +3,9 @@
 use std::io::{ErrorKind, Read, Write};
 use std::time::Duration;
 
-use kafka_wire::messages as m;
 use kafka_wire::fetch::FetchRequest;
 use kafka_wire::id::BrokerId;
+use kafka_wire::messages as m;
 use kafka_wire::{encode_request, error};
 
 use super::{

@@ -1,9 +1,9 @@
 //! The settings, ids, racks and addresses that `rehearsal up` gives its brokers.
 
 use kafka_wire::messages as m;
-use kafka_wire::Response;
+use kafka_wire::{Response, error};
 
-use super::{Up, ask};
+use super::{Up, ask, batch_of, produce_batch};
 use crate::{assert_has, rehearsal};
 
 fn metadata(broker: &str) -> m::MetadataResponse {
@@ -91,4 +91,20 @@ fn only_the_ports_for_clients_are_opened_to_other_machines() {
         let connected = std::net::TcpStream::connect(address);
         assert_eq!(connected.is_ok(), is_open, "{name} with {options}");
     }
+}
+
+#[test]
+fn responses_have_the_time_of_the_append_and_the_invalid_records() {
+    let start = |setting: &str, folder: &tempfile::TempDir| {
+        let options = format!("--controllers 1 --brokers 1 --topic orders --set {setting}");
+        Up::start(&options, folder.path())
+    };
+    let folders = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+    let up = start("log.message.timestamp.type=LogAppendTime", &folders[0]);
+    assert!(produce_batch(up.broker(), batch_of("value")).log_append_time_ms > 1);
+    assert!(!up.log().contains("no effect"));
+    let up = start("log.message.timestamp.before.max.ms=1000", &folders[1]);
+    let response = produce_batch(up.broker(), batch_of("value"));
+    assert_eq!(response.error_code, error::INVALID_TIMESTAMP);
+    assert_eq!(response.details.expect("the record is named").record_errors.len(), 1);
 }
