@@ -68,6 +68,26 @@ fn assert_peak_memory_below(up: &Up, megabytes: u64) {
 }
 
 #[test]
+fn a_short_request_cannot_have_a_huge_response() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let up = Up::start("--controllers 1 --brokers 1", folder.path());
+    let describe = |times: usize| {
+        let broker = m::describe_configs_request::DescribeConfigsResource::default()
+            .with_resource_type(4)
+            .with_resource_name("1".into())
+            .with_configuration_keys(None);
+        m::DescribeConfigsRequest::default().with_resources(vec![broker; times])
+    };
+    assert!(try_ask(up.broker(), describe(2), 2).is_some());
+    assert!(try_ask(up.broker(), describe(2000), 2).is_none());
+    let groups = vec![m::GroupId("group".into()); 2000];
+    assert!(
+        try_ask(up.broker(), m::DescribeGroupsRequest::default().with_groups(groups), 5).is_none()
+    );
+    assert_has(&up.log(), &["DescribeConfigs repeats itself"]);
+}
+
+#[test]
 fn unfinished_requests_take_limited_memory() {
     let folder = tempfile::tempdir().expect("a folder");
     let up = Up::start("--controllers 1 --brokers 1 --topic orders", folder.path());
