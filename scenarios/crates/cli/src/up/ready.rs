@@ -16,7 +16,7 @@ use zookeeper::id::SessionId;
 use super::client::{ANSWER_TIMEOUT, ask, caught_up_voters, metadata, use_and_close_session};
 
 /// The pause between two rounds of questions.
-const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+const RETRY_INTERVAL: Duration = Duration::from_millis(25);
 /// After this time, the user learns what is missing.
 const REPORT_DELAY: Duration = Duration::from_secs(30);
 
@@ -83,9 +83,10 @@ pub struct Expected {
 }
 
 impl Expected {
-    /// Returns when all servers accept sessions, all brokers know each other, and all partitions
-    /// have leaders. `report` gets what is missing if that takes long, and topics that cannot be
-    /// created. Returns false if the cluster has stopped: then the sender of `stopped` is gone.
+    /// Returns when all servers accept sessions, all brokers know each other and have producer ids,
+    /// and all partitions have leaders. `report` gets what is missing if that takes long, and
+    /// topics that cannot be created. Returns false if the cluster has stopped: then the sender of
+    /// `stopped` is gone.
     pub fn wait(mut self, stopped: &Receiver<()>, report: impl Fn(&str)) -> bool {
         let mut report_at = Some(Instant::now() + REPORT_DELAY);
         while let Err(missing) = self.check(&report) {
@@ -171,9 +172,16 @@ impl Expected {
         for name in known.topics.iter().filter_map(|topic| topic.name.as_ref()) {
             self.topics.retain(|topic| topic.name != name.as_str());
         }
+        // All are asked at once, so that they get their ids while the topics are created.
+        let without_ids =
+            self.brokers.values().filter(|broker| !has_producer_ids(**broker)).count();
         let controller = self.check_nodes(false)?;
         if self.topics.is_empty() {
-            return Ok(());
+            return if without_ids == 0 {
+                Ok(())
+            } else {
+                Err("a broker has no producer ids".into())
+            };
         }
         self.create_topics(controller.ok_or("there is no controller")?, report)?;
         // Another round finds their leaders.
@@ -220,6 +228,14 @@ impl Expected {
         }
         Ok(())
     }
+}
+
+/// A broker asks the controller for producer ids only when the first one is wanted, and refuses that
+/// request. A client would hold back its first records for `retry.backoff.ms`.
+fn has_producer_ids(broker: SocketAddr) -> bool {
+    let request = m::InitProducerIdRequest::default().with_transactional_id(None);
+    let answer = ask(broker, request, 1);
+    matches!(answer, Ok(Response::InitProducerId(it)) if it.error_code == error::NONE)
 }
 
 /// A broker names itself as a leader a moment before it acts as one.

@@ -210,3 +210,14 @@ fn ctl_finds_the_cluster_and_injects_faults() {
     drop(up);
     assert_has(&ctl("status", 3), &["no cluster was found"]);
 }
+
+#[test]
+fn the_first_producer_need_not_ask_twice_for_its_id() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let up = Up::start("--controllers 1", folder.path());
+    for broker in up.printed("bootstrap").split(',') {
+        let response =
+            ask(broker, m::InitProducerIdRequest::default().with_transactional_id(None), 1);
+        assert!(matches!(response, Response::InitProducerId(it) if it.error_code == error::NONE));
+    }
+}
