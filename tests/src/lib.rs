@@ -133,7 +133,7 @@ pub fn start_ensemble(live: &mut LiveCluster, folder: &Path) -> String {
         let (config, _) =
             QuorumPeerConfig::from_properties(&settings, Some(&id), release, release.mechanisms())
                 .expect("a good configuration");
-        let spec = NodeSpec { name: name.to_owned(), aliases: Vec::new(), root: folder.join(name) };
+        let spec = NodeSpec::new(name, folder.join(name));
         live.start(spec, move |_| QuorumPeer::new(config.clone())).expect("a node starts");
     }
     servers.map(|(_, name, port)| format!("{name}:{port}")).join(",")

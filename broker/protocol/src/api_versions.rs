@@ -118,7 +118,7 @@ mod tests {
         assert!(!new.supports(Api::Produce, 9) && !new.supports(Api::Produce, -1));
         let changed: Vec<_> =
             Api::ALL.iter().filter(|api| old.latest(**api) != new.latest(**api)).collect();
-        assert_eq!(changed.len(), 27);
+        assert_eq!(changed.len(), 28);
         assert!(new.supports(Api::OffsetDelete, 0) && !old.supports(Api::OffsetDelete, 0));
         assert!(old.supports(Api::OffsetCommit, 1) && !old.supports(Api::OffsetCommit, 0));
     }

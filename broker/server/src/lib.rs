@@ -19,6 +19,7 @@ pub mod log;
 pub mod mechanism;
 pub mod metadata_cache;
 pub mod replica;
+pub mod sasl;
 mod socket_server;
 mod wire_lists;
 pub mod zk;

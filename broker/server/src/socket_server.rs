@@ -7,9 +7,10 @@
 //! ```
 //!
 //! No further request is read from a connection while one of its requests is active, as with a
-//! muted channel in Kafka. A client that sends on is slowed down by TCP. Only ApiVersions is
-//! answered here.
+//! muted channel in Kafka. A client that sends on is slowed down by TCP. Only ApiVersions and
+//! logins are answered here.
 
+mod authenticator;
 mod connection_memory;
 mod external_requests;
 #[cfg(test)]
@@ -33,6 +34,9 @@ use machine::{Conn, FrameDecoder, Input, ListenError, Peer, SortedMap};
 use crate::config::{Endpoint, KafkaConfig, LISTENERS_MAX};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::replica::RequestId;
+use crate::sasl::SaslProvider;
+pub use authenticator::illegal_sasl_state;
+use authenticator::{Authenticator, Step};
 use connection_memory::ConnectionMemory;
 
 /// How many bytes of later requests are read while a connection waits. Kafka reads none.
@@ -82,6 +86,8 @@ struct Connection {
     client_host: Arc<str>,
     /// See [`machine::Context::is_external`].
     is_external: bool,
+    /// Until the client has logged in, if it has to.
+    authenticator: Option<Box<Authenticator>>,
     frames: FrameDecoder,
     state: ConnectionState,
     /// False while the environment is told not to read from it.
@@ -140,6 +146,7 @@ pub struct SocketServer {
     max_request_bytes: usize,
     release: &'static KafkaRelease,
     api_versions: ApiVersionRanges,
+    sasl: Option<Arc<dyn SaslProvider>>,
     /// False until the broker is registered.
     processing_requests: bool,
     connections: SortedMap<Conn, Connection>,
@@ -169,6 +176,7 @@ impl SocketServer {
             max_request_bytes: config.request_bytes_max,
             release: config.release,
             api_versions,
+            sasl: config.sasl.clone(),
             processing_requests: false,
             connections: SortedMap::new(),
             memory: ConnectionMemory::new(config.request_bytes_max),
@@ -263,10 +271,13 @@ impl SocketServer {
             Input::Opened { conn, peer: Peer::Accepted { listener, from } } => {
                 match self.listener_names.iter().position(|name| name == listener) {
                     Some(listener) => {
+                        let is_external = cx.is_external(*conn);
+                        let sasl = if is_external { self.sasl.clone() } else { None };
                         let connection = Connection {
                             listener,
                             client_host: from.clone(),
-                            is_external: cx.is_external(*conn),
+                            is_external,
+                            authenticator: sasl.map(|sasl| Box::new(Authenticator::new(sasl))),
                             frames: FrameDecoder::new(self.max_request_bytes),
                             state: ConnectionState::Reading,
                             is_reading: true,
@@ -497,6 +508,19 @@ impl SocketServer {
         };
         *state = ConnectionState::Muted;
         let is_external = *is_external;
+        if let Some(authenticator) = &mut connection.authenticator {
+            let step = authenticator.authenticate(&frame, &self.api_versions);
+            if authenticator.is_complete() {
+                connection.authenticator = None;
+            }
+            match step {
+                Step::Pass => {}
+                Step::Respond(response) => return self.write_response(conn, response, cx),
+                Step::Fail { response, reason } => {
+                    return self.fail_login(conn, response, reason, cx);
+                }
+            }
+        }
         if self.raft_requests.is_some() && is_raft_request(&frame) {
             return self.queue_raft_request(conn, frame, is_external, cx);
         }
@@ -570,6 +594,22 @@ impl SocketServer {
         {
             self.read_request(conn, cx);
         }
+    }
+
+    #[cold]
+    fn fail_login(
+        &mut self,
+        conn: Conn,
+        response: Option<Bytes>,
+        reason: String,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let connection = self.remove_connection(conn).expect("it has just sent a frame");
+        cx.emit(BrokerEvent::ClientDisconnected { host: connection.client_host, reason });
+        if let Some(response) = response {
+            cx.send(conn, response);
+        }
+        cx.close(conn);
     }
 
     /// Resets a connection, and tells the operator why.

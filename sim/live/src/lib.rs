@@ -12,6 +12,7 @@ mod node;
 mod origin;
 mod signals;
 mod stream;
+mod tls;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -57,6 +58,15 @@ pub struct NodeSpec {
     pub aliases: Vec<String>,
     /// The folder that its absolute paths are below; created if it does not exist.
     pub root: PathBuf,
+    /// With it, external peers must use TLS on all its listeners. The machine gets the plaintext.
+    pub tls: Option<Arc<rustls::ServerConfig>>,
+}
+
+impl NodeSpec {
+    /// A node without aliases and without TLS.
+    pub fn new(name: &str, root: PathBuf) -> Self {
+        Self { name: name.to_owned(), aliases: Vec::new(), root, tls: None }
+    }
 }
 
 /// How a process ended.
@@ -334,6 +344,7 @@ impl LiveCluster {
             name: name.into(),
             hosts: [std::slice::from_ref(&node.spec.name), &node.spec.aliases].concat(),
             root: node.spec.root.clone(),
+            tls: node.spec.tls.clone(),
             incarnation: node.incarnation,
             start_delay,
             seed: self.seed,

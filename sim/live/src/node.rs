@@ -25,6 +25,7 @@ use super::address_map::AddressMap;
 use super::disk::LiveDisk;
 use super::faults::FaultReceiver;
 use super::stream::{AcceptedSocket, Stream, close_reason};
+use super::tls::TlsSession;
 use super::{file_handles, origin};
 
 /// How many inputs may wait for the machine before its connections stop reading.
@@ -41,6 +42,7 @@ pub(super) struct ProcessConfig {
     pub(super) name: Arc<str>,
     pub(super) hosts: Vec<String>,
     pub(super) root: PathBuf,
+    pub(super) tls: Option<Arc<rustls::ServerConfig>>,
     pub(super) incarnation: u64,
     pub(super) start_delay: time::Duration,
     pub(super) seed: u64,
@@ -240,7 +242,8 @@ impl LiveEnvironment {
         let inbox = self.inbox.clone();
         let faults = self.process.faults.clone();
         let is_external = origin::is_external(&socket, from);
-        let accepted = AcceptedSocket { socket, permit, is_external };
+        let tls = if is_external { self.process.tls.clone().map(TlsSession::new) } else { None };
+        let accepted = AcceptedSocket { socket, permit, is_external, tls };
         self.streams.insert(conn, Stream::accepted(conn, inbox, faults, accepted));
         let from = from.ip().to_canonical().to_string().into();
         Some(Input::Opened { conn, peer: Peer::Accepted { listener, from } })

@@ -33,15 +33,15 @@ impl Drop for InternalOrigin {
     }
 }
 
+pub(super) type InternalSocket = (TcpStream, InternalOrigin);
+
 pub(super) fn is_external(accepted: &TcpStream, from: SocketAddr) -> bool {
     let is_internal = |to| internal_connections().contains(&Addresses { from, to });
     !accepted.local_addr().is_ok_and(is_internal)
 }
 
 /// Connects to the first of these addresses that accepts.
-pub(super) async fn connect_to_any(
-    addresses: &[SocketAddr],
-) -> io::Result<(TcpStream, InternalOrigin)> {
+pub(super) async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<InternalSocket> {
     let mut result = Err(io::ErrorKind::AddrNotAvailable.into());
     for address in addresses {
         result = connect(*address).await;
@@ -52,13 +52,13 @@ pub(super) async fn connect_to_any(
     result
 }
 
-async fn connect(to: SocketAddr) -> io::Result<(TcpStream, InternalOrigin)> {
+async fn connect(to: SocketAddr) -> io::Result<InternalSocket> {
     let (socket, origin) = begin_connecting(to)?;
     socket.writable().await?;
     socket.take_error()?.map_or(Ok((socket, origin)), Err)
 }
 
-fn begin_connecting(to: SocketAddr) -> io::Result<(TcpStream, InternalOrigin)> {
+fn begin_connecting(to: SocketAddr) -> io::Result<InternalSocket> {
     // The lock holds back a node that accepts the connection before its address is known here.
     let mut connections = internal_connections();
     let socket = TcpStream::from_std(mio::net::TcpStream::connect(to)?.into())?;

@@ -22,7 +22,8 @@ use tokio::time::timeout;
 
 use super::faults::FaultReceiver;
 use super::file_handles::HandlePermit;
-use super::origin::InternalOrigin;
+use super::origin::InternalSocket;
+use super::tls::TlsSession;
 
 /// After our FIN, how long the peer's bytes are still read (and dropped) before the socket is
 /// closed: closing it with unread bytes would reset the connection and lose our last bytes.
@@ -43,6 +44,7 @@ pub(super) struct AcceptedSocket {
     pub(super) socket: TcpStream,
     pub(super) permit: HandlePermit,
     pub(super) is_external: bool,
+    pub(super) tls: Option<TlsSession>,
 }
 
 /// A connection as the node's event loop holds it. Dropping it resets the connection, unless it was
@@ -60,6 +62,8 @@ struct SharedStream {
     faults: FaultReceiver,
     /// Set once the connection is open.
     socket: OnceCell<TcpStream>,
+    tls: RefCell<Option<Box<TlsSession>>>,
+    /// The bytes for the socket; with TLS, they are encrypted.
     queue: RefCell<VecDeque<Bytes>>,
     queued_bytes: Cell<usize>,
     was_full: Cell<bool>,
@@ -83,7 +87,7 @@ impl Stream {
         conn: Conn,
         inbox: Sender<Input>,
         faults: FaultReceiver,
-        connecting: impl Future<Output = Result<(TcpStream, InternalOrigin), CloseReason>> + 'static,
+        connecting: impl Future<Output = Result<InternalSocket, CloseReason>> + 'static,
     ) -> Self {
         Self::spawn(conn, inbox, faults, async move |stream: &SharedStream| {
             stream.faults.wait_while_isolated().await;
@@ -103,12 +107,13 @@ impl Stream {
         faults: FaultReceiver,
         accepted: AcceptedSocket,
     ) -> Self {
-        let AcceptedSocket { socket, permit, is_external } = accepted;
+        let AcceptedSocket { socket, permit, is_external, tls } = accepted;
         let mut stream = Self::spawn(conn, inbox, faults, async move |stream: &SharedStream| {
             stream.carry(socket).await;
             drop(permit);
         });
         stream.is_external = is_external;
+        stream.shared.tls.replace(tls.map(Box::new));
         stream
     }
 
@@ -124,6 +129,7 @@ impl Stream {
             faults,
             has_read_all: Cell::new(false),
             socket: OnceCell::new(),
+            tls: RefCell::default(),
             queue: RefCell::default(),
             queued_bytes: Cell::new(0),
             was_full: Cell::new(false),
@@ -153,16 +159,13 @@ impl Stream {
     }
 
     pub(super) fn send(&self, bytes: Bytes) {
-        if bytes.is_empty() {
-            return;
+        match self.shared.tls.borrow_mut().as_mut() {
+            Some(tls) => {
+                tls.encrypt(&bytes);
+                self.shared.enqueue(tls.take_output());
+            }
+            None => self.shared.enqueue(bytes),
         }
-        let queued = self.queued_bytes() + bytes.len();
-        self.shared.queued_bytes.set(queued);
-        if queued > Context::<()>::SEND_BUFFER_LIMIT {
-            self.shared.was_full.set(true);
-        }
-        self.shared.queue.borrow_mut().push_back(bytes);
-        self.shared.wake_writer.notify_one();
     }
 
     pub(super) fn set_reading(&self, is_reading: bool) {
@@ -178,6 +181,10 @@ impl Stream {
 
     /// Ends the connection after the queued bytes.
     pub(super) fn close(&self) {
+        if let Some(tls) = self.shared.tls.borrow_mut().as_mut() {
+            tls.close();
+            self.shared.enqueue(tls.take_output());
+        }
         self.shared.is_closing.set(true);
         self.shared.wake_reader.notify_one();
         self.shared.wake_writer.notify_one();
@@ -219,6 +226,27 @@ impl SharedStream {
     async fn deliver(&self, input: Input) {
         // The process may have ended.
         let _ = self.inbox.send(input).await;
+    }
+
+    fn enqueue(&self, bytes: Bytes) {
+        if bytes.is_empty() {
+            return;
+        }
+        let queued = self.queued_bytes.get() + bytes.len();
+        self.queued_bytes.set(queued);
+        if queued > Context::<()>::SEND_BUFFER_LIMIT {
+            self.was_full.set(true);
+        }
+        self.queue.borrow_mut().push_back(bytes);
+        self.wake_writer.notify_one();
+    }
+
+    fn plaintext_of(&self, received: Bytes) -> io::Result<Bytes> {
+        let mut tls = self.tls.borrow_mut();
+        let Some(tls) = tls.as_mut() else { return Ok(received) };
+        let plaintext = tls.decrypt(&received);
+        self.enqueue(tls.take_output());
+        plaintext
     }
 
     /// Transfers bytes in both directions until the connection ends.
@@ -265,10 +293,19 @@ impl SharedStream {
             match readable.and_then(|()| read_available(socket)) {
                 Ok(bytes) if bytes.is_empty() => break CloseReason::EndOfStream,
                 Ok(_) if self.is_closing.get() => {}
-                Ok(bytes) => {
-                    self.awaits_machine.set(true);
-                    self.deliver(Input::Received { conn, bytes }).await;
-                }
+                Ok(bytes) => match self.plaintext_of(bytes) {
+                    Ok(bytes) if bytes.is_empty() => {}
+                    Ok(bytes) => {
+                        self.awaits_machine.set(true);
+                        self.deliver(Input::Received { conn, bytes }).await;
+                    }
+                    Err(error) => {
+                        tracing::warn!("disconnects a client whose TLS has failed: {error}");
+                        // The peer may want to read the alert.
+                        let _ = self.write_queued(socket);
+                        break CloseReason::Reset;
+                    }
+                },
                 Err(error) if is_transient(&error) => {}
                 Err(error) => break close_reason(&error),
             }

@@ -49,7 +49,6 @@ impl<M: Machine> MachineHarness<M> {
             has_manual_sync: false,
             last_conn: 0,
             connects: Vec::new(),
-            external: SortedSet::new(),
             sent: Vec::new(),
             render: Box::new(|_, bytes| format!("{} bytes", bytes.len())),
             transcript,
@@ -88,12 +87,6 @@ impl<M: Machine> MachineHarness<M> {
         let conn = self.environment.next_conn();
         self.deliver(Input::Opened { conn, peer: Peer::Accepted { listener, from: from.into() } });
         conn
-    }
-
-    /// The same for a peer of which [`Context::is_external`] holds.
-    pub fn accept_external(&mut self, listener: &'static str, from: &str) -> Conn {
-        self.environment.external.insert(Conn(self.environment.last_conn + 1));
-        self.accept(listener, from)
     }
 
     /// A connection that the machine started is open.
@@ -212,7 +205,6 @@ struct HarnessEnvironment {
     has_manual_sync: bool,
     last_conn: u64,
     connects: Vec<(Conn, String)>,
-    external: SortedSet<Conn>,
     sent: Vec<(Conn, Bytes)>,
     render: RenderBytes,
     transcript: Transcript,
@@ -262,9 +254,6 @@ impl Environment for HarnessEnvironment {
     fn set_reading(&mut self, conn: Conn, is_reading: bool) {
         let verb = if is_reading { "resumes" } else { "stops" };
         self.transcript.line(format_args!("  {conn:?} {verb} reading"));
-    }
-    fn is_external(&self, conn: Conn) -> bool {
-        self.external.contains(&conn)
     }
     fn close(&mut self, conn: Conn) {
         self.transcript.line(format_args!("  {conn:?} closes"));

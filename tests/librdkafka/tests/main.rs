@@ -54,7 +54,7 @@ impl Cluster {
             let (config, _) = BrokerConfig::from_properties(&settings, release, mechanisms)
                 .expect("a good configuration");
             let root = folder.path().join(name);
-            let spec = NodeSpec { name: name.to_owned(), aliases: Vec::new(), root };
+            let spec = NodeSpec::new(name, root);
             live.start(spec, move |_| KafkaProcess::new(config.clone())).expect("a node starts");
         }
         let bootstrap = addresses.map(|address| address.to_string()).join(",");

@@ -23,6 +23,9 @@ pub struct BrokerBehaviour {
     pub has_static_quotas: bool,
     /// The file that marks a clean shutdown contains the broker epoch.
     pub stores_epoch_at_shutdown: bool,
+    /// The last message of SCRAM must have the server's nonce and nothing before it. librdkafka
+    /// before 2.6.1 puts its own there.
+    pub requires_exact_scram_nonce: bool,
     /// A follower answers the fetches of consumers.
     pub serves_consumers_as_follower: bool,
 }

@@ -45,6 +45,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
             (Api::SyncGroup, 3),
             (Api::DescribeGroups, 3),
             (Api::ListGroups, 2),
+            (Api::SaslHandshake, 1),
             (Api::ApiVersions, 2),
             (Api::CreateTopics, 3),
             (Api::DeleteTopics, 3),
@@ -62,6 +63,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
             (Api::DescribeConfigs, 2),
             (Api::AlterConfigs, 1),
             (Api::DescribeLogDirs, 1),
+            (Api::SaslAuthenticate, 1),
             (Api::CreatePartitions, 1),
             (Api::DeleteGroups, 1),
             (Api::ElectLeaders, 0),
@@ -94,6 +96,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
         allows_shared_advertised_port: false,
         has_static_quotas: true,
         stores_epoch_at_shutdown: false,
+        requires_exact_scram_nonce: false,
         serves_consumers_as_follower: false,
     },
     coordinators: CoordinatorBehaviour {
@@ -164,6 +167,7 @@ pub const V2_5: &KafkaRelease = &KafkaRelease {
         (Api::DescribeAcls, 2),
         (Api::CreateAcls, 2),
         (Api::DeleteAcls, 2),
+        (Api::SaslAuthenticate, 2),
         (Api::CreatePartitions, 2),
         (Api::DeleteGroups, 2),
         (Api::ElectLeaders, 2),
@@ -565,6 +569,7 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
         ]),
         NewDefault("log.message.timestamp.after.max.ms", "3600000"), // KIP-1030
     ]),
+    broker: BrokerBehaviour { requires_exact_scram_nonce: true, ..V3_9.broker },
     client_defaults: ClientDefaults {
         linger: Duration::from_millis(5), // KIP-1030
         ..V3_9.client_defaults

@@ -7,7 +7,9 @@ pub(crate) mod keys;
 mod parse;
 mod record_config;
 mod topic;
+
 use std::fmt;
+use std::sync::Arc;
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::release::KafkaRelease;
@@ -15,6 +17,7 @@ use kraft::raft::{QuorumConfig, RaftConfig, StorageFormat};
 use machine::{Duration, SortedMap};
 
 use crate::mechanism::Mechanisms;
+use crate::sasl::SaslProvider;
 
 pub use endpoint::Endpoint;
 pub use record_config::{RecordConfig, is_record_key};
@@ -191,6 +194,8 @@ pub struct KafkaConfig {
     /// Not a key of Kafka: whether the [`RecordConfig`] of topics has an effect. It has none in
     /// simulated runs, whose checks know each batch by the checksum that its producer gave it.
     pub applies_record_configs: bool,
+    /// Instead of `sasl.*`: with a provider, external clients of the broker must log in.
+    pub sasl: Option<Arc<dyn SaslProvider>>,
     /// The values in `server.properties`
     pub originals: SortedMap<String, String>,
 }

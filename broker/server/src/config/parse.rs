@@ -557,6 +557,7 @@ impl BrokerProperties {
             topic_defaults: self.topic_defaults(),
             replaces_registration: false,
             applies_record_configs: false,
+            sasl: None,
             originals: self.originals,
         })
     }

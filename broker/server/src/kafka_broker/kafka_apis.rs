@@ -14,7 +14,7 @@ use super::{BrokerOutput, KafkaBroker, disabled_groups};
 use crate::coordinator::{ClientRequest, GroupOutput, TransactionOutput};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::replica::{InternalSender, ReplicaEvent};
-use crate::socket_server::IncomingRequest;
+use crate::socket_server::{IncomingRequest, illegal_sasl_state};
 use crate::topic_names::TRANSACTION_STATE;
 
 impl KafkaBroker {
@@ -67,6 +67,9 @@ impl KafkaBroker {
                 let response =
                     describe_log_dirs(&body, &self.config.log_dir, &replicas.log_manager);
                 self.socket_server.send_response(id, &response.into(), cx);
+            }
+            Request::SaslHandshake(_) | Request::SaslAuthenticate(_) => {
+                self.socket_server.send_response(id, &illegal_sasl_state(body.api()), cx);
             }
             // A response may have to wait for other members or for replicas. Then the request does
             // not occupy its handler.

@@ -222,7 +222,7 @@ impl Log {
         }
     }
 
-    /// The first partition speaks for its topic. Simulated runs have their own list of such configs.
+    /// The first partition speaks for its topic. Simulated runs list such configs elsewhere.
     fn report_ignored_configs(&self, cx: &mut BrokerContext<'_>) {
         let ignored = &self.config.ignored;
         if self.applies_record_config && self.partition.partition == 0 && !ignored.is_empty() {

@@ -70,7 +70,7 @@ impl Machine for Behaviour {
 fn start(folder: &str, behaviour: Behaviour) -> LiveCluster {
     let mut live = LiveCluster::new(Options::default());
     let root = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("live-{folder}"));
-    let spec = NodeSpec { name: "node".to_owned(), aliases: Vec::new(), root };
+    let spec = NodeSpec::new("node", root);
     live.start(spec, move |_| behaviour).expect("the node starts");
     live
 }

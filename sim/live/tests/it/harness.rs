@@ -135,9 +135,7 @@ impl Test {
                 world.apply(&Fault::Boot { node });
             }
             Environment::Live(cluster, folder) => {
-                let root = folder.join(name);
-                let name = name.to_owned();
-                let spec = NodeSpec { name, aliases: Vec::new(), root };
+                let spec = NodeSpec::new(name, folder.join(name));
                 cluster.start(spec, make).expect("the node starts");
             }
         }

@@ -9,6 +9,8 @@ mod logging;
 mod nodes;
 mod ready;
 mod registry;
+mod sasl;
+mod security;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -19,7 +21,7 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
-use live::{LiveCluster, LiveNodeExit, NodeFaults, Options};
+use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
 use serde_json::json;
 
 use crate::http::HttpServer;
@@ -29,6 +31,7 @@ pub use ctl::{CtlArgs, ctl};
 use error::UpError;
 use nodes::{AddressArgs, Node, Nodes, local};
 use ready::Expected;
+use security::SecurityArgs;
 use settings::{ClusterSettings, SettingsArgs};
 
 const EXAMPLES: &str = "\
@@ -45,6 +48,8 @@ Examples:
       with settings of server.properties, and a rack for each broker
   rehearsal up --cluster docker-compose.yml
       the brokers, settings and topics of your own cluster
+  rehearsal up --tls --user alice:secret
+      with SASL_SSL, and files with the settings for Java and for librdkafka
   rehearsal up --kafka-port 9092 --host 0.0.0.0 --advertised-host host.docker.internal
       for clients in containers on this machine
   RUST_LOG=debug rehearsal up --data ./cluster
@@ -60,6 +65,8 @@ pub struct UpArgs {
     settings: SettingsArgs,
     #[command(flatten)]
     addresses: AddressArgs,
+    #[command(flatten)]
+    security: SecurityArgs,
     /// Where servers and brokers keep their files [default: a new temporary folder]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     data: Option<PathBuf>,
@@ -92,19 +99,27 @@ pub fn up(args: &UpArgs) -> Exit {
 fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let settings = args.settings.resolve()?;
     let is_kraft = settings.platform.is_kraft;
+    if args.security.is_enabled() && settings.brokers.is_empty() {
+        return Err("--tls and --user are for brokers, and there are none".into());
+    }
     let mut live = LiveCluster::new(Options::default());
-    let nodes = Nodes::configure(&settings, &args.addresses, &mut live)?;
+    let nodes = Nodes::configure(&settings, &args.addresses, &args.security, &mut live)?;
     let folder = data_folder(args.data.as_deref())?;
     let _lock = lock_folder(&folder)?;
     check_earlier_cluster(&folder, is_kraft.then_some(settings.servers))?;
     if let Some(file) = &args.ready_file {
         ignore_missing(std::fs::remove_file(file)).map_err(|error| cannot_write(file, &error))?;
     }
+    let tls = args.security.tls_config(args.addresses.advertised_hosts(), &folder)?;
+    let client_files =
+        args.security.write_client_files(&folder).map_err(|error| cannot_write(&folder, &error))?;
     print_warnings(&settings, &nodes);
     // Handle signals before any address is printed: the reader may stop this process from then on.
     live.watch_signals().map_err(cannot_receive_signals)?;
-    for node in nodes.servers.iter().chain(&nodes.brokers) {
-        node.start(&mut live, &folder)?;
+    let servers = nodes.servers.iter().map(|server| (server, None));
+    for (node, tls) in servers.chain(nodes.brokers.iter().map(|broker| (broker, tls.clone()))) {
+        let spec = NodeSpec { tls, ..NodeSpec::new(&node.name, folder.join(&node.name)) };
+        node.start(spec, &mut live)?;
         if !args.json {
             let data = if node.kafka_config().is_some() { "kafka" } else { "data" };
             let data = folder.join(&node.name).join(data);
@@ -119,6 +134,9 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     for (number, addresses) in (1..).zip(&nodes.bootstrap) {
         let name = if number == 1 { "bootstrap".to_owned() } else { format!("bootstrap-{number}") };
         facts.push((name, addresses.clone()));
+    }
+    for (kind, path) in client_files {
+        facts.push((kind.to_owned(), path.display().to_string()));
     }
     let known = facts.iter().filter(|(_, value)| !value.is_empty());
     let text: String = known.map(|(name, value)| format!("{name}  {value}\n")).collect();

@@ -3,7 +3,6 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::RangeInclusive;
-use std::path::Path;
 
 use broker::config::{ConfigWarning, KafkaConfig, LISTENERS_MAX, is_record_key};
 use broker::kafka_process::KafkaProcess;
@@ -13,6 +12,7 @@ use machine::SortedSet;
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::quorum_peer::QuorumPeer;
 
+use super::security::SecurityArgs;
 use super::settings::{ClusterSettings, Properties, properties};
 
 #[derive(Args, Debug)]
@@ -69,9 +69,7 @@ impl Node {
         if let NodeConfig::Kafka(config) = &self.config { Some(config) } else { None }
     }
 
-    pub fn start(&self, live: &mut LiveCluster, folder: &Path) -> Result<(), String> {
-        let name = &self.name;
-        let spec = NodeSpec { name: name.clone(), aliases: Vec::new(), root: folder.join(name) };
+    pub fn start(&self, spec: NodeSpec, live: &mut LiveCluster) -> Result<(), String> {
         let started = match &self.config {
             NodeConfig::ZooKeeper(config) => {
                 let config = (**config).clone();
@@ -82,7 +80,7 @@ impl Node {
                 live.start(spec, move |_| KafkaProcess::new(config.clone()))
             }
         };
-        started.map_err(|error| format!("cannot start {name}: {error}"))
+        started.map_err(|error| format!("cannot start {}: {error}", self.name))
     }
 }
 
@@ -102,6 +100,7 @@ impl Nodes {
     pub fn configure(
         settings: &ClusterSettings,
         args: &AddressArgs,
+        security: &SecurityArgs,
         live: &mut LiveCluster,
     ) -> Result<Self, String> {
         let mut builder = NodeBuilder {
@@ -129,7 +128,7 @@ impl Nodes {
         }
         let listeners = hosts.iter().map(|host| builder.listener(args.host, host));
         let listeners = listeners.collect::<Result<Vec<_>, _>>()?;
-        let brokers = builder.brokers(&listeners)?;
+        let brokers = builder.brokers(&listeners, security)?;
         let bootstrap = listeners
             .iter()
             .map(|listener| address_list(&listener.host, listener.addresses.iter().copied()))
@@ -246,8 +245,13 @@ impl NodeBuilder<'_> {
         Ok(Listener { host: advertised.to_owned(), addresses })
     }
 
-    fn brokers(&mut self, listeners: &[Listener]) -> Result<Vec<Node>, String> {
-        let protocol = "PLAINTEXT";
+    fn brokers(
+        &mut self,
+        listeners: &[Listener],
+        security: &SecurityArgs,
+    ) -> Result<Vec<Node>, String> {
+        let protocol = security.protocol();
+        let sasl = security.sasl_provider(self.settings.platform.version);
         let mut names = vec![protocol.to_owned()];
         names.extend((2..=listeners.len()).map(|number| format!("{protocol}_{number}")));
         let mut protocols: Vec<_> = names.iter().map(|name| format!("{name}:{protocol}")).collect();
@@ -267,7 +271,8 @@ impl NodeBuilder<'_> {
                 ("listener.security.protocol.map", &protocols.join(",")),
                 ("inter.broker.listener.name", protocol),
             ]);
-            let config = NodeConfig::Kafka(self.kafka_config(given, own)?.into());
+            let config = KafkaConfig { sasl: sasl.clone(), ..self.kafka_config(given, own)? };
+            let config = NodeConfig::Kafka(config.into());
             let address = listeners[0].addresses[index];
             nodes.push(Node { name: format!("kafka-{id}"), address, config });
         }

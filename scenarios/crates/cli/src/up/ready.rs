@@ -230,8 +230,8 @@ impl Expected {
     }
 }
 
-/// A broker asks the controller for producer ids only when the first one is wanted, and refuses that
-/// request. A client would hold back its first records for `retry.backoff.ms`.
+/// A broker asks the controller for producer ids only when the first one is wanted, and refuses
+/// that request. A client would hold back its first records for `retry.backoff.ms`.
 fn has_producer_ids(broker: SocketAddr) -> bool {
     let request = m::InitProducerIdRequest::default().with_transactional_id(None);
     let answer = ask(broker, request, 1);

@@ -1,6 +1,7 @@
 //! `rehearsal up` on the files of an earlier process, which was killed or stopped, and `ctl`.
 
 mod attacks;
+mod security;
 mod settings;
 
 use std::collections::BTreeMap;

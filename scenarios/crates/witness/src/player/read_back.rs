@@ -60,7 +60,7 @@ pub fn read_back(
         config.bootstrap.push(address);
     }
     let (sender, received) = channel();
-    let spec = NodeSpec { name: config.id.clone(), aliases: Vec::new(), root: real.scratch_dir() };
+    let spec = NodeSpec::new(&config.id, real.scratch_dir());
     live.start(spec, move |_| Reader {
         client: Client::new(config.clone()),
         contents: sender.clone(),

@@ -1,0 +1,174 @@
+//! TLS and logins for the clients of `up`: its certificates, and the files with which clients
+//! connect.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use broker::sasl::SaslProvider;
+use clap::Args;
+use kafka_wire::release::KafkaRelease;
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
+    KeyPair, KeyUsagePurpose,
+};
+use rustls::ServerConfig;
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use rustls::pki_types::pem::PemObject;
+
+use super::registry::write_private_file;
+use super::sasl::Users;
+
+#[derive(Args, Debug)]
+pub struct SecurityArgs {
+    /// Clients of the brokers must use TLS; the certificate to trust is written to the data folder
+    #[arg(long)]
+    tls: bool,
+    /// Clients of the brokers must log in, with PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; can be
+    /// repeated
+    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = parse_user)]
+    users: Vec<(String, String)>,
+}
+
+fn parse_user(text: &str) -> Result<(String, String), String> {
+    let (name, password) = text.split_once(':').unwrap_or_default();
+    if name.is_empty() || password.is_empty() || text.contains(char::is_control) {
+        return Err("write it as in alice:secret".to_owned());
+    }
+    Ok((name.to_owned(), password.to_owned()))
+}
+
+const CA_FILE: &str = "ca.pem";
+const CA_KEY_FILE: &str = "ca.key";
+
+impl SecurityArgs {
+    pub fn is_enabled(&self) -> bool {
+        self.tls || !self.users.is_empty()
+    }
+
+    /// `security.protocol`
+    pub fn protocol(&self) -> &'static str {
+        match (self.users.is_empty(), self.tls) {
+            (true, false) => "PLAINTEXT",
+            (true, true) => "SSL",
+            (false, false) => "SASL_PLAINTEXT",
+            (false, true) => "SASL_SSL",
+        }
+    }
+
+    pub fn sasl_provider(&self, release: &KafkaRelease) -> Option<Arc<dyn SaslProvider>> {
+        if self.users.is_empty() { None } else { Some(Arc::new(Users::new(&self.users, release))) }
+    }
+
+    /// The TLS of brokers that are reached under these names, or on loopback.
+    pub fn tls_config(
+        &self,
+        hosts: Vec<String>,
+        folder: &Path,
+    ) -> Result<Option<Arc<ServerConfig>>, String> {
+        if !self.tls {
+            return Ok(None);
+        }
+        let config = certificate_authority(folder).and_then(|ca| server_config(hosts, &ca));
+        let config = config.map_err(|error| format!("cannot make the certificates: {error}"))?;
+        Ok(Some(Arc::new(config)))
+    }
+
+    /// Writes the settings of clients, who log in as the first user. Returns what each file is for,
+    /// and its path.
+    pub fn write_client_files(&self, folder: &Path) -> io::Result<Vec<(&'static str, PathBuf)>> {
+        let mut files = Vec::new();
+        if !self.is_enabled() {
+            return Ok(files);
+        }
+        let mut java = format!("security.protocol={}\n", self.protocol());
+        let mut librdkafka = java.clone();
+        if self.tls {
+            let ca = folder.join(CA_FILE);
+            let location = java_property(&ca.to_string_lossy());
+            java += &format!("ssl.truststore.type=PEM\nssl.truststore.location={location}\n");
+            librdkafka += &format!("ssl.ca.location={}\n", ca.display());
+            files.push(("ca", ca));
+        }
+        if let Some((name, password)) = self.users.first() {
+            let login = java_property(&format!(
+                "org.apache.kafka.common.security.plain.PlainLoginModule required username={} \
+                 password={};",
+                jaas_value(name),
+                jaas_value(password)
+            ));
+            java += &format!("sasl.mechanism=PLAIN\nsasl.jaas.config={login}\n");
+            librdkafka +=
+                &format!("sasl.mechanism=PLAIN\nsasl.username={name}\nsasl.password={password}\n");
+        }
+        for (kind, text) in [("java", java), ("librdkafka", librdkafka)] {
+            let path = folder.join(format!("{kind}.properties"));
+            write_private_file(&path, &text)?;
+            files.push((kind, path));
+        }
+        Ok(files)
+    }
+}
+
+fn jaas_value(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', r"\\").replace('"', r#"\""#))
+}
+
+/// Escapes a value for a file of `java.util.Properties`, which is read as Latin-1.
+fn java_property(text: &str) -> String {
+    let escape = |unit: u16| match u8::try_from(unit) {
+        Ok(b'\\') => r"\\".to_owned(),
+        Ok(ascii @ ..0x80) => char::from(ascii).to_string(),
+        _ => format!(r"\u{unit:04x}"),
+    };
+    text.encode_utf16().map(escape).collect()
+}
+
+/// RFC 7468
+fn pem(label: &str, der: &[u8]) -> String {
+    let lines: String = der.chunks(48).map(|line| BASE64_STANDARD.encode(line) + "\n").collect();
+    format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
+}
+
+type AnyError = Box<dyn std::error::Error>;
+
+/// Its key stays in the folder, so that clients also trust the next process with the same `--data`.
+fn certificate_authority(folder: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, AnyError> {
+    let key = match std::fs::read_to_string(folder.join(CA_KEY_FILE)) {
+        Ok(text) => KeyPair::try_from(&PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes())?)?,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => KeyPair::generate()?,
+        Err(error) => return Err(error.into()),
+    };
+    write_private_file(&folder.join(CA_KEY_FILE), &pem("PRIVATE KEY", key.serialized_der()))?;
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, "rehearsal up CA");
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    let authority = CertifiedIssuer::self_signed(params, key)?;
+    std::fs::write(folder.join(CA_FILE), pem("CERTIFICATE", authority.der()))?;
+    Ok(authority)
+}
+
+fn server_config(
+    mut hosts: Vec<String>,
+    authority: &CertifiedIssuer<'_, KeyPair>,
+) -> Result<ServerConfig, AnyError> {
+    hosts.extend(["localhost".to_owned(), "127.0.0.1".to_owned()]);
+    let mut params = CertificateParams::new(hosts)?;
+    params.distinguished_name.push(DnType::CommonName, "rehearsal up");
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    params.use_authority_key_identifier_extension = true;
+    let key = KeyPair::generate()?;
+    let chain = vec![params.signed_by(&key, authority)?.into()];
+    let key = PrivatePkcs8KeyDer::from(key.serialize_der());
+    #[allow(
+        deprecated,
+        reason = "the provider with post-quantum key exchange takes minutes to build"
+    )]
+    let provider = rustls::crypto::ring::default_provider();
+    let builder = ServerConfig::builder_with_provider(provider.into());
+    let builder = builder.with_safe_default_protocol_versions()?.with_no_client_auth();
+    Ok(builder.with_single_cert(chain, key.into())?)
+}

@@ -1,0 +1,51 @@
+//! The server's side of TLS on one connection. It transforms bytes, and knows no socket.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use rustls::{ServerConfig, ServerConnection};
+
+const IN_MEMORY: &str = "writing to memory does not fail";
+
+pub(super) struct TlsSession(ServerConnection);
+
+impl TlsSession {
+    pub(super) fn new(config: Arc<ServerConfig>) -> Self {
+        let mut connection = ServerConnection::new(config).expect("the default sizes are valid");
+        // The queue of the stream is where bytes wait.
+        connection.set_buffer_limit(None);
+        Self(connection)
+    }
+
+    /// The plaintext that these bytes complete; it may be empty.
+    pub(super) fn decrypt(&mut self, mut received: &[u8]) -> io::Result<Bytes> {
+        let mut plaintext = Vec::with_capacity(received.len());
+        // Nothing is taken after the peer has ended the session.
+        while !received.is_empty() && self.0.read_tls(&mut received)? > 0 {
+            self.0.process_new_packets().map_err(io::Error::other)?;
+            match self.0.reader().read_to_end(&mut plaintext) {
+                Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(plaintext.into())
+    }
+
+    pub(super) fn encrypt(&mut self, plaintext: &[u8]) {
+        self.0.writer().write_all(plaintext).expect(IN_MEMORY);
+    }
+
+    pub(super) fn close(&mut self) {
+        self.0.send_close_notify();
+    }
+
+    /// What has to be sent after any of the other calls.
+    pub(super) fn take_output(&mut self) -> Bytes {
+        let mut output = Vec::new();
+        while self.0.wants_write() {
+            self.0.write_tls(&mut output).expect(IN_MEMORY);
+        }
+        output.into()
+    }
+}
