@@ -190,9 +190,71 @@ def few_file_handles(binary):
         read_back(cluster, "orders", acknowledged)
 
 
+def send_all(producer, topic, records):
+    """Takes the arguments of `produce` for each record. Returns their errors and messages."""
+    results = []
+    for record in records:
+        producer.produce(topic, **record, on_delivery=lambda *result: results.append(result))
+    assert producer.flush(60) == 0, f"only {len(results)} records were answered"
+    return results
+
+
+def fast_producer(binary):
+    """3,000 records of 100 kB, handed over at once, are in the log once"""
+    with Cluster(binary, "--topic", "orders") as cluster:
+        producer = confluent.Producer({"bootstrap.servers": cluster.bootstrap})
+        results = send_all(producer, "orders", [{"value": bytes(100_000)}] * 3000)
+        assert [message.offset() for _, message in results] == list(range(3000))
+
+
+def java_round_trip(cluster, properties):
+    """Returns the values in `orders-0`, to which it adds `java`."""
+    file = Path(cluster.folder.name, "round-trip.properties")
+    file.write_text(properties)
+    command = [*JAVA, "RoundTrip", cluster.bootstrap, "orders", file]
+    return subprocess.check_output(command, text=True).split()
+
+
+def rewritten_batches(binary):
+    """Java and kcat read batches with `LogAppendTime`, in each `compression.type` of the broker"""
+    for codec in ["gzip", "snappy", "lz4", "zstd", "uncompressed"]:
+        options = [f"--set=compression.type={codec}"]
+        options.append("--set=log.message.timestamp.type=LogAppendTime")
+        with Cluster(binary, *SMALLEST, "--topic", "orders", *options) as cluster:
+            settings = {"bootstrap.servers": cluster.bootstrap, "compression.type": "lz4"}
+            values = new_values(3000)
+            records = [{"value": value, "timestamp": 1000} for value in values]
+            send_all(confluent.Producer(settings), "orders", records)
+            assert java_round_trip(cluster, "") == [*values, "java"]
+            kcat = ["kcat", "-Ceq", "-b", cluster.bootstrap, "-t", "orders", "-f", "%T\n"]
+            times = subprocess.check_output(kcat).split()
+            assert len(times) == 3001 and b"1000" not in times
+
+
+def logins(binary):
+    """with `--tls --user`: Java and librdkafka with PLAIN and SCRAM, kcat with the written file"""
+    with Cluster(binary, "--topic", "orders", "--tls", "--user", "ann:secret") as cluster:
+        folder = Path(cluster.folder.name)
+        java, librdkafka = folder / "java.properties", folder / "librdkafka.properties"
+        kcat = ["kcat", "-P", "-F", librdkafka, "-b", cluster.bootstrap, "-t", "orders"]
+        subprocess.run(kcat, input=b"kcat\n", check=True)
+        expected = ["kcat"]
+        for mechanism in ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]:
+            settings = dict(line.split("=") for line in librdkafka.read_text().split())
+            settings |= {"bootstrap.servers": cluster.bootstrap, "sasl.mechanism": mechanism}
+            long = mechanism * 50_000
+            send_all(confluent.Producer(settings), "orders", [{"value": long}])
+            properties = java.read_text().replace("=PLAIN", f"={mechanism}")
+            if mechanism != "PLAIN":
+                properties = properties.replace("plain.Plain", "scram.Scram")
+            expected += [long, "java"]
+            assert java_round_trip(cluster, properties) == expected
+
+
 # The checks of one job run one after another.
 JOBS = {
     "restarts": [kill_rounds, ctrl_c_rounds, closed_laptop],
     "cluster": [faults, smallest_cluster, console_tools, few_file_handles],
+    "settings": [fast_producer, rewritten_batches, logins],
     "zookeeper": [zookeeper_transcript, slow_readers],
 }

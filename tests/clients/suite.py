@@ -35,7 +35,7 @@ CLIENTS = {
     "kafkajs": Kafkajs,
 }
 JOBS = [*CLIENTS, *checks.JOBS, "kazoo", "kraft"]
-KRAFT_JOBS = [*CLIENTS, "restarts", "cluster"]
+KRAFT_JOBS = [*CLIENTS, "restarts", "cluster", "settings"]
 FLOWS = [flow + suffix for suffix in ("", "-killed") for flow in Flows.TITLES]
 # A job continues with what has failed on a new cluster, except after a `Violation`.
 ATTEMPTS = 3
