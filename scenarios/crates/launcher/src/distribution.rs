@@ -55,6 +55,15 @@ const OTHER_LOGGERS: [&str; 4] = ["slf4j-log4j12", "slf4j-reload4j", "log4j-slf4
 const JVM_OPTIONS: [&str; 4] =
     ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"];
 
+/// Those of `kafka-server-start.sh` and `kafka-run-class.sh` that matter for speed and memory.
+const PRODUCTION_JVM_OPTIONS: [&str; 5] = [
+    "-Xmx1G",
+    "-Xms1G",
+    "-XX:+UseG1GC",
+    "-XX:MaxGCPauseMillis=20",
+    "-XX:InitiatingHeapOccupancyPercent=35",
+];
+
 const INSTALL_JAVA: &str = "install a JDK 17 or later, such as Debian's `default-jdk-headless` or \
     Homebrew's `openjdk`, or set JAVA_HOME. Nothing else in rehearsal needs Java";
 
@@ -65,6 +74,7 @@ pub struct Distribution {
     java_version: String,
     dir: PathBuf,
     classpath: Vec<PathBuf>,
+    jvm_options: &'static [&'static str],
 }
 
 impl Distribution {
@@ -100,7 +110,13 @@ impl Distribution {
             }
         }
         classpath.sort();
-        Ok(Self { version, java_version, dir, classpath })
+        Ok(Self { version, java_version, dir, classpath, jvm_options: &JVM_OPTIONS })
+    }
+
+    /// For measurements: the JVMs get the options of Kafka's own scripts.
+    #[must_use]
+    pub fn with_production_jvm(self) -> Self {
+        Self { jvm_options: &PRODUCTION_JVM_OPTIONS, ..self }
     }
 
     pub fn version(&self) -> KafkaVersion {
@@ -146,7 +162,7 @@ impl Distribution {
     /// `java` with the class path. Options and the main class may follow.
     pub fn java(&self, sandbox: &Sandbox) -> Command {
         let mut java = sandbox.command(&jdk_program("java"));
-        java.args(JVM_OPTIONS).env("CLASSPATH", self.joined_classpath());
+        java.args(self.jvm_options).env("CLASSPATH", self.joined_classpath());
         java.arg(format!("-Djava.io.tmpdir={}", sandbox.dir().display()));
         java.arg("-Dorg.slf4j.simpleLogger.showDateTime=true");
         java.arg("-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS");

@@ -48,6 +48,10 @@ impl Process {
         Ok(Self { pid, stdin, reader })
     }
 
+    pub fn id(&self) -> u32 {
+        self.pid.as_raw().cast_unsigned()
+    }
+
     /// Does nothing if the process has exited.
     pub fn signal(&self, signal: Signal) {
         if !self.reader.is_finished() {

@@ -163,6 +163,11 @@ impl RealCluster {
         self.processes.contains_key(name)
     }
 
+    /// `None` if the node is not running.
+    pub fn process_id(&self, name: &str) -> Option<u32> {
+        self.processes.get(name).map(|(_, process)| process.id())
+    }
+
     // -- processes
 
     /// Does nothing if it is running.
