@@ -166,6 +166,7 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
         }
         terminal::print(&ready_text);
     });
+    std::thread::spawn(return_free_memory);
     let was_asked = restart_until_signal(&mut live, &[&brokers[..], &servers].concat())?;
     drop(running);
     for name in brokers.iter().chain(&servers) {
@@ -200,6 +201,15 @@ fn restart_until_signal(live: &mut LiveCluster, names: &[String]) -> Result<bool
     };
     live.run_until_signal(restart).map_err(cannot_receive_signals)?;
     Ok(was_asked)
+}
+
+/// mimalloc gives unused memory back to the system only when it frees another large block. So an
+/// idle cluster would keep all that its clients once made it use. The block here is never touched.
+fn return_free_memory() {
+    loop {
+        std::thread::park_timeout(Duration::from_secs(1));
+        drop(std::hint::black_box(Vec::<u8>::with_capacity(20 << 20)));
+    }
 }
 
 fn cannot_receive_signals(error: io::Error) -> String {
