@@ -79,8 +79,9 @@ impl Login {
             return Err(Error::new(message, TOOLS_HELP));
         }
         let jaas = settings.get("sasl.jaas.config").map_or("", String::as_str);
+        let mut options = jaas_options(jaas);
         let (Some(username), Some(password)) =
-            (jaas_option(jaas, "username"), jaas_option(jaas, "password"))
+            (options.remove("username"), options.remove("password"))
         else {
             let help =
                 "write `sasl.jaas.config=…LoginModule required username=\"…\" password=\"…\";`";
@@ -90,8 +91,8 @@ impl Login {
     }
 }
 
-/// The value of `name="value"`, as Java's `StreamTokenizer` reads it for `JaasConfig`.
-fn jaas_option(config: &str, name: &str) -> Option<String> {
+/// All `name="value"` of a login module, as Java's `StreamTokenizer` reads them for `JaasConfig`.
+pub fn jaas_options(config: &str) -> BTreeMap<String, String> {
     let mut tokens: Vec<String> = Vec::new();
     let mut letters = config.chars().peekable();
     while let Some(first) = letters.next() {
@@ -113,8 +114,7 @@ fn jaas_option(config: &str, name: &str) -> Option<String> {
         tokens.push(token);
     }
     // The name of the module and `required` come first.
-    let mut options = tokens.chunks_exact(2).skip(1);
-    options.find(|pair| pair[0] == name).map(|pair| pair[1].clone())
+    tokens.chunks_exact(2).skip(1).map(|pair| (pair[0].clone(), pair[1].clone())).collect()
 }
 
 #[cfg(test)]
@@ -125,9 +125,9 @@ mod tests {
     fn a_password_may_contain_anything() {
         let config =
             r#"x.ScramLoginModule required password="a \"username\"=b;" username = 'ann';"#;
-        assert_eq!(jaas_option(config, "username").as_deref(), Some("ann"));
-        assert_eq!(jaas_option(config, "password").as_deref(), Some(r#"a "username"=b;"#));
-        assert_eq!(jaas_option("x.PlainLoginModule required username=ann;", "password"), None);
+        assert_eq!(jaas_options(config)["username"], "ann");
+        assert_eq!(jaas_options(config)["password"], r#"a "username"=b;"#);
+        assert_eq!(jaas_options("x.PlainLoginModule required username=ann;").get("password"), None);
     }
 
     #[test]

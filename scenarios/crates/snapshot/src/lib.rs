@@ -3,13 +3,15 @@
 
 mod client_config;
 mod connection;
+mod key_store;
 mod reader;
 mod snapshot;
 mod tls;
 
 use std::fmt;
 
-pub use client_config::ClientConfig;
+pub use client_config::{ClientConfig, jaas_options};
+pub use key_store::KeyStore;
 pub use snapshot::Snapshot;
 
 /// Why there is no snapshot. It contains no secret.

@@ -11,6 +11,7 @@ mod ready;
 mod registry;
 mod sasl;
 mod security;
+mod security_settings;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -98,21 +99,22 @@ pub fn up(args: &UpArgs) -> Exit {
 
 fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let settings = args.settings.resolve()?;
+    let security = args.security.resolve(&args.settings.set)?;
     let is_kraft = settings.platform.is_kraft;
-    if args.security.is_enabled() && settings.brokers.is_empty() {
-        return Err("--tls and --user are for brokers, and there are none".into());
+    if security.is_enabled() && settings.brokers.is_empty() {
+        return Err("TLS and logins are for brokers, and there are none".into());
     }
     let mut live = LiveCluster::new(Options::default());
-    let nodes = Nodes::configure(&settings, &args.addresses, &args.security, &mut live)?;
+    let nodes = Nodes::configure(&settings, &args.addresses, &security, &mut live)?;
     let folder = data_folder(args.data.as_deref())?;
     let _lock = lock_folder(&folder)?;
     check_earlier_cluster(&folder, is_kraft.then_some(settings.servers))?;
     if let Some(file) = &args.ready_file {
         ignore_missing(std::fs::remove_file(file)).map_err(|error| cannot_write(file, &error))?;
     }
-    let tls = args.security.tls_config(args.addresses.advertised_hosts(), &folder)?;
+    let tls = security.tls_config(args.addresses.advertised_hosts(), &folder)?;
     let client_files =
-        args.security.write_client_files(&folder).map_err(|error| cannot_write(&folder, &error))?;
+        security.write_client_files(&folder).map_err(|error| cannot_write(&folder, &error))?;
     print_warnings(&settings, &nodes);
     // Handle signals before any address is printed: the reader may stop this process from then on.
     live.watch_signals().map_err(cannot_receive_signals)?;

@@ -12,7 +12,7 @@ use machine::SortedSet;
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::quorum_peer::QuorumPeer;
 
-use super::security::SecurityArgs;
+use super::security::Security;
 use super::settings::{ClusterSettings, Properties, properties};
 
 #[derive(Args, Debug)]
@@ -100,7 +100,7 @@ impl Nodes {
     pub fn configure(
         settings: &ClusterSettings,
         args: &AddressArgs,
-        security: &SecurityArgs,
+        security: &Security,
         live: &mut LiveCluster,
     ) -> Result<Self, String> {
         let mut builder = NodeBuilder {
@@ -248,7 +248,7 @@ impl NodeBuilder<'_> {
     fn brokers(
         &mut self,
         listeners: &[Listener],
-        security: &SecurityArgs,
+        security: &Security,
     ) -> Result<Vec<Node>, String> {
         let protocol = security.protocol();
         let sasl = security.sasl_provider(self.settings.platform.version);

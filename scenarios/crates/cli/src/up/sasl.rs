@@ -13,6 +13,8 @@ use broker::sasl::{SaslError, SaslProvider, SaslServer};
 use kafka_wire::release::KafkaRelease;
 use ring::{digest, hmac, pbkdf2};
 
+pub const MECHANISMS: [&str; 3] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
+
 /// The default of `kafka-configs`.
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("it is not zero");
 
@@ -22,6 +24,7 @@ const OTHER_AUTHORIZATION_ID: &str =
 #[derive(Clone, Debug)]
 pub struct Users {
     by_name: Arc<BTreeMap<String, User>>,
+    mechanisms: Vec<&'static str>,
     requires_exact_nonce: bool,
 }
 
@@ -34,13 +37,18 @@ struct User {
 
 impl Users {
     /// From their names and passwords.
-    pub fn new(users: &[(String, String)], release: &KafkaRelease) -> Self {
+    pub fn new(
+        users: &[(String, String)],
+        mechanisms: &[&'static str],
+        release: &KafkaRelease,
+    ) -> Self {
         let user = |(name, password): &(String, String)| {
             let user = User { password: password.clone(), scram_credentials: Default::default() };
             (name.clone(), user)
         };
         Self {
             by_name: Arc::new(users.iter().map(user).collect()),
+            mechanisms: mechanisms.to_vec(),
             requires_exact_nonce: release.broker.requires_exact_scram_nonce,
         }
     }
@@ -48,10 +56,13 @@ impl Users {
 
 impl SaslProvider for Users {
     fn mechanisms(&self) -> &[&'static str] {
-        &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
+        &self.mechanisms
     }
 
     fn create_server(&self, mechanism: &str) -> Option<Box<dyn SaslServer>> {
+        if !self.mechanisms.contains(&mechanism) {
+            return None;
+        }
         let users = self.clone();
         let mechanism = match mechanism {
             "PLAIN" => return Some(Box::new(PlainServer { users, is_complete: false })),

@@ -14,12 +14,16 @@ use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyPair, KeyUsagePurpose,
 };
-use rustls::ServerConfig;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject;
+use rustls::server::{WantsServerCert, WebPkiClientVerifier};
+use rustls::{ConfigBuilder, RootCertStore, ServerConfig};
+use snapshot::KeyStore;
 
+use super::error::UpError;
 use super::registry::write_private_file;
-use super::sasl::Users;
+use super::sasl::{MECHANISMS, Users};
+use super::security_settings::{SecuritySettings, SslClientAuth};
 
 #[derive(Args, Debug)]
 pub struct SecurityArgs {
@@ -44,13 +48,55 @@ const CA_FILE: &str = "ca.pem";
 const CA_KEY_FILE: &str = "ca.key";
 
 impl SecurityArgs {
+    /// Joins the options and Kafka's own settings among the lines of `--set`.
+    pub fn resolve(&self, lines: &[(String, String)]) -> Result<Security, UpError> {
+        let settings = SecuritySettings::parse(lines, !self.users.is_empty())?;
+        let key_store = read_store("keystore", &settings)?;
+        if key_store.is_none() && !settings.ssl.is_empty() && !self.tls {
+            return Err(UpError::new("TLS has no key", "give --tls or `ssl.keystore.location`"));
+        }
+        let builder = config_builder(&settings)?;
+        let tls = match key_store {
+            Some(KeyStore { certificates, key }) => {
+                let key = key.ok_or("the keystore has no private key")?;
+                let config = builder.with_single_cert(certificates, key);
+                let config = config.map_err(|error| format!("cannot use the keystore: {error}"))?;
+                Some(Tls::OfKeyStore(Arc::new(config)))
+            }
+            None => self.tls.then_some(Tls::Generated(builder)),
+        };
+        Ok(Security {
+            tls,
+            users: [&self.users[..], &settings.users].concat(),
+            mechanisms: settings.mechanisms.unwrap_or(MECHANISMS.to_vec()),
+        })
+    }
+}
+
+pub struct Security {
+    tls: Option<Tls>,
+    /// Names and passwords.
+    users: Vec<(String, String)>,
+    /// There is at least one.
+    mechanisms: Vec<&'static str>,
+}
+
+/// Where the certificate of the brokers comes from.
+enum Tls {
+    OfKeyStore(Arc<ServerConfig>),
+    Generated(TlsBuilder),
+}
+
+type TlsBuilder = ConfigBuilder<ServerConfig, WantsServerCert>;
+
+impl Security {
     pub fn is_enabled(&self) -> bool {
-        self.tls || !self.users.is_empty()
+        self.tls.is_some() || !self.users.is_empty()
     }
 
     /// `security.protocol`
     pub fn protocol(&self) -> &'static str {
-        match (self.users.is_empty(), self.tls) {
+        match (self.users.is_empty(), self.tls.is_some()) {
             (true, false) => "PLAINTEXT",
             (true, true) => "SSL",
             (false, false) => "SASL_PLAINTEXT",
@@ -59,7 +105,10 @@ impl SecurityArgs {
     }
 
     pub fn sasl_provider(&self, release: &KafkaRelease) -> Option<Arc<dyn SaslProvider>> {
-        if self.users.is_empty() { None } else { Some(Arc::new(Users::new(&self.users, release))) }
+        if self.users.is_empty() {
+            return None;
+        }
+        Some(Arc::new(Users::new(&self.users, &self.mechanisms, release)))
     }
 
     /// The TLS of brokers that are reached under these names, or on loopback.
@@ -68,10 +117,13 @@ impl SecurityArgs {
         hosts: Vec<String>,
         folder: &Path,
     ) -> Result<Option<Arc<ServerConfig>>, String> {
-        if !self.tls {
-            return Ok(None);
-        }
-        let config = certificate_authority(folder).and_then(|ca| server_config(hosts, &ca));
+        let builder = match &self.tls {
+            None => return Ok(None),
+            Some(Tls::OfKeyStore(config)) => return Ok(Some(config.clone())),
+            Some(Tls::Generated(builder)) => builder.clone(),
+        };
+        let config =
+            certificate_authority(folder).and_then(|ca| server_config(builder, hosts, &ca));
         let config = config.map_err(|error| format!("cannot make the certificates: {error}"))?;
         Ok(Some(Arc::new(config)))
     }
@@ -85,7 +137,7 @@ impl SecurityArgs {
         }
         let mut java = format!("security.protocol={}\n", self.protocol());
         let mut librdkafka = java.clone();
-        if self.tls {
+        if let Some(Tls::Generated(_)) = self.tls {
             let ca = folder.join(CA_FILE);
             let location = java_property(&ca.to_string_lossy());
             java += &format!("ssl.truststore.type=PEM\nssl.truststore.location={location}\n");
@@ -93,15 +145,21 @@ impl SecurityArgs {
             files.push(("ca", ca));
         }
         if let Some((name, password)) = self.users.first() {
+            let mechanism = self.mechanisms[0];
+            let module = if mechanism == "PLAIN" {
+                "plain.PlainLoginModule"
+            } else {
+                "scram.ScramLoginModule"
+            };
             let login = java_property(&format!(
-                "org.apache.kafka.common.security.plain.PlainLoginModule required username={} \
-                 password={};",
+                "org.apache.kafka.common.security.{module} required username={} password={};",
                 jaas_value(name),
                 jaas_value(password)
             ));
-            java += &format!("sasl.mechanism=PLAIN\nsasl.jaas.config={login}\n");
-            librdkafka +=
-                &format!("sasl.mechanism=PLAIN\nsasl.username={name}\nsasl.password={password}\n");
+            java += &format!("sasl.mechanism={mechanism}\nsasl.jaas.config={login}\n");
+            librdkafka += &format!(
+                "sasl.mechanism={mechanism}\nsasl.username={name}\nsasl.password={password}\n"
+            );
         }
         for (kind, text) in [("java", java), ("librdkafka", librdkafka)] {
             let path = folder.join(format!("{kind}.properties"));
@@ -152,6 +210,7 @@ fn certificate_authority(folder: &Path) -> Result<CertifiedIssuer<'static, KeyPa
 }
 
 fn server_config(
+    builder: TlsBuilder,
     mut hosts: Vec<String>,
     authority: &CertifiedIssuer<'_, KeyPair>,
 ) -> Result<ServerConfig, AnyError> {
@@ -163,12 +222,38 @@ fn server_config(
     let key = KeyPair::generate()?;
     let chain = vec![params.signed_by(&key, authority)?.into()];
     let key = PrivatePkcs8KeyDer::from(key.serialize_der());
+    Ok(builder.with_single_cert(chain, key.into())?)
+}
+
+fn read_store(kind: &str, settings: &SecuritySettings) -> Result<Option<KeyStore>, UpError> {
+    KeyStore::read(kind, &settings.ssl).map_err(|snapshot::Error { message, help }| UpError {
+        message,
+        help: (!help.is_empty()).then_some(help),
+    })
+}
+
+/// All but the certificate of the brokers.
+fn config_builder(settings: &SecuritySettings) -> Result<TlsBuilder, UpError> {
     #[allow(
         deprecated,
         reason = "the provider with post-quantum key exchange takes minutes to build"
     )]
-    let provider = rustls::crypto::ring::default_provider();
-    let builder = ServerConfig::builder_with_provider(provider.into());
-    let builder = builder.with_safe_default_protocol_versions()?.with_no_client_auth();
-    Ok(builder.with_single_cert(chain, key.into())?)
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let builder = ServerConfig::builder_with_provider(provider.clone());
+    let builder = builder.with_safe_default_protocol_versions().expect("ring has these versions");
+    if settings.client_auth == SslClientAuth::None {
+        return Ok(builder.with_no_client_auth());
+    }
+    let Some(trust_store) = read_store("truststore", settings)? else {
+        return Err(UpError::new("no client is trusted", "give `ssl.truststore.location`"));
+    };
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(trust_store.certificates);
+    let mut verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider);
+    if settings.client_auth == SslClientAuth::Requested {
+        verifier = verifier.allow_unauthenticated();
+    }
+    let verifier =
+        verifier.build().map_err(|error| format!("cannot use the truststore: {error}"))?;
+    Ok(builder.with_client_cert_verifier(verifier))
 }

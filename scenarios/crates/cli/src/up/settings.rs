@@ -13,6 +13,7 @@ use rehearsal::Platform;
 
 use super::error::UpError;
 use super::ready::NewTopic;
+use super::security_settings::is_security_key;
 use crate::{diagnostics, load};
 
 #[derive(Args, Debug)]
@@ -40,7 +41,7 @@ pub struct SettingsArgs {
     racks: Vec<String>,
     /// A line of server.properties for all brokers and controllers; can be repeated
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
-    set: Vec<(String, String)>,
+    pub set: Vec<(String, String)>,
     /// Takes the release, the nodes, their settings and the topics from a cluster's files
     #[arg(long, value_name = "FILE", num_args = 1.., value_hint = ValueHint::FilePath)]
     cluster: Vec<PathBuf>,
@@ -128,13 +129,14 @@ impl SettingsArgs {
             Some(cluster) => self.settings_of_files(cluster)?,
             None => self.default_settings()?,
         };
-        for (key, _) in &self.set {
+        let lines = self.set.iter().filter(|(key, _)| !is_security_key(key));
+        for (key, _) in lines.clone() {
             check_key(key, settings.platform.version)?;
         }
         for node in settings.brokers.values_mut().chain([&mut settings.controller]) {
             // All brokers stop together, so that there is none to take over.
             node.entry("controlled.shutdown.enable".to_owned()).or_insert("false".to_owned());
-            node.extend(self.set.iter().cloned());
+            node.extend(lines.clone().cloned());
         }
         for (broker, rack) in settings.brokers.values_mut().zip(self.racks.iter().cycle()) {
             broker.insert("broker.rack".to_owned(), rack.clone());

@@ -32,9 +32,15 @@ struct Up {
 
 impl Up {
     fn start(options: &str, data: &Path) -> Self {
+        Self::start_with_settings(options, &[], data)
+    }
+
+    /// The settings are for `--set`, and may contain spaces.
+    fn start_with_settings(options: &str, settings: &[&str], data: &Path) -> Self {
         let log = NamedTempFile::new().expect("a file");
         let mut child = command(&["up"])
             .args(options.split_whitespace())
+            .args(settings.iter().flat_map(|setting| ["--set", setting]))
             .arg("--data")
             .arg(data)
             .env("XDG_CACHE_HOME", data)

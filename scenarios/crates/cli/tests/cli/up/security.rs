@@ -1,6 +1,10 @@
 //! TLS and logins of `rehearsal up`. The client is `rehearsal snapshot`, whose SASL is that of
 //! another library. The errors are those of Kafka 4.4.0.
 
+use std::path::Path;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use kafka_wire::messages as m;
 use kafka_wire::{Response, encode_request, error};
 
@@ -80,4 +84,71 @@ fn a_login_is_an_error_where_none_is_needed() {
     let up = Up::start("--controllers 1 --brokers 1", folder.path());
     let expected = m::SaslHandshakeResponse::default().with_error_code(error::ILLEGAL_SASL_STATE);
     assert_eq!(ask(up.broker(), handshake("PLAIN"), 1), expected.into());
+}
+
+#[test]
+fn users_and_mechanisms_come_from_the_settings_of_kafka() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let settings = [
+        "sasl.enabled.mechanisms=SCRAM-SHA-512",
+        r#"listener.name.a.plain.sasl.jaas.config=PlainLoginModule required user_ann="a secret";"#,
+    ];
+    let up = Up::start_with_settings("--controllers 1 --brokers 1", &settings, folder.path());
+    let properties = java_properties(&up);
+    let output = snapshot(&up, &properties);
+    assert_eq!(output.code, Some(0), "{}", output.err);
+    assert_has(&snapshot(&up, &properties.replace("a secret", "another")).err, &["failed"]);
+    let with_plain = properties.replace("SCRAM-SHA-512", "PLAIN");
+    assert_has(&snapshot(&up, &with_plain).err, &["does not offer PLAIN"]);
+}
+
+/// Writes a key and its self-signed certificate as PEM, and returns the path.
+fn write_store(folder: &Path, name: &str) -> String {
+    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
+    let pem = |label: &str, der: &[u8]| {
+        format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", BASE64_STANDARD.encode(der))
+    };
+    let key = pem("PRIVATE KEY", made.signing_key.serialized_der());
+    let path = folder.join(name);
+    std::fs::write(&path, key + &pem("CERTIFICATE", made.cert.der())).expect("it is written");
+    path.display().to_string()
+}
+
+#[test]
+fn brokers_use_a_keystore_and_check_the_certificates_of_clients() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [broker, client, stranger] =
+        ["broker", "client", "stranger"].map(|name| write_store(folder.path(), name));
+    for (client_auth, needs_certificate) in [("required", true), ("requested", false)] {
+        let options = format!(
+            "--controllers 1 --brokers 1 --set ssl.keystore.location={broker} \
+             --set ssl.truststore.location={client} --set ssl.client.auth={client_auth}"
+        );
+        let up = Up::start(&options, folder.path());
+        let is_accepted = |line: &str| {
+            let properties =
+                format!("security.protocol=SSL\nssl.truststore.location={broker}\n{line}");
+            snapshot(&up, &properties).code == Some(0)
+        };
+        assert!(is_accepted(&format!("ssl.keystore.location={client}")));
+        assert!(!is_accepted(&format!("ssl.keystore.location={stranger}")));
+        assert_eq!(is_accepted(""), !needs_certificate);
+    }
+}
+
+#[test]
+fn security_that_would_not_hold_is_refused() {
+    for (options, message) in [
+        ("--set sasl.enabled.mechanisms=PLAIN", "SASL has no users"),
+        ("--user a:b --set sasl.enabled.mechanisms=GSSAPI", "not have the mechanism `GSSAPI`"),
+        ("--tls --set ssl.cipher.suites=x", "does not have `ssl.cipher.suites`"),
+        ("--set ssl.keystore.password=x", "TLS has no key"),
+        ("--set ssl.keystore.location=missing", "cannot read `missing`"),
+        ("--tls --set ssl.client.auth=required", "no client is trusted"),
+        ("--tls --user a:b --set ssl.client.auth=required", "Kafka ignores `ssl.client.auth`"),
+        ("--set ssl.key.password=a --set listener.name.b.ssl.key.password=b", "has two values"),
+    ] {
+        let words: Vec<_> = ["up"].into_iter().chain(options.split(' ')).collect();
+        assert_has(&rehearsal(&words).err, &[message]);
+    }
 }
