@@ -855,6 +855,11 @@ impl Log {
         cx.emit(BrokerEvent::CorruptRecords { partition: self.partition.clone(), offset });
     }
 
+    /// The largest timestamp of any record, or -1.
+    pub fn max_timestamp(&self) -> i64 {
+        self.segments.iter().map(|segment| segment.max_timestamp_and_offset.0).max().unwrap_or(-1)
+    }
+
     /// The timestamp and offset of the first record with at least this timestamp (ms). A compressed
     /// batch is treated as one record with its largest timestamp and first offset.
     pub fn fetch_offset_by_timestamp(

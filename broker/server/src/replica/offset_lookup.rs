@@ -12,7 +12,7 @@ use kafka_wire::messages::offset_for_leader_epoch_response::{
     EpochEndOffset, OffsetForLeaderTopicResult,
 };
 use kafka_wire::{Response, error};
-use machine::defect;
+use machine::{SortedMap, defect};
 
 use super::hosted_partitions::LocalReplicas;
 use super::partition::Partition;
@@ -24,6 +24,12 @@ use crate::log::Log;
 pub(super) const LATEST_TIMESTAMP: i64 = -1;
 /// The special timestamp for the first offset.
 pub(super) const EARLIEST_TIMESTAMP: i64 = -2;
+/// For the record with the largest timestamp (KIP-734).
+const MAX_TIMESTAMP: i64 = -3;
+/// These are about tiered storage (KIP-405, KIP-1005, KIP-1023). Without it, all records are local.
+const EARLIEST_LOCAL_TIMESTAMP: i64 = -4;
+const LATEST_TIERED_TIMESTAMP: i64 = -5;
+const EARLIEST_PENDING_UPLOAD_TIMESTAMP: i64 = -6;
 
 #[derive(Debug)]
 pub(super) struct OffsetLookup {
@@ -56,7 +62,18 @@ impl OffsetLookup {
                 let read_committed = request.isolation_level == 1;
                 let mut topics = Vec::with_capacity(request.topics.len());
                 for topic in &request.topics {
+                    let mut counts: SortedMap<i32, usize> = SortedMap::new();
+                    for requested in &topic.partitions {
+                        *counts.entry(requested.partition_index).or_default() += 1;
+                    }
                     let partitions = topic.partitions.iter().map(|requested| {
+                        let refused =
+                            |code| Ok(self.partition_offset(requested.partition_index, Err(code)));
+                        if counts[&requested.partition_index] > 1 && self.version > 0 {
+                            return refused(error::INVALID_REQUEST);
+                        } else if !is_supported(requested.timestamp, self.version) {
+                            return refused(error::UNSUPPORTED_VERSION);
+                        }
                         let found = find_offset(
                             &topic.name,
                             requested,
@@ -132,6 +149,19 @@ impl OffsetLookup {
     }
 }
 
+/// Whether a request of this version may have this timestamp (KAFKA-17331). Brokers before 3.9
+/// search for an unknown one as if it were a time, and their wrong answer is not simulated.
+fn is_supported(timestamp: i64, version: i16) -> bool {
+    match timestamp {
+        EARLIEST_TIMESTAMP.. => true,
+        MAX_TIMESTAMP => version >= 7,
+        EARLIEST_LOCAL_TIMESTAMP => version >= 8,
+        LATEST_TIERED_TIMESTAMP => version >= 9,
+        EARLIEST_PENDING_UPLOAD_TIMESTAMP => version >= 11,
+        _ => false,
+    }
+}
+
 /// Separates error codes for the response from operations that are blocked.
 fn code_or_blocked<T>(result: Result<T, RequestError>) -> Result<Result<T, i16>, BlockedOn> {
     match result {
@@ -186,15 +216,19 @@ fn find_offset(
     let (timestamp, offset, leader_epoch) = match timestamp {
         LATEST_TIMESTAMP if is_lagging => return Err(error::OFFSET_NOT_AVAILABLE.into()),
         LATEST_TIMESTAMP => (-1, end, partition.leader_epoch()),
-        EARLIEST_TIMESTAMP => {
+        LATEST_TIERED_TIMESTAMP | EARLIEST_PENDING_UPLOAD_TIMESTAMP => return Ok(None),
+        EARLIEST_TIMESTAMP | EARLIEST_LOCAL_TIMESTAMP => {
             let start = log.log_start_offset();
             (-1, start, leader_epoch_at(log, start))
         }
-        timestamp => match log.fetch_offset_by_timestamp(timestamp, cx)? {
-            Some((at, offset)) if offset < end => (at, offset, leader_epoch_at(log, offset)),
-            _ if is_lagging => return Err(error::OFFSET_NOT_AVAILABLE.into()),
-            _ => return Ok(None),
-        },
+        timestamp => {
+            let since = if timestamp == MAX_TIMESTAMP { log.max_timestamp() } else { timestamp };
+            match log.fetch_offset_by_timestamp(since, cx)? {
+                Some((at, offset)) if offset < end => (at, offset, leader_epoch_at(log, offset)),
+                _ if is_lagging => return Err(error::OFFSET_NOT_AVAILABLE.into()),
+                _ => return Ok(None),
+            }
+        }
     };
     Ok(Some(TimestampAndOffset { timestamp, offset, leader_epoch }))
 }

@@ -425,7 +425,7 @@ fn logs_are_described_by_size_and_searched_by_time() {
         RECORD_BATCH_OVERHEAD, Record, RecordBatchHeader, build_batch, with_records,
     };
     use m::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-    let mut cluster = cluster(table::V2_5);
+    let mut cluster = cluster(table::V4_4);
     let topic = topic_name("my_topic");
     let records =
         build_batch(&[10, 30, 20].map(|timestamp| Record { timestamp, key: None, value: None }));
@@ -452,14 +452,33 @@ fn logs_are_described_by_size_and_searched_by_time() {
         let sizes = dir.topics.iter().flat_map(|it| &it.partitions).map(|it| it.partition_size);
         assert_eq!((&*dir.log_dir, sizes.collect()), ("/data", expected));
     }
-    for (time, expected) in [(0, (0, 10)), (20, (1, 30)), (31, (-1, -1))] {
-        let partitions = vec![ListOffsetsPartition::default().with_timestamp(time)];
-        let topic =
-            ListOffsetsTopic::default().with_name(topic.clone()).with_partitions(partitions);
+    let mut search = |times: &[i64], version| {
+        let partitions = times.iter().map(|it| ListOffsetsPartition::default().with_timestamp(*it));
+        let topic = ListOffsetsTopic::default()
+            .with_name(topic.clone())
+            .with_partitions(partitions.collect());
         let request = m::ListOffsetsRequest::default().with_topics(vec![topic]);
-        let found = call!(cluster, 1, ListOffsets 5, request).topics[0].partitions.remove(0);
-        assert_eq!((found.offset, found.timestamp), expected);
-    }
+        let Some(Response::ListOffsets(body)) = cluster.request(1, request, version) else {
+            panic!("ListOffsets is answered")
+        };
+        let found = &body.topics[0].partitions[0];
+        if found.error_code == error::NONE {
+            Ok((found.offset, found.timestamp))
+        } else {
+            Err(found.error_code)
+        }
+    };
+    assert_eq!(search(&[0], 5), Ok((0, 10)));
+    assert_eq!(search(&[20], 5), Ok((1, 30)));
+    assert_eq!(search(&[31], 5), Ok((-1, -1)));
+    let max_timestamp = -3;
+    assert_eq!(search(&[max_timestamp], 7), Ok((1, 30)));
+    assert_eq!(search(&[max_timestamp], 6), Err(error::UNSUPPORTED_VERSION));
+    let earliest_local = -4;
+    assert_eq!(search(&[earliest_local], 8), Ok((0, -1)));
+    let latest_tiered = -5;
+    assert_eq!(search(&[latest_tiered], 9), Ok((-1, -1)));
+    assert_eq!(search(&[0, 20], 9), Err(error::INVALID_REQUEST));
 }
 
 #[test]
