@@ -2,6 +2,7 @@
 //! connections, replicas and coordinators. Its control plane tells it what to lead and follow, and
 //! handles its [`BrokerOutput`]s. Requests are dispatched in [`kafka_apis`].
 
+mod alter_replica_log_dirs;
 mod describe_log_dirs;
 mod describe_producers;
 mod disabled_groups;

@@ -6,6 +6,7 @@ use std::mem::take;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::{Request, Response, error};
 
+use super::alter_replica_log_dirs::alter_replica_log_dirs;
 use super::describe_log_dirs::describe_log_dirs;
 use super::describe_producers::describe_producers;
 use super::leader_hints::needs_leader_hints;
@@ -62,6 +63,11 @@ impl KafkaBroker {
             Request::WriteTxnMarkers(body) => self.handle_write_txn_markers(id, body, cx),
             Request::DeleteRecords(body) => {
                 replicas.delete_records(id, &body, metadata, cx, events)
+            }
+            Request::AlterReplicaLogDirs(body) => {
+                let response =
+                    alter_replica_log_dirs(&body, &self.config.log_dir, &replicas.log_manager);
+                self.socket_server.send_response(id, &response.into(), cx);
             }
             Request::DescribeLogDirs(body) => {
                 let response =

@@ -482,6 +482,26 @@ fn logs_are_described_by_size_and_searched_by_time() {
 }
 
 #[test]
+fn a_replica_can_only_move_to_the_directory_in_which_it_is() {
+    use m::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+    let mut cluster = cluster(table::V2_5);
+    let topic = AlterReplicaLogDirTopic::default()
+        .with_name(topic_name("my_topic"))
+        .with_partitions(vec![0]);
+    for (broker, path, expected) in [
+        (1, "/data", error::NONE),
+        (1, "/other", error::LOG_DIR_NOT_FOUND),
+        (2, "/data", error::REPLICA_NOT_AVAILABLE),
+    ] {
+        let dir =
+            AlterReplicaLogDir::default().with_path(path.into()).with_topics(vec![topic.clone()]);
+        let request = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
+        let response = call!(cluster, broker, AlterReplicaLogDirs 1, request);
+        assert_eq!(response.results[0].partitions[0].error_code, expected);
+    }
+}
+
+#[test]
 fn there_is_no_authorizer() {
     let mut cluster = Cluster::start(table::V2_5, 1, &[]);
     let create = m::CreateAclsRequest::default().with_creations(vec![Default::default()]);
