@@ -45,7 +45,8 @@ impl ApiVersionRanges {
     pub fn for_controller(release: &'static KafkaRelease) -> Self {
         Self::matching(release, |api| match api {
             Api::DescribeQuorum | Api::AddRaftVoter | Api::RemoveRaftVoter => false,
-            _ => api == Api::ApiVersions || api.is_for_controller() || api.is_forwarded(),
+            Api::ApiVersions | Api::DescribeConfigs | Api::DescribeCluster => true,
+            _ => api.is_for_controller() || api.is_forwarded(),
         })
     }
 
@@ -82,6 +83,9 @@ impl Api {
                 | Self::ElectLeaders
                 | Self::AlterPartitionReassignments
                 | Self::ListPartitionReassignments
+                | Self::UpdateFeatures
+                | Self::UnregisterBroker
+                | Self::UnregisterController
                 | Self::DescribeQuorum
                 | Self::AddRaftVoter
                 | Self::RemoveRaftVoter

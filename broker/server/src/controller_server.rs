@@ -6,8 +6,12 @@
 //! because it may tell of them. If the leadership ends first, it becomes NOT_CONTROLLER, although
 //! the next leader may still commit the records.
 
+mod alter_configs;
 mod controller_apis;
 mod controller_registration_manager;
+mod delete_topics;
+mod describe;
+mod update_features;
 
 use std::collections::VecDeque;
 
@@ -90,6 +94,10 @@ impl ControllerServer {
         }
     }
 
+    pub fn set_features(&mut self, features: m::ApiVersionsResponse) {
+        self.socket_server.set_features(features);
+    }
+
     /// Whether the input is about one of its connections.
     pub fn owns(&self, input: &Input) -> bool {
         match input {
@@ -118,13 +126,14 @@ impl ControllerServer {
     pub fn handle(
         &mut self,
         input: &Input,
+        image: &MetadataImage,
         raft: &mut KafkaRaftClient,
         cx: &mut BrokerContext<'_>,
     ) {
         let Some(registration) = &mut self.registration else { return };
         registration.handle(input, cx);
         self.socket_server.handle(input, cx);
-        self.process_requests(raft, cx);
+        self.process_requests(image, raft, cx);
         while let (Input::Woke, Some(leadership)) = (input, &mut self.leadership)
             && cx.with_component("controller", BrokerEvent::Controller, |cx| {
                 leadership.controller.run_task(cx)
@@ -157,7 +166,7 @@ impl ControllerServer {
             }
             _ => {}
         }
-        self.process_requests(raft, cx);
+        self.process_requests(image, raft, cx);
     }
 
     fn claim(
@@ -170,6 +179,7 @@ impl ControllerServer {
         let own = &self.config;
         cx.emit(BrokerEvent::Controller(ControllerEvent::Activated { epoch }));
         let config = QuorumControllerConfig {
+            node_id: own.id,
             release: own.release,
             mechanisms: own.kraft_mechanisms.clone(),
             cluster_id: raft.cluster_id().to_owned(),
@@ -237,14 +247,33 @@ impl ControllerServer {
         }
     }
 
-    fn process_requests(&mut self, raft: &mut KafkaRaftClient, cx: &mut BrokerContext<'_>) {
-        while let Some(IncomingRequest { id, body, .. }) = self.socket_server.next_request(cx) {
+    fn process_requests(
+        &mut self,
+        image: &MetadataImage,
+        raft: &mut KafkaRaftClient,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        while let Some(IncomingRequest { id, listener, body, .. }) =
+            self.socket_server.next_request(cx)
+        {
             self.socket_server.release_handler(id);
-            if let Request::Envelope(envelope) = *body {
-                self.handle_envelope(id, envelope.request_data, raft, cx);
-            } else {
-                let request = ControllerRequest { id, body, forwarded: None, last_offset: None };
-                self.handle_request(request, raft, cx);
+            match *body {
+                Request::Envelope(envelope) => {
+                    self.handle_envelope(id, envelope.request_data, raft, cx)
+                }
+                Request::DescribeCluster(body) => {
+                    let response = describe::describe_cluster(&body, &listener, image, raft);
+                    self.socket_server.send_response(id, &response.into(), cx);
+                }
+                Request::DescribeConfigs(body) => {
+                    let response = describe::describe_configs(&body, image, &self.config);
+                    self.socket_server.send_response(id, &response.into(), cx);
+                }
+                _ => {
+                    let request =
+                        ControllerRequest { id, body, forwarded: None, last_offset: None };
+                    self.handle_request(request, raft, cx);
+                }
             }
         }
         while let Some((id, frame)) = self.socket_server.next_raft_request() {
@@ -289,7 +318,12 @@ impl ControllerServer {
         let Some(leadership) = &mut self.leadership else { return self.refuse(&request, cx) };
         let config = &self.config;
         let controller = Some(&mut leadership.controller);
-        let apis = ControllerApis { config, controller, next_offset: raft.next_append_offset() };
+        let apis = ControllerApis {
+            config,
+            controller,
+            next_offset: raft.next_append_offset(),
+            kraft_version: raft.kraft_version(),
+        };
         let Some(response) = apis.handle(&request.body, cx) else {
             return self.socket_server.close_connection(request.id, cx);
         };
@@ -332,7 +366,7 @@ impl ControllerServer {
         }
         let config = &self.config;
         let next_offset = Offset::UNKNOWN;
-        let standby = ControllerApis { config, controller: None, next_offset };
+        let standby = ControllerApis { config, controller: None, next_offset, kraft_version: 0 };
         match standby.handle(&request.body, cx) {
             Some(response) => self.socket_server.send_response(request.id, &response, cx),
             None => self.socket_server.close_connection(request.id, cx),

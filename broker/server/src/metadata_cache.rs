@@ -6,7 +6,7 @@ use kafka_wire::messages as m;
 use kafka_wire::messages::update_metadata_request::UpdateMetadataPartitionState;
 use machine::SortedMap;
 
-use crate::config::Endpoint;
+use crate::config::{DynamicBrokerConfig, Endpoint};
 use crate::event::PartitionLeaders;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +28,9 @@ pub struct MetadataCache {
     pub controller: Option<BrokerId>,
     /// Live brokers with their endpoints and racks.
     pub brokers: SortedMap<BrokerId, (Vec<Endpoint>, Option<String>)>,
+    /// The same for those that are registered, but fenced. With ZooKeeper there are none.
+    pub fenced_brokers: SortedMap<BrokerId, (Vec<Endpoint>, Option<String>)>,
+    pub broker_config: DynamicBrokerConfig,
     pub topics: SortedMap<Arc<str>, SortedMap<i32, PartitionMetadata>>,
     /// Since 2.8 (KIP-516).
     topic_ids: SortedMap<Arc<str>, Uuid>,

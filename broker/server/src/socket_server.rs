@@ -147,6 +147,8 @@ pub struct SocketServer {
     release: &'static KafkaRelease,
     api_versions: ApiVersionRanges,
     sasl: Option<Arc<dyn SaslProvider>>,
+    /// What ApiVersions says about features.
+    features: m::ApiVersionsResponse,
     /// False until the broker is registered.
     processing_requests: bool,
     connections: SortedMap<Conn, Connection>,
@@ -177,6 +179,7 @@ impl SocketServer {
             release: config.release,
             api_versions,
             sasl: config.sasl.clone(),
+            features: m::ApiVersionsResponse::default(),
             processing_requests: false,
             connections: SortedMap::new(),
             memory: ConnectionMemory::new(config.request_bytes_max),
@@ -321,7 +324,7 @@ impl SocketServer {
             let body = match body {
                 Some(body) if !matches!(*body, Request::ApiVersions(_)) => body,
                 _ => {
-                    let response = self.api_versions_response(body.is_some());
+                    let response = self.api_versions_response(body.is_some(), version);
                     let frame = encode_response(&response, version, correlation_id);
                     self.write_response(conn, frame, cx);
                     continue;
@@ -344,11 +347,15 @@ impl SocketServer {
         None
     }
 
+    pub fn set_features(&mut self, features: m::ApiVersionsResponse) {
+        self.features = features;
+    }
+
     /// Lists all APIs. A client that used an unsupported version receives an error and retries with
     /// version 0; since 2.4 (KIP-511), this error response contains the supported versions of
     /// ApiVersions.
     #[cold]
-    fn api_versions_response(&self, is_supported: bool) -> Response {
+    fn api_versions_response(&self, is_supported: bool, version: i16) -> Response {
         let is_listed =
             |api: Api| is_supported || (api == Api::ApiVersions && self.release.has_api(api, 3));
         let ranges = self.api_versions.ranges.iter().filter(|(api, _)| is_listed(**api));
@@ -362,7 +369,10 @@ impl SocketServer {
             ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max)
         });
         let code = if is_supported { error::NONE } else { error::UNSUPPORTED_VERSION };
-        m::ApiVersionsResponse::default().with_error_code(code).with_api_keys(keys.collect()).into()
+        let mut response = self.features.clone();
+        // Older clients fail on a feature whose lowest level is 0 (KAFKA-17011).
+        response.supported_features.retain(|feature| version >= 4 || feature.min_version > 0);
+        response.with_error_code(code).with_api_keys(keys.collect()).into()
     }
 
     /// Completes a request with a response.

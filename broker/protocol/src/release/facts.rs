@@ -26,6 +26,10 @@ pub struct BrokerBehaviour {
     /// The last message of SCRAM must have the server's nonce and nothing before it. librdkafka
     /// before 2.6.1 puts its own there.
     pub requires_exact_scram_nonce: bool,
+    /// Metadata tells that the name of a topic is invalid even if it may not create the topic.
+    pub validates_unknown_topics: bool,
+    /// The error code for a change of a config that does not fit its type.
+    pub invalid_config_error: i16,
     /// A follower answers the fetches of consumers.
     pub serves_consumers_as_follower: bool,
 }
@@ -155,7 +159,7 @@ pub enum ConfigChange {
     NewDefault(&'static str, &'static str),
     /// The prefixes of new keys that are accepted, but have no effect here.
     AddedUnmodelled(&'static [&'static str]),
-    /// New configs of topics that are accepted, but neither have an effect nor are described.
+    /// New configs of topics that are checked and described, but have no effect here.
     AddedUnmodelledForTopics(&'static [&'static str]),
 }
 

@@ -12,7 +12,7 @@ use super::facts::ConfigChange::{
 use super::facts::*;
 use super::kraft_mechanisms::*;
 use super::{KafkaRelease, StandsFor};
-use crate::Api;
+use crate::{Api, error};
 
 /// The releases, oldest first, and `fixed` beside the one that it repairs.
 pub(super) const ROWS: &[&KafkaRelease] =
@@ -98,6 +98,8 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
         has_static_quotas: true,
         stores_epoch_at_shutdown: false,
         requires_exact_scram_nonce: false,
+        validates_unknown_topics: false,
+        invalid_config_error: error::INVALID_REQUEST,
         serves_consumers_as_follower: false,
     },
     coordinators: CoordinatorBehaviour {
@@ -376,6 +378,9 @@ const V3_0: &KafkaRelease = &KafkaRelease {
         (Api::CreateAcls, 3),
         (Api::DeleteAcls, 3),
         (Api::DescribeLogDirs, 4),
+        (Api::UpdateFeatures, 1),
+        (Api::UnregisterBroker, 0),
+        (Api::ListConfigResources, 0),
         (Api::DescribeQuorum, 2),
         (Api::AlterPartition, 3),
         (Api::Envelope, 0),
@@ -455,6 +460,8 @@ const V3_0: &KafkaRelease = &KafkaRelease {
         },
         has_static_quotas: false,
         stores_epoch_at_shutdown: true, // KIP-966
+        validates_unknown_topics: true,
+        invalid_config_error: error::INVALID_CONFIG,
         ..V2_8.broker
     },
     client_defaults: ClientDefaults {
@@ -529,6 +536,7 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
             (Api::ConsumerGroupDescribe, 1),
             (Api::EndTxn, 5),
             (Api::TxnOffsetCommit, 5),
+            (Api::UpdateFeatures, 2),
             (Api::DescribeCluster, 2),
         ])
         // KIP-896
@@ -613,6 +621,7 @@ pub const V4_1: &KafkaRelease = &KafkaRelease {
             (Api::AlterShareGroupOffsets, 0),
             (Api::DeleteShareGroupOffsets, 0),
             (Api::AlterPartitionReassignments, 1),
+            (Api::ListConfigResources, 1),
         ])
         .starting_at(&[
             (Api::ShareGroupHeartbeat, 1),
@@ -702,6 +711,7 @@ pub const V4_4: &KafkaRelease = &KafkaRelease {
         (Api::ApiVersions, 5),
         (Api::TxnOffsetCommit, 6),
         (Api::DeleteGroups, 3),
+        (Api::UnregisterController, 0),
         (Api::StreamsGroupHeartbeat, 1),
         (Api::StreamsGroupDescribe, 1),
     ]),

@@ -62,8 +62,8 @@ pub enum OperationResult {
     /// A topic was created or got more partitions: its whole assignment, and the topic's own config
     /// if it is new.
     Partitions(ReplicaAssignment, TopicConfigOverrides),
-    /// The topic's own config, and the dynamic defaults of the cluster.
-    Config(TopicConfigOverrides, TopicConfigOverrides),
+    /// The topic's own config.
+    Config(TopicConfigOverrides),
 }
 
 pub type TopicConfigOverrides = SortedMap<String, String>;
@@ -106,13 +106,12 @@ pub fn write_znode(
     ZkCall::request(write(operation), |reply, _| then(reply.map(drop)))
 }
 
-/// Writes the config of a topic (`setOrCreateEntityConfigs`).
+/// Writes the config of a topic or a broker (`setOrCreateEntityConfigs`).
 pub fn set_or_create_config(
-    topic: &str,
+    path: Arc<str>,
     config: &TopicConfigOverrides,
     then: impl FnOnce() -> Operation + Send + 'static,
 ) -> Operation {
-    let path = znode::config_path(topic);
     let json = znode::config_json(config);
     write_znode(set_data(path.clone(), json.clone(), -1), move |reply| match reply {
         Ok(()) => then(),
@@ -177,6 +176,14 @@ pub struct AdminRequest {
     /// `None` if it does not wait.
     pub timeout_ms: Option<i32>,
     pub respond: Responder,
+}
+
+impl AdminRequest {
+    /// A request without operations.
+    pub fn answered(response: impl Into<Response>) -> Self {
+        let response = response.into();
+        Self { operations: Vec::new(), timeout_ms: None, respond: Box::new(|_, _, _| response) }
+    }
 }
 
 /// Builds the response from the results, which are in the order of the operations.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use kafka_wire::Api;
 use kafka_wire::id::Uuid;
 use kafka_wire::messages as m;
-use kafka_wire::messages::StrBytes;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{ApiError, error};
 use m::create_topics_request::CreatableTopic;
@@ -18,7 +17,7 @@ use super::admin_request::{
     TopicConfigOverrides, controller_operations, done, error_and_message, failed,
     registered_brokers, set_or_create_config, write_znode, zk_failed,
 };
-use super::configs::topic_config_entries;
+use super::describe_configs::ConfigHelper;
 use super::replica_assignment::{
     AssignmentStart, BrokerMetadata, RackAwareMode, ReplicaAssignment, assign_replicas_to_brokers,
     validate_replica_assignment,
@@ -57,7 +56,8 @@ pub fn create_topics(
         respond: Box::new(move |results, config, cache| {
             let topics = results.into_iter().map(|result| {
                 let id = if result.1.is_ok() { cache.topic_id(&result.0) } else { Uuid::ZERO };
-                topic_result(result, version, config).with_topic_id(id)
+                let configs = ConfigHelper { config, dynamic: &cache.broker_config };
+                topic_result(result, version, configs).with_topic_id(id)
             });
             m::CreateTopicsResponse::default().with_topics(topics.collect()).into()
         }),
@@ -74,9 +74,13 @@ pub fn requested_config(
         let null =
             || invalid(format!("Null value not supported for topic configs : {}", &*entry.name));
         let value = entry.value.as_deref().ok_or_else(null)?;
+        // DescribeConfigs could not return it.
+        if i16::try_from(value.len()).is_err() {
+            return Err(invalid("A config value is longer than 32767 bytes.".to_owned()));
+        }
         overrides.insert(entry.name.to_string(), value.to_owned());
     }
-    config.topic_defaults.with_overrides(&overrides).map_err(invalid)?;
+    config.check_topic_config(&overrides).map_err(invalid)?;
     Ok(overrides)
 }
 
@@ -266,7 +270,7 @@ impl NewTopic {
         if validate_only {
             return done(created);
         }
-        set_or_create_config(&name.clone(), &config, move || {
+        set_or_create_config(znode::config_path(&name), &config, move || {
             write_znode(create(znode::topic_path(&name), Some(json)), move |reply| match reply {
                 Ok(()) => done(created),
                 Err(ErrorCode(NODE_EXISTS)) => {
@@ -279,7 +283,11 @@ impl NewTopic {
 }
 
 /// Since version 5 (KIP-525), the response also describes the new topic.
-fn topic_result(topic: ResourceResult, version: i16, config: &KafkaConfig) -> CreatableTopicResult {
+fn topic_result(
+    topic: ResourceResult,
+    version: i16,
+    configs: ConfigHelper<'_>,
+) -> CreatableTopicResult {
     let (name, result) = topic;
     let (code, message) = error_and_message(&result);
     let mut response = CreatableTopicResult::default()
@@ -294,20 +302,20 @@ fn topic_result(topic: ResourceResult, version: i16, config: &KafkaConfig) -> Cr
         let replicas = partitions.values().next().map_or(0, Vec::len);
         response.num_partitions = i32::try_from(partitions.len()).unwrap_or(i32::MAX);
         response.replication_factor = i16::try_from(replicas).unwrap_or(i16::MAX);
-        response.configs = Some(created_topic_configs(overrides, config));
+        response.configs = Some(created_topic_configs(overrides, configs));
     }
     response
 }
 
 pub fn created_topic_configs(
     overrides: &TopicConfigOverrides,
-    config: &KafkaConfig,
+    configs: ConfigHelper<'_>,
 ) -> Vec<CreatableTopicConfigs> {
-    let configs = topic_config_entries(overrides, config).into_iter().map(|entry| {
+    let entries = configs.topic_entries(overrides).into_iter().map(|entry| {
         CreatableTopicConfigs::default()
-            .with_name(StrBytes::from_static_str(entry.name))
-            .with_value(entry.value.map(Into::into))
-            .with_config_source(entry.source)
+            .with_name(entry.name)
+            .with_value(entry.value)
+            .with_config_source(entry.config_source)
     });
-    configs.collect()
+    entries.collect()
 }

@@ -7,11 +7,14 @@
 
 mod acls;
 mod admin_request;
-mod configs;
+mod alter_configs;
 mod create_partitions;
 mod create_topics;
 mod delete_topics;
+mod describe_cluster;
+mod describe_configs;
 mod find_coordinator;
+mod list_config_resources;
 mod replica_assignment;
 mod topic_metadata;
 use std::sync::Arc;
@@ -21,19 +24,23 @@ use kafka_wire::{ApiError, Request, Response, error};
 use machine::{Duration, Instant, SortedMap};
 use zookeeper::wire::client::Response as ZkResponse;
 
-use crate::config::KafkaConfig;
+use crate::config::{ConfigResource, KafkaConfig};
 use crate::event::BrokerContext;
 use crate::metadata_cache::MetadataCache;
 use crate::replica::RequestId;
 use crate::zk::{CallContext, Continuation, RequestOwner, ZkCall, ZkError};
 use admin_request::{AdminRequest, ResourceResult, Responder};
 
+pub use acls::TOPIC_OPERATIONS;
 pub use admin_request::{
     AdminDependencies, AutoCreatedTopic, Operation, OperationResult, RequestContext, TopicStore,
     error_and_message,
 };
-pub use configs::{CHANGES_MAX, apply_changes};
+pub use alter_configs::{ConfigChanges, apply_changes};
 pub use create_topics::{created_topic_configs, requested_config};
+pub use delete_topics::topics_to_delete;
+pub use describe_cluster::{EndpointType, describe_cluster};
+pub use describe_configs::ConfigHelper;
 
 /// The outputs of the admin manager, which the broker handles.
 #[derive(Clone, Debug, PartialEq)]
@@ -203,18 +210,27 @@ fn begin_request(
 ) -> AdminRequest {
     match request {
         Request::Metadata(body) => topic_metadata::metadata(&body, listener, context),
-        Request::DescribeCluster(body) => {
-            topic_metadata::describe_cluster(&body, listener, context)
-        }
+        Request::DescribeCluster(body) => AdminRequest::answered(
+            describe_cluster::describe_brokers(&body, listener, context.metadata_cache),
+        ),
         Request::FindCoordinator(body) => {
             find_coordinator::find_coordinator(&body, listener, context)
         }
         Request::CreateTopics(body) => create_topics::create_topics(&body, context),
         Request::CreatePartitions(body) => create_partitions::create_partitions(&body, context),
         Request::DeleteTopics(body) => delete_topics::delete_topics(&body, context),
-        Request::DescribeConfigs(body) => configs::describe_configs(&body, context),
-        Request::AlterConfigs(body) => configs::alter_configs(&body, context),
-        Request::IncrementalAlterConfigs(body) => configs::incremental_alter_configs(body, context),
+        Request::DescribeConfigs(body) => describe_configs::describe_configs(body, context),
+        Request::AlterConfigs(body) => alter_configs::alter_configs((&body).into(), context),
+        Request::IncrementalAlterConfigs(body) => {
+            alter_configs::alter_configs((&body).into(), context)
+        }
+        Request::ListConfigResources(body) => {
+            AdminRequest::answered(list_config_resources::list_config_resources(
+                &body,
+                context.version,
+                context.metadata_cache,
+            ))
+        }
         Request::DescribeAcls(_) => acls::describe_acls(),
         Request::CreateAcls(body) => acls::create_acls(&body),
         Request::DeleteAcls(body) => acls::delete_acls(&body),
@@ -248,8 +264,8 @@ impl TopicStore for ZkTopicStore<'_> {
     }
 
     fn read_config(&self, topic: &str) -> Operation {
-        configs::read_topic_config(topic, |own| {
-            ZkCall::Done(Ok(OperationResult::Config(own, SortedMap::new())))
+        alter_configs::read_configs(ConfigResource::Topic(topic.to_owned()), |own| {
+            ZkCall::Done(Ok(OperationResult::Config(own)))
         })
     }
 }

@@ -11,6 +11,7 @@ use m::metadata_response::{
 };
 use machine::SortedSet;
 
+use super::acls::{CLUSTER_OPERATIONS, TOPIC_OPERATIONS};
 use super::admin_request::{
     AdminRequest, Operation, RequestContext, ResourceResult, error_and_message,
 };
@@ -53,6 +54,8 @@ pub fn metadata(
         existing
     });
     let listener = listener.to_owned();
+    let wants_topic_operations = body.include_topic_authorized_operations;
+    let wants_cluster_operations = body.include_cluster_authorized_operations;
     AdminRequest {
         operations,
         timeout_ms: None,
@@ -62,46 +65,22 @@ pub fn metadata(
                 None => cache.topics.keys().map(|name| view.topic(name)).collect(),
                 Some(existing) => existing.iter().map(|name| view.topic(name)).collect(),
             };
-            topics.extend(results.into_iter().map(missing_topic).chain(unknown_ids));
-            m::MetadataResponse::default()
+            topics.extend(results.into_iter().map(missing_topic));
+            if wants_topic_operations {
+                topics.iter_mut().for_each(|it| it.topic_authorized_operations = TOPIC_OPERATIONS);
+            }
+            topics.extend(unknown_ids);
+            let mut response = m::MetadataResponse::default();
+            if wants_cluster_operations {
+                response.cluster_authorized_operations = CLUSTER_OPERATIONS;
+            }
+            response
                 .with_brokers(view.brokers())
                 .with_cluster_id(Some(cache.cluster_id.clone().into()))
                 .with_controller_id(cache.controller.unwrap_or(BrokerId::NONE))
                 .with_topics(topics)
                 .into()
         }),
-    }
-}
-
-/// DescribeCluster (KIP-700): the same without topics.
-pub fn describe_cluster(
-    body: &m::DescribeClusterRequest,
-    listener: &str,
-    context: &RequestContext<'_, '_>,
-) -> AdminRequest {
-    let cache = context.metadata_cache;
-    let listener = listener.to_owned();
-    let view = ListenerMetadata { cache, listener, version: 0, release: context.config.release };
-    let brokers = view.brokers().into_iter().map(|broker| {
-        m::describe_cluster_response::DescribeClusterBroker::default()
-            .with_broker_id(broker.node_id)
-            .with_host(broker.host)
-            .with_port(broker.port)
-            .with_rack(broker.rack)
-    });
-    let response = m::DescribeClusterResponse::default();
-    let response = match body.endpoint_type {
-        1 => response
-            .with_cluster_id(cache.cluster_id.clone().into())
-            .with_controller_id(cache.controller.unwrap_or(BrokerId::NONE))
-            .with_brokers(brokers.collect()),
-        2 => response.with_error_code(error::MISMATCHED_ENDPOINT_TYPE),
-        _ => response.with_error_code(error::UNSUPPORTED_ENDPOINT_TYPE),
-    };
-    AdminRequest {
-        operations: Vec::new(),
-        timeout_ms: None,
-        respond: Box::new(|_, _, _| response.into()),
     }
 }
 
@@ -112,6 +91,11 @@ fn create_if_allowed(name: &str, allowed: bool, context: &mut RequestContext<'_,
     let allowed = allowed && context.config.auto_create_topics;
     if allowed {
         return auto_create_topic(name.to_owned(), context);
+    }
+    if context.config.release.broker.validates_unknown_topics
+        && topic_names::topic_name_error(name).is_some()
+    {
+        return ZkCall::Done(Err(error::INVALID_TOPIC_EXCEPTION.into()));
     }
     ZkCall::Done(Err(error::UNKNOWN_TOPIC_OR_PARTITION.into()))
 }

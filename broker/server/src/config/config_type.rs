@@ -5,8 +5,12 @@ use super::endpoint::split_list;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConfigType {
+    /// A 16-bit integer with this minimum.
+    Short(i64),
     /// A 32-bit integer with this minimum.
     Int(i64),
+    /// A 32-bit integer from the first to the second.
+    IntBetween(i64, i64),
     /// A 64-bit integer with this minimum.
     Long(i64),
     Boolean,
@@ -16,12 +20,32 @@ pub(crate) enum ConfigType {
     ValidString(&'static [&'static str]),
     /// A comma-separated list of these values.
     ValidList(&'static [&'static str]),
+    List,
+    /// `*`, or a list of `PARTITION:BROKER`.
+    ReplicaList,
 }
 
 pub(crate) const ANY_INT: ConfigType = ConfigType::Int(i32::MIN as i64);
 pub(crate) const ANY_LONG: ConfigType = ConfigType::Long(i64::MIN);
 
 impl ConfigType {
+    /// Its number in the protocol (`DescribeConfigsResponse.ConfigType`).
+    pub(crate) fn id(self) -> i8 {
+        match self {
+            Self::Boolean => 1,
+            Self::Text | Self::ValidString(_) => 2,
+            Self::Int(_) | Self::IntBetween(..) => 3,
+            Self::Short(_) => 4,
+            Self::Long(_) => 5,
+            Self::Double => 6,
+            Self::ValidList(_) | Self::List | Self::ReplicaList => 7,
+        }
+    }
+
+    pub(crate) fn is_list(self) -> bool {
+        self.id() == Self::List.id()
+    }
+
     /// Checks a value.
     ///
     /// # Errors
@@ -37,11 +61,18 @@ impl ConfigType {
         };
         let problem = match self {
             Self::Int(min) => number(min, value.parse::<i32>().ok().map(i64::from), "INT"),
+            Self::Short(min) => number(min, value.parse::<i16>().ok().map(i64::from), "SHORT"),
+            Self::IntBetween(min, max) => match value.parse::<i32>().ok().map(i64::from) {
+                Some(number) if number > max => Some(format!("Value must be no more than {max}")),
+                parsed => number(min, parsed, "INT"),
+            },
             Self::Long(min) => number(min, value.parse().ok(), "LONG"),
             Self::Boolean if parse_boolean(value).is_none() => {
                 Some("Expected value to be either true or false".to_owned())
             }
-            Self::Boolean | Self::Text => None,
+            Self::Boolean | Self::Text | Self::List => None,
+            Self::ReplicaList => (!is_replica_list(value))
+                .then(|| "Value must be * or a list of [partitionId]:[brokerId]".to_owned()),
             Self::Double => double_problem(value).map(str::to_owned),
             Self::ValidString(valid) => one_of(valid, value),
             Self::ValidList(valid) => split_list(value).find_map(|item| one_of(valid, item)),
@@ -53,6 +84,16 @@ impl ConfigType {
             }
         }
     }
+}
+
+/// `ThrottledReplicaListValidator`
+fn is_replica_list(value: &str) -> bool {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_replica = |item: &str| {
+        item.split_once(':')
+            .is_some_and(|(partition, broker)| is_number(partition) && is_number(broker))
+    };
+    value == "*" || split_list(value).all(is_replica)
 }
 
 /// `true` or `false`, ignoring case.

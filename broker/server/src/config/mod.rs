@@ -1,7 +1,9 @@
 //! The config of a broker: the modelled keys of `server.properties`, with the defaults of its
 //! version.
 
+mod config_resource;
 pub(crate) mod config_type;
+mod dynamic_broker_config;
 mod endpoint;
 pub(crate) mod keys;
 mod parse;
@@ -19,10 +21,13 @@ use machine::{Duration, SortedMap};
 use crate::mechanism::Mechanisms;
 use crate::sasl::SaslProvider;
 
+pub use config_resource::ConfigResource;
+pub use dynamic_broker_config::DynamicBrokerConfig;
+pub(crate) use dynamic_broker_config::is_dynamic;
 pub use endpoint::Endpoint;
 pub use record_config::{RecordConfig, is_record_key};
 pub use topic::TopicConfig;
-pub(crate) use topic::{TOPIC_KEYS, topic_key};
+use topic::{TOPIC_KEYS, TopicKey, UNMODELLED_TOPIC_KEYS, topic_key};
 
 /// The maximum number of listeners of a broker here.
 pub const LISTENERS_MAX: usize = 8;
@@ -67,6 +72,15 @@ pub fn topic_keys() -> impl Iterator<Item = &'static str> {
 /// The broker key that has the default of a topic config.
 pub fn broker_key_of_topic_key(name: &str) -> Option<&'static str> {
     topic_key(name)?.broker_key
+}
+
+/// Whether a later release has removed a key of [`topic_keys`], together with that of the broker.
+pub fn is_removed_topic_key(name: &str, release: &'static KafkaRelease) -> bool {
+    TOPIC_KEYS.iter().any(|key| key.name == name && !has_topic_key(key, release))
+}
+
+fn has_topic_key(key: &TopicKey, release: &'static KafkaRelease) -> bool {
+    key.broker_key.is_none_or(|name| is_modelled_key(name, release))
 }
 
 /// The config of one broker or controller. Each field names its key.
@@ -314,6 +328,50 @@ impl fmt::Display for ConfigWarning {
 }
 
 impl KafkaConfig {
+    /// The topic configs of its release.
+    pub(crate) fn topic_keys(&self) -> impl Iterator<Item = &'static TopicKey> {
+        let modelled = TOPIC_KEYS.iter().filter(|key| has_topic_key(key, self.release));
+        let unmodelled = UNMODELLED_TOPIC_KEYS.iter().map(|(key, _)| key);
+        modelled.chain(unmodelled.filter(|key| self.topic_defaults.verbatim.contains_key(key.name)))
+    }
+
+    /// Checks the values that a client wants a topic to have (`LogConfig.validate`).
+    ///
+    /// # Errors
+    /// The message of Kafka's exception.
+    pub(crate) fn check_topic_config(&self, own: &SortedMap<String, String>) -> Result<(), String> {
+        if let Some(name) = own.keys().find(|name| is_removed_topic_key(name, self.release)) {
+            return Err(format!("Unknown topic config name: {name}"));
+        }
+        self.topic_defaults.with_overrides(own)?;
+        let is_true =
+            |value: Option<&String>| value.is_some_and(|it| it.eq_ignore_ascii_case("true"));
+        if is_true(own.get("remote.storage.enable"))
+            && !is_true(self.originals.get("remote.log.storage.system.enable"))
+        {
+            return Err("Tiered Storage functionality is disabled in the broker. Topic cannot be \
+                        configured with remote log storage."
+                .to_owned());
+        }
+        Ok(())
+    }
+
+    /// The value in `server.properties`. Each of the two keys for the id stands for the other.
+    pub(crate) fn static_value(&self, name: &str) -> Option<&str> {
+        let twin = match name {
+            "node.id" => "broker.id",
+            "broker.id" => "node.id",
+            _ => name,
+        };
+        self.originals.get(name).or_else(|| self.originals.get(twin)).map(String::as_str)
+    }
+
+    /// The default of a key that is modelled, or that is the default of a topic config.
+    pub(crate) fn default_value(&self, name: &str) -> Option<&'static str> {
+        let of_topic = UNMODELLED_TOPIC_KEYS.iter().find(|(key, _)| key.broker_key == Some(name));
+        broker_key_default(name, self.release).or(of_topic.map(|(_, default)| *default))
+    }
+
     pub fn raft_config(&self) -> RaftConfig {
         let advertised = self.advertised_controller_listeners.first();
         RaftConfig {

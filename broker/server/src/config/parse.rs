@@ -10,10 +10,10 @@ use super::config_type::parse_boolean;
 use super::endpoint::{Endpoint, parse_endpoints, split_list};
 use super::keys;
 use super::record_config::{TIMESTAMP_AFTER_MAX, TIMESTAMP_BEFORE_MAX};
-use super::topic::{TOPIC_KEYS, TopicConfig, duration_from_millis};
+use super::topic::{TOPIC_KEYS, TopicConfig, duration_from_millis, unmodelled_topic_key};
 use super::{
     ConfigError, ConfigWarning, GroupConfig, KafkaConfig, ProcessRoles, TransactionConfig,
-    has_broker_key, is_modelled_key,
+    broker_key_default, has_broker_key, is_modelled_key,
 };
 use crate::mechanism::{IsrWrite, Mechanisms, ProducerIdAllocation, Truncation};
 
@@ -388,7 +388,14 @@ impl BrokerProperties {
         }
         for change in self.release.config_changes.newest_first() {
             if let ConfigChange::AddedUnmodelledForTopics(names) = change {
-                names.iter().for_each(|name| config.set(name, ""));
+                for name in *names {
+                    let (key, default) = unmodelled_topic_key(name).expect("it has a default");
+                    let of_broker = key.broker_key.and_then(|broker| {
+                        let given = self.originals.get(broker).map(String::as_str);
+                        given.or_else(|| broker_key_default(broker, self.release))
+                    });
+                    config.set(name, of_broker.unwrap_or(default));
+                }
             }
         }
         config

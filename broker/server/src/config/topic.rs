@@ -3,6 +3,7 @@
 
 use machine::{Duration, SortedMap, SortedSet};
 
+use super::config_type::ConfigType::{Boolean, Int, IntBetween, Long};
 use super::config_type::{ANY_LONG, ConfigType, parse_boolean};
 use super::keys::{CLEANUP_POLICIES, COMPRESSION_TYPES, TIMESTAMP_TYPES, broker_key};
 use super::record_config::{RecordConfig, is_record_key};
@@ -56,7 +57,7 @@ pub struct TopicConfig {
 pub(crate) struct TopicKey {
     pub name: &'static str,
     pub config_type: ConfigType,
-    /// The broker key that provides the default; `None` if the default is empty.
+    /// The broker key that provides the default; `None` if there is none.
     pub broker_key: Option<&'static str>,
 }
 
@@ -64,8 +65,8 @@ const fn key(name: &'static str, config_type: ConfigType, broker_key: &'static s
     TopicKey { name, config_type, broker_key: Some(broker_key) }
 }
 
-const fn throttled_replicas(name: &'static str) -> TopicKey {
-    TopicKey { name, config_type: ConfigType::Text, broker_key: None }
+const fn without_broker_key(name: &'static str, config_type: ConfigType) -> TopicKey {
+    TopicKey { name, config_type, broker_key: None }
 }
 
 /// In alphabetical order.
@@ -76,9 +77,9 @@ pub(crate) const TOPIC_KEYS: &[TopicKey] = &[
     key("file.delete.delay.ms", ConfigType::Long(0), "log.segment.delete.delay.ms"),
     key("flush.messages", ConfigType::Long(0), "log.flush.interval.messages"),
     key("flush.ms", ConfigType::Long(0), "log.flush.interval.ms"),
-    throttled_replicas("follower.replication.throttled.replicas"),
+    without_broker_key("follower.replication.throttled.replicas", ConfigType::ReplicaList),
     key("index.interval.bytes", ConfigType::Int(0), "log.index.interval.bytes"),
-    throttled_replicas("leader.replication.throttled.replicas"),
+    without_broker_key("leader.replication.throttled.replicas", ConfigType::ReplicaList),
     key("max.compaction.lag.ms", ConfigType::Long(1), "log.cleaner.max.compaction.lag.ms"),
     key("max.message.bytes", ConfigType::Int(0), "message.max.bytes"),
     key("message.downconversion.enable", ConfigType::Boolean, "log.message.downconversion.enable"),
@@ -106,7 +107,36 @@ pub(crate) const TOPIC_KEYS: &[TopicKey] = &[
     key("unclean.leader.election.enable", ConfigType::Boolean, "unclean.leader.election.enable"),
 ];
 
-pub(crate) fn topic_key(name: &str) -> Option<&'static TopicKey> {
+/// The keys of later releases that have no effect here, each with its default. The table of
+/// releases says since when they exist.
+pub(super) const UNMODELLED_TOPIC_KEYS: &[(TopicKey, &str)] = &[
+    (key("compression.gzip.level", IntBetween(-1, 9), "compression.gzip.level"), "-1"),
+    (key("compression.lz4.level", IntBetween(1, 17), "compression.lz4.level"), "9"),
+    (key("compression.zstd.level", IntBetween(-131_072, 22), "compression.zstd.level"), "3"),
+    (without_broker_key("errors.deadletterqueue.group.enable", Boolean), "false"),
+    (key("local.retention.bytes", Long(-2), "log.local.retention.bytes"), "-2"),
+    (key("local.retention.ms", Long(-2), "log.local.retention.ms"), "-2"),
+    (key("max.decompressed.message.bytes", Int(1), "max.decompressed.message.bytes"), "2147483639"),
+    (
+        key("message.timestamp.after.max.ms", Long(0), "log.message.timestamp.after.max.ms"),
+        "9223372036854775807",
+    ),
+    (
+        key("message.timestamp.before.max.ms", Long(0), "log.message.timestamp.before.max.ms"),
+        "9223372036854775807",
+    ),
+    (key("remote.copy.lag.bytes", Long(-1), "log.remote.copy.lag.bytes"), "-1"),
+    (key("remote.copy.lag.ms", Long(-1), "log.remote.copy.lag.ms"), "0"),
+    (without_broker_key("remote.log.copy.disable", Boolean), "false"),
+    (without_broker_key("remote.log.delete.on.disable", Boolean), "false"),
+    (without_broker_key("remote.storage.enable", Boolean), "false"),
+];
+
+pub(super) fn unmodelled_topic_key(name: &str) -> Option<&'static (TopicKey, &'static str)> {
+    UNMODELLED_TOPIC_KEYS.iter().find(|(key, _)| key.name == name)
+}
+
+pub(super) fn topic_key(name: &str) -> Option<&'static TopicKey> {
     TOPIC_KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|index| &TOPIC_KEYS[index])
 }
 
@@ -133,7 +163,8 @@ impl TopicConfig {
             if !has_effect(name) && self.get(name).is_none_or(|default| default != value) {
                 config.ignored.insert(name.clone());
             }
-            let Some(key) = topic_key(name) else { continue };
+            let key = topic_key(name).or_else(|| Some(&unmodelled_topic_key(name)?.0));
+            let key = key.expect("the names were checked");
             key.config_type.check(name, value)?;
             config.set(name, value);
         }
@@ -205,8 +236,7 @@ impl TopicConfig {
             "delete.retention.ms" => self.delete_retention_ms.to_string(),
             "min.compaction.lag.ms" => self.compaction_lag_min_ms.to_string(),
             "max.compaction.lag.ms" => self.compaction_lag_max_ms.to_string(),
-            _ if topic_key(name).is_some() => self.verbatim.get(name).cloned().unwrap_or_default(),
-            _ => return None,
+            _ => self.verbatim.get(name)?.clone(),
         })
     }
 

@@ -13,6 +13,7 @@ use machine::Duration;
 use super::node_to_controller_channel_manager::{
     ControllerNodeProvider, NodeToControllerChannelManager,
 };
+use crate::admin::{ConfigChanges, topics_to_delete};
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
 use crate::kafka_broker::KafkaBroker;
@@ -142,50 +143,38 @@ fn error_response(request: &Request, code: i16) -> Response {
             response.into()
         }};
     }
+    macro_rules! whole {
+        ($kind:ident) => {
+            m::$kind::default().with_error_code(code).with_error_message(None).into()
+        };
+    }
+    let failures = std::iter::repeat(Err::<(), _>(code.into()));
     match request {
         Request::CreateTopics(body) => {
             each!(CreateTopicsResponse.topics, body.topics, |it| name = it.name)
         }
         Request::DeleteTopics(body) => {
-            each!(DeleteTopicsResponse.responses, body.topic_names, |it| name = it)
+            each!(
+                DeleteTopicsResponse.responses,
+                topics_to_delete(body),
+                |it| name = it.name,
+                topic_id = it.topic_id
+            )
         }
         Request::CreatePartitions(body) => {
             each!(CreatePartitionsResponse.results, body.topics, |it| name = it.name)
         }
-        Request::AlterConfigs(body) => each!(
-            AlterConfigsResponse.responses,
-            body.resources,
-            |it| resource_type = it.resource_type,
-            resource_name = it.resource_name
-        ),
-        Request::IncrementalAlterConfigs(body) => each!(
-            IncrementalAlterConfigsResponse.responses,
-            body.resources,
-            |it| resource_type = it.resource_type,
-            resource_name = it.resource_name
-        ),
+        Request::AlterConfigs(body) => ConfigChanges::from(body).response(failures),
+        Request::IncrementalAlterConfigs(body) => ConfigChanges::from(body).response(failures),
         Request::ElectLeaders(_) => m::ElectLeadersResponse::default().with_error_code(code).into(),
-        Request::AlterPartitionReassignments(_) => {
-            m::AlterPartitionReassignmentsResponse::default()
-                .with_error_code(code)
-                .with_error_message(None)
-                .into()
-        }
-        Request::ListPartitionReassignments(_) => m::ListPartitionReassignmentsResponse::default()
-            .with_error_code(code)
-            .with_error_message(None)
-            .into(),
-        Request::DescribeQuorum(_) => m::DescribeQuorumResponse::default()
-            .with_error_code(code)
-            .with_error_message(None)
-            .into(),
-        Request::AddRaftVoter(_) => {
-            m::AddRaftVoterResponse::default().with_error_code(code).with_error_message(None).into()
-        }
-        Request::RemoveRaftVoter(_) => m::RemoveRaftVoterResponse::default()
-            .with_error_code(code)
-            .with_error_message(None)
-            .into(),
+        Request::AlterPartitionReassignments(_) => whole!(AlterPartitionReassignmentsResponse),
+        Request::ListPartitionReassignments(_) => whole!(ListPartitionReassignmentsResponse),
+        Request::DescribeQuorum(_) => whole!(DescribeQuorumResponse),
+        Request::AddRaftVoter(_) => whole!(AddRaftVoterResponse),
+        Request::RemoveRaftVoter(_) => whole!(RemoveRaftVoterResponse),
+        Request::UpdateFeatures(_) => whole!(UpdateFeaturesResponse),
+        Request::UnregisterBroker(_) => whole!(UnregisterBrokerResponse),
+        Request::UnregisterController(_) => whole!(UnregisterControllerResponse),
         other => unreachable!("{} is not forwarded", other.api().name()),
     }
 }

@@ -11,6 +11,7 @@
 mod assignments_manager;
 mod broker_lifecycle_manager;
 mod broker_metadata_publisher;
+mod features;
 mod raft_apis;
 
 use kafka_wire::Malformed;
@@ -31,6 +32,7 @@ use crate::kafka_broker::{BrokerOutput, KafkaBroker, bind_failure};
 use assignments_manager::AssignmentsManager;
 use broker_lifecycle_manager::{BrokerLifecycleManager, BrokerState};
 use broker_metadata_publisher::BrokerMetadataPublisher;
+use features::features_response;
 use raft_apis::RaftApis;
 
 pub struct KafkaRaftServer {
@@ -83,7 +85,7 @@ impl ControlPlane for KafkaRaftServer {
                 self.start_broker(cx)
             }
             (_, Some(controller)) if controller.owns(input) => {
-                controller.handle(input, &mut self.raft, cx)
+                controller.handle(input, &self.image, &mut self.raft, cx)
             }
             _ => {
                 cx.with_component("raft", BrokerEvent::Raft, |cx| self.raft.handle(input, cx));
@@ -206,7 +208,7 @@ impl KafkaRaftServer {
         if let Some(controller) = &mut self.controller
             && controller.wake_at().is_some_and(|at| at <= now)
         {
-            controller.handle(&Input::Woke, &mut self.raft, cx);
+            controller.handle(&Input::Woke, &self.image, &mut self.raft, cx);
         }
     }
 
@@ -224,6 +226,9 @@ impl KafkaRaftServer {
                 controller.on_raft_output(&output, &self.image, &mut self.raft, cx);
             }
         }
+        if delta.has_features {
+            self.publish_features();
+        }
         if !delta.is_empty()
             && matches!(self.state, ProcessStatus::AwaitingUnfence | ProcessStatus::Started)
             && self.roles.broker
@@ -231,6 +236,17 @@ impl KafkaRaftServer {
             self.publisher.publish(delta, &self.image, &mut self.broker, cx);
         }
         is_busy
+    }
+
+    /// `FeaturesPublisher`
+    fn publish_features(&mut self) {
+        let offset = Offset(self.next_offset.0 - 1);
+        let release = self.broker.config.release;
+        let features = features_response(&self.image, offset, self.raft.kraft_version(), release);
+        if let Some(controller) = &mut self.controller {
+            controller.set_features(features.clone());
+        }
+        self.broker.socket_server.set_features(features);
     }
 
     fn handle_raft_output(

@@ -1,5 +1,5 @@
 //! The control plane with ZooKeeper (`KafkaServer`): the session, the registration, the controller
-//! that this broker may become, and topic configs. Startup and shutdown are in [`startup`],
+//! that this broker may become, and configs. Startup and shutdown are in [`startup`],
 //! requests in [`zk_apis`].
 
 mod controlled_shutdown;
@@ -187,7 +187,7 @@ impl ZkServer {
             zk_client: new_zk_client(config, zk_connect.clone()),
             controller: Controller::new(config),
             admin_manager: AdminManager::new(config),
-            config_manager: DynamicConfigManager::new(config.topic_defaults.clone()),
+            config_manager: DynamicConfigManager::new(broker.config.clone()),
             zk_isr_manager: ZkIsrManager::new(broker.config.clone()),
             isr_change_notifier: IsrChangeNotifier::default(),
             alter_partition_manager: AlterPartitionManager::new(config),

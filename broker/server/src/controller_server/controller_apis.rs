@@ -3,29 +3,28 @@
 
 use std::collections::BTreeSet;
 
-use kafka_wire::id::{BrokerEpoch, Offset, TopicPartition, Uuid};
+use kafka_wire::id::{BrokerEpoch, BrokerId, Offset, TopicPartition, Uuid};
 use kafka_wire::messages as m;
 use kafka_wire::{ApiError, Request, Response, error};
 use kraft::controller::{
     ControllerEvent, MetadataWriter, QuorumController, allocate_producer_ids, register_controller,
-    replication_control_manager as replication_control, topic_control,
+    replication_control_manager as replication_control, topic_control, unregister_controller,
 };
-use kraft::metadata::TOPIC_RESOURCE;
 use m::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
 use m::create_partitions_response::CreatePartitionsTopicResult;
 use m::create_topics_request::CreatableTopic;
 use m::create_topics_response::CreatableTopicResult;
-use m::delete_topics_response::DeletableTopicResult;
 use m::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
-use m::incremental_alter_configs_request::AlterableConfig;
-use machine::SortedMap;
 
+use super::alter_configs::alter_resource;
+use super::delete_topics::delete_topics;
+use super::update_features::update_features;
 use crate::admin::{
-    CHANGES_MAX, apply_changes, created_topic_configs, error_and_message, requested_config,
+    ConfigChanges, ConfigHelper, created_topic_configs, error_and_message, requested_config,
 };
-use crate::config::KafkaConfig;
+use crate::config::{DynamicBrokerConfig, KafkaConfig};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::wire_lists::{group_by_topic, reassignments_response};
 
@@ -39,6 +38,8 @@ pub struct ControllerApis<'a> {
     pub controller: Option<&'a mut QuorumController>,
     /// The offset that the next record gets.
     pub next_offset: Offset,
+    /// The level of `kraft.version`, which only the quorum knows.
+    pub kraft_version: i16,
 }
 
 impl ControllerApis<'_> {
@@ -52,6 +53,18 @@ impl ControllerApis<'_> {
                     Err(ApiError { code, .. }) => {
                         m::$response::default().with_error_code(code).into()
                     }
+                }
+            };
+        }
+        // The same with the message of the error.
+        macro_rules! or_message {
+            ($response:ident, $result:expr) => {
+                match $result {
+                    Ok(response) => Response::from(response),
+                    Err(ApiError { code, message }) => m::$response::default()
+                        .with_error_code(code)
+                        .with_error_message(message.map(Into::into))
+                        .into(),
                 }
             };
         }
@@ -89,8 +102,17 @@ impl ControllerApis<'_> {
             Request::CreateTopics(body) => self.create_topics(body, cx),
             Request::CreatePartitions(body) => self.create_partitions(body, cx),
             Request::DeleteTopics(body) => self.delete_topics(body),
-            Request::AlterConfigs(body) => self.alter_configs(body),
-            Request::IncrementalAlterConfigs(body) => self.incremental_alter_configs(body),
+            Request::AlterConfigs(body) => self.alter_configs(&body.into()),
+            Request::IncrementalAlterConfigs(body) => self.alter_configs(&body.into()),
+            Request::UpdateFeatures(body) => {
+                or_message!(UpdateFeaturesResponse, self.update_features(body))
+            }
+            Request::UnregisterBroker(body) => {
+                or_message!(UnregisterBrokerResponse, self.unregister_broker(body))
+            }
+            Request::UnregisterController(body) => {
+                or_message!(UnregisterControllerResponse, self.unregister_controller(body))
+            }
             _ => return None,
         })
     }
@@ -252,9 +274,14 @@ impl ControllerApis<'_> {
                 name.partition = partition.partition_index;
                 let outcome = match &partition.replicas {
                     Some(ids) => {
-                        let replicas = ids.clone();
-                        let outcome =
-                            replication_control::reassign_partition(metadata, &name, &replicas);
+                        let is_allowed = if body.allow_replication_factor_change {
+                            Ok(())
+                        } else {
+                            replication_control::check_replication_factor(metadata, &name, ids)
+                        };
+                        let outcome = is_allowed.and_then(|()| {
+                            replication_control::reassign_partition(metadata, &name, ids)
+                        });
                         outcome.map(|is_contradicted| {
                             let partition = name.clone();
                             let event = ControllerEvent::ReassignmentAccepted {
@@ -316,13 +343,16 @@ impl ControllerApis<'_> {
         let metadata = self.metadata()?;
         let assignment = topic_control::assign_topic(metadata, topic, cx.rng("assignment"))?;
         let overrides = requested_config(topic, config)?;
-        validate_config(&overrides, config)?;
+        let dynamic = &DynamicBrokerConfig::from_image(metadata.image(), config.id);
         let id = Uuid::random(cx.rng("topic id"));
         let result = CreatableTopicResult::default()
             .with_topic_id(id)
             .with_num_partitions(assignment.len() as i32)
             .with_replication_factor(assignment[0].len() as i16)
-            .with_configs(Some(created_topic_configs(&overrides, config)));
+            .with_configs(Some(created_topic_configs(
+                &overrides,
+                ConfigHelper { config, dynamic },
+            )));
         if !validate_only {
             topic_control::create_topic(metadata, &topic.name, id, &overrides, assignment);
         }
@@ -352,86 +382,47 @@ impl ControllerApis<'_> {
     }
 
     fn delete_topics(&mut self, body: &m::DeleteTopicsRequest) -> Response {
-        let mut response = m::DeleteTopicsResponse::default();
-        for (index, is_unique) in distinct_names(body.topic_names.iter().collect()) {
-            let name = &body.topic_names[index];
-            let outcome = if self.config.delete_topics {
-                is_unique.and_then(|()| topic_control::delete_topic(self.metadata()?, name))
-            } else {
-                Err(error::TOPIC_DELETION_DISABLED.into())
-            };
-            let mut result = DeletableTopicResult::default().with_name(Some(name.clone()));
-            (result.error_code, result.error_message) = error_and_message(&outcome);
-            response.responses.push(result);
-        }
-        response.into()
+        let metadata = if self.config.delete_topics {
+            self.metadata()
+        } else {
+            Err(error::TOPIC_DELETION_DISABLED.into())
+        };
+        delete_topics(body, metadata).into()
     }
 
-    fn alter_configs(&mut self, body: &m::AlterConfigsRequest) -> Response {
-        let results = body.resources.iter().map(|resource| {
-            let kind = resource.resource_type;
-            let name = &resource.resource_name;
-            let changes = resource.configs.iter().map(|it| {
-                AlterableConfig::default().with_name(it.name.clone()).with_value(it.value.clone())
-            });
-            let changes: Vec<_> = changes.collect();
-            let outcome = self.alter_config(kind, name, false, &changes, body.validate_only);
-            let mut result = m::alter_configs_response::AlterConfigsResourceResponse::default();
-            (result.error_code, result.error_message) = error_and_message(&outcome);
-            result.with_resource_type(kind).with_resource_name(name.clone())
-        });
-        m::AlterConfigsResponse::default().with_responses(results.collect()).into()
-    }
+    // -- requests of clients about the cluster
 
-    fn incremental_alter_configs(&mut self, body: &m::IncrementalAlterConfigsRequest) -> Response {
-        use m::incremental_alter_configs_response::AlterConfigsResourceResponse;
-        let results = body.resources.iter().map(|resource| {
-            let kind = resource.resource_type;
-            let name = &resource.resource_name;
-            let outcome =
-                self.alter_config(kind, name, true, &resource.configs, body.validate_only);
-            let mut result = AlterConfigsResourceResponse::default().with_resource_type(kind);
-            (result.error_code, result.error_message) = error_and_message(&outcome);
-            result.with_resource_name(name.clone())
-        });
-        m::IncrementalAlterConfigsResponse::default().with_responses(results.collect()).into()
-    }
-
-    fn alter_config(
-        &mut self,
-        resource_type: i8,
-        topic: &str,
-        keeps_others: bool,
-        changes: &[AlterableConfig],
-        validate_only: bool,
-    ) -> Result<(), ApiError> {
+    fn alter_configs(&mut self, request: &ConfigChanges) -> Response {
         let config = self.config;
-        let metadata = self.metadata()?;
-        let invalid = |message| ApiError::new(error::INVALID_REQUEST, message);
-        if resource_type != TOPIC_RESOURCE {
-            return Err(invalid("Only the dynamic configs of topics are modelled.".to_owned()));
-        } else if changes.len() > CHANGES_MAX {
-            return Err(invalid(format!("More than {CHANGES_MAX} configs.")));
-        }
-        let old = &topic_control::existing_topic(metadata, topic)?.config;
-        let kept = if keeps_others { old.clone() } else { SortedMap::new() };
-        let new = apply_changes(kept, changes, config).map_err(invalid)?;
-        validate_config(&new, config)?;
-        if !validate_only {
-            topic_control::replace_config(metadata, topic, &new);
-        }
-        Ok(())
+        let resources = request.resources.iter();
+        request.response(resources.map(|it| alter_resource(self.metadata()?, it, request, config)))
     }
-}
 
-/// `ControllerConfigurationValidator`
-fn validate_config(own: &SortedMap<String, String>, config: &KafkaConfig) -> Result<(), ApiError> {
-    let result = if own.values().all(|value| i16::try_from(value.len()).is_ok()) {
-        config.topic_defaults.with_overrides(own).map(drop)
-    } else {
-        Err("A config value is longer than 32767 bytes.".to_owned())
-    };
-    result.map_err(|message| ApiError::new(error::INVALID_CONFIG, message))
+    fn update_features(
+        &mut self,
+        body: &m::UpdateFeaturesRequest,
+    ) -> Result<m::UpdateFeaturesResponse, ApiError> {
+        let kraft_version = self.kraft_version;
+        let release = self.config.release;
+        update_features(self.metadata()?, body, kraft_version, release)
+    }
+
+    fn unregister_broker(
+        &mut self,
+        body: &m::UnregisterBrokerRequest,
+    ) -> Result<m::UnregisterBrokerResponse, ApiError> {
+        let QuorumController { cluster_control, metadata, .. } = self.active()?;
+        cluster_control.unregister_broker(metadata, body.broker_id)?;
+        Ok(m::UnregisterBrokerResponse::default())
+    }
+
+    fn unregister_controller(
+        &mut self,
+        body: &m::UnregisterControllerRequest,
+    ) -> Result<m::UnregisterControllerResponse, ApiError> {
+        unregister_controller(self.metadata()?, BrokerId(body.controller_id))?;
+        Ok(m::UnregisterControllerResponse::default())
+    }
 }
 
 /// The first index of each name, with an error if the name is repeated.

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::map_order;
-use crate::config::Endpoint;
+use crate::config::{ConfigResource, Endpoint};
 use crate::event::Reassignment;
 
 pub const BROKER_IDS: &str = "/brokers/ids";
@@ -69,6 +69,10 @@ pub fn state_path(TopicPartition { topic, partition }: &TopicPartition) -> Arc<s
 
 pub fn config_path(topic: &str) -> Arc<str> {
     format!("{TOPIC_CONFIGS}/{topic}").into()
+}
+
+pub fn resource_config_path(resource: &ConfigResource) -> Arc<str> {
+    format!("/config/{}", entity_path(resource)).into()
 }
 
 pub fn delete_path(topic: &str) -> Arc<str> {
@@ -314,20 +318,34 @@ pub fn config_from_json(json: &[u8]) -> Option<SortedMap<String, String>> {
     parse(json).map(|ZnodeJson { config }| config)
 }
 
+/// The path of a config below `/config`.
+fn entity_path(resource: &ConfigResource) -> String {
+    match resource {
+        ConfigResource::Topic(topic) => format!("topics/{topic}"),
+        ConfigResource::Broker(id) => format!("brokers/{id}"),
+        ConfigResource::Cluster => "brokers/<default>".to_owned(),
+    }
+}
+
 /// A `config_change_N`: `{"version":2,"entity_path":"topics/first-test"}`
-pub fn config_change_json(topic: &str) -> Vec<u8> {
-    let path = json_string(&format!("topics/{topic}"));
+pub fn config_change_json(resource: &ConfigResource) -> Vec<u8> {
+    let path = json_string(&entity_path(resource));
     format!(r#"{{"version":2,"entity_path":{path}}}"#).into()
 }
 
-/// The topic in a `config_change_N`; `None` if it is about brokers, clients or users.
-pub fn config_change_from_json(json: &[u8]) -> Option<String> {
+/// What a `config_change_N` is about; `None` for clients and users.
+pub fn config_change_from_json(json: &[u8]) -> Option<ConfigResource> {
     #[derive(Deserialize)]
     struct ZnodeJson {
         entity_path: String,
     }
     let ZnodeJson { entity_path } = parse(json)?;
-    entity_path.strip_prefix("topics/").map(str::to_owned)
+    match entity_path.split_once('/')? {
+        ("topics", topic) => Some(ConfigResource::Topic(topic.to_owned())),
+        ("brokers", "<default>") => Some(ConfigResource::Cluster),
+        ("brokers", id) => Some(ConfigResource::Broker(BrokerId(id.parse().ok()?))),
+        _ => None,
+    }
 }
 
 /// An `isr_change_N`, and the data of `/admin/preferred_replica_election`:

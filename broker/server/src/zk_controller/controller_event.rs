@@ -46,6 +46,8 @@ pub enum ControllerEvent {
     PartitionReassignmentIsrChange(TopicPartition),
     /// A topic may have enabled unclean leader election.
     TopicUncleanLeaderElectionEnable(Arc<str>),
+    /// This broker has enabled it for all topics that say nothing else.
+    UncleanLeaderElectionEnable,
     AutoPreferredReplicaLeaderElection,
 }
 

@@ -21,6 +21,8 @@ use crate::zk::znode::CONTROLLER_EPOCH;
 
 pub struct ControllerState {
     pub config: KafkaConfig,
+    /// `unclean.leader.election.enable` of this broker, which can change at run time.
+    pub is_unclean_by_default: bool,
     pub event: EventInProgress<ControllerState>,
     /// The event in progress, if a client is waiting for its response.
     pub awaited_event: Option<ControllerEvent>,
@@ -45,6 +47,7 @@ impl ControllerState {
         let is_fenced = config.mechanisms.controller_fencing == ControllerFencing::On;
         Self {
             event: EventInProgress::new(!is_fenced),
+            is_unclean_by_default: config.topic_defaults.unclean_leader_election,
             awaited_event: None,
             outputs: Vec::new(),
             is_active: false,

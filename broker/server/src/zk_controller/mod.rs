@@ -207,6 +207,19 @@ impl Controller {
         self.process_events(zk_client, cx);
     }
 
+    /// Sets `unclean.leader.election.enable` of this broker (`DynamicLogConfig.reconfigure`).
+    pub fn set_unclean_default(
+        &mut self,
+        is_enabled: bool,
+        zk_client: &mut KafkaZkClient,
+        cx: &mut BrokerContext<'_>,
+    ) {
+        let was_enabled = std::mem::replace(&mut self.state.is_unclean_by_default, is_enabled);
+        if is_enabled && !was_enabled && self.is_active() {
+            self.put(ControllerEvent::UncleanLeaderElectionEnable, zk_client, cx);
+        }
+    }
+
     /// Runs tasks and starts events until a task waits for ZooKeeper or none are left.
     fn process_events(&mut self, zk_client: &mut KafkaZkClient, cx: &mut BrokerContext<'_>) {
         loop {
@@ -296,6 +309,9 @@ impl Controller {
             }
             TopicUncleanLeaderElectionEnable(topic) => {
                 partition_state_machine::trigger_online_partitions(state, Some(&topic));
+            }
+            UncleanLeaderElectionEnable => {
+                partition_state_machine::trigger_online_partitions(state, None);
             }
             AutoPreferredReplicaLeaderElection => replica_leader_election::rebalance(state),
         }

@@ -153,7 +153,7 @@ fn read_unclean_election_configs(controller: &mut ControllerState, states: Vec<V
                 allowed.insert(topic, value.trim().eq_ignore_ascii_case("true"));
             }
         }
-        let default = controller.config.topic_defaults.unclean_leader_election;
+        let default = controller.is_unclean_by_default;
         write_elected_leaders(controller, states, OFFLINE, |topic| {
             allowed.get(topic).copied().unwrap_or(default)
         });

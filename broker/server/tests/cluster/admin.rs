@@ -204,7 +204,7 @@ fn topics_are_deleted_by_the_controller_if_that_is_enabled() {
     assert_eq!(cluster.outcome(1, delete("t"), 2), "t INVALID_REQUEST");
 }
 
-fn alter(kind: i8, name: &str, configs: &[(&str, &str)]) -> m::AlterConfigsRequest {
+pub fn alter(kind: i8, name: &str, configs: &[(&str, &str)]) -> m::AlterConfigsRequest {
     let entry = |(key, value): &(&str, &str)| {
         m::alter_configs_request::AlterableConfig::default()
             .with_name((*key).to_owned().into())
@@ -217,7 +217,7 @@ fn alter(kind: i8, name: &str, configs: &[(&str, &str)]) -> m::AlterConfigsReque
     m::AlterConfigsRequest::default().with_resources(vec![resource])
 }
 
-fn describe(kind: i8, name: &str, keys: Option<&[&str]>) -> m::DescribeConfigsRequest {
+pub fn describe(kind: i8, name: &str, keys: Option<&[&str]>) -> m::DescribeConfigsRequest {
     let keys = keys.map(|keys| keys.iter().map(|key| (*key).to_owned().into()).collect());
     let resource = m::describe_configs_request::DescribeConfigsResource::default()
         .with_resource_type(kind)
@@ -261,7 +261,7 @@ fn topic_configs_can_be_changed_and_described() {
     insta::assert_snapshot!(entries(2, "first-test", Some(&keys)).join("\n"), @r#"
     cleanup.policy=delete from 5 ["5 log.cleanup.policy=delete"]
     min.insync.replicas=2 from 1 ["1 min.insync.replicas=2", "5 min.insync.replicas=1"]
-    retention.ms=3600000 from 4 ["4 log.retention.hours=1", "5 log.retention.hours=168"]
+    retention.ms=3600000 from 5 []
     segment.bytes=1073741824 from 5 ["5 log.segment.bytes=1073741824"]
     "#);
     let keys = ["log.retention.hours", "broker.id", "num.io.threads", "fetch.max.bytes"];
@@ -274,6 +274,19 @@ fn topic_configs_can_be_changed_and_described() {
 }
 
 #[test]
+fn each_release_describes_its_own_topic_configs_with_their_types() {
+    for (release, count) in [(table::V2_8, 26), (table::V3_9, 36), (table::V4_1, 33)] {
+        let request = describe(2, "my_topic", None);
+        let configs =
+            call!(cluster(release), 2, DescribeConfigs 4, request).results.remove(0).configs;
+        assert_eq!(configs.len(), count, "{release}");
+        let type_of = |name| Some(configs.iter().find(|it| &*it.name == name)?.config_type);
+        assert_eq!(type_of("message.format.version").is_some(), release.has_zookeeper);
+        assert_eq!(type_of("retention.ms"), Some(5));
+    }
+}
+
+#[test]
 fn invalid_configs_are_rejected_in_the_words_of_kafka() {
     let mut cluster = cluster(table::V2_5);
     let outcomes = [
@@ -281,7 +294,7 @@ fn invalid_configs_are_rejected_in_the_words_of_kafka() {
         cluster.outcome(1, alter(2, "bad/name", &[]), 1),
         cluster.outcome(1, alter(2, "my_topic", &[("min.isr", "2")]), 1),
         cluster.outcome(1, alter(2, "my_topic", &[("min.insync.replicas", "0")]), 1),
-        cluster.outcome(1, alter(4, "1", &[]), 1),
+        cluster.outcome(1, alter(4, "2", &[]), 1),
         cluster.outcome(1, alter(2, "my_topic", &[]).with_validate_only(true), 1),
         cluster.outcome(1, describe(2, "other", None), 2),
         cluster.outcome(1, describe(4, "2", None), 2),
@@ -293,12 +306,12 @@ fn invalid_configs_are_rejected_in_the_words_of_kafka() {
     bad/name INVALID_TOPIC_EXCEPTION: Topic name "bad/name" is illegal, it contains a character other than ASCII alphanumerics, '.', '_' and '-'
     my_topic INVALID_CONFIG: Unknown topic config name: min.isr
     my_topic INVALID_REQUEST: Invalid config value for resource ConfigResource(type=TOPIC, name='my_topic'): Invalid value 0 for configuration min.insync.replicas: Value must be at least 1
-    1 INVALID_REQUEST: Dynamic configs of brokers are not modelled.
+    2 INVALID_REQUEST: Unexpected broker id, expected 1 or empty string, but received 2
     my_topic NONE
     other UNKNOWN_TOPIC_OR_PARTITION
     2 INVALID_REQUEST: Unexpected broker id, expected 1 or empty string, but received 2
     x INVALID_REQUEST: Broker id must be an integer, but it is: x
-    x INVALID_REQUEST: Unsupported resource type: 9
+    x INVALID_REQUEST: Only the configs of topics and brokers are simulated, not those of type 9.
     "#);
     assert_eq!(cluster.take_writes(), "");
 }
@@ -313,7 +326,7 @@ fn a_kraft_controller_rejects_the_same_requests() {
             cluster.outcome(2, alter(2, "other", &[]), 1),
             cluster.outcome(2, alter(2, "my_topic", &[("min.isr", "2")]), 1),
             cluster.outcome(2, alter(2, "my_topic", &[("min.insync.replicas", "0")]), 1),
-            cluster.outcome(2, alter(4, "1", &[]), 1),
+            cluster.outcome(2, alter(4, "2", &[("log.retention.hours", "1")]), 1),
             cluster.outcome(1, extend("valid", 2, None), 1),
             cluster.outcome(1, extend("first-test", 4, None).with_validate_only(true), 1),
             cluster.outcome(1, extend("first-test", 4, None), 1),
@@ -512,6 +525,14 @@ fn there_is_no_authorizer() {
         call!(cluster, 1, DeleteAcls 0, delete).filter_results[0].error_code,
     ];
     assert_eq!(codes, [error::SECURITY_DISABLED; 3]);
+    cluster.create_topic("t", &[&[1]]);
+    let request = m::MetadataRequest::default()
+        .with_topics(None)
+        .with_include_topic_authorized_operations(true)
+        .with_include_cluster_authorized_operations(true);
+    let body = call!(cluster, 1, Metadata 9, request);
+    assert_eq!(body.topics[0].topic_authorized_operations, 3576);
+    assert_eq!(body.cluster_authorized_operations, 8096);
 }
 
 /// Sends each request with all its bytes 0, and with all its bytes 1, as far as that is valid.

@@ -50,6 +50,25 @@ fn topics_are_created_on_use_and_found_by_their_ids() {
 }
 
 #[test]
+fn topics_are_deleted_by_their_ids() {
+    let all = || m::MetadataRequest::default().with_topics(None);
+    let delete = |name: Option<&str>, id| {
+        let topic = m::delete_topics_request::DeleteTopicState::default()
+            .with_name(name.map(topic_name))
+            .with_topic_id(id);
+        m::DeleteTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(5_000)
+    };
+    for mut cluster in [Cluster::start(table::V3_9, 2, &[]), kraft()] {
+        cluster.create_topic("t", &[&[1, 2]]);
+        let id = call!(cluster.run(1), 1, Metadata 12, all()).topics[0].topic_id;
+        assert_eq!(cluster.outcome(1, delete(None, Uuid(7)), 6), "? UNKNOWN_TOPIC_ID");
+        assert_eq!(cluster.outcome(1, delete(Some("t"), id), 6), "t INVALID_REQUEST");
+        assert_eq!(cluster.outcome(1, delete(None, id), 6), "t NONE");
+        assert_eq!(cluster.run(1).outcome(2, all(), 12), "");
+    }
+}
+
+#[test]
 fn the_first_producer_of_a_broker_waits_for_the_controller() {
     let init = || m::InitProducerIdRequest::default().with_transactional_id(None);
     for mut cluster in [Cluster::start(table::V3_9, 2, &[]), kraft()] {

@@ -372,9 +372,17 @@ impl Cluster {
         request: impl Into<Request>,
         version: i16,
     ) -> Option<Response> {
-        let request = request.into();
+        self.request_at(&format!("kafka-{broker}:9092"), request.into(), version)
+    }
+
+    /// Sends a request to the listener of the KRaft controller.
+    pub fn ask_controller(&mut self, request: impl Into<Request>, version: i16) -> Response {
+        self.request_at("kafka-1:9093", request.into(), version).expect("the controller responds")
+    }
+
+    fn request_at(&mut self, address: &str, request: Request, version: i16) -> Option<Response> {
         let frame = encode_request(&request, version, 0, "test");
-        self.mailbox.borrow_mut().requests.push((format!("kafka-{broker}:9092"), frame));
+        self.mailbox.borrow_mut().requests.push((address.to_owned(), frame));
         self.world.wake(self.client);
         let frame = self.wait(60, |mailbox| mailbox.responses.pop())?;
         Some(decode_response(frame, request.api(), version).expect("the response is valid"))
@@ -396,6 +404,7 @@ impl Cluster {
     pub fn outcome(&mut self, broker: usize, request: impl Into<Request>, version: i16) -> String {
         let response = self.request(broker, request, version).expect("the broker responds");
         let line = |name: &str, code: i16, message: Option<&str>| {
+            let message = message.filter(|message| !message.is_empty());
             let message = message.map(|message| format!(": {message}")).unwrap_or_default();
             format!("{name} {}{message}", error::name(code))
         };

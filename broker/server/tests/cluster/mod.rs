@@ -2,10 +2,13 @@
 //! controller, and the admin APIs.
 
 mod admin;
+mod broker_configs;
 mod control_planes;
 mod controller;
+mod features;
 mod groups;
 mod harness;
 mod reassignment;
+mod registrations;
 mod startup;
 mod transactions;

@@ -102,3 +102,19 @@ fn new_partitions_keep_a_reassignment_and_a_deletion_waits_for_it() {
     assert_eq!(cluster.run(5).znode("/brokers/topics/t"), None);
     assert_eq!(replica_counts(&cluster), [0, 0, 0]);
 }
+
+#[test]
+fn a_reassignment_can_be_held_to_the_replication_factor() {
+    let mut cluster = Cluster::start(table::V4_4, 2, &[]);
+    cluster.create_topic("t", &[&[2]]);
+    for (ids, code) in [(&[1, 2][..], error::INVALID_REPLICATION_FACTOR), (&[1], error::NONE)] {
+        let replicas = ids.iter().copied().map(m::BrokerId).collect();
+        let partition = ReassignablePartition::default().with_replicas(Some(replicas));
+        let topic = ReassignableTopic::default().with_name(topic_name("t"));
+        let request = m::AlterPartitionReassignmentsRequest::default()
+            .with_allow_replication_factor_change(false)
+            .with_topics(vec![topic.with_partitions(vec![partition])]);
+        let body = call!(cluster, 2, AlterPartitionReassignments 1, request);
+        assert_eq!(body.responses[0].partitions[0].error_code, code);
+    }
+}

@@ -15,7 +15,8 @@ use super::replication_control_manager::update_leaders_and_isrs;
 use crate::mechanism::BrokerSessionEnd;
 use crate::metadata::{
     BrokerRegistration, BrokerRegistrationChangeRecord, ControllerRegistration, ListenerEndpoint,
-    MetadataRecord, ProducerIdsRecord, SupportedFeature,
+    MetadataRecord, ProducerIdsRecord, SupportedFeature, UnregisterBrokerRecord,
+    UnregisterControllerRecord,
 };
 
 const PRODUCER_ID_BLOCK_SIZE: i32 = 1000;
@@ -168,6 +169,24 @@ impl ClusterControlManager {
             .with_should_shut_down(next == ShutdownNow))
     }
 
+    /// Forgets a broker that will not return. It stays a replica of its partitions
+    /// (`ReplicationControlManager.unregisterBroker`).
+    pub fn unregister_broker(
+        &mut self,
+        metadata: &mut MetadataWriter,
+        broker_id: BrokerId,
+    ) -> Result<(), ApiError> {
+        let Some(broker) = metadata.image().brokers.get(&broker_id) else {
+            let message = format!("Broker ID {broker_id} is not currently registered");
+            return Err(ApiError::new(error::BROKER_ID_NOT_REGISTERED, message));
+        };
+        let record = UnregisterBrokerRecord { broker_id, broker_epoch: broker.broker_epoch };
+        update_leaders_and_isrs(metadata, Leaves(broker_id), StateChangeReason::ReplicaOffline);
+        self.heartbeats.remove(broker_id);
+        metadata.write(MetadataRecord::UnregisterBroker(record));
+        Ok(())
+    }
+
     pub fn next_expiry(&self) -> Option<Instant> {
         // Only those requests start the timer (`rescheduleMaybeFenceStaleBrokers`).
         if !self.has_heard_of_broker {
@@ -233,6 +252,23 @@ pub fn register_controller(
         endpoints,
         features,
     }));
+}
+
+/// Forgets a controller that will not return. That has no effect on the quorum either.
+pub fn unregister_controller(
+    metadata: &mut MetadataWriter,
+    controller_id: BrokerId,
+) -> Result<(), ApiError> {
+    if controller_id == metadata.config.node_id {
+        let message = "Controller cannot unregister itself while it is active.";
+        return Err(ApiError::new(error::INVALID_REQUEST, message));
+    } else if !metadata.image().controllers.contains_key(&controller_id) {
+        let message = format!("Controller ID {controller_id} is not currently registered.");
+        return Err(ApiError::new(error::CONTROLLER_ID_NOT_REGISTERED, message));
+    }
+    metadata
+        .write(MetadataRecord::UnregisterController(UnregisterControllerRecord { controller_id }));
+    Ok(())
 }
 
 /// Gives a broker the next block of ids (`ProducerIdControlManager`, KIP-730).

@@ -18,6 +18,7 @@ pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 /// The values in the controller's own `server.properties`. Those of brokers do not count.
 #[derive(Clone, Debug)]
 pub struct QuorumControllerConfig {
+    pub node_id: BrokerId,
     pub release: &'static KafkaRelease,
     pub mechanisms: Mechanisms,
     pub cluster_id: String,
@@ -166,12 +167,13 @@ impl MetadataWriter {
     }
 
     pub(super) fn allows_unclean_election(&self, topic: &str) -> bool {
-        let dynamic = self.image.dynamic_config(topic, "unclean.leader.election.enable");
+        let dynamic =
+            self.image.dynamic_config(topic, self.config.node_id, "unclean.leader.election.enable");
         dynamic.map_or(self.config.unclean_leader_election, |it| it.eq_ignore_ascii_case("true"))
     }
 
     pub(super) fn min_insync_replicas(&self, topic: &str) -> usize {
-        let dynamic = self.image.dynamic_config(topic, MIN_INSYNC_REPLICAS);
+        let dynamic = self.image.dynamic_config(topic, self.config.node_id, MIN_INSYNC_REPLICAS);
         dynamic.and_then(|it| it.parse().ok()).unwrap_or(self.config.min_insync_replicas) as usize
     }
 

@@ -7,6 +7,7 @@
 
 mod broker_heartbeat_manager;
 mod cluster_control_manager;
+pub mod configuration_control_manager;
 mod controller_event;
 mod feature_control_manager;
 mod metadata_writer;
@@ -16,8 +17,10 @@ pub mod replication_control_manager;
 mod striped_replica_placer;
 pub mod topic_control;
 
-pub use cluster_control_manager::{allocate_producer_ids, register_controller};
+pub use cluster_control_manager::{
+    allocate_producer_ids, register_controller, unregister_controller,
+};
 pub use controller_event::{BrokerIds, ControllerEvent, StateChangeReason};
-pub use feature_control_manager::supported_features;
+pub use feature_control_manager::{KRAFT_VERSION, feature_level_record, supported_features};
 pub use metadata_writer::{MetadataChange, MetadataWriter, QuorumControllerConfig};
 pub use quorum_controller::QuorumController;

@@ -177,6 +177,22 @@ pub(super) fn elect_all_leaders(metadata: &mut MetadataWriter, is_unclean: bool)
     }
 }
 
+/// For a client that wants the number of replicas to stay as it is (KIP-860).
+pub fn check_replication_factor(
+    metadata: &MetadataWriter,
+    name: &TopicPartition,
+    replicas: &[BrokerId],
+) -> Result<(), ApiError> {
+    let partition = existing(metadata, name)?;
+    let current = without(&partition.replicas, &partition.removing_replicas).len();
+    if current != replicas.len() {
+        let message =
+            format!("The replication factor is changed from {current} to {}", replicas.len());
+        return Err(ApiError::new(error::INVALID_REPLICATION_FACTOR, message));
+    }
+    Ok(())
+}
+
 /// Begins a reassignment, or replaces the one in progress (KIP-455). No replica is removed yet.
 /// Returns whether a list of the replaced one is left that contradicts the request.
 pub fn reassign_partition(

@@ -242,9 +242,10 @@ pub fn replace_config(metadata: &mut MetadataWriter, topic: &str, new: &SortedMa
     }
 }
 
-/// Nobody waits for the brokers: each deletes its replicas when it reads the record.
-pub fn delete_topic(metadata: &mut MetadataWriter, name: &str) -> Result<(), ApiError> {
-    let topic_id = existing_topic(metadata, name)?.id;
+/// Nobody waits for the brokers: each deletes its replicas when it reads the record. Returns the
+/// id of the topic.
+pub fn delete_topic(metadata: &mut MetadataWriter, name: &str) -> Result<Uuid, ApiError> {
+    let topic_id = metadata.image().topics.get(name).ok_or(error::UNKNOWN_TOPIC_OR_PARTITION)?.id;
     metadata.write(MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id }));
-    Ok(())
+    Ok(topic_id)
 }

@@ -22,13 +22,15 @@ pub const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataImage {
-    /// Levels by name. Empty until the first controller has written the bootstrap records.
+    /// Levels above 0, by name. Empty until the first controller has written the bootstrap records.
     pub features: SortedMap<String, i16>,
     pub brokers: SortedMap<BrokerId, BrokerRegistration>,
     pub controllers: SortedMap<BrokerId, ControllerRegistration>,
     pub topics: SortedMap<Arc<str>, TopicImage>,
     /// Dynamic defaults for all brokers, which override their `server.properties`.
     pub cluster_config: SortedMap<String, String>,
+    /// Dynamic values for single nodes, which override those. None of the maps is empty.
+    pub broker_configs: SortedMap<BrokerId, SortedMap<String, String>>,
     pub next_producer_id: i64,
     topic_names: SortedMap<Uuid, Arc<str>>,
 }
@@ -42,7 +44,8 @@ pub struct TopicImage {
     pub config: SortedMap<String, String>,
 }
 
-/// What records have changed. All but the deleted topics exist in the image.
+/// What records have changed. All but the deleted topics and unregistered brokers exist in the
+/// image.
 #[derive(Clone, Debug, Default)]
 pub struct MetadataDelta {
     /// A new topic may have the same name.
@@ -51,6 +54,8 @@ pub struct MetadataDelta {
     /// Topics that are new, or whose own or inherited config has changed.
     pub configs: SortedSet<Arc<str>>,
     pub brokers: SortedSet<BrokerId>,
+    pub has_broker_configs: bool,
+    pub has_features: bool,
 }
 
 impl MetadataDelta {
@@ -59,6 +64,8 @@ impl MetadataDelta {
             && self.partitions.is_empty()
             && self.configs.is_empty()
             && self.brokers.is_empty()
+            && !self.has_broker_configs
+            && !self.has_features
     }
 }
 
@@ -92,10 +99,17 @@ impl MetadataImage {
         self.features.get(ELR_FEATURE).is_some_and(|level| *level > 0)
     }
 
-    /// The value of a topic, or else of the cluster, for a config that has the same name in both.
-    pub fn dynamic_config(&self, topic: &str, name: &str) -> Option<&str> {
-        let own = self.topics.get(topic).and_then(|topic| topic.config.get(name));
-        own.or_else(|| self.cluster_config.get(name)).map(|value| value.trim())
+    /// The value of a topic, or else of a node, or else of the cluster, for a config that has the
+    /// same name in all of them.
+    pub fn dynamic_config(&self, topic: &str, node: BrokerId, name: &str) -> Option<&str> {
+        let of_topic = self.topics.get(topic).map(|topic| &topic.config);
+        let configs = [of_topic, self.broker_configs.get(&node), Some(&self.cluster_config)];
+        configs.into_iter().flatten().find_map(|config| config.get(name)).map(|value| value.trim())
+    }
+
+    /// The values that were set for a broker at run time, or for all brokers with `None`.
+    pub fn broker_config(&self, broker: Option<BrokerId>) -> Option<&SortedMap<String, String>> {
+        broker.map_or(Some(&self.cluster_config), |id| self.broker_configs.get(&id))
     }
 
     /// Applies the next record of the log. One that refers to something unknown is skipped, as
@@ -118,6 +132,13 @@ impl MetadataImage {
                 }
                 broker.in_controlled_shutdown |= change.in_controlled_shutdown;
                 delta.brokers.insert(change.broker_id);
+            }
+            MetadataRecord::UnregisterBroker(record) => {
+                self.brokers.remove(&record.broker_id);
+                delta.brokers.insert(record.broker_id);
+            }
+            MetadataRecord::UnregisterController(record) => {
+                self.controllers.remove(&record.controller_id);
             }
             MetadataRecord::RegisterController(controller) => {
                 self.controllers.insert(controller.controller_id, controller.clone());
@@ -158,9 +179,14 @@ impl MetadataImage {
                         delta.configs.insert(self.topics.get_key_value(topic)?.0.clone());
                         &mut self.topics.get_mut(topic)?.config
                     }
-                    (BROKER_RESOURCE, "") => {
+                    (BROKER_RESOURCE, broker) => {
                         delta.configs.extend(self.topics.keys().cloned());
-                        &mut self.cluster_config
+                        delta.has_broker_configs = true;
+                        if broker.is_empty() {
+                            &mut self.cluster_config
+                        } else {
+                            self.broker_configs.entry(BrokerId(broker.parse().ok()?)).or_default()
+                        }
                     }
                     _ => return None,
                 };
@@ -168,9 +194,12 @@ impl MetadataImage {
                     Some(value) => config.insert(name.clone(), value.clone()),
                     None => config.remove(name),
                 };
+                self.broker_configs.retain(|_, config| !config.is_empty());
             }
             MetadataRecord::FeatureLevel(feature) => {
                 self.features.insert(feature.name.clone(), feature.feature_level);
+                self.features.retain(|_, level| *level > 0);
+                delta.has_features = true;
             }
             MetadataRecord::ProducerIds(block) => self.next_producer_id = block.next_producer_id,
             // The only transaction, that of the bootstrap records, fits into one batch.
@@ -234,6 +263,11 @@ impl MetadataImage {
         for (key, value) in &self.cluster_config {
             write(MetadataRecord::config(BROKER_RESOURCE, "", key, Some(value)));
         }
+        for (id, config) in &self.broker_configs {
+            for (key, value) in config {
+                write(MetadataRecord::config(BROKER_RESOURCE, &id.to_string(), key, Some(value)));
+            }
+        }
         if self.next_producer_id > 0 {
             write(MetadataRecord::ProducerIds(ProducerIdsRecord {
                 broker_id: BrokerId::NONE,
@@ -263,6 +297,7 @@ impl MetadataImage {
         let old = std::mem::replace(self, image).topics.into_iter();
         loaded.deleted_topics = std::mem::take(&mut delta.deleted_topics);
         loaded.deleted_topics.extend(old.filter(|(_, old)| self.topic_name(old.id).is_none()));
+        loaded.has_broker_configs = true;
         *delta = loaded;
         Ok(())
     }

@@ -52,6 +52,11 @@ message_structs! {
         in_controlled_shutdown: bool [1..] as tag 1,
     }
 
+    struct UnregisterBrokerRecord {
+        broker_id: BrokerId,
+        broker_epoch: BrokerEpoch,
+    }
+
     struct TopicRecord {
         name: String,
         topic_id: Uuid,
@@ -135,6 +140,10 @@ message_structs! {
         features: Vec<SupportedFeature>,
     }
 
+    struct UnregisterControllerRecord {
+        controller_id: BrokerId,
+    }
+
     struct ClearElrRecord {
         /// Empty for all topics.
         topic_name: String,
@@ -184,6 +193,7 @@ macro_rules! metadata_records {
 
 metadata_records! {
     RegisterBroker(BrokerRegistration) = 0,
+    UnregisterBroker(UnregisterBrokerRecord) = 1,
     Topic(TopicRecord) = 2,
     Partition(PartitionRegistration) = 3,
     Config(ConfigRecord) = 4,
@@ -198,6 +208,7 @@ metadata_records! {
     EndTransaction(EmptyRecord) = 24,
     RegisterController(ControllerRegistration) = 27,
     ClearElr(ClearElrRecord) = 28,
+    UnregisterController(UnregisterControllerRecord) = 29,
 }
 
 impl MetadataRecord {

@@ -260,6 +260,9 @@ pub fn move_to(cluster: &mut Cluster, platform: Platform) {
         let versions = ["inter.broker.protocol.version", "log.message.format.version"];
         broker.properties.retain(|line| !versions.contains(&line.key.as_str()));
     }
+    for topic in &mut cluster.topics {
+        topic.config.retain(|key, _| !broker::config::is_removed_topic_key(key, platform.version));
+    }
     if cluster.is_kraft() == platform.is_kraft {
         return;
     }

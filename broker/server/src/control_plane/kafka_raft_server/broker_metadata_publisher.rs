@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use kafka_wire::id::{ControllerEpoch, TopicPartition};
-use kraft::metadata::{MetadataDelta, MetadataImage, PartitionRegistration, TopicImage};
+use kraft::metadata::{MetadataDelta, MetadataImage, PartitionRegistration};
 use machine::{Instant, SortedMap, SortedSet};
 
 use super::assignments_manager::AssignmentsManager;
 use super::broker_lifecycle_manager::BrokerState;
-use crate::config::{Endpoint, KafkaConfig, TOPIC_KEYS, TopicConfig};
+use crate::config::{DynamicBrokerConfig, Endpoint};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::KafkaBroker;
 use crate::metadata_cache::{MetadataCache, PartitionMetadata};
@@ -44,6 +44,8 @@ impl BrokerMetadataPublisher {
             partitions: image.partitions().map(name).collect(),
             configs: image.topics.keys().cloned().collect(),
             brokers: image.brokers.keys().copied().collect(),
+            has_broker_configs: true,
+            has_features: true,
         };
         self.publish(delta, image, broker, cx);
     }
@@ -56,8 +58,11 @@ impl BrokerMetadataPublisher {
         cx: &mut BrokerContext<'_>,
     ) {
         let cache = &mut broker.metadata_cache;
-        if cache.features != image.features {
+        if delta.has_features {
             cache.features = image.features.clone();
+        }
+        if delta.has_broker_configs {
+            cache.broker_config = DynamicBrokerConfig::from_image(image, broker.config.id);
         }
         for (name, topic) in &delta.deleted_topics {
             cache.remove_topic(name);
@@ -125,6 +130,7 @@ impl BrokerMetadataPublisher {
             return false;
         }
         let id = broker.config.id;
+        let dynamic = &broker.metadata_cache.broker_config;
         let mut commands = Vec::new();
         let mut configs = SortedMap::new();
         for name in std::mem::take(&mut self.changed) {
@@ -154,7 +160,7 @@ impl BrokerMetadataPublisher {
             };
             let config = configs
                 .entry(topic.id)
-                .or_insert_with(|| Arc::new(topic_config(topic, image, &broker.config)));
+                .or_insert_with(|| Arc::new(dynamic.topic_config(&topic.config, &broker.config)));
             let decision = LeaderAndIsrPartition {
                 topic_id: topic.id,
                 controller_epoch: ControllerEpoch::default(),
@@ -175,7 +181,7 @@ impl BrokerMetadataPublisher {
         broker.replica_manager.apply_delta(commands, metadata, cx, &mut broker.replica_events);
         for name in std::mem::take(&mut self.changed_configs) {
             let Some(topic) = image.topics.get(&name) else { continue };
-            let config = topic_config(topic, image, &broker.config);
+            let config = dynamic.topic_config(&topic.config, &broker.config);
             broker.replica_manager.update_topic_config(&name, &config, cx);
         }
         true
@@ -183,42 +189,34 @@ impl BrokerMetadataPublisher {
 }
 
 pub fn load_logs(image: &MetadataImage, broker: &mut KafkaBroker, cx: &mut BrokerContext<'_>) {
+    let dynamic = DynamicBrokerConfig::from_image(image, broker.config.id);
     let topics = image.topics.iter();
-    let configs =
-        topics.map(|(name, it)| (name.to_string(), topic_config(it, image, &broker.config)));
+    let configs = topics
+        .map(|(name, it)| (name.to_string(), dynamic.topic_config(&it.config, &broker.config)));
     broker.replica_manager.log_manager.load_logs(&configs.collect(), cx);
 }
 
 /// Clients and leaders see only the brokers that are not fenced (`KRaftMetadataCache`).
 fn update_brokers(cache: &mut MetadataCache, image: &MetadataImage) {
     cache.brokers.clear();
+    cache.fenced_brokers.clear();
     cache.broker_epochs.clear();
-    for (id, broker) in image.brokers.iter().filter(|(_, broker)| !broker.fenced) {
+    for (id, broker) in &image.brokers {
         let endpoints = broker.endpoints.iter().map(|at| Endpoint {
             name: at.name.clone(),
             host: at.host.clone(),
             port: at.port,
         });
-        cache.brokers.insert(*id, (endpoints.collect(), broker.rack.clone()));
+        let node = (endpoints.collect(), broker.rack.clone());
+        if broker.fenced {
+            cache.fenced_brokers.insert(*id, node);
+            continue;
+        }
+        cache.brokers.insert(*id, node);
         cache.broker_epochs.insert(*id, broker.is_active().then_some(broker.broker_epoch));
     }
     for partition in cache.topics.values_mut().flat_map(SortedMap::values_mut) {
         partition.offline_replicas.clone_from(&partition.replicas);
         partition.offline_replicas.retain(|id| !cache.brokers.contains_key(id));
     }
-}
-
-/// The topic configs for which the cluster has dynamic defaults.
-pub fn cluster_defaults(image: &MetadataImage) -> SortedMap<String, String> {
-    let defaults = TOPIC_KEYS.iter().filter_map(|key| {
-        Some((key.name.to_owned(), image.cluster_config.get(key.broker_key?)?.clone()))
-    });
-    defaults.collect()
-}
-
-fn topic_config(topic: &TopicImage, image: &MetadataImage, config: &KafkaConfig) -> TopicConfig {
-    let mut overrides = cluster_defaults(image);
-    overrides.extend(topic.config.clone());
-    let defaults = &config.topic_defaults;
-    defaults.with_overrides(&overrides).unwrap_or_else(|_| defaults.clone())
 }

@@ -10,9 +10,9 @@ use m::describe_topic_partitions_response::{
 };
 use machine::SortedSet;
 
-use super::broker_metadata_publisher::cluster_defaults;
 use crate::admin::{
-    self, AutoCreatedTopic, Operation, OperationResult, RequestContext, TopicStore,
+    self, AutoCreatedTopic, Operation, OperationResult, RequestContext, TOPIC_OPERATIONS,
+    TopicStore,
 };
 use crate::control_plane::forwarding_manager::ForwardingManager;
 use crate::event::BrokerContext;
@@ -103,10 +103,7 @@ impl TopicStore for ImageTopicStore<'_> {
 
     fn read_config(&self, topic: &str) -> Operation {
         let own = self.image.topics.get(topic).map(|topic| topic.config.clone());
-        Operation::Done(Ok(OperationResult::Config(
-            own.unwrap_or_default(),
-            cluster_defaults(self.image),
-        )))
+        Operation::Done(Ok(OperationResult::Config(own.unwrap_or_default())))
     }
 }
 
@@ -125,13 +122,26 @@ fn describe_topic_partitions(
         request.cursor.as_ref().map_or(("", 0), |at| (at.topic_name.as_str(), at.partition_index));
     let mut remaining = request.response_partition_limit.clamp(1, DESCRIBED_PARTITIONS_MAX);
     let mut response = m::DescribeTopicPartitionsResponse::default();
+    let is_cursor_elsewhere = !request.topics.is_empty() && !names.contains(first.0);
+    if request.cursor.is_some() && (is_cursor_elsewhere || first.1 < 0) {
+        let refused = request.topics.iter().map(|topic| {
+            let described = DescribeTopicPartitionsResponseTopic::default();
+            described.with_name(Some(topic.name.clone())).with_error_code(error::INVALID_REQUEST)
+        });
+        return response.with_topics(refused.collect());
+    }
     for name in names.into_iter().filter(|name| *name >= first.0) {
         let wire_name = m::TopicName(name.to_owned().into());
         let mut described = DescribeTopicPartitionsResponseTopic::default()
             .with_name(Some(wire_name.clone()))
-            .with_is_internal(topic_names::is_internal(name));
+            .with_is_internal(topic_names::is_internal(name))
+            .with_topic_authorized_operations(TOPIC_OPERATIONS);
         let Some(topic) = image.topics.get(name) else {
-            response.topics.push(described.with_error_code(error::UNKNOWN_TOPIC_OR_PARTITION));
+            described.error_code = match topic_names::topic_name_error(name) {
+                Some(_) => error::INVALID_TOPIC_EXCEPTION,
+                None => error::UNKNOWN_TOPIC_OR_PARTITION,
+            };
+            response.topics.push(described);
             continue;
         };
         for state in topic.partitions.iter().filter(|state| (name, state.partition_id) >= first) {

@@ -2,7 +2,8 @@
 //! `/config/changes` has a notification, and before a new partition is hosted (because the creation
 //! of a topic causes no notification).
 //!
-//! Configs of brokers, clients and users are not modelled.
+//! The config of a broker is only read after a notification. Unlike in Kafka, these never expire,
+//! so that a starting broker finds them. Configs of clients and users are not modelled.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use machine::{SortedMap, SortedSet};
 use zookeeper::wire::client::{Request, Response};
 
-use crate::config::TopicConfig;
+use crate::config::{ConfigResource, DynamicBrokerConfig, KafkaConfig, TopicConfig};
 use crate::event::BrokerContext;
 use crate::zk::requests::{data_and_stat, delete, get_children, get_data, write};
 use crate::zk::znode::{self, CONFIG_CHANGES, TOPICS};
@@ -27,12 +28,15 @@ pub enum DynamicConfigEvent {
     ChangesProcessed,
     /// `unclean`: the topic's own config enables unclean leader election.
     TopicConfigChanged { topic: String, unclean: bool },
+    /// Topics may have other defaults now.
+    BrokerConfigChanged(DynamicBrokerConfig),
 }
 
 #[derive(Clone, Debug)]
 enum ConfigRequest {
     ListTopics,
     GetTopicConfig { topic: String, is_changed: bool },
+    GetBrokerConfig(ConfigResource),
     ListChanges,
     GetChange { number: i64 },
     DeleteChange,
@@ -47,10 +51,10 @@ impl ConfigRequest {
 
 #[derive(Clone, Debug)]
 pub struct DynamicConfigManager {
-    defaults: TopicConfig,
-    /// The configs of topics that differ from the defaults.
-    topic_configs: SortedMap<String, TopicConfig>,
-    loaded_topics: SortedSet<String>,
+    config: Arc<KafkaConfig>,
+    broker_config: DynamicBrokerConfig,
+    /// The own values of the topics that are loaded.
+    topic_overrides: SortedMap<String, SortedMap<String, String>>,
     pending_requests: VecDeque<ConfigRequest>,
     last_executed_change: i64,
     /// The creation times of notifications, by number, in ms of ZooKeeper's clock.
@@ -60,11 +64,11 @@ pub struct DynamicConfigManager {
 }
 
 impl DynamicConfigManager {
-    pub fn new(defaults: TopicConfig) -> Self {
+    pub fn new(config: Arc<KafkaConfig>) -> Self {
         Self {
-            defaults,
-            topic_configs: SortedMap::new(),
-            loaded_topics: SortedSet::new(),
+            config,
+            broker_config: DynamicBrokerConfig::default(),
+            topic_overrides: SortedMap::new(),
             pending_requests: VecDeque::new(),
             last_executed_change: -1,
             change_times_ms: SortedMap::new(),
@@ -73,13 +77,15 @@ impl DynamicConfigManager {
         }
     }
 
-    /// The configs of topics that differ from the defaults.
-    pub fn topic_configs(&self) -> &SortedMap<String, TopicConfig> {
-        &self.topic_configs
+    /// The configs of all topics that are loaded.
+    pub fn topic_configs(&self) -> SortedMap<String, TopicConfig> {
+        self.topic_overrides.keys().map(|topic| (topic.clone(), self.topic_config(topic))).collect()
     }
 
     pub fn topic_config(&self, topic: &str) -> TopicConfig {
-        self.topic_configs.get(topic).unwrap_or(&self.defaults).clone()
+        let none = SortedMap::new();
+        self.broker_config
+            .topic_config(self.topic_overrides.get(topic).unwrap_or(&none), &self.config)
     }
 
     /// Reads the configs of all topics: [`DynamicConfigEvent::ConfigsLoaded`] follows.
@@ -95,7 +101,7 @@ impl DynamicConfigManager {
         zk_client: &mut KafkaZkClient,
         cx: &mut BrokerContext<'_>,
     ) -> bool {
-        let is_unknown = |topic: &str| !self.loaded_topics.contains(topic);
+        let is_unknown = |topic: &str| !self.topic_overrides.contains_key(topic);
         let missing: SortedSet<_> =
             topics.filter(|(topic, is_new)| *is_new || is_unknown(topic)).collect();
         for (topic, _) in &missing {
@@ -105,8 +111,7 @@ impl DynamicConfigManager {
     }
 
     pub fn remove_topic(&mut self, topic: &str) {
-        self.loaded_topics.remove(topic);
-        self.topic_configs.remove(topic);
+        self.topic_overrides.remove(topic);
     }
 
     /// Processes new notifications and sets the watch again. Call it in every new session, and when
@@ -141,13 +146,27 @@ impl DynamicConfigManager {
             (ConfigRequest::GetTopicConfig { topic, is_changed }, _) => {
                 events.extend(self.update_topic_config(topic, is_changed, &reply));
             }
+            (ConfigRequest::GetBrokerConfig(resource), Ok(Response::Data { data, .. })) => {
+                let values = data.as_deref().and_then(znode::config_from_json).unwrap_or_default();
+                events.extend(self.update_broker_config(&resource, values));
+            }
             (ConfigRequest::ListChanges, Ok(Response::Children { children })) => {
                 self.process_changes(children, zk_client, cx);
             }
             (ConfigRequest::GetChange { number }, Ok(Response::Data { data, stat })) => {
-                self.change_times_ms.insert(number, stat.ctime);
-                if let Some(topic) = data.as_deref().and_then(znode::config_change_from_json) {
-                    self.read_topic_config(&topic, true, zk_client, cx);
+                match data.as_deref().and_then(znode::config_change_from_json) {
+                    Some(ConfigResource::Topic(topic)) => {
+                        self.change_times_ms.insert(number, stat.ctime);
+                        self.read_topic_config(&topic, true, zk_client, cx);
+                    }
+                    Some(ConfigResource::Broker(id)) if id != self.config.id => {}
+                    Some(resource) => {
+                        let request = get_data(znode::resource_config_path(&resource), false);
+                        self.send(ConfigRequest::GetBrokerConfig(resource), request, zk_client, cx);
+                    }
+                    None => {
+                        self.change_times_ms.insert(number, stat.ctime);
+                    }
                 }
             }
             _ => {}
@@ -174,14 +193,32 @@ impl DynamicConfigManager {
         let own = data_and_stat(reply).and_then(|(json, _)| znode::config_from_json(json));
         let own = own.unwrap_or_default();
         let unclean = own.get("unclean.leader.election.enable").is_some_and(|on| on == "true");
-        if own.is_empty() {
-            self.topic_configs.remove(&topic);
-        } else if let Ok(config) = self.defaults.with_overrides(&own) {
-            // Kafka logs invalid configs and keeps the previous ones.
-            self.topic_configs.insert(topic.clone(), config);
+        let is_valid = self.config.topic_defaults.with_overrides(&own).is_ok();
+        let current = self.topic_overrides.entry(topic.clone()).or_default();
+        // Kafka logs invalid configs and keeps the previous ones.
+        if is_valid {
+            *current = own;
         }
-        self.loaded_topics.insert(topic.clone());
         is_changed.then_some(DynamicConfigEvent::TopicConfigChanged { topic, unclean })
+    }
+
+    /// Invalid values, which a tool may have written, are ignored.
+    fn update_broker_config(
+        &mut self,
+        resource: &ConfigResource,
+        mut values: SortedMap<String, String>,
+    ) -> Option<DynamicConfigEvent> {
+        values.retain(|name, value| {
+            let alone = SortedMap::from([(name.clone(), value.clone())]);
+            DynamicBrokerConfig::validate(&alone, &self.config).is_ok()
+        });
+        let DynamicBrokerConfig { own, cluster } = &mut self.broker_config;
+        let current = if *resource == ConfigResource::Cluster { cluster } else { own };
+        if *current == values {
+            return None;
+        }
+        *current = values;
+        Some(DynamicConfigEvent::BrokerConfigChanged(self.broker_config.clone()))
     }
 
     fn process_changes(

@@ -216,7 +216,7 @@ impl ZkServer {
             self.broker
                 .replica_manager
                 .log_manager
-                .load_logs(self.config_manager.topic_configs(), cx);
+                .load_logs(&self.config_manager.topic_configs(), cx);
         } else {
             self.resume_control_requests(cx);
         }

@@ -6,7 +6,7 @@ use std::mem::take;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kafka_wire::messages as m;
 use kafka_wire::{Request, error};
-use machine::Instant;
+use machine::{Instant, SortedMap};
 
 use super::dynamic_config_manager::DynamicConfigEvent;
 use super::startup_znodes::allocate_producer_ids;
@@ -259,6 +259,15 @@ impl ZkServer {
             match event {
                 DynamicConfigEvent::ConfigsLoaded => self.handle_configs_loaded(cx),
                 DynamicConfigEvent::ChangesProcessed => self.handle_config_changes_processed(cx),
+                DynamicConfigEvent::BrokerConfigChanged(dynamic) => {
+                    for (topic, config) in self.config_manager.topic_configs() {
+                        self.broker.replica_manager.update_topic_config(&topic, &config, cx);
+                    }
+                    let defaults = dynamic.topic_config(&SortedMap::new(), &self.broker.config);
+                    let unclean = defaults.unclean_leader_election;
+                    self.controller.set_unclean_default(unclean, &mut self.zk_client, cx);
+                    self.broker.metadata_cache.broker_config = dynamic;
+                }
                 DynamicConfigEvent::TopicConfigChanged { topic, unclean } => {
                     let config = self.config_manager.topic_config(&topic);
                     self.broker.replica_manager.update_topic_config(&topic, &config, cx);

@@ -119,8 +119,9 @@ fn small_znodes() {
     assert_eq!(parse_controller_epoch(b"12"), Some(ControllerEpoch(12)));
     assert_eq!(parse_controller_epoch(b"x"), None);
     let change = r#"{"version":2,"entity_path":"topics/first-test"}"#;
-    assert_eq!(text(config_change_json("first-test")), change);
-    assert_eq!(config_change_from_json(change.as_bytes()).as_deref(), Some("first-test"));
+    let topic = ConfigResource::Topic("first-test".to_owned());
+    assert_eq!(text(config_change_json(&topic)), change);
+    assert_eq!(config_change_from_json(change.as_bytes()), Some(topic));
     let isr = r#"{"version":1,"partitions":[{"topic":"t","partition":0}]}"#;
     let partitions = vec![TopicPartition::new("t", 0)];
     assert_eq!(text(partitions_json(&partitions)), isr);

@@ -325,7 +325,7 @@ impl LastingEligibility {
         let was = self.image.partition(&name)?;
         let mut now = was.clone();
         now.merge(change);
-        let config = |key| self.image.dynamic_config(topic, key);
+        let config = |key| self.image.dynamic_config(topic, BrokerId::NONE, key);
         let min_isr = was.replicas.len().min(config("min.insync.replicas")?.parse().ok()?);
         let may_be_unclean = kafka.allows_unclean_election(&name)
             || config("unclean.leader.election.enable")

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use broker::config::ConfigResource;
 use broker::zk::znode::{self, BrokerInfo, TopicPartitionState};
 use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
 use machine::SortedMap;
@@ -131,8 +132,9 @@ impl KafkaState {
                 topic.is_config_announced = false;
             }
             KafkaZnode::ConfigChange => {
-                let name = znode::config_change_from_json(data);
-                if let Some(topic) = name.and_then(|name| self.topics.get_mut(&*name)) {
+                if let Some(ConfigResource::Topic(name)) = znode::config_change_from_json(data)
+                    && let Some(topic) = self.topics.get_mut(&*name)
+                {
                     topic.is_config_announced = true;
                     self.changes.push(StateChange::ConfigAnnounced);
                 }

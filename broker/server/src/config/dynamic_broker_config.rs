@@ -1,0 +1,126 @@
+//! The configs of brokers that were set at run time (`DynamicBrokerConfig`, KIP-226). The defaults
+//! of topic configs take effect. A change that would have no effect here is refused.
+
+use kafka_wire::id::BrokerId;
+use kraft::metadata::MetadataImage;
+use machine::SortedMap;
+
+use super::keys::broker_key;
+use super::topic::{TOPIC_KEYS, TopicConfig, UNMODELLED_TOPIC_KEYS};
+use super::{KafkaConfig, has_broker_key, is_record_key};
+
+/// The prefixes of the other keys that Kafka can change at run time.
+const OTHER_DYNAMIC_PREFIXES: &[&str] = &[
+    "advertised.listeners",
+    "background.threads",
+    "config.providers",
+    "cordoned.log.dirs",
+    "follower.replication.throttled.rate",
+    "group.consumer.assignment.interval.ms",
+    "leader.replication.throttled.rate",
+    "listener",
+    "log.cleaner.backoff.ms",
+    "log.cleaner.dedupe.",
+    "log.cleaner.io.",
+    "log.cleaner.threads",
+    "max.connection",
+    "metric.reporters",
+    "num.io.threads",
+    "num.network.threads",
+    "num.recovery.threads.",
+    "num.replica.fetchers",
+    "principal.builder.class",
+    "producer.id.expiration.ms",
+    "remote.",
+    "replica.alter.log.dirs.io.",
+    "sasl.",
+    "ssl.",
+    "transaction.partition.verification.enable",
+];
+
+/// Both override `server.properties`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DynamicBrokerConfig {
+    /// The values for this broker, which come first.
+    pub own: SortedMap<String, String>,
+    /// The values for all brokers.
+    pub cluster: SortedMap<String, String>,
+}
+
+impl DynamicBrokerConfig {
+    pub fn from_image(image: &MetadataImage, node_id: BrokerId) -> Self {
+        let own = image.broker_configs.get(&node_id).cloned().unwrap_or_default();
+        Self { own, cluster: image.cluster_config.clone() }
+    }
+
+    pub fn get(&self, name: &str) -> Option<&String> {
+        self.own.get(name).or_else(|| self.cluster.get(name))
+    }
+
+    /// The config of a topic that has these values of its own. If they are invalid, it has none.
+    pub fn topic_config(
+        &self,
+        own: &SortedMap<String, String>,
+        config: &KafkaConfig,
+    ) -> TopicConfig {
+        let mut overrides = self.topic_defaults(config);
+        overrides.extend(own.clone());
+        let defaults = &config.topic_defaults;
+        defaults.with_overrides(&overrides).unwrap_or_else(|_| defaults.clone())
+    }
+
+    /// The values that are defaults of topic configs, by the names of those.
+    fn topic_defaults(&self, config: &KafkaConfig) -> SortedMap<String, String> {
+        if self.own.is_empty() && self.cluster.is_empty() {
+            return SortedMap::new();
+        }
+        let defaults = config
+            .topic_keys()
+            .filter_map(|key| Some((key.name.to_owned(), self.get(key.broker_key?)?.clone())));
+        defaults.collect()
+    }
+
+    /// Checks the values for one broker or for all (`DynamicBrokerConfig.validateConfigs`). Keys
+    /// that Kafka does not know are accepted, because plugins may read them.
+    ///
+    /// # Errors
+    /// The message for the client.
+    pub fn validate(
+        values: &SortedMap<String, String>,
+        config: &KafkaConfig,
+    ) -> Result<(), String> {
+        let refuse = |reason: &str, applies: &dyn Fn(&str) -> bool| {
+            let names: Vec<_> =
+                values.keys().map(String::as_str).filter(|it| applies(it)).collect();
+            if names.is_empty() { Ok(()) } else { Err(format!("{reason}: [{}]", names.join(", "))) }
+        };
+        refuse("Cannot update these configs dynamically", &|name| {
+            has_broker_key(name, config.release) && !is_dynamic(name)
+        })?;
+        refuse("Changing these configs at run time is not simulated", &|name| {
+            is_dynamic(name) && !takes_effect(name)
+        })?;
+        for (name, value) in values {
+            if let Some(key) = broker_key(name) {
+                key.config_type.check(name, value.trim())?;
+            }
+        }
+        let dynamic = Self { own: values.clone(), cluster: SortedMap::new() };
+        config.topic_defaults.with_overrides(&dynamic.topic_defaults(config)).map(drop)
+    }
+}
+
+/// Whether a real broker can change this config at run time.
+pub(crate) fn is_dynamic(name: &str) -> bool {
+    is_dynamic_topic_default(name) || OTHER_DYNAMIC_PREFIXES.iter().any(|it| name.starts_with(it))
+}
+
+fn takes_effect(name: &str) -> bool {
+    let is_modelled = broker_key(name).is_some_and(|key| key.is_modelled);
+    is_dynamic_topic_default(name) && (is_modelled || is_record_key(name))
+}
+
+fn is_dynamic_topic_default(name: &str) -> bool {
+    let mut topic_keys = TOPIC_KEYS.iter().chain(UNMODELLED_TOPIC_KEYS.iter().map(|(key, _)| key));
+    topic_keys.any(|key| key.broker_key == Some(name)) && name != "log.message.format.version"
+}

@@ -1,0 +1,42 @@
+//! UpdateFeatures (KIP-584, KIP-778) on the active controller.
+
+use kafka_wire::messages as m;
+use kafka_wire::release::KafkaRelease;
+use kafka_wire::{Api, ApiError};
+use kraft::controller::{MetadataWriter, feature_level_record};
+use m::update_features_response::UpdatableFeatureResult;
+
+use crate::admin::error_and_message;
+
+/// In releases that have version 2, one error fails all updates (KIP-1022). In earlier ones, each
+/// has its own result.
+pub fn update_features(
+    metadata: &mut MetadataWriter,
+    request: &m::UpdateFeaturesRequest,
+    kraft_version: i16,
+    release: &KafkaRelease,
+) -> Result<m::UpdateFeaturesResponse, ApiError> {
+    let mut response = m::UpdateFeaturesResponse::default().with_error_message(None);
+    let mut records = Vec::new();
+    for update in &request.feature_updates {
+        let outcome = feature_level_record(metadata, update, kraft_version);
+        if let Err(ApiError { code, message }) = &outcome
+            && release.has_api(Api::UpdateFeatures, 2)
+        {
+            let reason = message.as_deref().unwrap_or_default();
+            let message = format!(
+                "The update failed for all features since the following feature had an error: \
+                 {reason}"
+            );
+            return Err(ApiError::new(*code, message));
+        }
+        let mut result = UpdatableFeatureResult::default().with_feature(update.feature.clone());
+        (result.error_code, result.error_message) = error_and_message(&outcome);
+        response.results.push(result);
+        records.extend(outcome.ok().flatten());
+    }
+    if !request.validate_only {
+        records.into_iter().for_each(|record| metadata.write(record));
+    }
+    Ok(response)
+}
