@@ -11,7 +11,7 @@ pub fn is_invalid_metadata(code: i16) -> bool {
         code,
         UNKNOWN_TOPIC_OR_PARTITION
             | LEADER_NOT_AVAILABLE
-            | NOT_LEADER_FOR_PARTITION
+            | NOT_LEADER_OR_FOLLOWER
             | REPLICA_NOT_AVAILABLE
             | NETWORK_EXCEPTION
             | KAFKA_STORAGE_ERROR

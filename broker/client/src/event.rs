@@ -1,11 +1,13 @@
 //! Events of producers, consumers and admin tools.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
+use kafka_wire::release::KafkaRelease;
 use machine::{Duration, Event, Level};
 use serde::Serialize;
 
@@ -177,20 +179,28 @@ pub enum RequestFailure {
     BlockedTooLong,
 }
 
-impl fmt::Display for RequestFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl RequestFailure {
+    /// In the words of this release.
+    pub fn text(self, release: &KafkaRelease) -> Cow<'static, str> {
         match self {
-            Self::Error(code) => code.fmt(f),
-            Self::Disconnected => f.write_str("disconnected"),
-            Self::TimedOut => f.write_str("request timed out"),
-            Self::Expired => f.write_str("delivery timeout"),
-            Self::BlockedTooLong => f.write_str("send has blocked for max.block.ms"),
+            Self::Error(ErrorCode(code)) => release.error_name(code),
+            Self::Disconnected => "disconnected".into(),
+            Self::TimedOut => "request timed out".into(),
+            Self::Expired => "delivery timeout".into(),
+            Self::BlockedTooLong => "send has blocked for max.block.ms".into(),
         }
     }
 }
 
 impl fmt::Display for KafkaClientEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write(f, KafkaRelease::LATEST)
+    }
+}
+
+impl KafkaClientEvent {
+    /// Its text, with the names that errors have in this release.
+    pub fn write(&self, f: &mut impl fmt::Write, release: &KafkaRelease) -> fmt::Result {
         match self {
             Self::Offered { partition, batch, records } => {
                 write!(f, "adds {records} records to batch {batch} for {partition}")
@@ -203,13 +213,13 @@ impl fmt::Display for KafkaClientEvent {
                 write!(f, "sends batch {batch} for {partition} to broker {to}")
             }
             Self::Retrying { partition, batch, reason } => {
-                write!(f, "will retry batch {batch} for {partition}: {reason}")
+                write!(f, "will retry batch {batch} for {partition}: {}", reason.text(release))
             }
             Self::Acknowledged { partition, batch, base, .. } => {
                 write!(f, "has batch {batch} acknowledged at {partition}:{base}")
             }
             Self::DeliveryFailed { partition, batch, reason } => {
-                write!(f, "gives up batch {batch} for {partition}: {reason}")
+                write!(f, "gives up batch {batch} for {partition}: {}", reason.text(release))
             }
             Self::Consumed { partition, base, last, .. } => {
                 write!(f, "consumes {partition}:{base}..{last}")
@@ -268,7 +278,7 @@ impl fmt::Display for KafkaClientEvent {
             }
             Self::FetchedNothing { partition } => write!(f, "finds nothing new in {partition}"),
             Self::FetchFailed { partition, reason } => {
-                write!(f, "cannot fetch {partition}: {reason}")
+                write!(f, "cannot fetch {partition}: {}", reason.text(release))
             }
             Self::CorruptBatch { partition, base } => {
                 write!(f, "receives a corrupt batch at {partition}:{base}")

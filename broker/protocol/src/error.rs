@@ -24,7 +24,7 @@ macro_rules! errors {
             )*
         }
 
-        /// The name of an error code, or `error N`.
+        /// The name of an error code today, or `error N`. See also `KafkaRelease::error_name`.
         pub fn name(code: i16) -> std::borrow::Cow<'static, str> {
             match code {
                 $($code => stringify!($name).into(),)*
@@ -42,7 +42,7 @@ errors! {
     UNKNOWN_TOPIC_OR_PARTITION = 3;
     INVALID_FETCH_SIZE = 4;
     LEADER_NOT_AVAILABLE = 5;
-    NOT_LEADER_FOR_PARTITION = 6;
+    NOT_LEADER_OR_FOLLOWER = 6;
     REQUEST_TIMED_OUT = 7;
     BROKER_NOT_AVAILABLE = 8;
     REPLICA_NOT_AVAILABLE = 9;

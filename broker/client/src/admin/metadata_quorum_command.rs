@@ -106,7 +106,7 @@ impl MetadataQuorumCommand {
             let response = RaftVoterResponse::read(&mut header.read_response(frame)?)?;
             let result = match response.error_code {
                 error::NONE => Ok(output),
-                error::NOT_LEADER_FOR_PARTITION => return None,
+                error::NOT_LEADER_OR_FOLLOWER => return None,
                 code => Err(CommandError::from_broker(code, response.error_message.as_deref())),
             };
             self.finish(result, cx);

@@ -147,7 +147,7 @@ fn a_new_leader_must_validate_the_position_first() {
 fn after_a_truncation_the_consumer_continues_where_the_log_differs() {
     let (mut test, leader) = underway();
     test.harness.advance(Duration::from_secs(1));
-    test.answer(leader, fetched(77, vec![(0, error::NOT_LEADER_FOR_PARTITION, Bytes::new())]));
+    test.answer(leader, fetched(77, vec![(0, error::NOT_LEADER_OR_FOLLOWER, Bytes::new())]));
     test.answer_metadata(metadata(&[(2, 1)]));
     test.harness.advance(Duration::from_millis(100));
     let leader = test.asked(Api::OffsetForLeaderEpoch);

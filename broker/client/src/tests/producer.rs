@@ -48,14 +48,14 @@ fn a_batch_is_sent_again_to_the_new_leader() {
     let leader = test.welcome();
     let before = test.produced(leader);
     test.harness.advance(Duration::from_secs(1));
-    test.answer(leader, produced(0, error::NOT_LEADER_FOR_PARTITION, -1));
+    test.answer(leader, produced(0, error::NOT_LEADER_OR_FOLLOWER, -1));
     test.answer_metadata(metadata(&[(2, 1)]));
     test.harness.advance(Duration::from_millis(100));
     let leader = test.asked(Api::Produce);
     assert_eq!(test.produced(leader), before, "a batch keeps its bytes");
     test.answer(leader, produced(0, error::NONE, 3));
     let expected = [
-        "will retry batch 0 for orders-0: NOT_LEADER_FOR_PARTITION",
+        "will retry batch 0 for orders-0: NOT_LEADER_OR_FOLLOWER",
         "sends batch 0 for orders-0 to broker 2",
         "has batch 0 acknowledged at orders-0:3",
     ];
@@ -81,7 +81,7 @@ fn metadata_of_an_older_epoch_is_ignored() {
     test.introduce(metadata(&[(1, 5)]));
     let leader = test.welcome();
     test.harness.advance(Duration::from_secs(1));
-    test.answer(leader, produced(0, error::NOT_LEADER_FOR_PARTITION, -1));
+    test.answer(leader, produced(0, error::NOT_LEADER_OR_FOLLOWER, -1));
     test.answer_metadata(metadata(&[(2, 4)]));
     test.harness.advance(Duration::from_millis(100));
     assert_eq!(test.asked(Api::Produce), leader, "it stays with the leader of epoch 5");
@@ -257,4 +257,12 @@ fn the_reconnect_backoff_doubles_up_to_a_second() {
     for (gap, bound) in gaps.iter().zip(bounds) {
         assert!((bound * 8 / 10..=bound * 12 / 10 + 51).contains(gap), "{gaps:?}");
     }
+}
+
+#[test]
+fn errors_have_the_names_of_their_release() {
+    use kafka_wire::release::table;
+    let failure = crate::event::RequestFailure::Error(error::ErrorCode::NOT_LEADER_OR_FOLLOWER);
+    assert_eq!(failure.text(table::V2_5), "NOT_LEADER_FOR_PARTITION");
+    assert_eq!(failure.text(table::V2_8), "NOT_LEADER_OR_FOLLOWER");
 }

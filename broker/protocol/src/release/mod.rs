@@ -6,9 +6,10 @@ mod facts;
 pub mod kraft_mechanisms;
 pub mod table;
 
+use std::borrow::Cow;
 use std::fmt;
 
-use crate::Api;
+use crate::{Api, error};
 
 pub use facts::*;
 use kraft_mechanisms::EligibleLeaderReplicas;
@@ -25,6 +26,8 @@ pub struct KafkaRelease {
     /// `None` if it is not simulated on KRaft.
     pub kraft: Option<KRaftBehaviour>,
     pub api_versions: ApiVersions,
+    /// The errors that have been renamed since, each with the name that it had.
+    former_error_names: &'static [(i16, &'static str)],
     pub config_changes: Cumulative<ConfigChange>,
     pub broker: BrokerBehaviour,
     pub coordinators: CoordinatorBehaviour,
@@ -116,6 +119,14 @@ impl KafkaRelease {
     /// Whether it has the API in this version or a later one.
     pub fn has_api(&self, api: Api, version: i16) -> bool {
         self.api_versions.of(api).is_some_and(|highest| highest >= version)
+    }
+
+    /// The name that its logs and clients have for an error code.
+    pub fn error_name(&self, code: i16) -> Cow<'static, str> {
+        match self.former_error_names.iter().find(|(renamed, _)| *renamed == code) {
+            Some((_, name)) => Cow::Borrowed(name),
+            None => error::name(code),
+        }
     }
 
     /// Whether partitions are reassigned with requests to the controller (KIP-455).

@@ -72,6 +72,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
         ])
         // Version 0 keeps offsets in ZooKeeper, which is not simulated.
         .starting_at(&[(Api::OffsetCommit, 1), (Api::OffsetFetch, 1)]),
+    former_error_names: &[(error::NOT_LEADER_OR_FOLLOWER, "NOT_LEADER_FOR_PARTITION")],
     config_changes: Cumulative::new(&[]),
     broker: BrokerBehaviour {
         mechanisms: BrokerMechanisms {
@@ -272,6 +273,7 @@ pub const V2_8: &KafkaRelease = &KafkaRelease {
         (Api::AlterPartition, 0),
         (Api::DescribeCluster, 0),
     ]),
+    former_error_names: &[], // 2.6, KAFKA-10223
     config_changes: V2_5.config_changes.with(&[
         Added(&["process.roles"]),
         NewDefault("log.message.format.version", "2.8-IV1"),

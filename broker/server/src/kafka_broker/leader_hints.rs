@@ -7,14 +7,14 @@ use kafka_wire::{Response, error};
 use super::KafkaBroker;
 
 fn is_refused_fetch(code: i16) -> bool {
-    matches!(code, error::NOT_LEADER_FOR_PARTITION | error::FENCED_LEADER_EPOCH)
+    matches!(code, error::NOT_LEADER_OR_FOLLOWER | error::FENCED_LEADER_EPOCH)
 }
 
 #[inline(always)]
 pub(super) fn needs_leader_hints(response: &Response) -> bool {
     match response {
         Response::Produce(body) => {
-            body.partitions.iter().any(|it| it.error_code == error::NOT_LEADER_FOR_PARTITION)
+            body.partitions.iter().any(|it| it.error_code == error::NOT_LEADER_OR_FOLLOWER)
         }
         Response::Fetch(body) => body.partitions.iter().any(|it| is_refused_fetch(it.error_code)),
         _ => false,
@@ -27,7 +27,7 @@ impl KafkaBroker {
         match response {
             Response::Produce(body) => {
                 for it in &mut body.partitions {
-                    if it.error_code == error::NOT_LEADER_FOR_PARTITION {
+                    if it.error_code == error::NOT_LEADER_OR_FOLLOWER {
                         let endpoints = &mut body.node_endpoints;
                         let leader = self.hint(&it.topic, it.partition, listener, endpoints);
                         it.details_mut().current_leader = Some(leader);

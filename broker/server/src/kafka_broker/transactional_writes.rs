@@ -257,7 +257,7 @@ impl TransactionalWrite {
                 error::INVALID_TXN_STATE
             }
             error::CONCURRENT_TRANSACTIONS if !self.verification.adds_partitions => retriable,
-            error::NOT_LEADER_FOR_PARTITION
+            error::NOT_LEADER_OR_FOLLOWER
             | error::KAFKA_STORAGE_ERROR
             | error::UNKNOWN_TOPIC_OR_PARTITION
                 if matches!(self.request, Write::Offsets(..)) =>

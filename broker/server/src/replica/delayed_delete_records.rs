@@ -77,7 +77,7 @@ impl DelayedDeleteRecords {
 fn low_watermark(topic: &str, number: i32, replicas: LocalReplicas<'_>) -> Result<Offset, i16> {
     let (partition, log) =
         replicas.find(replicas.partitions.index_of(topic, number), topic, number)?;
-    let followers = &partition.leader().ok_or(error::NOT_LEADER_FOR_PARTITION)?.followers;
+    let followers = &partition.leader().ok_or(error::NOT_LEADER_OR_FOLLOWER)?.followers;
     let alive = followers.iter().filter(|follower| replicas.metadata.is_alive(follower.id));
     Ok(alive.map(|follower| follower.log_start_offset).fold(log.log_start_offset(), Offset::min))
 }

@@ -258,7 +258,7 @@ impl DelayedFetch {
         partition.check_leader_epoch(expected_epoch)?;
         let leader = partition.leader();
         if leader.is_none() && !self.accepts_follower {
-            return Err(error::NOT_LEADER_FOR_PARTITION.into());
+            return Err(error::NOT_LEADER_OR_FOLLOWER.into());
         }
         if let (Some(rack), Some(leader)) = (&self.rack, leader) {
             result.preferred_read_replica =
@@ -373,7 +373,7 @@ impl DelayedFetch {
             cached.sent_log_start_offset = result.log_start_offset;
 
             if let Some(partition) = result.index.and_then(|index| partitions.get_mut(index)) {
-                report_rejection(&partition.id, result.error, cx);
+                report_rejection(partition, result.error, cx);
                 if result.error == error::NONE {
                     partition.set_sent_high_watermark(self.replica_id, result.high_watermark);
                 }

@@ -155,7 +155,7 @@ impl DelayedProduce {
         for status in self.partitions.iter_mut().filter(|status| status.error == error::NONE) {
             let partition = status.index.and_then(|index| partitions.get(index));
             let Some(partition) = partition.filter(|partition| partition.leader().is_some()) else {
-                status.error = error::NOT_LEADER_FOR_PARTITION;
+                status.error = error::NOT_LEADER_OR_FOLLOWER;
                 continue;
             };
             if log_manager.log(partition.log).high_watermark() >= status.required_offset() {

@@ -99,7 +99,7 @@ impl<'a> LocalReplicas<'a> {
     ) -> Result<(&'a Partition, &'a Log), i16> {
         let Some(partition) = index.and_then(|index| self.partitions.get(index)) else {
             return Err(match self.metadata.partition_metadata(topic, number) {
-                Some(_) => error::NOT_LEADER_FOR_PARTITION,
+                Some(_) => error::NOT_LEADER_OR_FOLLOWER,
                 None => error::UNKNOWN_TOPIC_OR_PARTITION,
             });
         };

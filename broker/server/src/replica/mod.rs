@@ -36,6 +36,7 @@ use machine::{DiskError, Ticket};
 
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::LogError;
+use partition::Partition;
 
 pub use isr::{IsrProposal, IsrUpdateResult};
 pub use leader_and_isr::{LeaderAndIsrPartition, PartitionCommand};
@@ -159,17 +160,17 @@ impl From<LogError> for RequestError {
 /// Reports a request that was rejected because of the partition's role, epoch or offsets, or
 /// because of its producer.
 #[inline]
-fn report_rejection(partition: &TopicPartition, code: i16, cx: &mut BrokerContext<'_>) {
-    if let error::NOT_LEADER_FOR_PARTITION
+fn report_rejection(partition: &Partition, code: i16, cx: &mut BrokerContext<'_>) {
+    if let error::NOT_LEADER_OR_FOLLOWER
     | error::FENCED_LEADER_EPOCH
     | error::UNKNOWN_LEADER_EPOCH
     | error::OFFSET_OUT_OF_RANGE
     | error::OUT_OF_ORDER_SEQUENCE_NUMBER
     | error::INVALID_PRODUCER_EPOCH
     | error::UNKNOWN_PRODUCER_ID = code
-        && let Cow::Borrowed(error) = error::name(code)
+        && let Cow::Borrowed(error) = partition.release().error_name(code)
     {
-        cx.emit(BrokerEvent::RequestRejected { partition: partition.clone(), error });
+        cx.emit(BrokerEvent::RequestRejected { partition: partition.id.clone(), error });
     }
 }
 

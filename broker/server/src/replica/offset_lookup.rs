@@ -186,7 +186,7 @@ fn find_leader<'a>(
         return Err(RequestError::Blocked(BlockedOn::IsrUpdate));
     }
     if let Err(code) = partition.check_current_leader_epoch(LeaderEpoch(expected_epoch)) {
-        report_rejection(&partition.id, code, cx);
+        report_rejection(partition, code, cx);
         return Err(code.into());
     }
     Ok((partition, log))

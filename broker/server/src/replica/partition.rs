@@ -19,6 +19,7 @@ use kafka_wire::error;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::messages::StrBytes;
 use kafka_wire::messages::TopicName;
+use kafka_wire::release::KafkaRelease;
 use machine::{DiskError, WallTime, defect, invariant};
 use serde::Serialize;
 
@@ -130,6 +131,10 @@ impl Partition {
             Role::Follower { leader } => leader,
             Role::Leader(_) => self.config.id,
         }
+    }
+
+    pub fn release(&self) -> &'static KafkaRelease {
+        self.config.release
     }
 
     pub fn leader_epoch(&self) -> LeaderEpoch {
@@ -262,7 +267,7 @@ impl Partition {
     /// the error code otherwise.
     pub fn check_current_leader_epoch(&self, expected: LeaderEpoch) -> Result<&LeaderState, i16> {
         self.check_leader_epoch(expected)?;
-        self.leader().ok_or(error::NOT_LEADER_FOR_PARTITION)
+        self.leader().ok_or(error::NOT_LEADER_OR_FOLLOWER)
     }
 
     /// The same for a request that a follower may answer, too.
@@ -310,7 +315,7 @@ impl Partition {
                 return Ok(());
             }
         });
-        self.leader().ok_or(error::NOT_LEADER_FOR_PARTITION)?;
+        self.leader().ok_or(error::NOT_LEADER_OR_FOLLOWER)?;
         defect!(self.config.mechanisms, AppliesMinIsrToAllAcks => acks = -1);
         if acks == -1 && self.is_under_min_isr() {
             return Err(error::NOT_ENOUGH_REPLICAS);
@@ -413,7 +418,7 @@ impl Partition {
         log: &mut Log,
         cx: &mut BrokerContext<'_>,
     ) -> Result<Offset, i16> {
-        self.leader().ok_or(error::NOT_LEADER_FOR_PARTITION)?;
+        self.leader().ok_or(error::NOT_LEADER_OR_FOLLOWER)?;
         if !log.config().deletes_old_records() {
             return Err(error::POLICY_VIOLATION);
         }

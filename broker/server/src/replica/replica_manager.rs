@@ -339,7 +339,7 @@ impl ReplicaManager {
         let index = self.partitions.index_of(topic, number);
         let partition = index.and_then(|index| self.partitions.get(index));
         let partition = partition.filter(|partition| !must_lead || partition.leader().is_some());
-        let partition = partition.ok_or(error::NOT_LEADER_FOR_PARTITION)?;
+        let partition = partition.ok_or(error::NOT_LEADER_OR_FOLLOWER)?;
         // While the disk is being read, the client has to try again.
         self.log_manager
             .log_mut(partition.log)
@@ -549,7 +549,7 @@ impl ReplicaManager {
         self.next_isr_shrink = None;
         self.fetcher_manager.shutdown(cx);
         for mut produce in self.delayed_produces.drain() {
-            produce.fail_pending(error::NOT_LEADER_FOR_PARTITION);
+            produce.fail_pending(error::NOT_LEADER_OR_FOLLOWER);
             events.push(produce.response(&self.partitions, cx));
         }
         let fetches = self.delayed_fetches.drain().map(|fetch| fetch.id);
@@ -791,8 +791,8 @@ impl ReplicaManager {
             return Err(error::UNKNOWN_TOPIC_OR_PARTITION.into());
         }
         let index = self.partitions.index_of(topic, number);
-        let index = index.ok_or(error::NOT_LEADER_FOR_PARTITION)?;
-        let partition = self.partitions.get_mut(index).ok_or(error::NOT_LEADER_FOR_PARTITION)?;
+        let index = index.ok_or(error::NOT_LEADER_OR_FOLLOWER)?;
+        let partition = self.partitions.get_mut(index).ok_or(error::NOT_LEADER_OR_FOLLOWER)?;
         if partition.is_blocked() {
             return Err(RequestError::Blocked(BlockedOn::IsrUpdate));
         }
@@ -801,10 +801,10 @@ impl ReplicaManager {
         }
         if self.log_manager.is_closing() {
             // It has waited for the disk until the shutdown. Kafka ends its request handlers first.
-            return Err(error::NOT_LEADER_FOR_PARTITION.into());
+            return Err(error::NOT_LEADER_OR_FOLLOWER.into());
         }
         if let Err(code) = partition.check_append(acks) {
-            report_rejection(&partition.id, code, ctx.cx);
+            report_rejection(partition, code, ctx.cx);
             defect!(ctx.cx, AppendsRejectedBatches if code == error::NOT_ENOUGH_REPLICAS => {
                 let log = self.log_manager.log_mut(partition.log);
                 let origin = AppendOrigin::Client;
@@ -824,7 +824,7 @@ impl ReplicaManager {
         }
         let info = appended.map_err(RequestError::from).inspect_err(|error| {
             if let RequestError::Code(code) = error {
-                report_rejection(&partition.id, *code, ctx.cx);
+                report_rejection(partition, *code, ctx.cx);
             }
         })?;
         status.set_appended(index, &info, log.log_start_offset());
@@ -900,7 +900,7 @@ impl ReplicaManager {
     /// No longer the leader: fail the pending produce requests.
     fn fail_delayed_produces(&mut self, index: PartitionIndex, ctx: &mut RequestContext<'_, '_>) {
         let keys = (index, Offset::ZERO)..=(index, Offset(i64::MAX));
-        self.complete_produces(keys, error::NOT_LEADER_FOR_PARTITION, ctx);
+        self.complete_produces(keys, error::NOT_LEADER_OR_FOLLOWER, ctx);
     }
 }
 

@@ -281,7 +281,7 @@ fn markers_of_old_coordinators_and_excessive_ones_are_refused() {
 fn records_are_deleted_on_all_live_replicas() {
     let (mut session, producer) = Session::start(&[]);
     assert_eq!([0, 1, 2].map(|sequence| session.send(producer, sequence)), [NONE; 3]);
-    assert_eq!(session.delete_records(3, 1), (-1, NOT_LEADER_FOR_PARTITION));
+    assert_eq!(session.delete_records(3, 1), (-1, NOT_LEADER_OR_FOLLOWER));
     assert_eq!(session.delete_records(1, 4), (-1, OFFSET_OUT_OF_RANGE));
     assert_eq!([2, 1].map(|offset| session.delete_records(1, offset)), [(2, NONE); 2]);
     session.cluster.apply(&Fault::Kill { node: session.cluster.node(3) });

@@ -54,7 +54,7 @@ fn requests_with_another_leader_epoch_are_fenced() {
             }
         }
         harness.send(leader_and_isr(0, 2, 4, &[2]));
-        assert!(harness.send(fetch_from(-1, 0, -1)).contains("| 0 NOT_LEADER_FOR_PARTITION"));
+        assert!(harness.send(fetch_from(-1, 0, -1)).contains("| 0 NOT_LEADER_OR_FOLLOWER"));
         harness.metadata.topics.clear();
         let unknown = super::requests::fetch(-1, (0, -1), &[(7, 0, -1)]);
         assert!(harness.send(unknown).contains("| 7 UNKNOWN_TOPIC_OR_PARTITION"));

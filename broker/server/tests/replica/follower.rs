@@ -175,7 +175,7 @@ fn each_truncation_mechanism_asks_as_often_as_in_its_versions() {
 #[test]
 fn a_partition_is_delayed_after_an_error_and_dropped_when_it_is_fenced() {
     let mut leader = Leader::new(Truncation::ByLeaderEpochRepeated, 1);
-    leader.epoch_ends(kafka_wire::error::NOT_LEADER_FOR_PARTITION, -1, -1);
+    leader.epoch_ends(kafka_wire::error::NOT_LEADER_OR_FOLLOWER, -1, -1);
     leader.harness.advance(Duration::from_millis(999));
     assert!(leader.is_idle());
     leader.harness.advance(Duration::from_millis(1));

@@ -119,7 +119,7 @@ pub fn assign_replica_to_directory(
     directory: Uuid,
 ) -> Result<(), ApiError> {
     if !existing(metadata, name)?.replicas.contains(&broker) {
-        return Err(error::NOT_LEADER_FOR_PARTITION.into());
+        return Err(error::NOT_LEADER_OR_FOLLOWER.into());
     }
     let keeps_elr =
         metadata.config.mechanisms.directory_assignment == DirectoryAssignment::KeepsElr;

@@ -413,7 +413,7 @@ impl KafkaRaftClient {
         }
         self.quorum.transition(to, &self.log, &mut self.io, cx);
         self.request_manager.reset_all();
-        self.complete_voter_change(error::NOT_LEADER_FOR_PARTITION, None);
+        self.complete_voter_change(error::NOT_LEADER_OR_FOLLOWER, None);
         match self.quorum.role() {
             RaftRole::Leader => self.append_as_leader(&first_records, cx),
             RaftRole::Follower | RaftRole::Resigned => self.complete_parked_fetches(cx),
@@ -892,7 +892,7 @@ impl KafkaRaftClient {
             Ordering::Less => error::FENCED_LEADER_EPOCH,
             Ordering::Greater => error::UNKNOWN_LEADER_EPOCH,
             Ordering::Equal if self.quorum.role() == RaftRole::Leader => error::NONE,
-            Ordering::Equal => error::NOT_LEADER_FOR_PARTITION,
+            Ordering::Equal => error::NOT_LEADER_OR_FOLLOWER,
         }
     }
 
@@ -1157,7 +1157,7 @@ impl KafkaRaftClient {
         if self.is_other_cluster(cluster_id) {
             refuse(error::INCONSISTENT_CLUSTER_ID, "The request is for another cluster.")
         } else if self.quorum.role() != RaftRole::Leader {
-            refuse(error::NOT_LEADER_FOR_PARTITION, "This controller is not the leader.")
+            refuse(error::NOT_LEADER_OR_FOLLOWER, "This controller is not the leader.")
         } else if self.kraft_version() == 0 {
             refuse(error::UNSUPPORTED_VERSION, "With kraft.version 0, the voters cannot change.")
         } else if voter.id.0 < 0 || voter.directory_id == Uuid::ZERO {

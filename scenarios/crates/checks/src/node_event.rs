@@ -3,6 +3,7 @@
 use broker::event::BrokerEvent;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
+use kafka_wire::release::KafkaRelease;
 use kraft::controller::ControllerEvent;
 use machine::{Event, Level};
 use serde::Serialize;
@@ -23,6 +24,14 @@ pub enum NodeEvent {
 }
 
 impl NodeEvent {
+    /// Its text for the timeline of a cluster of this release.
+    pub fn text(&self, release: &KafkaRelease) -> String {
+        let Self::KafkaClient(event) = self else { return self.to_string() };
+        let mut text = String::new();
+        event.write(&mut text, release).expect("a string takes any text");
+        text
+    }
+
     /// The partition that an event of the timeline is about.
     pub fn partition(&self) -> Option<&TopicPartition> {
         use BrokerEvent::*;

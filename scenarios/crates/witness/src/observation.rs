@@ -10,6 +10,7 @@ use checks::history::{History, KafkaState, MetadataOwner, ObservedServerState};
 use cluster::Cluster;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
+use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use kraft::metadata::{MetadataDelta, MetadataImage};
 use rehearsal::runner::{self, RunObserver};
@@ -258,7 +259,10 @@ impl Observer {
         let at = history.now.as_micros() / 1_000;
         match event {
             NodeEvent::KafkaClient(KafkaClientEvent::DeliveryFailed { reason, .. }) => {
-                self.errors.entry(node.to_owned()).or_default().insert(reason.to_string());
+                self.errors
+                    .entry(node.to_owned())
+                    .or_default()
+                    .insert(reason.text(KafkaRelease::LATEST).into());
             }
             NodeEvent::KafkaClient(KafkaClientEvent::AdminCommandFinished { result, .. })
                 if self.tool_steps.contains(node) =>

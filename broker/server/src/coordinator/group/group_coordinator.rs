@@ -1238,7 +1238,7 @@ fn commit_error(code: i16) -> i16 {
         error::UNKNOWN_TOPIC_OR_PARTITION
         | error::NOT_ENOUGH_REPLICAS
         | error::NOT_ENOUGH_REPLICAS_AFTER_APPEND => error::COORDINATOR_NOT_AVAILABLE,
-        error::NOT_LEADER_FOR_PARTITION | error::KAFKA_STORAGE_ERROR => error::NOT_COORDINATOR,
+        error::NOT_LEADER_OR_FOLLOWER | error::KAFKA_STORAGE_ERROR => error::NOT_COORDINATOR,
         error::MESSAGE_TOO_LARGE | error::RECORD_LIST_TOO_LARGE | error::INVALID_FETCH_SIZE => {
             error::INVALID_COMMIT_OFFSET_SIZE
         }

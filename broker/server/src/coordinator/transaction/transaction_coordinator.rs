@@ -816,7 +816,7 @@ fn append_error(code: i16) -> i16 {
         | error::NOT_ENOUGH_REPLICAS
         | error::NOT_ENOUGH_REPLICAS_AFTER_APPEND
         | error::UNKNOWN_TOPIC_OR_PARTITION => error::COORDINATOR_NOT_AVAILABLE,
-        error::KAFKA_STORAGE_ERROR | error::NOT_LEADER_FOR_PARTITION => error::NOT_COORDINATOR,
+        error::KAFKA_STORAGE_ERROR | error::NOT_LEADER_OR_FOLLOWER => error::NOT_COORDINATOR,
         error::MESSAGE_TOO_LARGE | error::RECORD_LIST_TOO_LARGE => error::UNKNOWN_SERVER_ERROR,
         other => other,
     }

@@ -335,7 +335,7 @@ impl<'w> Runner<'w> {
     }
 
     fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
-        let Deployment { history, world, marked_nodes, .. } = &mut self.deployment;
+        let Deployment { history, world, marked_nodes, release, .. } = &mut self.deployment;
         history.apply_event(at, node, event);
         if let Some(listener) = &mut self.observer.on_event {
             listener(world.name_of(node), event, history);
@@ -353,8 +353,8 @@ impl<'w> Runner<'w> {
             Level::Notice | Level::Warning => Some(TimelineKind::KeyEvent),
         };
         if let Some(kind) = kind {
-            let entry =
-                TimelineEntry::new(at.as_micros(), kind, world.name_of(node), event.to_string());
+            let text = event.text(release);
+            let entry = TimelineEntry::new(at.as_micros(), kind, world.name_of(node), text);
             let partition = event.partition().map(ToString::to_string);
             self.log.add_entry(TimelineEntry { rule: event.rule(), partition, ..entry });
         }

@@ -122,6 +122,7 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
                 matched[index].push(name.clone());
             } else if !has_worked && to.is_none() {
                 let error = history.kafka.client_on(*node).and_then(|client| client.last_error);
+                let error = error.map(|error| error.text(deployment.release));
                 let error = error.map(|error| format!(": {error}")).unwrap_or_default();
                 judged.never_worked.push((from, format!("{name} never succeeded{error}")));
             } else if plan.expectations.are_given {

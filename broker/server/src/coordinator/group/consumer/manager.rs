@@ -109,7 +109,7 @@ impl ConsumerGroupManager {
         let partition = self.uncommitted.remove(&append)?;
         let (answer, must_load) = match code {
             error::NONE | error::NOT_ENOUGH_REPLICAS_AFTER_APPEND => (error::NONE, false),
-            error::NOT_LEADER_FOR_PARTITION | error::KAFKA_STORAGE_ERROR => {
+            error::NOT_LEADER_OR_FOLLOWER | error::KAFKA_STORAGE_ERROR => {
                 (error::NOT_COORDINATOR, true)
             }
             error::MESSAGE_TOO_LARGE | error::RECORD_LIST_TOO_LARGE => {
