@@ -2,21 +2,25 @@
 
 import difflib
 import json
+import re
 import signal
 import socket
 import struct
 import subprocess
+import tempfile
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import confluent_kafka as confluent
 from kazoo.client import KazooClient
 
-from cluster import Cluster, wait_for
+from cluster import Cluster, Violation, wait_for
 from drivers import Member
 from drivers.libraries import ConfluentKafka
-from drivers.programs import JAVA, Java
+from drivers.programs import java
+from drivers.tools import Tools
 from flows import new_values, read_back, retrying
 
 SMALLEST = ("--zookeepers", "1", "--brokers", "1")
@@ -120,32 +124,80 @@ def create_with_zookeeper(zk):
     zk.stop()
 
 
-def console_tools(binary):
-    """the calls of `kafka-topics --create` and `--describe`, console producer and consumer"""
+def command_line_tools(binary):
+    """Kafka's tools: topics, console clients, groups, a reassignment, through kills"""
     with Cluster(binary) as cluster:
-        java = Java(cluster.bootstrap)
-        java.call("create", "single", 1, 1)
-        java.call("create", "replicated", 1, 3)
-        if cluster.kraft:
-            java.call("create", "old", 3, 3)
-        else:
+        tools = Tools(cluster.bootstrap)
+        describe = lambda options: tools.output(f"topics --describe {options}")
+        if not cluster.kraft:
             create_with_zookeeper(KazooClient(cluster.connect))
-        for topic, in_sync in {"single": ["1"], "replicated": ["3"], "old": ["3"] * 3}.items():
-            assert retrying(lambda: java.call("describe", topic)) == in_sync
-            early, late = new_values(), new_values()
-            java.produce(topic, "console", early)
-            with Member(java, topic, f"console-consumer-{topic}") as member:
-                wait_for("an assignment", lambda: member.partitions)
-                java.produce(topic, "console", late)
-                wait_for("the new records", lambda: sorted(member.values) == late)
-            with Member(java, topic, f"console-consumer-{topic}-from-beginning") as member:
-                wait_for("all records", lambda: sorted(member.values) == early + late)
+            assert "PartitionCount: 3" in retrying(lambda: describe("--topic old"))
+        tools.output("topics --create --topic orders --replica-assignment 1:2")
+        values = tools.console_producer("orders", new_values())
+        cluster.ctl("kill/kafka-1")
+        cluster.ctl("expire-session/kafka-1")
+        wait_for("the new leader", lambda: "Leader: 2" in describe("--under-replicated-partitions"))
+        values += tools.console_producer("orders", new_values())
+        cluster.ctl("restart/kafka-1")
+        cluster.ctl("wait")
+        tools.output("leader-election --election-type preferred --topic orders --partition 0")
+        wait_for("the preferred leader", lambda: "Leader: 1" in describe("--topic orders"))
+
+        plan = '@{"partitions":[{"topic":"orders","partition":0,"replicas":[3,2]}]}'
+        reassign = f"reassign-partitions --reassignment-json-file {plan}"
+        tools.output(f"{reassign} --execute")
+        cluster.ctl("restart/controller")
+        wait_for("the reassignment", lambda: "is completed" in tools.run(f"{reassign} --verify")[1])
+        cluster.ctl("wait")
+        for group in ["classic", "consumer"] if cluster.kraft else ["classic"]:
+            options = f"--group {group} --command-property group.protocol={group}"
+            options += " --max-messages 40 --timeout-ms 60000"
+            read = tools.output(f"console-consumer --topic orders --from-beginning {options}")
+            assert re.findall(r"\d{60}", read) == values, read
+            offsets = tools.output(f"consumer-groups --describe --group {group}")
+            assert re.search(r"orders +0 +40 +40 +0 ", offsets), offsets
+        if cluster.kraft:
+            quorum = f"metadata-quorum --bootstrap-controller {cluster.controllers}"
+            assert "Leader" in tools.output(f"{quorum} describe --replication")
+
+
+def kafka_streams(binary):
+    """Kafka Streams counts exactly once while brokers, a controller and itself are killed"""
+    with Cluster(binary, "--topic=numbers:3", "--topic=counts:3") as cluster:
+        command = [*java(), "StreamsCount", cluster.bootstrap, tempfile.mkdtemp()]
+        streams, driver = subprocess.Popen(command), ConfluentKafka(cluster.bootstrap)
+        digits = Counter()
+
+        def produce():
+            values = driver.produce("numbers", "idempotent", new_values(100))
+            digits.update(value[-1] for value in values)
+
+        with Member(driver, "counts", "reader", "read_committed") as reader:
+            for victim in ("kafka-1", "streams", "kafka-2", "controller", "kafka-3"):
+                produce()
+                # Not for all of them: the kill is to hit a transaction.
+                wait_for("counts", lambda: len(reader.values) > digits.total() - 100)
+                produce()
+                if victim == "streams":
+                    streams.kill()
+                    streams.wait()
+                    streams = subprocess.Popen(command)
+                else:
+                    cluster.ctl(f"restart/{victim}")
+                    cluster.ctl("wait")
+            produce()
+            expected = {f"{digit}:{n + 1}" for digit, count in digits.items() for n in range(count)}
+            wait_for("all counts", lambda: len(reader.values) >= len(expected))
+        streams.kill()
+        if Counter(reader.values) != Counter(expected):
+            raise Violation("counts are repeated or skipped")
 
 
 def zookeeper_transcript(binary):
     """ZooKeeper's Java client gets the answers of 3.8.0: watches, containers, TTL, ACLs"""
     with Cluster(binary, "--brokers", "0") as cluster:
-        found = subprocess.check_output([*JAVA, "ZooKeeperTranscript", cluster.connect], text=True)
+        command = [*java("zookeeper"), "ZooKeeperTranscript", cluster.connect]
+        found = subprocess.check_output(command, text=True)
     real = (Path(__file__).parent / "drivers/zookeeper-3.8.0.txt").read_text()
     assert found == real, "\n".join(difflib.unified_diff(real.split("\n"), found.split("\n")))
 
@@ -211,7 +263,7 @@ def java_round_trip(cluster, properties):
     """Returns the values in `orders-0`, to which it adds `java`."""
     file = Path(cluster.folder.name, "round-trip.properties")
     file.write_text(properties)
-    command = [*JAVA, "RoundTrip", cluster.bootstrap, "orders", file]
+    command = [*java(), "RoundTrip", cluster.bootstrap, "orders", file]
     return subprocess.check_output(command, text=True).split()
 
 
@@ -254,7 +306,9 @@ def logins(binary):
 # The checks of one job run one after another.
 JOBS = {
     "restarts": [kill_rounds, ctrl_c_rounds, closed_laptop],
-    "cluster": [faults, smallest_cluster, console_tools, few_file_handles],
+    "cluster": [faults, smallest_cluster, few_file_handles],
+    "tools": [command_line_tools],
+    "streams": [kafka_streams],
     "settings": [fast_producer, rewritten_batches, logins],
     "zookeeper": [zookeeper_transcript, slow_readers],
 }

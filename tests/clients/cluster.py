@@ -53,6 +53,7 @@ class Cluster:
             if line == "ready\n":
                 self.url, self.connect = printed.get("control"), printed.get("connect")
                 self.bootstrap = printed.get("bootstrap")
+                self.controllers = printed.get("controllers")
                 return
             name, value, *_ = line.split()
             printed[name] = value

@@ -20,22 +20,31 @@ import kazoo
 
 import checks
 from cluster import DEFAULT_BINARY, Cluster, Violation
-from drivers.libraries import Aiokafka, ConfluentKafka, KafkaPython
-from drivers.programs import Java, Kafkajs, Kcat
+from drivers import libraries, programs
 from flows import Flows
 
 HERE = Path(__file__).resolve().parent
 LOGS = HERE.parents[1] / "target/clients/logs"
 CLIENTS = {
-    "java": Java,
-    "confluent-kafka": ConfluentKafka,
-    "kcat": Kcat,
-    "kafka-python": KafkaPython,
-    "aiokafka": Aiokafka,
-    "kafkajs": Kafkajs,
+    "java": programs.Java,
+    "confluent-kafka": libraries.ConfluentKafka,
+    "kcat": programs.Kcat,
+    "kafka-python": libraries.KafkaPython,
+    "aiokafka": libraries.Aiokafka,
+    "kafkajs": programs.Kafkajs,
 }
-JOBS = [*CLIENTS, *checks.JOBS, "kazoo", "kraft"]
-KRAFT_JOBS = [*CLIENTS, "restarts", "cluster", "settings"]
+# Only `--kraft` runs these. `-848` stands for `group.protocol=consumer`.
+MORE_CLIENTS = {
+    "java-4": programs.Java4,
+    "franz-go": programs.FranzGo,
+    "sarama": programs.Sarama,
+    "java-4-848": programs.Java4ConsumerProtocol,
+    "confluent-kafka-848": libraries.ConfluentKafkaConsumerProtocol,
+    "franz-go-848": programs.FranzGoConsumerProtocol,
+}
+ALL_CLIENTS = CLIENTS | MORE_CLIENTS
+JOBS = [*CLIENTS, "restarts", "cluster", "tools", "settings", "zookeeper", "kazoo", "kraft"]
+KRAFT_JOBS = [*ALL_CLIENTS, "restarts", "cluster", "tools", "settings", "streams"]
 FLOWS = [flow + suffix for suffix in ("", "-killed") for flow in Flows.TITLES]
 # A job continues with what has failed on a new cluster, except after a `Violation`.
 ATTEMPTS = 3
@@ -70,20 +79,21 @@ def run_test(job, name, test):
 
 def run_client(job, binary):
     with Cluster(binary, *(f"--topic={name}:3" for name in FLOWS)) as cluster:
-        driver = CLIENTS[job](cluster.bootstrap)
+        driver = ALL_CLIENTS[job](cluster.bootstrap)
         for name in FLOWS:
             flow, _, killed = name.partition("-")
             run_test(job, name, getattr(Flows(cluster, driver, name, bool(killed)), flow))
 
 
 def run_kraft(binary):
-    """A sample of `--kraft`: each client has one flow in which a node is killed."""
+    """A sample of `--kraft`: each of these clients has one flow in which a node is killed."""
     Cluster.kraft = True
     flows = ["admin", "transactions", "codecs", "idempotence", "group", "acks_all"]
-    with Cluster(binary, *(f"--topic={flow}:3" for flow in flows)) as cluster:
-        for (name, client), flow in zip(CLIENTS.items(), flows):
-            test = getattr(Flows(cluster, client(cluster.bootstrap), flow, True), flow)
-            run_test("kraft", name, test)
+    sample = dict(zip(CLIENTS, flows)) | {"java-4": "transactions", "java-4-848": "group"}
+    with Cluster(binary, *(f"--topic={name}:3" for name in sample)) as cluster:
+        for name, flow in sample.items():
+            driver = ALL_CLIENTS[name](cluster.bootstrap)
+            run_test("kraft", name, getattr(Flows(cluster, driver, name, True), flow))
 
 
 def run_kazoo(binary):
@@ -104,7 +114,7 @@ def run_job(job, binary, folder, kraft):
     for descriptor in (1, 2):
         os.dup2(sys.stdout.fileno(), descriptor)
     try:
-        if job in CLIENTS:
+        if job in ALL_CLIENTS:
             run_client(job, binary)
         elif job == "kazoo":
             run_kazoo(binary)
@@ -169,7 +179,7 @@ def results():
     outcome = lambda job, name: outcomes(job).get(name, "not reached")
 
     def cell(job, flow, suffix):
-        lack = CLIENTS[job].lacks.get(flow)
+        lack = ALL_CLIENTS[job].lacks.get(flow)
         return outcome(job, flow + suffix) + (f" ({lack})" if lack else "")
 
     mode = " --kraft" if Cluster.kraft else ""
@@ -177,10 +187,11 @@ def results():
     text = f"# Real clients against `rehearsal up{quorum}`\n\n"
     text += f"Written by `tests/clients/run{mode} --write`; "
     text += "[README.md](README.md) explains the rows.\n"
-    for suffix, head in {"": "healthy cluster", "-killed": "a broker is killed"}.items():
-        cells = lambda flow: [cell(job, flow, suffix) for job in CLIENTS]
-        rows = [[title, *cells(flow)] for flow, title in Flows.TITLES.items()]
-        text += "\n" + table([head, *CLIENTS], rows)
+    for clients in [CLIENTS, MORE_CLIENTS] if Cluster.kraft else [CLIENTS]:
+        for suffix, head in {"": "healthy cluster", "-killed": "a broker is killed"}.items():
+            cells = lambda flow: [cell(job, flow, suffix) for job in clients]
+            rows = [[title, *cells(flow)] for flow, title in Flows.TITLES.items()]
+            text += "\n" + table([head, *clients], rows)
     jobs = [(job, tests) for job, tests in checks.JOBS.items() if outcomes_file(job).exists()]
     rows = [[one.__doc__, outcome(job, one.__name__)] for job, tests in jobs for one in tests]
     text += "\n" + table(["the cluster itself", "result"], rows)
@@ -197,7 +208,8 @@ def main():
     parser.add_argument("binary", nargs="?", type=Path, default=DEFAULT_BINARY)
     parser.add_argument("--kraft", action="store_true", help="test KRaft instead of ZooKeeper")
     choice = parser.add_mutually_exclusive_group()
-    choice.add_argument("--only", action="append", choices=JOBS, help="run this job; repeatable")
+    known = sorted({*JOBS, *KRAFT_JOBS})
+    choice.add_argument("--only", action="append", choices=known, help="run this job; repeatable")
     choice.add_argument("--write", action="store_true", help="write RESULTS.md")
     args = parser.parse_args()
     Cluster.kraft = args.kraft

@@ -10,12 +10,6 @@ import org.apache.kafka.common.serialization.*;
 
 /** kafka-clients behind the commands of `LineDriver` in programs.py. */
 public class KafkaDriver {
-    /** What kafka-console-producer 3.9 sets to other values than the client's defaults. */
-    static final String[] CONSOLE_PRODUCER = {
-        "client.id", "console-producer", "linger.ms", "1000", "retries", "3",
-        "request.timeout.ms", "1500", "send.buffer.bytes", "102400",
-    };
-
     static String bootstrap;
     static final Map<String, Producer<String, String>> producers = new HashMap<>();
     static final Map<String, Thread> consumers = new ConcurrentHashMap<>();
@@ -40,20 +34,14 @@ public class KafkaDriver {
         switch (words.get(0)) {
             case "produce" -> {
                 var producer = producers.computeIfAbsent(words.get(2), KafkaDriver::producer);
-                return send(producer, topic, rest, !words.get(2).equals("console"));
+                return send(producer, topic, rest);
             }
             case "transact" -> transact(topic, words.get(2).equals("commit"), rest);
             case "subscribe" -> subscribe(topic, words.get(2), rest.get(0), rest.get(1));
             case "close" -> consumers.remove(words.get(2)).join();
             default -> {
                 try (var admin = Admin.create(settings())) {
-                    switch (words.get(0)) {
-                        case "create" -> create(admin, topic, words.get(2), rest.get(0));
-                        case "admin" -> administer(admin, topic, words.get(2));
-                        default -> {
-                            return describe(admin, topic);
-                        }
-                    }
+                    administer(admin, topic, words.get(2));
                 }
             }
         }
@@ -74,16 +62,14 @@ public class KafkaDriver {
     static Producer<String, String> producer(String mode) {
         return new KafkaProducer<>(switch (mode) {
             case "default", "acks-all", "idempotent" -> settings();
-            case "console" -> settings(CONSOLE_PRODUCER);
             default -> settings("compression.type", mode);
         });
     }
 
-    static List<String> send(
-            Producer<String, String> producer, String topic, List<String> values, boolean keyed) {
+    static List<String> send(Producer<String, String> producer, String topic, List<String> values) {
         List<String> acknowledged = new CopyOnWriteArrayList<>();
         for (var value : values) {
-            producer.send(new ProducerRecord<>(topic, keyed ? value : null, value), (at, error) -> {
+            producer.send(new ProducerRecord<>(topic, value, value), (at, error) -> {
                 if (error == null) acknowledged.add(value);
                 else error.printStackTrace();
             });
@@ -97,7 +83,7 @@ public class KafkaDriver {
         try (var producer = new KafkaProducer<String, String>(settings)) {
             producer.initTransactions();
             producer.beginTransaction();
-            send(producer, topic, values, true);
+            send(producer, topic, values);
             var offset = Map.of(new TopicPartition(topic, 0), new OffsetAndMetadata(values.size()));
             producer.sendOffsetsToTransaction(offset, new ConsumerGroupMetadata(topic));
             if (commits) producer.commitTransaction();
@@ -108,10 +94,7 @@ public class KafkaDriver {
     static void subscribe(String topic, String name, String group, String isolation) {
         var settings = settings("group.id", group, "auto.offset.reset", "earliest");
         if (!isolation.equals("default")) settings.put("isolation.level", isolation);
-        if (group.startsWith("console-consumer")) {
-            settings.putAll(Map.of("client.id", "console-consumer", "enable.auto.commit", "false"));
-            if (!group.endsWith("from-beginning")) settings.remove("auto.offset.reset");
-        }
+        settings.put("group.protocol", System.getProperty("group.protocol", "classic"));
         consumers.put(name, new Thread(() -> {
             try (var consumer = new KafkaConsumer<String, String>(settings)) {
                 consumer.subscribe(List.of(topic));
@@ -132,14 +115,6 @@ public class KafkaDriver {
         consumers.get(name).start();
     }
 
-    /** The call of `kafka-topics --create`. */
-    static void create(Admin admin, String topic, String partitions, String replicas)
-            throws Exception {
-        var created = new NewTopic(topic, Integer.parseInt(partitions), Short.parseShort(replicas));
-        var options = new CreateTopicsOptions().retryOnQuotaViolation(false);
-        admin.createTopics(List.of(created.configs(Map.of())), options).all().get();
-    }
-
     /** The calls of `kafka-topics --describe`. Returns the size of each partition's ISR. */
     static List<String> describe(Admin admin, String topic) throws Exception {
         var names = admin.listTopics(new ListTopicsOptions().listInternal(true)).names().get();
@@ -157,7 +132,7 @@ public class KafkaDriver {
     }
 
     static void administer(Admin admin, String topic, String group) throws Exception {
-        create(admin, topic, "1", "2");
+        admin.createTopics(List.of(new NewTopic(topic, 1, (short) 2))).all().get();
         admin.createPartitions(Map.of(topic, NewPartitions.increaseTo(2))).all().get();
         var entry = new ConfigEntry("retention.ms", "12345678");
         var change = new AlterConfigOp(entry, AlterConfigOp.OpType.SET);

@@ -1,4 +1,4 @@
-"""The six Kafka clients behind one interface, each with its default settings.
+"""The Kafka clients behind one interface, each with its default settings.
 
 produce(topic, mode, values)    returns the acknowledged values; each value is also its key, and
                                 `mode` is `default`, `acks-all`, `idempotent` or a codec

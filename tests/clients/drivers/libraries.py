@@ -18,6 +18,8 @@ from drivers import Driver, producer_settings
 
 
 class ConfluentKafka(Driver):
+    group_protocol = "classic"
+
     def make(self, kind, settings):
         return kind({"bootstrap.servers": self.bootstrap, **settings})
 
@@ -51,7 +53,8 @@ class ConfluentKafka(Driver):
         getattr(producer, f"{end}_transaction")()
 
     def consume(self, member):
-        consumer = self.make(confluent.Consumer, member.settings("."))
+        settings = member.settings(".") | {"group.protocol": self.group_protocol}
+        consumer = self.make(confluent.Consumer, settings)
         consumer.subscribe([member.topic])
         while not member.stop.is_set():
             messages = consumer.consume(500, 0.1)
@@ -75,6 +78,10 @@ class ConfluentKafka(Driver):
         assert admin.describe_consumer_groups([group])[group].result(5).members
         assert group in [one.group_id for one in admin.list_consumer_groups().result(5).valid]
         admin.delete_topics([topic])[topic].result(5)
+
+
+class ConfluentKafkaConsumerProtocol(ConfluentKafka):
+    group_protocol = "consumer"
 
 
 class KafkaPython(Driver):

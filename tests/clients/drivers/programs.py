@@ -10,7 +10,14 @@ from subprocess import PIPE
 
 from drivers import Driver, producer_settings
 
-JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+INSTALLED = Path(__file__).resolve().parents[3] / "target/clients"
+
+
+def java(libraries="kafka-4"):
+    """The command for a class that `run` has compiled, with the jars in this folder."""
+    classpath = f"{INSTALLED}/classes:{INSTALLED}/{libraries}/*"
+    options = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+    return ["java", *options, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", classpath]
 
 
 def for_each_line(stream, handle):
@@ -68,7 +75,28 @@ class LineDriver(Driver):
 
 
 class Java(LineDriver):
-    command = [*JAVA, "KafkaDriver"]
+    command = [*java("kafka-3"), "KafkaDriver"]
+
+
+class Java4(LineDriver):
+    command = [*java(), "KafkaDriver"]
+
+
+class Java4ConsumerProtocol(LineDriver):
+    command = [*java(), "-Dgroup.protocol=consumer", "KafkaDriver"]
+
+
+class FranzGo(LineDriver):
+    command = [INSTALLED / "go-drivers", "franz-go"]
+    lacks = {"transactions": "without offsets"}
+
+
+class FranzGoConsumerProtocol(FranzGo):
+    command = [INSTALLED / "go-drivers", "franz-go-consumer-protocol"]
+
+
+class Sarama(LineDriver):
+    command = [INSTALLED / "go-drivers", "sarama"]
 
 
 class Kafkajs(LineDriver):
