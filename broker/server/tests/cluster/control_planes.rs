@@ -43,7 +43,7 @@ fn topics_are_created_on_use_and_found_by_their_ids() {
         assert_eq!(cluster.outcome(2, by_name(), 12), at_first);
         let id = call!(cluster.run(2), 2, Metadata 12, by_name()).topics[0].topic_id;
         assert_eq!(cluster.outcome(2, by_id(id), 12), "t NONE");
-        assert_eq!(cluster.outcome(2, by_id(Uuid(7).into()), 12), "? UNKNOWN_TOPIC_ID");
+        assert_eq!(cluster.outcome(2, by_id(Uuid(7)), 12), "? UNKNOWN_TOPIC_ID");
         let described = call!(cluster, 2, DescribeCluster 1, m::DescribeClusterRequest::default());
         assert_eq!(described.brokers.len(), 2);
     }

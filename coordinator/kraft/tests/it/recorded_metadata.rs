@@ -36,6 +36,7 @@ fn image_of(values: &[Bytes]) -> MetadataImage {
 
 fn default_config(release: &'static KafkaRelease) -> QuorumControllerConfig {
     QuorumControllerConfig {
+        node_id: BrokerId(1),
         release,
         mechanisms: Mechanisms::of(release),
         cluster_id: String::new(),
