@@ -441,7 +441,8 @@ impl Consumer {
                 cx.emit(KafkaClientEvent::PartitionsAssigned { group, generation, partitions });
                 let previous = self.stop_reading(|partition| !kept.contains(&partition));
                 for (partition, committed) in added {
-                    // The next fetch that succeeds must still end the failure, even without records.
+                    // The next fetch that succeeds must still end the failure, even without
+                    // records.
                     let has_failed = previous.get(&partition).is_some_and(|it| it.has_failed);
                     self.assigned.insert(
                         partition,

@@ -97,7 +97,8 @@ pub enum KafkaClientEvent {
     /// The member gives up all partitions, because its application has not called `poll` for
     /// `max.poll.interval.ms`.
     PollTimerExpired { group: Arc<str> },
-    /// The consumer has a fatal error, and has lost its partitions. The application creates another.
+    /// The consumer has a fatal error, and has lost its partitions. The application creates
+    /// another.
     ConsumerFailed { group: Arc<str>, code: ErrorCode },
     /// A member or its transactional producer sends a commit of these offsets.
     CommitSent(Box<OffsetCommit>),

@@ -116,7 +116,8 @@ proptest::proptest! {
             for (name, number) in partitions {
                 let topic = m::TopicName(name.into());
                 let offset = Offset(number);
-                asked.forgotten.push(ForgottenPartition { topic: topic.clone(), ..Default::default() });
+                let forgotten = ForgottenPartition { topic: topic.clone(), ..Default::default() };
+                asked.forgotten.push(forgotten);
                 asked.partitions.push(FetchPartition {
                     topic: topic.clone(),
                     log_start_offset: offset,

@@ -364,7 +364,8 @@ impl SocketServer {
             ranges.extend(raft::api_versions(self.release));
         }
         let keys = ranges.into_iter().map(|(key, min, max)| {
-            // Removed versions of Produce are listed, or librdkafka would not compress (KAFKA-18659).
+            // Removed versions of Produce are listed, or librdkafka would not compress
+            // (KAFKA-18659).
             let min = if key == Api::Produce.key() { 0 } else { min };
             ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max)
         });

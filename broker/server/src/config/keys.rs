@@ -229,7 +229,10 @@ const DEFAULT_PROTOCOL_MAP: &str =
 /// Whether this is a key of the release that has no effect here.
 pub(crate) fn is_unmodelled_key(name: &str, release: &KafkaRelease) -> bool {
     let has_prefix = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
-    let is_added = |change: &ConfigChange| matches!(change, ConfigChange::AddedUnmodelled(prefixes) if has_prefix(prefixes));
+    let is_added = |change: &ConfigChange| match change {
+        ConfigChange::AddedUnmodelled(prefixes) => has_prefix(prefixes),
+        _ => false,
+    };
     UNMODELLED_KEYS.contains(&name)
         || has_prefix(UNMODELLED_PREFIXES)
         || release.config_changes.newest_first().any(is_added)

@@ -32,7 +32,8 @@ pub fn refusal(request: &Request) -> Option<Response> {
             m::StreamsGroupDescribeResponse::default().with_groups(groups.collect()).into()
         }
         Request::DescribeShareGroupOffsets(body) => {
-            use m::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup as Group;
+            use m::describe_share_group_offsets_response as response;
+            type Group = response::DescribeShareGroupOffsetsResponseGroup;
             let groups =
                 body.groups.iter().map(|it| refused!(Group).with_group_id(it.group_id.clone()));
             m::DescribeShareGroupOffsetsResponse::default().with_groups(groups.collect()).into()

@@ -41,6 +41,8 @@ fn is_cluster_action(request: &Request) -> bool {
     match request {
         // The fetch of a follower moves the high watermark.
         Request::Fetch(fetch) => fetch.replica_id >= BrokerId(0),
+        // The form in which leaders verify and add partitions (KIP-890).
+        Request::AddPartitionsToTxn(add) => !add.transactions.is_empty(),
         Request::LeaderAndIsr(_)
         | Request::StopReplica(_)
         | Request::UpdateMetadata(_)

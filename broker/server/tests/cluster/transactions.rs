@@ -45,8 +45,13 @@ impl Session {
         cluster.create_topic("__consumer_offsets", &[&[2, 3]]);
         cluster.run(2);
         let mut session = Self { cluster, coordinator: 2 };
-        let producer = session.init(Producer::NONE).expect("the id is new");
-        (session, producer)
+        let mut producer = session.init(Producer::NONE);
+        // A broker that gets its producer ids from the controller asks when it first needs one.
+        if producer == Err(COORDINATOR_LOAD_IN_PROGRESS) {
+            session.cluster.run(1);
+            producer = session.init(Producer::NONE);
+        }
+        (session, producer.expect("the id is new"))
     }
 
     fn kill_coordinator(&mut self) {

@@ -54,7 +54,9 @@ fn requests_with_another_leader_epoch_are_fenced() {
             }
         }
         harness.send(leader_and_isr(0, 2, 4, &[2]));
-        assert!(harness.send(fetch_from(-1, 0, -1)).contains("| 0 NOT_LEADER_OR_FOLLOWER"));
+        assert!(harness.send(fetch_from(3, 0, -1)).contains("| 0 NOT_LEADER_OR_FOLLOWER"));
+        // Consumers may read from a follower (KIP-392).
+        assert!(harness.send(fetch_from(-1, 0, -1)).contains("← NONE | 0 NONE"));
         harness.metadata.topics.clear();
         let unknown = super::requests::fetch(-1, (0, -1), &[(7, 0, -1)]);
         assert!(harness.send(unknown).contains("| 7 UNKNOWN_TOPIC_OR_PARTITION"));

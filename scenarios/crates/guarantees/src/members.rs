@@ -66,7 +66,8 @@ impl Members {
                 if end > now {
                     let left = end.duration_since(now);
                     let message = format!(
-                        "a member of group {group} gets {code}, {left} before the end of its session"
+                        "a member of group {group} gets {code}, {left} before the end of its \
+                         session"
                     );
                     return vec![finding(group, message).early_by(left)];
                 }

@@ -416,7 +416,7 @@ known_behaviours! {
         what_happens: "An EndTxn that its producer has given up and repeated arrives late, and \
             ends the producer's next transaction. That one can be committed in part, or although \
             the application aborts it.",
-        affects: "Kafka up to 3.9, and 4.x without transaction.version=2, which is not simulated",
+        affects: "Kafka up to 3.9, and 4.x with older clients or without transaction.version=2",
         source: "KAFKA-17754, KIP-890",
         avoided_by: "Kafka 4.0 or later with transaction.version=2, and clients of that age.",
         evidence: Evidence::Seen(&["3.9.2"]),

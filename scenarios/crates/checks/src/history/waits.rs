@@ -159,6 +159,11 @@ impl WaitLog {
         Some(Wait { partition, symptom, from, to: None, is_startup, configured })
     }
 
+    /// The process is refused for good. Its waits are no longer those of a start.
+    pub(super) fn was_refused(&mut self) {
+        self.worked_at = self.worked_at.or(self.running_since);
+    }
+
     #[inline]
     pub(super) fn end(
         &mut self,

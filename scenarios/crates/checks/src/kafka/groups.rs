@@ -50,7 +50,9 @@ declare_check! {
     GroupProgress {
         name: "group-commits-and-owners",
         rule: "A group keeps its commits, and a partition has one owner per generation.",
-        subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. } | Revoked { .. }),
+        subscription: Kafka(
+            GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. } | Revoked { .. }
+        ),
         exemptions: [CorruptDisk, LostRecords, LostMetadata],
     }
 }
@@ -300,8 +302,8 @@ impl Check for OffsetRetention {
                 *known = members;
                 self.changed_at.insert((*by, group.clone()), cx.state.now);
             }
-            // Such a group counts the retention from each commit, which `group-offsets-as-committed`
-            // judges (`ConsumerGroup.offsetExpirationCondition`).
+            // Such a group counts the retention from each commit, which
+            // `group-offsets-as-committed` judges (`ConsumerGroup.offsetExpirationCondition`).
             GroupEvent::EpochBumped { members, .. } => {
                 *known = members;
                 self.changed_at.remove(&(*by, group.clone()));
@@ -483,8 +485,8 @@ declare_check! {
     /// Otherwise nobody reads a partition that was added. To break it: assign only once.
     ///
     /// Static members are not judged: a leader that has restarted does not watch for new partitions
-    /// (KAFKA-13435), and since KIP-814 misses those that were added in its absence. Nor are members
-    /// with the consumer protocol, whose coordinator assigns the partitions.
+    /// (KAFKA-13435), and since KIP-814 misses those that were added in its absence. Nor are
+    /// members with the consumer protocol, whose coordinator assigns the partitions.
     AllPartitionsAssigned {
         name: "group-reads-all-partitions",
         rule: "A group assigns every partition that its members know.",

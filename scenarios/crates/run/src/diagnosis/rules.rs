@@ -215,32 +215,52 @@ impl Rules<'_> {
             Obstacle::Rebalance => match self.consumer().protocol {
                 GroupProtocol::Eager => fact(
                     "a rebalance of the group",
-                    "nobody reads until all members have joined again, or their sessions have ended",
+                    "nobody reads until all members have joined again, or their sessions have \
+                     ended",
                 ),
                 GroupProtocol::Cooperative => fact(
                     "a rebalance of the group",
                     "a partition that moves waits until all members have joined again, twice",
                 ),
-                GroupProtocol::Consumer { .. } => broker_setting("group.consumer.heartbeat.interval.ms", &cluster.brokers[0])
-                    .decides("a partition that moves waits for a heartbeat of its old owner, and one of its new owner"),
+                GroupProtocol::Consumer { .. } => broker_setting(
+                    "group.consumer.heartbeat.interval.ms",
+                    &cluster.brokers[0],
+                )
+                .decides(
+                    "a partition that moves waits for a heartbeat of its old owner, and one \
+                     of its new owner",
+                ),
             },
             Obstacle::MemberSession => {
                 let setting = match self.consumer().protocol {
-                    GroupProtocol::Consumer { .. } => broker_setting("group.consumer.session.timeout.ms", &cluster.brokers[0]),
+                    GroupProtocol::Consumer { .. } => {
+                        broker_setting("group.consumer.session.timeout.ms", &cluster.brokers[0])
+                    }
                     _ => consumer_setting("session.timeout.ms", self.consumer().session_timeout),
                 };
                 setting.decides("a member that is gone keeps its partitions this long")
             }
-            Obstacle::PollInterval => consumer_setting("max.poll.interval.ms", self.consumer().poll_interval_max).decides(
-                "the application needs longer between two polls, so it leaves its group and gets the same records again. Lower max.poll.records",
+            Obstacle::PollInterval => consumer_setting(
+                "max.poll.interval.ms",
+                self.consumer().poll_interval_max,
+            )
+            .decides(
+                "the application needs longer between two polls, so it leaves its group and gets \
+                 the same records again. Lower max.poll.records",
             ),
             Obstacle::BusyApplication => fact(
                 format!("processing-time={}", self.consumer().processing_time),
                 "the application is still busy with earlier records",
             ),
-            Obstacle::ReadReplica(node) => consumer_setting("metadata.max.age.ms", self.consumer().metadata_age_max).decides(
-                format!("a consumer with client.rack stays this long with the follower on {}, which gives it nothing", name(node)),
-            ),
+            Obstacle::ReadReplica(node) => consumer_setting(
+                "metadata.max.age.ms",
+                self.consumer().metadata_age_max,
+            )
+            .decides(format!(
+                "a consumer with client.rack stays this long with the follower on {}, which \
+                     gives it nothing",
+                name(node)
+            )),
             Obstacle::ClientExited => fact(
                 format!("the exit of {}", name(self.client)),
                 "it has ended with an error, and nothing starts it again",

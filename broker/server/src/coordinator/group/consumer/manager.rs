@@ -2,7 +2,8 @@
 //! (`CoordinatorRuntime`).
 //!
 //! A change takes effect in memory at once. A response waits until all records that its partition
-//! has so far are committed, and fails after `offsets.commit.timeout.ms`. Its records stay even then.
+//! has so far are committed, and fails after `offsets.commit.timeout.ms`. Its records stay even
+//! then.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
 //! The records of consumer groups in Kafka's binary format (`GroupCoordinatorRecordHelpers`). The
-//! version of a key is the type of its record. Without a value, a record deletes what its key names.
+//! version of a key is the type of its record. Without a value, a record deletes what its key
+//! names.
 
 use bytes::Bytes;
 use kafka_wire::codec::{Codec, Encoding};

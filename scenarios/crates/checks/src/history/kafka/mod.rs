@@ -1119,6 +1119,7 @@ impl KafkaState {
                 self.clients[index].revoked(&partitions, now);
                 self.changes.push(StateChange::Revoked { client, partitions });
             }
+            KafkaClientEvent::ConsumerFailed { .. } => self.clients[index].waits.was_refused(),
             KafkaClientEvent::PollTimerExpired { .. } => {
                 self.clients[index].poll_timer_expired_at = Some(now.at)
             }
@@ -1225,7 +1226,6 @@ impl KafkaState {
             | KafkaClientEvent::EndTxnAbandoned { .. }
             | KafkaClientEvent::JoinGroupEnded
             | KafkaClientEvent::LeaveGroupSent
-            | KafkaClientEvent::ConsumerFailed { .. }
             | KafkaClientEvent::LeaderHintFollowed { .. }
             | KafkaClientEvent::CommitSent(_)
             | KafkaClientEvent::CommitAcknowledged
