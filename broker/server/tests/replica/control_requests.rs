@@ -5,6 +5,7 @@ use kafka_wire::Request;
 use kafka_wire::id::BrokerId;
 use kafka_wire::messages as m;
 use kafka_wire::release::table;
+use machine::Duration;
 
 use super::harness::BrokerHarness;
 use super::requests::{epoch_end, fetch_from, leader_and_isr, list_latest, produce, stop_replica};
@@ -56,7 +57,11 @@ fn requests_with_another_leader_epoch_are_fenced() {
         harness.send(leader_and_isr(0, 2, 4, &[2]));
         assert!(harness.send(fetch_from(3, 0, -1)).contains("| 0 NOT_LEADER_OR_FOLLOWER"));
         // Consumers may read from a follower (KIP-392).
-        assert!(harness.send(fetch_from(-1, 0, -1)).contains("← NONE | 0 NONE"));
+        harness.send(fetch_from(-1, 0, -1));
+        harness.take_transcript();
+        harness.advance(Duration::from_millis(500));
+        let transcript = harness.take_transcript();
+        assert!(transcript.contains("← NONE | 0 NONE"), "{transcript}");
         harness.metadata.topics.clear();
         let unknown = super::requests::fetch(-1, (0, -1), &[(7, 0, -1)]);
         assert!(harness.send(unknown).contains("| 7 UNKNOWN_TOPIC_OR_PARTITION"));

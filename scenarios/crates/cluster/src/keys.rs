@@ -154,6 +154,8 @@ mod tests {
         // For almost every setting, one of these values is valid and not the default.
         let values = "17 true false 1 0.25 compact gzip LogAppendTime PLAINTEXT://:1 \
                       A:SSL,PLAINTEXT:SSL SSL words";
+        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+        let values = if key.name == "replica.selector.class" { selector } else { values };
         let mut others =
             values.split(' ').filter(|value| !key.default_value(version).is_value(value));
         // If all values are rejected, the setting is used.
@@ -178,7 +180,7 @@ mod tests {
         for (release, version) in VERSIONS {
             for key in KAFKA_KEYS.iter() {
                 let expected = match key.default_value(version) {
-                    DefaultValue::NoSuchKey if key.modelled == Modelled::Fully => None,
+                    DefaultValue::NoSuchKey if key.modelled != Modelled::Not => None,
                     _ => Some(key.modelled != Modelled::Not),
                 };
                 assert_eq!(is_used(release, version, key), expected, "{} in {release:?}", key.name);
