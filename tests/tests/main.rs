@@ -9,6 +9,7 @@ mod harmless_changes;
 mod known_behaviours;
 mod lying_peers;
 mod measured;
+mod new_protocols;
 mod nothing_is_silent;
 mod platforms;
 mod raft_simulation;

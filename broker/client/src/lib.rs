@@ -115,9 +115,9 @@ pub struct TransactionConfig {
     /// The application aborts one in this many transactions.
     pub abort_every: Option<u64>,
     /// Whether it uses transactions of version 1 although its release has version 2 (KIP-890), as
-    /// older clients and other libraries do.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub uses_version_1: bool,
+    /// The version of transactions (KIP-890), if the release is not to decide on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u8>,
 }
 
 #[derive(Clone, Debug)]

@@ -96,7 +96,7 @@ impl Transactions {
                 config.id.as_ref().unwrap_or(&client.id).clone(),
             )
             .into(),
-            is_version_2: !config.uses_version_1
+            is_version_2: config.version != Some(1)
                 && client.release.has_api(Api::EndTxn, VERSION_2_REQUESTS),
             config,
             topic: m::TopicName(producer.topic.to_string().into()),

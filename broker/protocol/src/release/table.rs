@@ -407,6 +407,8 @@ const V3_0: &KafkaRelease = &KafkaRelease {
             "log.message.timestamp.before.max.ms", // 3.6, KIP-937
             "producer.id.expiration.ms",
             "transaction.partition.verification.enable",
+            "group.coordinator.rebalance.protocols",
+            "group.consumer.assignors",
             "group.consumer.session.timeout.ms",
             "group.consumer.heartbeat.interval.ms",
             "group.consumer.min.session.timeout.ms",
@@ -580,6 +582,7 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
             "log.message.format.version",
             "log.message.timestamp.difference.max.ms",
         ]),
+        NewDefault("group.coordinator.rebalance.protocols", "classic,consumer"),
         NewDefault("log.message.timestamp.after.max.ms", "3600000"), // KIP-1030
     ]),
     broker: BrokerBehaviour { requires_exact_scram_nonce: true, ..V3_9.broker },
@@ -600,6 +603,9 @@ pub const V4_1: &KafkaRelease = &KafkaRelease {
     name: "4.1",
     stands_for: StandsFor::VersionsFrom([4, 1, 0]),
     real_version: [4, 1, 2],
+    config_changes: V4_0
+        .config_changes
+        .with(&[NewDefault("group.coordinator.rebalance.protocols", "classic,consumer,streams")]),
     kraft: Some(KRaftBehaviour {
         mechanisms: KRaftMechanisms {
             commit_propagation: CommitPropagation::Immediate, // KIP-1166

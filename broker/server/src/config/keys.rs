@@ -141,6 +141,8 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     with_default("offsets.retention.check.interval.ms", ConfigType::Long(1), "600000"),
     with_default("offsets.commit.required.acks", ConfigType::Short(-1), "-1"),
     with_default("offsets.commit.timeout.ms", ConfigType::Int(1), "5000"),
+    with_default("group.coordinator.rebalance.protocols", ConfigType::Text, "classic"),
+    with_default("group.consumer.assignors", ConfigType::Text, "uniform,range"),
     with_default("group.consumer.session.timeout.ms", ConfigType::Int(1), "45000"),
     with_default("group.consumer.heartbeat.interval.ms", ConfigType::Int(1), "5000"),
     with_default("group.consumer.min.session.timeout.ms", ConfigType::Int(1), "45000"),

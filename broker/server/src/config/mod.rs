@@ -250,6 +250,10 @@ pub struct GroupConfig {
     pub offsets_commit_timeout: Duration,
     /// `offsets.commit.required.acks`
     pub offsets_commit_acks: i16,
+    /// Whether `group.coordinator.rebalance.protocols` has `consumer`.
+    pub has_consumer_protocol: bool,
+    /// `group.consumer.assignors`; the first is the default.
+    pub consumer_assignors: Arc<[&'static str]>,
     /// `group.consumer.session.timeout.ms`
     pub consumer_session_timeout: Duration,
     /// `group.consumer.heartbeat.interval.ms`

@@ -68,7 +68,11 @@ impl BrokerProperties {
                 Some(key) if key.exists_in(self.release) => {
                     key.config_type.check(name, value).map_err(|what| config_error(name, what))?;
                     let differs = key.default(self.release) != Some(value);
-                    let is_plugin = name == REPLICA_SELECTOR && value != RACK_AWARE_SELECTOR;
+                    let is_plugin = match name.as_str() {
+                        REPLICA_SELECTOR => value != RACK_AWARE_SELECTOR,
+                        ASSIGNORS => split_list(value).any(|it| built_in_assignor(it).is_none()),
+                        _ => false,
+                    };
                     if differs && (!key.is_modelled || is_plugin) {
                         warnings.push(ConfigWarning::NotModelled(name.clone()));
                     }
@@ -419,6 +423,10 @@ impl BrokerProperties {
             offsets_commit_acks: i16::try_from(self.int("offsets.commit.required.acks"))
                 .unwrap_or(i16::MAX),
             offsets_commit_timeout: self.duration("offsets.commit.timeout.ms"),
+            has_consumer_protocol: self
+                .list("group.coordinator.rebalance.protocols")
+                .any(|name| name.eq_ignore_ascii_case("consumer")),
+            consumer_assignors: self.list(ASSIGNORS).filter_map(built_in_assignor).collect(),
             consumer_session_timeout: self.duration("group.consumer.session.timeout.ms"),
             consumer_heartbeat_interval: self.duration("group.consumer.heartbeat.interval.ms"),
             consumer_assignment_interval: if is_modelled_key(assignment_interval, self.release) {
@@ -570,11 +578,21 @@ impl BrokerProperties {
     }
 }
 
+const ASSIGNORS: &str = "group.consumer.assignors";
 const REPLICA_SELECTOR: &str = "replica.selector.class";
 const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 const HOUR: i64 = 3_600_000;
 const VOTERS: &str = "controller.quorum.voters";
 const CONTROLLER_NAMES: &str = "controller.listener.names";
+
+/// The name of one of Kafka's own assignors, from that or from its class.
+fn built_in_assignor(name: &str) -> Option<&'static str> {
+    match name.trim_start_matches("org.apache.kafka.coordinator.group.assignor.") {
+        "uniform" | "UniformAssignor" => Some("uniform"),
+        "range" | "RangeAssignor" => Some("range"),
+        _ => None,
+    }
+}
 
 fn require(holds: bool, key: &str, what: &str) -> Result<(), ConfigError> {
     if holds { Ok(()) } else { Err(config_error(key, what)) }

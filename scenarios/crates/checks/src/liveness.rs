@@ -514,7 +514,8 @@ declare_check! {
     /// that copies the backlog of another partition from that leader, as in a reassignment. It
     /// fetches both together, and a response of 10 MiB may take longer than the limit. Nor are
     /// they while one needs an in-sync replica that is not healthy: a broker answers the requests
-    /// of a connection in their order.
+    /// of a connection in their order. A transaction also needs its coordinator, which the leader
+    /// asks before the first append (KIP-890).
     ProduceResponse {
         name: "leader-answers-producer",
         rule: "A leader with enough in-sync replicas answers producers at once.",
@@ -542,6 +543,16 @@ impl Check for ProduceResponse {
         let is_stable = |member: &BrokerKey| {
             stability.broker_stable_for(*member, state).is_some_and(|one| one > failover)
         };
+        let awaits_coordinator = |client: usize, leader: NodeId| {
+            kafka.transaction_partition(&kafka.clients[client]).is_some_and(|partition| {
+                let is_out_of_reach = |member: &BrokerKey| {
+                    let node = kafka.broker(*member).node;
+                    !world.has_healthy_connection(leader, node)
+                        || world.is_retransmitting(leader, node)
+                };
+                partition.confirmed_leader.as_ref().is_none_or(is_out_of_reach)
+            })
+        };
         let mut held_up = producers_behind_backlogs(cx);
         for (index, _, batch) in pending_batches(cx) {
             let partition = kafka.partition(batch.partition);
@@ -557,7 +568,8 @@ impl Check for ProduceResponse {
                 && !held_up.contains(&(index, leader))
                 && partition.isr.len() >= kafka.effective_min_isr(partition)
                 && world.has_healthy_connection(client, kafka.broker(leader).node)
-                && !world.is_retransmitting(client, kafka.broker(leader).node);
+                && !world.is_retransmitting(client, kafka.broker(leader).node)
+                && !awaits_coordinator(index, kafka.broker(leader).node);
             in_order.then_some((index, batch.partition.index(), leader.index()))
         });
         self.healthy_pairs.update(state.now, pairs);

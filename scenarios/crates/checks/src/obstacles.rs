@@ -2,7 +2,6 @@
 //! before the client can go on. It is looked up at every tick while a client waits, and kept with
 //! the time in which it held. Diagnoses turn it into the rule or setting that decided.
 
-use broker::topic_names::{TRANSACTION_STATE, partition_for};
 use kafka_client::event::RequestFailure;
 use kafka_wire::error::ErrorCode;
 use machine::{Duration, Instant, SortedMap};
@@ -68,13 +67,25 @@ pub enum Obstacle {
     PollInterval,
     /// The application is still processing earlier records.
     BusyApplication,
-    /// The consumer reads from this follower, which has left the ISR or which it cannot reach.
-    ReadReplica(NodeId),
+    /// The consumer reads from this follower, which has left the ISR.
+    StaleReadReplica(NodeId),
+    /// The leader sends the consumer to this follower, which is in sync and out of its reach.
+    UnreachableReadReplica(NodeId),
+    /// The coordinator does not let the consumer into its group, because of a setting.
+    RefusedByGroup(ErrorCode),
     /// A `read_committed` consumer waits for the end of a transaction.
     OpenTransaction,
     /// Nothing in the cluster: the client backs off, looks for the leader, or catches up.
     None,
 }
+
+/// The errors with which a group refuses a member for as long as the settings stay.
+const REFUSALS_OF_GROUPS: [ErrorCode; 4] = [
+    ErrorCode::INVALID_SESSION_TIMEOUT,
+    ErrorCode::GROUP_MAX_SIZE_REACHED,
+    ErrorCode::UNSUPPORTED_ASSIGNOR,
+    ErrorCode::UNSUPPORTED_VERSION,
+];
 
 /// A time in which a client waited because of an obstacle.
 #[derive(Clone, Copy, Debug)]
@@ -246,9 +257,19 @@ impl Survey<'_> {
             Obstacle::PollInterval
         } else if wait.symptom == Symptom::ReadsLate && client.busy_until >= self.history.now {
             Obstacle::BusyApplication
-        } else if let Some(follower) = key.and_then(|key| self.useless_read_replica(client, key)) {
-            Obstacle::ReadReplica(follower)
-        } else if client.group.as_ref().is_some_and(|it| kafka.groups.is_rebalancing(it)) {
+        } else if let Some(obstacle) = key.and_then(|key| self.at_read_replica(client, key)) {
+            obstacle
+        } else if let Some(RequestFailure::Error(code)) = client.last_error
+            && wait.symptom == Symptom::NotInGroup
+            && REFUSALS_OF_GROUPS.contains(&code)
+        {
+            Obstacle::RefusedByGroup(code)
+        } else if let Some(group) = &client.group
+            && kafka.groups.is_rebalancing(group)
+        {
+            if kafka.groups.has_dead_member(group, self.history.now) {
+                return (Obstacle::MemberSession, wait.partition);
+            }
             Obstacle::Rebalance
         } else if wait.symptom == Symptom::NoMemberReads || is_instance_taken {
             Obstacle::MemberSession
@@ -272,17 +293,18 @@ impl Survey<'_> {
         (obstacle, wait.partition)
     }
 
-    fn useless_read_replica(
-        &self,
-        client: &ObservedKafkaClient,
-        key: PartitionKey,
-    ) -> Option<NodeId> {
+    fn at_read_replica(&self, client: &ObservedKafkaClient, key: PartitionKey) -> Option<Obstacle> {
         let kafka = &self.history.kafka;
         let follower = kafka.broker_by_id(client.read_replica(key, self.history.now)?)?;
         let node = kafka.broker(follower).node;
-        let is_useful =
-            kafka.partition(key).isr.contains(&follower) && self.is_connected(client.node, node);
-        (!is_useful).then_some(node)
+        let is_connected = self.is_connected(client.node, node);
+        if !kafka.partition(key).isr.contains(&follower) {
+            is_connected.then_some(Obstacle::StaleReadReplica(node))
+        } else if !self.is_there(follower) {
+            Some(Obstacle::BrokerSession(node))
+        } else {
+            (!is_connected).then_some(Obstacle::UnreachableReadReplica(node))
+        }
     }
 
     /// Whether a member of a group reaches no broker, while another one could take over.
@@ -308,12 +330,7 @@ impl Survey<'_> {
             return Vec::new();
         }
         let offsets = client.group.as_ref().and_then(|group| kafka.offsets_partition(group));
-        let transactions = client.transactional_id.as_ref().and_then(|id| {
-            let count = kafka.topics.get(TRANSACTION_STATE)?.assignment.len();
-            let count = i32::try_from(count).ok().filter(|count| *count > 0)?;
-            kafka.find_partition(TRANSACTION_STATE, partition_for(id, count))
-        });
-        offsets.into_iter().chain(transactions).collect()
+        offsets.into_iter().chain(kafka.transaction_partition(client)).collect()
     }
 
     /// What lasts comes before what passes: a session timeout decides nothing if no other replica

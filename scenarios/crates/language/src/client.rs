@@ -636,7 +636,7 @@ fn read_transactions(fields: &mut TableReader<'_>) -> Option<TransactionConfig> 
             timeout,
             duration,
             abort_every,
-            uses_version_1: version == Some(1),
+            version,
         });
     }
     let key = ["transaction-timeout", "commit-after", "abort-every", "transaction-version"]

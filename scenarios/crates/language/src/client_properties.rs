@@ -46,6 +46,9 @@ pub(crate) const CONSUMER: &[Property] = &[
     ("session.timeout.ms", "session-timeout"),
 ];
 
+/// Ten years, which stand for more: `Long.MAX_VALUE` is a common timeout.
+const FOREVER_MS: i64 = 10 * 365 * 86_400_000;
+
 /// Reads a table whose `config` may have these properties.
 pub(crate) fn read_with<T>(
     properties: &[Property],
@@ -60,6 +63,7 @@ pub(crate) fn read_with<T>(
     let Some(config) = fields.value("config", about, schema) else { return read(fields) };
     let cx = fields.cx;
     let mut translated: Vec<(Located<&str>, String)> = Vec::new();
+    let mut names = Vec::new();
     for (name, value) in settings(config, "`config`", cx, ["false", "true"], &|_, _| {}) {
         let Some((_, key)) = properties.iter().find(|(known, _)| *known == name) else {
             let message = format!("`{name}` is not a setting that this client simulates");
@@ -72,6 +76,7 @@ pub(crate) fn read_with<T>(
             report.help("keep one of them");
             continue;
         }
+        names.push((name.to_string(), value.span.clone()));
         translated
             .push((Located { value: key, span: value.span }, to_toml(&name, key, &value.value)));
     }
@@ -83,6 +88,16 @@ pub(crate) fn read_with<T>(
             Spanned::new(key.span.clone(), key.value.into()),
             Spanned::new(key.span.clone(), value),
         );
+    }
+    let protocol = table.get("protocol").and_then(|it| it.get_ref().as_str()).unwrap_or("classic");
+    let foreign = if protocol == "consumer" {
+        "partition.assignment.strategy"
+    } else {
+        "group.remote.assignor"
+    };
+    if let Some((_, span)) = names.iter().find(|(name, _)| name == foreign) {
+        let message = format!("{foreign} cannot be set with group.protocol={protocol}");
+        cx.error("E0114", span, message).label("the consumer would not start");
     }
     fields.ignore_others();
     TableReader::new(cx, &table, fields.span.clone(), &fields.name).read_all(read)
@@ -99,7 +114,7 @@ fn to_toml(name: &str, key: &str, text: &str) -> String {
         ("assignor", _) => assignor(&word).to_owned(),
         (_, "true" | "false") => return word,
         _ => match number {
-            Some(number) if name.ends_with(".ms") => format!("{number}ms"),
+            Some(number) if name.ends_with(".ms") => format!("{}ms", number.min(FOREVER_MS)),
             Some(number) => return number.to_string(),
             None => word.replace('-', "_"),
         },

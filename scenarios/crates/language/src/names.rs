@@ -4,6 +4,7 @@ use broker::config;
 use broker::mechanism::Mechanisms;
 use cluster::{Broker, Cluster};
 use kafka_client::GroupProtocol;
+use kafka_wire::Api;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
@@ -288,7 +289,7 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
         let checker = NameChecker { script, names, cx };
         checker.check_hosts();
         check_zones(script, cluster, cx);
-        check_group_protocols(script, cluster, cx);
+        check_protocols(script, cluster, cx);
         if cluster.is_kraft() {
             checker.check_fits_kraft();
         } else {
@@ -312,11 +313,18 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
     }
 }
 
-/// Kafka's consumer fails with `UnsupportedVersionException`, or has no such assignor.
-fn check_group_protocols(script: &ScenarioFile, cluster: &Cluster, cx: &FileContext) {
+/// Kafka's client fails with `UnsupportedVersionException`, or has no such assignor.
+fn check_protocols(script: &ScenarioFile, cluster: &Cluster, cx: &FileContext) {
     for client in &script.clients {
-        let ClientWorkload::Consume(consume) = &client.work else { continue };
-        let (what, since, has_it): (_, _, fn(&KafkaRelease) -> bool) = match consume.protocol {
+        let transactions = client.work.producer().and_then(|it| it.transactions.as_ref());
+        let protocol = match &client.work {
+            ClientWorkload::Consume(consume) => consume.protocol.as_ref(),
+            _ => None,
+        };
+        let (what, since, has_it): (_, _, fn(&KafkaRelease) -> bool) = match protocol {
+            _ if transactions.is_some_and(|it| it.version == Some(2)) => {
+                ("transactions of version 2 (KIP-890)", "4.0", |it| it.has_api(Api::EndTxn, 5))
+            }
             Some(GroupProtocol::Consumer { .. }) => {
                 ("the consumer protocol (KIP-848)", "4.0", |it| {
                     it.coordinators.is_new_group_coordinator
@@ -331,8 +339,7 @@ fn check_group_protocols(script: &ScenarioFile, cluster: &Cluster, cx: &FileCont
         };
         if let Some(broker) = cluster.brokers.iter().find(|broker| !has_it(broker.release)) {
             let message = format!("Kafka {} does not have {what}", broker.release.name());
-            let report =
-                cx.error("E0408", &client.id.span, message).label("this consumer needs it");
+            let report = cx.error("E0408", &client.id.span, message).label("this client needs it");
             report.help(format!("it is simulated since Kafka {since}"));
             return;
         }

@@ -128,12 +128,19 @@ impl GroupCoordinator {
             partitions: SortedMap::new(),
             pending_offsets: SortedMap::new(),
             groups: SortedMap::new(),
-            consumer_groups: ConsumerGroupManager::new(config.release.coordinators),
+            consumer_groups: ConsumerGroupManager::new(
+                config.release.coordinators,
+                config.group.consumer_assignors.clone(),
+            ),
             effects: GroupEffects::default(),
             appends: SortedMap::new(),
             last_append: 0,
             next_expiration: None,
         }
+    }
+
+    fn has_consumer_protocol(&self, metadata: &MetadataCache) -> bool {
+        self.config.has_consumer_protocol && metadata.feature_level("group.version") >= 1
     }
 
     pub fn wake_at(&self) -> Option<Instant> {
@@ -765,10 +772,10 @@ impl GroupCoordinator {
         metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), ApiError> {
-        if metadata.feature_level("group.version") < 1 {
+        if !self.has_consumer_protocol(metadata) {
             return Err(error::UNSUPPORTED_VERSION.into());
         }
-        ConsumerGroupManager::validate(&body, client.version)?;
+        self.consumer_groups.validate(&body, client.version)?;
         let id = body.group_id.as_str();
         let partition = self.find_partition(id, partitions)?;
         let (groups, mut ctx) = self.split(cx);
@@ -1100,9 +1107,7 @@ impl GroupCoordinator {
         let mut seen = BTreeSet::new();
         let groups = body.group_ids.iter().filter(|id| seen.insert(id.as_str())).map(|id| {
             let described = match (self.find_named(id, partitions), self.consumer_groups.get(id)) {
-                _ if metadata.feature_level("group.version") < 1 => {
-                    failed(error::UNSUPPORTED_VERSION)
-                }
+                _ if !self.has_consumer_protocol(metadata) => failed(error::UNSUPPORTED_VERSION),
                 (Err(code), _) => failed(code),
                 (Ok(_), None) => failed(error::GROUP_ID_NOT_FOUND)
                     .with_error_message(Some(self.why_not_found(id, "consumer"))),

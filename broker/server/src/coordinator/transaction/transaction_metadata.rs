@@ -150,12 +150,10 @@ impl TransactionMetadata {
         }
         let is_repeated = has_changed_id || from.epoch.checked_add(1) == Some(self.producer.epoch);
         let started_at = match self.state {
-            Prepare(known) if is_repeated && known == result => {
-                return Err(error::CONCURRENT_TRANSACTIONS);
-            }
+            // Its completion is pending, which Kafka checks before the epoch (KAFKA-18464).
+            Prepare(_) => return Err(error::CONCURRENT_TRANSACTIONS),
             Complete(known) if is_repeated && known == result => return Ok(None),
-            Prepare(_) | Complete(_) if is_repeated => return Err(error::INVALID_TXN_STATE),
-            Prepare(_) => return Err(error::PRODUCER_FENCED),
+            Complete(_) if is_repeated => return Err(error::INVALID_TXN_STATE),
             _ if from != self.producer => return Err(error::PRODUCER_FENCED),
             Ongoing => self.started_at,
             Empty | Complete(_) if result == TransactionResult::Abort => now,

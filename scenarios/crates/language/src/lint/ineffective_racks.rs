@@ -5,14 +5,16 @@ use crate::client::ClientWorkload;
 
 pub(super) fn check(lint: &LintContext<'_>) {
     let brokers = &lint.cluster.brokers;
-    let has_selector = brokers.iter().any(|it| it.property("replica.selector.class").is_some());
+    let selector = brokers.iter().find_map(|it| it.property("replica.selector.class"));
     for client in &lint.script.clients {
         let ClientWorkload::Consume(consume) = &client.work else { continue };
         let Some(rack) = &consume.rack else { continue };
         let why = if !brokers.iter().any(|broker| broker.rack() == Some(rack)) {
             format!("no broker is in the rack `{rack}`")
-        } else if !has_selector {
+        } else if selector.is_none() {
             "the brokers have no `replica.selector.class`".to_owned()
+        } else if selector.is_some_and(|it| !it.value.ends_with(".RackAwareReplicaSelector")) {
+            "only the RackAwareReplicaSelector is simulated".to_owned()
         } else {
             continue;
         };

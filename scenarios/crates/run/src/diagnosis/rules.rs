@@ -252,7 +252,19 @@ impl Rules<'_> {
                 format!("processing-time={}", self.consumer().processing_time),
                 "the application is still busy with earlier records",
             ),
-            Obstacle::ReadReplica(node) => consumer_setting(
+            Obstacle::RefusedByGroup(code) => fact(
+                code.to_string(),
+                "the coordinator refuses the consumer: its settings do not fit those of the brokers",
+            ),
+            Obstacle::UnreachableReadReplica(node) => fact(
+                "client.rack",
+                format!(
+                    "the leader sends the consumer to {}, which it cannot reach, for as long as \
+                     that follower is in sync",
+                    name(node)
+                ),
+            ),
+            Obstacle::StaleReadReplica(node) => consumer_setting(
                 "metadata.max.age.ms",
                 self.consumer().metadata_age_max,
             )

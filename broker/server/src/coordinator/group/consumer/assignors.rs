@@ -8,9 +8,6 @@ use machine::{SortedMap, SortedSet};
 pub type PartitionId = (Uuid, i32);
 pub type Assignment = SortedSet<PartitionId>;
 
-/// `group.consumer.assignors`; the first is the default.
-pub const ASSIGNORS: [&str; 2] = ["uniform", "range"];
-
 /// What an assignor knows of a member.
 pub struct Subscriber {
     pub topics: SortedSet<Uuid>,

@@ -14,7 +14,7 @@ use m::consumer_group_describe_response as describe;
 use m::consumer_group_heartbeat_response as heartbeat;
 use machine::{Duration, Instant, SortedMap, SortedSet, defect};
 
-use super::assignors::{ASSIGNORS, Assignment, PartitionId, Subscriber, assign};
+use super::assignors::{Assignment, PartitionId, Subscriber, assign};
 use super::member::{
     ConsumerGroupMember, CurrentAssignment, MemberState, STATIC_LEAVE_EPOCH, by_topic,
 };
@@ -33,6 +33,7 @@ pub struct ConsumerGroup {
     /// The partition of the offsets topic.
     pub partition: i32,
     behaviour: CoordinatorBehaviour,
+    assignors: Arc<[&'static str]>,
     metadata: GroupMetadataValue,
     target: TargetAssignmentMetadataValue,
     members: SortedMap<String, ConsumerGroupMember>,
@@ -42,12 +43,18 @@ pub struct ConsumerGroup {
 
 /// State.
 impl ConsumerGroup {
-    pub fn new(id: &str, partition: i32, behaviour: CoordinatorBehaviour) -> Self {
+    pub fn new(
+        id: &str,
+        partition: i32,
+        behaviour: CoordinatorBehaviour,
+        assignors: Arc<[&'static str]>,
+    ) -> Self {
         let epoch = behaviour.initial_group_epoch;
         Self {
             id: id.into(),
             partition,
             behaviour,
+            assignors,
             metadata: GroupMetadataValue { epoch, metadata_hash: 0 },
             target: TargetAssignmentMetadataValue { epoch, timestamp: 0 },
             members: SortedMap::new(),
@@ -161,7 +168,8 @@ impl ConsumerGroup {
                 .filter(|it| it.metadata.server_assignor.as_deref() == Some(name))
                 .count()
         };
-        ASSIGNORS.into_iter().rev().max_by_key(votes).expect("there are assignors")
+        // An assignor of the user's own is not simulated.
+        self.assignors.iter().copied().rev().max_by_key(votes).unwrap_or("uniform")
     }
 }
 

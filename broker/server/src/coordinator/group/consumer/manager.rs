@@ -15,7 +15,6 @@ use kafka_wire::release::CoordinatorBehaviour;
 use kafka_wire::{ApiError, Response, error};
 use machine::{Instant, SortedMap};
 
-use super::assignors::ASSIGNORS;
 use super::group::ConsumerGroup;
 use super::member::STATIC_LEAVE_EPOCH;
 use super::records::{Change, ConsumerGroupRecord};
@@ -27,6 +26,8 @@ use crate::replica::{InternalSender, RequestId};
 
 pub struct ConsumerGroupManager {
     behaviour: CoordinatorBehaviour,
+    /// `group.consumer.assignors`
+    assignors: Arc<[&'static str]>,
     groups: SortedMap<Arc<str>, ConsumerGroup>,
     /// The appends that are not committed yet, with their partitions.
     uncommitted: SortedMap<RequestId, i32>,
@@ -46,9 +47,10 @@ struct DeferredResponse {
 
 /// The groups and their records.
 impl ConsumerGroupManager {
-    pub fn new(behaviour: CoordinatorBehaviour) -> Self {
+    pub fn new(behaviour: CoordinatorBehaviour, assignors: Arc<[&'static str]>) -> Self {
         Self {
             behaviour,
+            assignors,
             groups: SortedMap::new(),
             uncommitted: SortedMap::new(),
             unsent: Vec::new(),
@@ -76,7 +78,8 @@ impl ConsumerGroupManager {
             if change == Change::Group(None) {
                 self.groups.remove(id.as_str());
             } else {
-                let new = || ConsumerGroup::new(&id, partition, self.behaviour);
+                let new =
+                    || ConsumerGroup::new(&id, partition, self.behaviour, self.assignors.clone());
                 self.groups.entry(id.as_str().into()).or_insert_with(new).replay(change);
             }
         }
@@ -222,7 +225,11 @@ impl DeferredResponse {
 /// Requests.
 impl ConsumerGroupManager {
     /// `GroupCoordinatorService.throwIfConsumerGroupHeartbeatRequestIsInvalid`
-    pub fn validate(body: &m::ConsumerGroupHeartbeatRequest, version: i16) -> Result<(), ApiError> {
+    pub fn validate(
+        &self,
+        body: &m::ConsumerGroupHeartbeatRequest,
+        version: i16,
+    ) -> Result<(), ApiError> {
         let is_blank =
             |text: &Option<m::StrBytes>| text.as_ref().is_some_and(|it| it.trim().is_empty());
         let joins = body.member_epoch == 0;
@@ -258,8 +265,10 @@ impl ConsumerGroupManager {
         if let Some((_, message)) = rules.into_iter().find(|(is_broken, _)| *is_broken) {
             return Err(ApiError::new(error::INVALID_REQUEST, message));
         }
-        if let Some(name) = body.server_assignor.as_deref().filter(|it| !ASSIGNORS.contains(it)) {
-            let supported = ASSIGNORS.join(", ");
+        if let Some(name) = body.server_assignor.as_deref()
+            && !self.assignors.contains(&name)
+        {
+            let supported = self.assignors.join(", ");
             let message = format!(
                 "ServerAssignor {name} is not supported. Supported assignors: {supported}."
             );
@@ -301,8 +310,10 @@ impl ConsumerGroupManager {
                     format!("Consumer group {id} not found."),
                 ));
             }
-            self.groups
-                .insert(id.as_str().into(), ConsumerGroup::new(&id, partition, self.behaviour));
+            self.groups.insert(
+                id.as_str().into(),
+                ConsumerGroup::new(&id, partition, self.behaviour, self.assignors.clone()),
+            );
         }
         if body.member_id.is_empty() {
             body.member_id = Uuid::random(ctx.cx.rng("member id")).to_string().into();

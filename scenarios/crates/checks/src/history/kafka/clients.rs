@@ -42,6 +42,8 @@ pub struct ObservedKafkaClient {
     /// The `max.poll.interval.ms` of a member, and when it has last exceeded that.
     pub poll_interval_max: Duration,
     pub poll_timer_expired_at: Option<Instant>,
+    /// When this process last asked to leave its group.
+    pub(super) left_at: Option<Instant>,
     /// How long the application of a consumer needs for a record, and until when it is busy.
     pub processing_time: Duration,
     pub busy_until: Instant,
@@ -216,6 +218,7 @@ impl ObservedKafkaClient {
             protocol: group.map(|it| it.protocol.clone()).unwrap_or_default(),
             poll_interval_max: group.map(|it| it.poll_interval_max).unwrap_or_default(),
             poll_timer_expired_at: None,
+            left_at: None,
             processing_time: consumer.map(|it| it.processing_time).unwrap_or_default(),
             busy_until: Instant::ZERO,
             metadata_age_max: consumer.map(|it| it.metadata_age_max).unwrap_or_default(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use broker::event::{GroupEvent, LoadedGroup};
 use kafka_wire::id::{Offset, TopicPartition};
-use machine::SortedMap;
+use machine::{Instant, SortedMap};
 use scenario::cluster_query::GroupMetric;
 
 use super::partition::ObservedPartition;
@@ -22,6 +22,8 @@ struct ObservedGroup {
     generation: i32,
     members: u32,
     is_rebalancing: bool,
+    /// When the sessions of members that have died without leaving end, at the latest.
+    dead_sessions: Vec<Instant>,
     committed: SortedMap<TopicPartition, Offset>,
     /// The furthest position of any member so far.
     reached: SortedMap<PartitionKey, Offset>,
@@ -61,6 +63,17 @@ impl ObservedGroups {
         self.groups.get(group).is_some_and(|group| group.is_rebalancing)
     }
 
+    /// Whether it still counts a member whose process has ended.
+    pub fn has_dead_member(&self, group: &str, now: Instant) -> bool {
+        self.groups.get(group).is_some_and(|group| group.dead_sessions.iter().any(|end| now < *end))
+    }
+
+    pub(super) fn member_died(&mut self, client: ClientKey, session_end: Instant) {
+        if let Some(group) = self.group_of(client) {
+            group.dead_sessions.push(session_end);
+        }
+    }
+
     pub(super) fn ids(&self) -> impl Iterator<Item = &Arc<str>> {
         self.groups.keys()
     }
@@ -93,6 +106,9 @@ impl ObservedGroups {
             }
             GroupEvent::OffsetsRemoved { partitions, .. } => {
                 group.committed.retain(|name, _| !partitions.contains(name));
+            }
+            GroupEvent::MemberExpired(_) if !group.dead_sessions.is_empty() => {
+                group.dead_sessions.remove(0);
             }
             GroupEvent::Removed => group.generation = 0,
             _ => {}

@@ -249,7 +249,14 @@ impl KafkaState {
             }
             NodeRole::Client(key) => {
                 let now = self.moment();
-                self.clients[usize::from(key.0)].process_exited(now);
+                let client = &mut self.clients[usize::from(key.0)];
+                let has_left =
+                    client.left_at.take().is_some_and(|at| now.at < at + client.request_timeout);
+                // The next process of a static member takes its session over.
+                if !has_left && !client.is_static {
+                    self.groups.member_died(key, now.at + client.session_timeout);
+                }
+                client.process_exited(now);
                 self.transactions.process_exited(key);
             }
             NodeRole::Other => {}
@@ -1136,6 +1143,7 @@ impl KafkaState {
                         .for_each(|member| member.orphan_adopted(partition, now));
                 }
             }
+            KafkaClientEvent::LeaveGroupSent => self.clients[index].left_at = Some(now.at),
             KafkaClientEvent::GroupRequestRejected { is_commit, code, .. } => {
                 self.clients[index].last_error = Some(RequestFailure::Error(*code));
                 if *is_commit {
@@ -1225,7 +1233,6 @@ impl KafkaState {
             | KafkaClientEvent::EndTxnSent { .. }
             | KafkaClientEvent::EndTxnAbandoned { .. }
             | KafkaClientEvent::JoinGroupEnded
-            | KafkaClientEvent::LeaveGroupSent
             | KafkaClientEvent::LeaderHintFollowed { .. }
             | KafkaClientEvent::CommitSent(_)
             | KafkaClientEvent::CommitAcknowledged

@@ -6,7 +6,7 @@ use machine::SortedSet;
 use scenario::cluster_query::GroupMetric;
 use std::ops::Range;
 
-use broker::topic_names::{CONSUMER_OFFSETS, partition_for};
+use broker::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE, partition_for};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
 use sim::world::NodeId;
@@ -86,6 +86,17 @@ impl KafkaState {
     pub fn offsets_partition(&self, group: &str) -> Option<&ObservedPartition> {
         let count = i32::try_from(self.topics.get(CONSUMER_OFFSETS)?.assignment.len()).ok()?;
         self.find_partition(CONSUMER_OFFSETS, partition_for(group, count))
+    }
+
+    /// The partition whose leader coordinates the transactions of a client.
+    pub fn transaction_partition(
+        &self,
+        client: &ObservedKafkaClient,
+    ) -> Option<&ObservedPartition> {
+        let id = client.transactional_id.as_ref()?;
+        let count = self.topics.get(TRANSACTION_STATE)?.assignment.len();
+        let count = i32::try_from(count).ok().filter(|count| *count > 0)?;
+        self.find_partition(TRANSACTION_STATE, partition_for(id, count))
     }
 
     /// Whether a reassignment no longer needs this replica. As in Kafka, the leader stops waiting

@@ -224,9 +224,13 @@ impl ObservedTransactions {
             return;
         };
         let stored = self.ids.get(id).and_then(|known| known.producer);
+        let is_later = |stored: &ProducerIdAndEpoch| {
+            // With version 2, an id that has used all epochs stays until its markers are written.
+            let is_exhausted = stored.epoch == i16::MAX && own.epoch == 0;
+            if stored.id == own.id { stored.epoch > own.epoch } else { !is_exhausted }
+        };
         self.transactions[*index].requested = Some(result);
-        self.transactions[*index].fenced_by =
-            stored.filter(|stored| stored.id != own.id || stored.epoch > own.epoch);
+        self.transactions[*index].fenced_by = stored.filter(is_later);
     }
 
     /// Returns the index of the transaction. `next` is the producer from now on, if it changes.
