@@ -29,7 +29,7 @@ use kafka_wire::{
 };
 use kraft::raft::{self, is_raft_request};
 use m::api_versions_response::ApiVersion;
-use machine::{Conn, FrameDecoder, Input, ListenError, Peer, SortedMap};
+use machine::{Conn, FrameDecoder, FrameTooLong, Input, ListenError, Peer, SortedMap};
 
 use crate::config::{Endpoint, KafkaConfig, LISTENERS_MAX};
 use crate::event::{BrokerContext, BrokerEvent};
@@ -485,7 +485,9 @@ impl SocketServer {
         let is_sending = connection.state == ConnectionState::Sending;
         let unsent = if is_sending { cx.queued_bytes(conn) } else { 0 };
         self.memory.set(conn, connection.frames.buffered_len() + unsent);
-        while let Some((largest, bytes)) = self.memory.largest_beyond_limit() {
+        while let Some((largest, bytes)) = self.memory.largest_beyond_limit(|conn| {
+            self.connections.get(&conn).is_some_and(|it| it.authenticator.is_some())
+        }) {
             let reason = format!(
                 "clients hold too much memory in unfinished requests and unread responses, and \
                  this one the most ({} kB)",
@@ -515,7 +517,13 @@ impl SocketServer {
         let frame = match frames.next_frame() {
             Ok(None) => return connection.resume_reading(conn, cx),
             Ok(Some(frame)) => frame,
-            Err(_) => return self.close(conn, cx),
+            Err(FrameTooLong { announced, .. }) => {
+                let reason = format!(
+                    "it announces {announced} bytes, which socket.request.max.bytes does not \
+                     allow. It may speak TLS, or another protocol"
+                );
+                return self.close_for(conn, reason, cx);
+            }
         };
         *state = ConnectionState::Muted;
         let is_external = *is_external;
@@ -535,8 +543,10 @@ impl SocketServer {
         if self.raft_requests.is_some() && is_raft_request(&frame) {
             return self.queue_raft_request(conn, frame, is_external, cx);
         }
-        // Kafka closes the connection without a response.
-        let Some(request) = self.decode_request(conn, frame) else { return self.close(conn, cx) };
+        let request = match self.decode_request(conn, frame) {
+            Ok(request) => request,
+            Err(reason) => return self.close_for(conn, reason, cx),
+        };
         if is_external {
             self.queue_external_request(request, cx);
         } else {
@@ -545,28 +555,32 @@ impl SocketServer {
     }
 
     #[inline(always)]
-    fn decode_request(&mut self, conn: Conn, frame: Bytes) -> Option<QueuedRequest> {
+    fn decode_request(&mut self, conn: Conn, frame: Bytes) -> Result<QueuedRequest, String> {
         if let Some(spare) = frame.get(1).and_then(|key| self.spare_bodies.get_mut(*key as usize))
             && let Some(earlier) = spare
             && let Some((version, correlation_id)) =
                 kafka_wire::read_request(&frame, &self.api_versions, earlier)
         {
             let body = spare.take();
-            return Some(QueuedRequest { conn, version, correlation_id, client_id: None, body });
+            return Ok(QueuedRequest { conn, version, correlation_id, client_id: None, body });
         }
         match decode_request(frame, &self.api_versions) {
             Ok(DecodedRequest { version, correlation_id, client_id, body }) => {
                 let body = Some(Box::new(body));
-                Some(QueuedRequest { conn, version, correlation_id, client_id, body })
+                Ok(QueuedRequest { conn, version, correlation_id, client_id, body })
             }
-            Err(RequestError::ApiVersions { correlation_id }) => Some(QueuedRequest {
-                conn,
-                version: 0,
-                correlation_id,
-                client_id: None,
-                body: None,
-            }),
-            Err(_) => None,
+            Err(RequestError::ApiVersions { correlation_id }) => {
+                Ok(QueuedRequest { conn, version: 0, correlation_id, client_id: None, body: None })
+            }
+            Err(RequestError::Unsupported { key, version }) => {
+                let api =
+                    Api::of(key).map_or_else(|| format!("API {key}"), |it| it.name().to_owned());
+                Err(format!(
+                    "Kafka {} does not offer version {version} of {api}",
+                    self.release.name()
+                ))
+            }
+            Err(RequestError::Malformed(why)) => Err(format!("its request is malformed: {why}")),
         }
     }
 
@@ -595,6 +609,7 @@ impl SocketServer {
         }
         if let Some(Request::Fetch(fetch)) = request.body.as_deref_mut() {
             fetch.max_bytes = fetch.max_bytes.min(self.memory.fetch_bytes_max());
+            fetch.max_wait_ms = fetch.max_wait_ms.min(external_requests::FETCH_WAIT_MS_MAX);
         }
         self.request_queue.push_back(request);
     }
@@ -629,6 +644,18 @@ impl SocketServer {
         let connection = self.remove_connection(conn).expect("only open ones are disconnected");
         cx.emit(BrokerEvent::ClientDisconnected { host: connection.client_host, reason });
         cx.abort(conn);
+    }
+
+    /// Closes a connection without a response, as Kafka does after a request that it cannot read.
+    #[cold]
+    fn close_for(&mut self, conn: Conn, reason: String, cx: &mut BrokerContext<'_>) {
+        if let Some(connection) = self.connections.get(&conn).filter(|it| it.is_external) {
+            cx.emit(BrokerEvent::ClientDisconnected {
+                host: connection.client_host.clone(),
+                reason,
+            });
+        }
+        self.close(conn, cx);
     }
 
     fn close(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {

@@ -323,9 +323,13 @@ impl ControllerApis<'_> {
         cx: &mut BrokerContext<'_>,
     ) -> Response {
         let mut response = m::CreateTopicsResponse::default();
+        let fits =
+            self.metadata().and_then(|it| topic_control::check_total_partitions(it, &body.topics));
         for (index, is_unique) in distinct_names(body.topics.iter().map(|it| &it.name).collect()) {
             let topic = &body.topics[index];
-            let outcome = is_unique.and_then(|()| self.create_topic(topic, body.validate_only, cx));
+            let outcome = is_unique
+                .and(fits.clone())
+                .and_then(|()| self.create_topic(topic, body.validate_only, cx));
             let (code, message) = error_and_message(&outcome);
             let result = outcome.unwrap_or_default().with_name(topic.name.clone());
             response.topics.push(result.with_error_code(code).with_error_message(message));

@@ -89,9 +89,41 @@ pub fn read_versioned<T: Codec>(bytes: &Bytes, encoding: fn(i16) -> Encoding) ->
 
 /// A regular expression that must match a whole name. Clients write those of Java or RE2.
 pub fn name_pattern(pattern: &str) -> Result<Regex, regex_lite::Error> {
+    let pattern = from_re2(pattern);
     // On its own first, so that its parentheses cannot close ours.
-    Regex::new(pattern)?;
+    Regex::new(&pattern)?;
     Regex::new(&format!("^(?:{pattern})$"))
+}
+
+/// Escapes what RE2 takes literally and Rust does not: all between `\Q` and `\E`, and in a class
+/// `[`, `&`, `~` and the `-` after `\w` or `\d`.
+fn from_re2(pattern: &str) -> String {
+    let mut escaped = String::new();
+    let mut rest = pattern;
+    let mut is_in_class = false;
+    while let Some(letter) = rest.chars().next() {
+        if let Some(quoted) = rest.strip_prefix(r"\Q") {
+            let (literal, after) = quoted.split_once(r"\E").unwrap_or((quoted, ""));
+            escaped += &regex_lite::escape(literal);
+            rest = after;
+            continue;
+        }
+        let named_class = rest.starts_with("[:").then(|| rest.find(":]")).flatten();
+        let length = match (letter, named_class) {
+            ('\\', _) => rest.chars().take(2).map(char::len_utf8).sum(),
+            (_, Some(end)) if is_in_class => end + 2,
+            _ => letter.len_utf8(),
+        };
+        let (token, after) = rest.split_at(length);
+        let follows_class = escaped.ends_with(r"\w") || escaped.ends_with(r"\d");
+        if is_in_class && (matches!(token, "[" | "&" | "~") || token == "-" && follows_class) {
+            escaped.push('\\');
+        }
+        escaped += token;
+        is_in_class = token == "[" || is_in_class && token != "]";
+        rest = after;
+    }
+    escaped
 }
 
 /// Whether a text fits into a record.
@@ -149,5 +181,18 @@ impl FieldReader<'_> {
         }
         let bytes = self.slice(usize::try_from(length).ok()?)?;
         Some(Some(String::from_utf8_lossy(bytes).into_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::name_pattern;
+
+    #[test]
+    fn patterns_are_those_of_re2() {
+        for pattern in [r"[\w-.]+", r"\Qa.b\E-1", "[[:alpha:]].b[[-]1", "[a&&c].*", r"a\.b\Q-1"] {
+            let regex = name_pattern(pattern).expect(pattern);
+            assert!(regex.is_match("a.b-1") && !regex.is_match("b b-1"), "{pattern}");
+        }
     }
 }

@@ -30,12 +30,19 @@ impl ConnectionMemory {
         self.total = self.total + bytes - before.unwrap_or(0);
     }
 
-    /// The connection to close and its bytes, while the limit is exceeded.
-    pub fn largest_beyond_limit(&self) -> Option<(Conn, usize)> {
+    /// The connection to close and its bytes, while the limit is exceeded. Those that have not
+    /// logged in go first.
+    pub fn largest_beyond_limit(
+        &self,
+        is_stranger: impl Fn(Conn) -> bool,
+    ) -> Option<(Conn, usize)> {
         if self.total <= self.limit {
             return None;
         }
-        self.held.iter().map(|(conn, bytes)| (*conn, *bytes)).max_by_key(|(_, bytes)| *bytes)
+        self.held
+            .iter()
+            .map(|(conn, bytes)| (*conn, *bytes))
+            .max_by_key(|(conn, bytes)| (is_stranger(*conn), *bytes))
     }
 
     /// The limit for the records of the next fetch. It leaves room for others.

@@ -11,6 +11,12 @@ use kafka_wire::{Api, Request};
 /// How often a request may name what it has named before. Kafka describes it again each time.
 const REPETITIONS_MAX: usize = 1000;
 
+/// How many topics a request may create. A KRaft controller refuses more partitions than this.
+const NEW_TOPICS_MAX: usize = 10_000;
+
+/// How long a fetch may wait. It stays in memory for so long, even if its client is gone.
+pub(super) const FETCH_WAIT_MS_MAX: i32 = 30_000;
+
 /// Why the connection of this request is closed, if it is.
 pub(super) fn refusal(request: &Request) -> Option<String> {
     let name = request.api().name();
@@ -18,8 +24,20 @@ pub(super) fn refusal(request: &Request) -> Option<String> {
         Some(only_for_nodes(name))
     } else if repetitions(request) > REPETITIONS_MAX {
         Some(format!("its {name} repeats itself more than {REPETITIONS_MAX} times"))
+    } else if new_topics(request) > NEW_TOPICS_MAX {
+        Some(format!("its {name} may create more than {NEW_TOPICS_MAX} topics"))
     } else {
         None
+    }
+}
+
+fn new_topics(request: &Request) -> usize {
+    match request {
+        Request::CreateTopics(body) => body.topics.len(),
+        Request::Metadata(body) if body.allow_auto_topic_creation => {
+            body.topics.as_ref().map_or(0, Vec::len)
+        }
+        _ => 0,
     }
 }
 
@@ -57,6 +75,9 @@ fn repetitions(request: &Request) -> usize {
     const TOPIC: i8 = 2;
     match request {
         Request::Produce(body) => {
+            count_repeated(body.partitions.iter().map(|it| (&it.topic, it.topic_id, it.partition)))
+        }
+        Request::Fetch(body) => {
             count_repeated(body.partitions.iter().map(|it| (&it.topic, it.topic_id, it.partition)))
         }
         Request::DescribeConfigs(body) => {

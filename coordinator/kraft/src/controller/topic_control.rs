@@ -123,8 +123,22 @@ pub fn assign_partitions(
     assign_manually(metadata, &lists, factor)
 }
 
+/// `ReplicationControlManager.validateTotalNumberOfPartitions`
+pub fn check_total_partitions(
+    metadata: &MetadataWriter,
+    topics: &[CreatableTopic],
+) -> Result<(), ApiError> {
+    let partitions =
+        topics.iter().map(|topic| match (topic.assignments.len(), topic.num_partitions) {
+            (0, -1) => metadata.config.num_partitions.max(0) as usize,
+            (0, count) => count.max(0) as usize,
+            (assigned, _) => assigned,
+        });
+    check_record_limit(metadata, partitions.fold(0, usize::saturating_add))
+}
+
 fn check_record_limit(metadata: &MetadataWriter, partitions: usize) -> Result<(), ApiError> {
-    if metadata.batch_len() + partitions > RECORDS_PER_REQUEST_MAX {
+    if metadata.batch_len().saturating_add(partitions) > RECORDS_PER_REQUEST_MAX {
         return refuse(
             error::POLICY_VIOLATION,
             "Excessively large number of partitions per request.",

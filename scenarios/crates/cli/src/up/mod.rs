@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
+use rehearsal::Platform;
 use serde_json::json;
 
 use crate::http::HttpServer;
@@ -108,7 +109,7 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let nodes = Nodes::configure(&settings, &args.addresses, &security, &mut live)?;
     let folder = data_folder(args.data.as_deref())?;
     let _lock = lock_folder(&folder)?;
-    check_earlier_cluster(&folder, is_kraft.then_some(settings.servers))?;
+    check_earlier_cluster(&folder, &settings)?;
     if let Some(file) = &args.ready_file {
         ignore_missing(std::fs::remove_file(file)).map_err(|error| cannot_write(file, &error))?;
     }
@@ -245,15 +246,42 @@ fn expectation(settings: ClusterSettings, nodes: &Nodes) -> Expected {
     }
 }
 
-/// Files of an earlier process only fit the same mode, and with KRaft the same voters.
-fn check_earlier_cluster(folder: &Path, controllers: Option<u16>) -> Result<(), String> {
+/// Files of an earlier process only fit the same mode and all of its brokers; with KRaft, also the
+/// same voters, and a release that knows their `metadata.version`.
+fn check_earlier_cluster(folder: &Path, settings: &ClusterSettings) -> Result<(), String> {
+    let controllers = settings.platform.is_kraft.then_some(settings.servers);
     let exists = |number: &u16| folder.join(format!("controller-{number}")).is_dir();
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let ids =
+        entries.filter_map(|it| it.file_name().to_str()?.strip_prefix("kafka-")?.parse().ok());
+    let missing = ids.filter(|id| !settings.brokers.contains_key(id)).min();
+    let record = folder.join("first-platform");
+    let first =
+        std::fs::read_to_string(&record).ok().and_then(|it| it.trim().parse::<Platform>().ok());
+    let level = |it: Platform| if it.is_kraft { it.version.kraft().metadata_versions.1 } else { 0 };
     let advice = match (1..=99).take_while(exists).last() {
         Some(count) if controllers != Some(count) => format!("start it with --controllers {count}"),
         None if controllers.is_some() && folder.join("zk-1").is_dir() => {
             "start it with --zookeepers".to_owned()
         }
-        _ => return Ok(()),
+        _ if let Some(first) = first.filter(|it| level(*it) > level(settings.platform)) => {
+            format!("start it with --platform {first}, or a later one")
+        }
+        _ if let Some(id) = missing => {
+            format!("choose --brokers and --first-broker-id so that broker {id} starts too")
+        }
+        _ if first.is_some() => return Ok(()),
+        _ => {
+            let written = std::fs::write(
+                &record,
+                format!(
+                    "{}
+",
+                    settings.platform
+                ),
+            );
+            return written.map_err(|error| cannot_write(&record, &error));
+        }
     };
     Err(format!("`{}` has the files of another cluster: {advice}", folder.display()))
 }

@@ -84,7 +84,20 @@ fn a_short_request_cannot_have_a_huge_response() {
     assert!(
         try_ask(up.broker(), m::DescribeGroupsRequest::default().with_groups(groups), 5).is_none()
     );
-    assert_has(&up.log(), &["DescribeConfigs repeats itself"]);
+    let topic = |number| {
+        let name = m::TopicName(format!("t{number}").into());
+        m::metadata_request::MetadataRequestTopic::default().with_name(Some(name))
+    };
+    let creating =
+        m::MetadataRequest::default().with_topics(Some((0..20_000).map(topic).collect()));
+    assert!(try_ask(up.broker(), creating, 4).is_none());
+    let fetch =
+        FetchRequest { partitions: vec![Default::default(); 2000].into(), ..Default::default() };
+    assert!(try_ask(up.broker(), FetchRequest { replica_id: BrokerId(-1), ..fetch }, 11).is_none());
+    assert!(try_ask(up.broker(), m::ListOffsetsRequest::default(), 0).is_none());
+    let reasons =
+        ["DescribeConfigs repeats", "10000 topics", "Fetch repeats", "version 0 of ListOffsets"];
+    assert_has(&up.log(), &reasons);
 }
 
 #[test]
