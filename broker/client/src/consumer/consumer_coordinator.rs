@@ -142,23 +142,21 @@ impl ConsumerCoordinator {
     }
 
     /// `partitions` is the number of partitions of the topic.
-    fn joined(&mut self, body: &m::JoinGroupResponse, partitions: usize, cx: &mut Cx<'_>) {
+    fn joined(&mut self, body: &m::JoinGroupResponse, partitions: usize) {
         self.member.member_id = body.member_id.detached();
         self.member.generation = body.generation_id;
         self.phase = Phase::Sync;
         self.assigned_partitions = (body.leader == body.member_id).then_some(partitions);
-        defect!(cx, IgnoresNewPartitions => self.assigned_partitions = None);
         // A static leader that has restarted finds its assignment as it was (KIP-814).
         let mut members =
             if body.skip_assignment { Vec::new() } else { Vec::from_iter(&body.members) };
         members.sort_by_key(|member| &member.member_id);
-        let mut assignments = if self.is_cooperative {
+        let assignments = if self.is_cooperative {
             let claims: Vec<_> = members.iter().map(|it| Claim::decode(&it.metadata)).collect();
             assignors::cooperative_sticky(&claims, partitions)
         } else {
             assignors::range(members.len(), partitions)
         };
-        defect!(cx, AssignsOverlappingRanges => assignments.fill((0..).take(partitions).collect()));
         let computed = members.into_iter().zip(assignments).map(|(member, partitions)| {
             SyncGroupRequestAssignment::default()
                 .with_member_id(member.member_id.detached())
@@ -337,7 +335,13 @@ impl GroupMember for ConsumerCoordinator {
             }
             _ if code != error::NONE => self.handle_error(code, now),
             Response::JoinGroup(body) if self.phase == Phase::Join => {
-                self.joined(&body, metadata.partitions().len(), cx);
+                let partitions = metadata.partitions().len();
+                self.joined(&body, partitions);
+                defect!(cx, IgnoresNewPartitions => self.assigned_partitions = None);
+                defect!(cx, AssignsOverlappingRanges => for computed in &mut self.computed {
+                    let all = (0..).take(partitions).collect();
+                    computed.assignment = encode_assignment(&self.member.topic, &all);
+                });
             }
             Response::SyncGroup(body) if self.phase == Phase::Sync => {
                 self.assignment = Some(decode_assignment(&body.assignment));

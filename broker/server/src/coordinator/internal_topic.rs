@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn patterns_are_those_of_re2() {
-        for pattern in [r"[\w-.]+", r"\Qa.b\E-1", "[[:alpha:]].b[[-]1", "[a&&c].*", r"a\.b\Q-1"] {
+        for pattern in [r"[\w-.]+", r"\Qa.b\E-1", r"[[:alpha:]]\.b[[-]1", "[a&&c].*", r"a\.b\Q-1"] {
             let regex = name_pattern(pattern).expect(pattern);
             assert!(regex.is_match("a.b-1") && !regex.is_match("b b-1"), "{pattern}");
         }

@@ -188,10 +188,8 @@ fn assert_records_survive(servers: &str, other_servers: &str) {
     }
     let output = run(&mut command(&["up", other_servers, "1", "--data", &data]));
     assert_has(&output.err, &["has the files of another cluster"]);
-    let servers = servers.split(' ').take(2);
-    let others = ["--first-broker-id", "7", "--data", &data];
     let output =
-        run(&mut command(&["up"].into_iter().chain(servers).chain(others).collect::<Vec<_>>()));
+        run(&mut command(&["up", servers, "1", "--first-broker-id", "7", "--data", &data]));
     assert_has(&output.err, &["so that broker 1 starts too"]);
 }
 

@@ -92,7 +92,7 @@ mod tests {
         let topics = SortedMap::from([(Uuid(1), 7), (Uuid(2), 5)]);
         let new =
             || Subscriber { topics: [Uuid(1), Uuid(2)].into(), assignment: Assignment::new() };
-        for assignor in ASSIGNORS {
+        for assignor in ["uniform", "range"] {
             let mut members = Vec::new();
             for size in (1..=14).chain((1..14).rev()) {
                 members.resize_with(size, new);
