@@ -22,4 +22,5 @@ pub mod sweep;
 pub mod table;
 pub mod text;
 pub mod timeline;
+pub mod traffic;
 pub mod why;

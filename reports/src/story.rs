@@ -8,6 +8,7 @@
 use serde::{Serialize, Serializer};
 
 use crate::timeline::{Timeline, TimelineKind};
+use crate::traffic::Traffic;
 
 /// Increases whenever a field is removed or changes its meaning.
 pub const STORY_VERSION: u32 = 1;
@@ -36,6 +37,10 @@ pub struct Story {
     #[serde(serialize_with = "differences")]
     pub samples: Vec<u64>,
     pub events: Events,
+    /// Each with the names of its nodes.
+    pub zones: Vec<(String, Vec<String>)>,
+    /// Only if it was asked for. While it is recorded, every change of a log is a sample.
+    pub traffic: Option<Traffic>,
 }
 
 /// A ZooKeeper server.
@@ -47,8 +52,13 @@ pub struct Server {
     pub host: u32,
     pub state: Track<ServerState>,
     pub epoch: Track<u32>,
+    /// Otherwise it is an observer.
+    pub is_voter: Track<bool>,
     /// The last transaction in its log, or the end of its metadata log.
     pub zxid: Column,
+    /// How many entries its log has, and how many of them it knows to be committed.
+    pub log_end: Column,
+    pub committed: Column,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -127,6 +137,7 @@ pub struct Partition {
     pub served_by: Track<Option<i32>>,
     pub replicas: Vec<Replica>,
     pub losses: Vec<Loss>,
+    pub markers: Vec<Marker>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -135,6 +146,9 @@ pub struct PartitionState {
     pub leader: i32,
     pub epoch: i32,
     pub isr: Vec<i32>,
+    /// The eligible leader replicas (KIP-966).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub elr: Vec<i32>,
 }
 
 /// The replica of a partition on one broker, as this broker sees it.
@@ -144,6 +158,8 @@ pub struct Replica {
     pub broker: usize,
     /// Whether it leads, and in which epoch; `None` while the broker does not know.
     pub role: Track<Option<(bool, i32)>>,
+    /// From its first role until it is deleted.
+    pub exists: Track<bool>,
     /// The leader epochs in its log, each with its first offset.
     pub epochs: Track<Vec<(i32, i64)>>,
     pub log_end: Column,
@@ -151,6 +167,15 @@ pub struct Replica {
     /// The offset up to which it has acknowledged records to producers, as a leader.
     pub acknowledged: Column,
     pub truncations: Vec<Truncation>,
+}
+
+/// The end of a transaction in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Marker {
+    pub offset: i64,
+    /// The leader that has written it: an index into [`Story::brokers`].
+    pub broker: usize,
+    pub is_commit: bool,
 }
 
 /// The records `from..to` were removed from a log.
@@ -186,8 +211,24 @@ pub struct Client {
     pub sends: Vec<Destination>,
     /// How many records or operations were acknowledged or read.
     pub done: Column,
+    /// How many records of a producer are in a log twice.
+    pub duplicated: Column,
+    pub state: Track<ClientState>,
+    /// The partitions that its group has given to it.
+    pub assigned: Track<Vec<i32>>,
     /// When the scenario expects interruptions, at the longest.
     pub expected: Vec<(u64, u64)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ClientState {
+    /// Also before its start.
+    Running,
+    Paused,
+    Down,
+    /// It has done its work, or was stopped.
+    Ended,
 }
 
 #[derive(Clone, Debug, Serialize)]

@@ -19,5 +19,6 @@ mod reports_at_size;
 mod second_opinion;
 mod shrink;
 mod tidy;
+mod traffic;
 mod trusted_verdicts;
 mod wrong_cluster_files;

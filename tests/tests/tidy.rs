@@ -70,7 +70,7 @@ fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
 
 /// The crates of this workspace from bottom to top, each with its folder and the workspace crates
 /// on which it may depend. `protocols` stands for [`PROTOCOLS`].
-const CRATES: [(&str, &str, &[&str]); 20] = [
+const CRATES: [(&str, &str, &[&str]); 21] = [
     ("machine", "sim/machine", &[]),
     ("sim", "sim/world", &["machine"]),
     ("live", "sim/live", &["machine"]),
@@ -95,6 +95,7 @@ const CRATES: [(&str, &str, &[&str]); 20] = [
         "scenarios/crates/run",
         &["protocols", "reports", "sim", "guest", "cluster", "scenario", "guarantees", "checks"],
     ),
+    ("rehearsal-browser", "scenarios/crates/browser", &["cluster", "rehearsal"]),
     ("launcher", "scenarios/crates/launcher", &["protocols", "cluster"]),
     (
         "witness",

@@ -25,7 +25,7 @@ use kraft::controller::{
 };
 use kraft::metadata::MetadataImage;
 use kraft::raft::{KafkaRaftClient, RaftOutput, is_raft_request};
-use machine::{Input, Instant, ListenError, Peer, defect};
+use machine::{Countdowns, Input, Instant, ListenError, Peer, defect};
 
 use crate::config::{Endpoint, KafkaConfig};
 use crate::event::{BrokerContext, BrokerEvent, Reassignment};
@@ -112,6 +112,12 @@ impl ControllerServer {
                     || self.registration.as_ref().is_some_and(|it| it.owns(*conn))
             }
             _ => false,
+        }
+    }
+
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        if let Some(leadership) = &self.leadership {
+            leadership.controller.cluster_control.list_countdowns(countdowns);
         }
     }
 

@@ -4,7 +4,7 @@
 //! ends, together with queued requests.
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition};
-use machine::{Input, Instant, Machine};
+use machine::{Countdowns, Input, Instant, Machine};
 use serde::Serialize;
 
 use crate::config::KafkaConfig;
@@ -43,6 +43,15 @@ pub struct BrokerView {
 impl KafkaProcess {
     pub fn new(config: KafkaConfig) -> Self {
         Self { config, server: None, control_plane_wake: None, next_wake: None }
+    }
+
+    /// Lists how long it still waits for its quorum, for brokers, for followers and for members of
+    /// groups.
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        let Some(server) = &self.server else { return };
+        server.list_countdowns(countdowns);
+        server.broker().replica_manager.list_countdowns(countdowns);
+        server.broker().group_coordinator.list_countdowns(countdowns);
     }
 
     #[cold]

@@ -10,7 +10,9 @@
 //!     `------------------------------------- gives up its role
 //! ```
 
-use machine::{Conn, Context, Duration, Input, Instant, Machine, Peer, defect};
+use machine::{
+    Conn, Context, Countdowns, Duration, Input, Instant, Machine, Peer, Timeout, defect,
+};
 use serde::Serialize;
 
 use crate::config::QuorumPeerConfig;
@@ -101,6 +103,20 @@ impl QuorumPeer {
 
     pub fn config(&self) -> &QuorumPeerConfig {
         &self.config
+    }
+
+    /// Lists how long it still waits for its leader, or as the leader for each session.
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        let Some(RunningPeer { role, server, election, .. }) = &self.running else { return };
+        countdowns.tally = election.as_ref().and_then(FastLeaderElection::tally);
+        match role {
+            Role::Following(follower) => countdowns.add(Timeout::Leader, follower.deadline()),
+            Role::Leading(leader) => {
+                leader.processor.iter().for_each(|it| it.list_countdowns(server, countdowns));
+            }
+            Role::Standalone(alone) => alone.processor.list_countdowns(server, countdowns),
+            Role::Recovering | Role::Looking | Role::Exited => {}
+        }
     }
 
     /// The tree of a running server, for tests that compare it with the state derived from events.

@@ -1,7 +1,9 @@
-// Makes the screenshots in `docs/pictures`. `npm run pictures`
+// Makes the screenshots and the moving picture in `docs/pictures`. `npm run pictures`
 
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import gifenc from "gifenc";
+import { PNG } from "pngjs";
 
 import { rehearsal, root, serve, startBrowser } from "./programs.mjs";
 
@@ -15,6 +17,7 @@ await page.setContent(reportOf("lose-two-of-three-zookeepers-then-a-leader-broke
 await screenshot("report", ".panels");
 await livePage();
 await lesson();
+await election();
 await browser.close();
 
 function reportOf(scenario) {
@@ -37,24 +40,81 @@ async function livePage() {
   const { url, stop } = await serve(["ui"]);
   const click = (name) => page.getByRole("button", { name }).first().click();
   await page.goto(url);
-  for (const [done, node] of [/^controller-\d: (leads|active|is)/, /leads orders-0$/].entries()) {
+  for (const [done, node] of [/^controller-\d: (leads|active|is)/, /leads orders-0/].entries()) {
     for (let tens = 0; tens < 3; tens++) await click("Ten seconds later");
     await click(node);
     await click(/^Kill$/);
     await page.locator(".history li").nth(done).waitFor();
   }
   await click("Ten seconds later");
-  await click(/^kafka-\d: serves/);
+  await click(/^kafka-\d: follows/);
   await screenshot("ui", ".legend");
   stop();
 }
 
 async function lesson() {
   const { url, stop } = await serve(["learn"]);
-  await page.goto(`${url}#two-of-three-lost`);
-  await page.locator(".claims").waitFor();
-  for (const no of await page.getByRole("button", { name: "No" }).all()) await no.click();
-  await page.locator(".next").click();
-  await screenshot("learn", ".legend + .hint");
+  await page.goto(`${url}#lesson/isr-is-not-a-quorum/3`);
+  await page.getByRole("button", { name: "Yes" }).click();
+  await screenshot("learn", ".transport");
   stop();
+}
+
+/** Plays a run with a clock that only moves from frame to frame. */
+async function election() {
+  const [FRAME, FRAMES_MAX, FROM, TO] = [80, 300, 8.5, 15];
+  const scenario = join(folder, "election.toml");
+  writeFileSync(
+    scenario,
+    `name = "election"
+    duration = "30s"
+    cluster = { controllers = 3, brokers = 3, topics = [{ name = "orders", replicas = [[1, 2, 3]] }] }
+    clients = [{ id = "shop", produce = { topic = "orders", every = "1s" } }]
+    timeline.steps = [{ at = "10s", do = "isolate", nodes = "controller" }]`,
+  );
+  const { url, stop } = await serve(["ui", scenario]);
+  rmSync(scenario);
+  const film = await browser.newPage({ viewport: { width: 1140, height: 1000 } });
+  await film.clock.install();
+  await film.goto(url);
+  await film.waitForURL(/of=/);
+  await film.evaluate((t) => (location.hash = location.hash.replace(/&t=[^&]*/, `&t=${t}`)), FROM);
+  await film.getByRole("button", { name: "Play", exact: true }).waitFor();
+  await film.clock.pauseAt(Date.now() + 60_000);
+  await film.addStyleTag({ content: "figcaption .plain { display: none }" });
+  await film.keyboard.press("p");
+  const box = await film.locator("figure").boundingBox();
+  const clip = { x: box.x - 16, y: box.y - 8, width: box.width + 32, height: box.height };
+  const frames = [];
+  while (frames.length < FRAMES_MAX && parseFloat(await film.locator("output").innerText()) < TO) {
+    await film.clock.runFor(FRAME);
+    frames.push(PNG.sync.read(await film.screenshot({ clip })));
+  }
+  stop();
+  writeFileSync(join(folder, "election.gif"), gifOf(frames, FRAME));
+}
+
+/** What is the same as in the frame before is transparent, which keeps the file small. */
+function gifOf(frames, delay) {
+  const { GIFEncoder, quantize, applyPalette } = gifenc;
+  const samples = Buffer.concat(frames.filter((_, at) => at % 10 === 0).map(({ data }) => data));
+  const palette = quantize(new Uint8Array(samples), 127);
+  const transparentIndex = palette.length;
+  const gif = GIFEncoder();
+  let before;
+  for (const { data, width, height } of frames) {
+    const pixels = applyPalette(new Uint8Array(data), palette);
+    const changed = pixels.map((pixel, at) => (before?.[at] === pixel ? transparentIndex : pixel));
+    const colours = before ? {} : { palette: [...palette, [0, 0, 0]] };
+    gif.writeFrame(changed, width, height, {
+      ...colours,
+      delay,
+      transparent: true,
+      transparentIndex,
+      dispose: 1,
+    });
+    before = pixels;
+  }
+  gif.finish();
+  return gif.bytes();
 }

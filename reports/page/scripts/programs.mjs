@@ -2,13 +2,15 @@
 // `REHEARSAL`, or else the release build of this repository.
 
 import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { resolve } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { extname, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { chromium } from "@playwright/test";
 
 export const root = resolve(import.meta.dirname, "../../..");
 const program = resolve(root, process.env.REHEARSAL ?? "target/release/rehearsal");
-const options = { cwd: root, argv0: "rehearsal" };
+const options = { cwd: root, argv0: "rehearsal", maxBuffer: 1 << 30 };
 
 export const launchOptions = {
   executablePath: process.env.CHROMIUM ?? execFileSync("which", ["chromium"]).toString().trim(),
@@ -36,4 +38,24 @@ export async function serve(args) {
   process.on("exit", stop);
   for await (const url of createInterface(server.stdout)) return { url, stop };
   throw new Error(`${args.join(" ")} has ended: ${server.stderr.read()}`);
+}
+
+/** What `npm run site` builds, or the folder in `SITE`. */
+export const site = resolve(root, process.env.SITE ?? "target/site");
+
+/** Serves the static site from a folder of its own, like the plainest of file servers. */
+export async function serveSite() {
+  const types = { ".html": "text/html", ".js": "text/javascript" };
+  const server = createServer((request, response) => {
+    const name = request.url.replace(/^\/some\/folder\//, "") || "index.html";
+    if (!readdirSync(site).includes(name)) return response.writeHead(404).end();
+    response.setHeader("Content-Type", types[extname(name)] ?? "application/octet-stream");
+    response.end(readFileSync(resolve(site, name)));
+  });
+  await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
+  const stop = () => {
+    server.close();
+    server.closeAllConnections();
+  };
+  return { url: `http://127.0.0.1:${server.address().port}/some/folder/`, stop };
 }

@@ -1,65 +1,28 @@
-// The cluster as a picture, and where a node's belief differs from the truth in ZooKeeper.
+// The cluster at the cursor: its picture with a caption, and where a node's belief differs from the
+// truth.
 
-import { asButton } from "./keys";
+import { useSignal } from "@preact/signals";
+import { useMemo, useRef } from "preact/hooks";
+
 import { tOn } from "./kraft";
-import { t, translate } from "./language";
-import { fit, textWidth, useWidth } from "./measure";
-import { brokerColour, columnAt, grouped, lastBefore, seconds, valueAt } from "./report";
-import type { Report, Story } from "./report";
-import { cursor } from "./state";
+import { t } from "./language";
+import { useWidth } from "./measure";
+import { isPlaying, pace as paceOfShown, paceOf, scene, speed } from "./playback";
+import { grouped, lastBefore, seconds, valueAt, type Report, type Story } from "./report";
+import type { Flight } from "./scene/flights";
+import { lossOfQuorum, shownPartitions } from "./scene/nodes";
+import type { Pace } from "./scene/pace";
+import { Picture, type Hands } from "./scene/picture";
+import { savePicture } from "./scene/snapshot";
+import { nameOf, sentenceOf } from "./scene/words";
+import { Sentence } from "./sentence";
+import { cursor, report as shown } from "./state";
 
-const CARD = { width: 200, height: 50, gap: 12, narrowest: 92 };
-/** The maximum number of lines between clients and brokers. */
-const LINES_MAX = 8;
-/** The maximum number of clients in a report. */
-const CLIENTS_MAX = 9;
-const ROW_GAP = 34;
-/** The radius of the arrow at the end of a link, and how far a link leaves a card straight. */
-const ARROW = 10;
-const BEND = 24;
-const HEADING = 22;
-
-/** What the states of servers and brokers are called. */
-const STATES: Record<string, string> = {
-  leading: "leads",
-  following: "follows",
-  looking: "looks for a leader",
-  synchronizing: "synchronises",
-  starting: "starts",
-  serving: "serves",
-  stopping: "stops",
-};
-
-/** A server, broker or client, as it is drawn. */
-interface Node {
-  /** Its name in a scenario. */
-  id: string;
-  name: string;
-  host: number;
-  /** The name of its style. */
-  look: string;
-  text: string;
-  /** Added to the text if there is room. */
-  detail?: string;
-  broker?: number;
-  x: number;
-  y: number;
-  width: number;
-}
-
-interface Line {
-  from: Node;
-  to: Node;
-  look: string;
-  hasArrow?: boolean;
-}
-
-/** Makes nodes and links buttons. */
-interface Hands {
-  selected: string;
-  onNode: (id: string) => void;
-  onLink: (from: string, to: string, isCut: boolean, label: string) => void;
-}
+/** A few nodes are drawn larger where there is more room than this. */
+const USUAL_WIDTH = 680;
+const FEW_NODES = 7;
+/** How long a step of the scenario is the caption, in ms on the screen. */
+const STEP_CAPTION = 3000;
 
 interface ClusterProps {
   report: Report;
@@ -67,16 +30,18 @@ interface ClusterProps {
 }
 
 export function Cluster(props: ClusterProps) {
-  const [element, width] = useWidth<HTMLDivElement>();
   const notes = differences(props.report.story, cursor.value);
+  const { story } = props.report;
   return (
     <section class="cluster">
       <h3>{t("The cluster at {0}", seconds(cursor.value))}</h3>
-      <div ref={element}>{width.value > 0 && <Picture {...props} width={width.value} />}</div>
+      <Figure {...props} />
       <ul class="notes">
         {notes.length === 0
-          ? props.report.story.brokers.length > 0 && (
-              <li class="quiet">{tOn(props.report.story, "All brokers agree with what ZooKeeper has recorded.")}</li>
+          ? story.brokers.length > 0 && (
+              <li class="quiet">
+                {tOn(story, "All brokers agree with what ZooKeeper has recorded.")}
+              </li>
             )
           : notes.slice(0, 5).map((note) => <li>{note}</li>)}
         {notes.length > 5 && (
@@ -87,253 +52,114 @@ export function Cluster(props: ClusterProps) {
   );
 }
 
-function Picture({ report, hands, width }: ClusterProps & { width: number }) {
+/** The picture, with the state of the quorum and the pace above it, and a caption below. */
+export function Figure({ report, hands }: ClusterProps) {
+  const [element, width] = useWidth<HTMLDivElement>();
+  const figure = useRef<HTMLElement>(null);
+  const chosen = useSignal<{ flight: Flight; at: number } | undefined>(undefined);
+  const isShown = report === shown.value;
+  const other = useMemo(() => !isShown && paceOf(report), [report, isShown, speed.value]);
+  const pace = other || paceOfShown.value;
   const { story } = report;
-  const time = cursor.value;
-  const sample = lastBefore(story.samples, time);
-  let y = 0;
-  const headings: { text: string; y: number; look: string }[] = [];
-  const place = (nodes: Omit<Node, "x" | "y" | "width">[], heading: string, look = ""): Node[] => {
-    if (nodes.length === 0) return [];
-    headings.push({ text: heading, y: y + 12, look });
-    y += HEADING;
-    const longest = Math.max(...nodes.map((node) => textWidth(node.name))) * 1.15 + 24;
-    const narrowest = Math.max(CARD.narrowest, Math.min(longest, width));
-    const most = Math.max(1, Math.floor((width + CARD.gap) / (narrowest + CARD.gap)));
-    const rows = Math.ceil(nodes.length / most);
-    const inRow = Math.ceil(nodes.length / rows);
-    const card = Math.min(
-      Math.max(CARD.width, narrowest),
-      (width - (inRow - 1) * CARD.gap) / inRow,
+  const isFew = story.servers.length + story.brokers.length <= FEW_NODES;
+  const zoom = Math.max(1, width.value / (isFew ? USUAL_WIDTH : 1.6 * USUAL_WIDTH));
+  const flight = chosen.value?.at === cursor.value ? chosen.value.flight : undefined;
+  const save = () =>
+    savePicture(
+      figure.current!.querySelector(".picture")!,
+      `rehearsal-${seconds(cursor.value)}.png`,
     );
-    const placed = nodes.map((node, index) => ({
-      ...node,
-      x: (index % inRow) * (card + CARD.gap),
-      y: y + Math.floor(index / inRow) * (CARD.height + 2 * ARROW),
-      width: card,
-    }));
-    y += rows * (CARD.height + 2 * ARROW) - 2 * ARROW + ROW_GAP;
-    return placed;
-  };
+  return (
+    <figure ref={figure}>
+      <div class="gauges">
+        <Quorum story={story} />
+        {isPlaying.value && <Speed speed={pace.speedAt(cursor.value)} />}
+      </div>
+      <div ref={element}>
+        {width.value > 0 && (
+          <Picture
+            report={report}
+            pace={pace}
+            width={width.value}
+            zoom={zoom}
+            hands={hands}
+            onMessage={(flight) => {
+              isPlaying.value = false;
+              chosen.value = { flight, at: cursor.value };
+            }}
+          />
+        )}
+      </div>
+      <figcaption>
+        <p aria-live={isPlaying.value ? "off" : "polite"}>
+          {isShown && <Caption story={story} pace={pace} chosen={flight} />}
+        </p>
+        <button class="plain" onClick={save}>
+          {t("Save the picture")}
+        </button>
+      </figcaption>
+    </figure>
+  );
+}
 
-  const [ensemble] = story.ensembles;
+function Quorum({ story }: { story: Story }) {
+  const time = cursor.value;
+  const [ensemble, another] = story.ensembles;
   const quorum = ensemble && valueAt(ensemble.state, time);
-  const hasQuorum = quorum?.leader != null;
   const count = [quorum?.up ?? 0, quorum?.voters ?? 0];
   const leaders = story.servers.filter((one) => valueAt(one.state, time) === "leading").length;
-  const servers = place(
-    story.servers.map((server) => {
-      const state = valueAt(server.state, time) ?? "down";
-      const end = columnAt(server.zxid, sample);
-      const detail = story.is_kraft ? `, offset ${end}` : `, 0x${end.toString(16)}`;
-      return {
-        id: server.name,
-        name: server.name,
-        host: server.host,
-        look: lookOf(state),
-        text: translate(STATES[state] ?? state),
-        detail,
-      };
-    }),
-    story.ensembles.length > 1
-      ? t("ZooKeeper: separate ensembles")
-      : hasQuorum
-        ? tOn(story, "ZooKeeper: quorum, {0} of {1} up", ...count)
-        : leaders > 1
-          ? tOn(story, "ZooKeeper: {0} servers lead at once", leaders)
-          : tOn(story, "ZooKeeper: no quorum, {0} of {1} up", ...count),
-    hasQuorum || story.ensembles.length > 1 ? "" : "trouble",
+  const losses = story.partitions.flatMap((one) => one.losses.filter((loss) => loss.at <= time));
+  const lost = losses.reduce((sum, loss) => sum + loss.records, 0);
+  let text = tOn(story, "ZooKeeper: no leader, {0} of {1} up", ...count);
+  if (another) text = t("ZooKeeper: separate ensembles");
+  else if (quorum?.leader != null) text = tOn(story, "ZooKeeper: quorum, {0} of {1} up", ...count);
+  else if (leaders > 1) text = tOn(story, "ZooKeeper: {0} servers lead at once", leaders);
+  else if (leaders > 0)
+    text = tOn(story, "ZooKeeper: a leader without a quorum, {0} of {1} up", ...count);
+  const loss = lossOfQuorum(story, time);
+  const [partition, otherPartition] = story.partitions.filter((one) => !one.is_internal);
+  const logs = shownPartitions(story);
+  const isr = !otherPartition && partition && valueAt(partition.state, time)?.isr;
+  return (
+    <p>
+      <span class={another || quorum?.leader != null ? "" : "wrong"}>{text}</span>
+      {isr && <span>ISR: [{isr.toSorted((one, other) => one - other).join(", ")}]</span>}
+      {otherPartition && logs.length === 1 && <span>{t("Logs: {0}", logs[0]!.name)}</span>}
+      {loss && (
+        <b class="broken">{t("Committed entries lost: {0}", grouped(loss.to - loss.from))}</b>
+      )}
+      {lost > 0 && <b class="broken">{t("Acknowledged records lost: {0}", grouped(lost))}</b>}
+    </p>
   );
-  const brokers = place(
-    story.brokers.map((broker, index) => {
-      const state = valueAt(broker.state, time) ?? "down";
-      const controls = state !== "paused" && valueAt(broker.controller_epoch, time) != null;
-      const led = story.partitions.filter((one) => valueAt(one.served_by, time) === broker.id);
-      const leads =
-        led.length === 1 ? t("leads {0}", led[0]!.name) : t("leads {0} partitions", led.length);
-      const text =
-        [controls && t("controller"), led.length > 0 && leads].filter(Boolean).join(", ") ||
-        translate(STATES[state] ?? state);
-      const look = controls ? "leads" : lookOf(state);
-      return { id: broker.name, name: broker.name, host: broker.host, look, text, broker: index };
-    }),
-    t("Brokers"),
-  );
-  // The lanes of many clients are sorted, with the worst interruptions first.
-  const rank = new Map(report.lanes.map((lane, index) => [lane.operation, index]));
-  const running = story.clients
-    .filter((client) => client.start <= time)
-    .sort((one, other) => rank.get(one.operation)! - rank.get(other.operation)!);
-  const started = hands ? running : running.slice(0, CLIENTS_MAX);
-  const clients = place(
-    started.map((client) => {
-      const since = stoppedSince(report, client.operation, time);
-      const done = grouped(columnAt(client.done, sample));
-      const works = t(
-        client.operation.startsWith("consume") ? "{0} read" : "{0} acknowledged",
-        done,
-      );
-      const text = since === undefined ? works : t("waiting, {0} so far", seconds(time - since, 1));
-      const look = since === undefined ? "client" : "client trouble";
-      const { name } = report.lanes[rank.get(client.operation)!]!;
-      return { id: client.name, name, host: client.host, look, text };
-    }),
-    started.length < running.length
-      ? t("Clients: {0} of {1}", started.length, running.length)
-      : t("Clients"),
-  );
+}
 
-  const lines: Line[] = [];
-  started.forEach((client, index) => {
-    const isStopped = stoppedSince(report, client.operation, time) !== undefined;
-    const receivers =
-      client.sends.length > 0
-        ? client.sends.map((one) => valueAt(one.to, time))
-        : story.partitions
-            .filter((one) => client.topic && one.name.startsWith(`${client.topic}-`))
-            .map((one) => valueAt(one.state, time)?.leader);
-    for (const leader of new Set(receivers)) {
-      const to = brokers[story.brokers.findIndex((broker) => broker.id === leader)];
-      if (to) lines.push({ from: clients[index]!, to, look: isStopped ? "broken" : "" });
-    }
-  });
-  // So many lines would say nothing.
-  if (lines.length > LINES_MAX) lines.length = 0;
-  const all = [...servers, ...brokers, ...clients];
-  const cuts = story.cuts.filter(
-    (cut) => cut.at <= time && (time < cut.until || cut.until === story.end),
-  );
-  const isCut = (from: Node, to: Node) =>
-    cuts.some((cut) => cut.from === from.host && cut.to === to.host);
-  // A combined node has two cards, and its links end at that of the broker.
-  const linked = [...new Map(all.map((node) => [node.id, node])).values()];
-  // A selected node shows all of its own links, and no others.
-  const selected = linked.find((node) => node.id === hands?.selected);
-  const links = selected ? [] : lines.filter(({ from, to }) => !isCut(from, to));
-  for (const from of selected ? [selected] : linked) {
-    for (const to of linked.filter((node) => node.host !== from.host)) {
-      const isOneWay = selected !== undefined || !isCut(to, from);
-      if (isCut(from, to) ? isOneWay || from.host < to.host : selected) {
-        links.push({ from, to, look: isCut(from, to) ? "cut" : "", hasArrow: isOneWay });
-      }
-    }
+function Speed({ speed }: { speed: number }) {
+  if (speed > 1.2)
+    return <span class="speed">▸▸ {t("{0}× faster", Number(speed.toPrecision(2)))}</span>;
+  if (speed > 0.8) return <span class="speed">▸ {t("real time")}</span>;
+  return <span class="speed slow">{t("slow motion")}</span>;
+}
+
+/** The chosen message, or else one in slow motion, or else what has happened last. */
+function Caption({ story, pace, chosen }: { story: Story; pace: Pace; chosen?: Flight }) {
+  const time = cursor.value;
+  const screen = pace.screenAt(time);
+  const moving = pace.flightsAt(screen).find((one) => one.isFeatured)?.flight;
+  const flight = chosen ?? moving;
+  if (flight) {
+    return (
+      <>
+        {sentenceOf(flight, story)} {chosen && <small>({nameOf(flight)})</small>}
+      </>
+    );
   }
-  return (
-    <svg
-      class="nodes"
-      width={width}
-      height={y - ROW_GAP + 2}
-      role={hands ? "group" : "img"}
-      aria-label={hands ? undefined : all.map((node) => `${node.name}: ${node.text}`).join("; ")}
-    >
-      {links.map((line) => (
-        <Link key={`${line.from.id} ${line.to.id}`} {...line} hands={hands} />
-      ))}
-      {headings.map(({ text, y, look }) => (
-        <text class={`heading ${look}`} x={0} y={y}>
-          {text}
-        </text>
-      ))}
-      {all.map((node) => (
-        <Card key={`${node.id} ${node.broker}`} {...node} hands={hands} />
-      ))}
-    </svg>
-  );
-}
-
-function Card({
-  id,
-  name,
-  look,
-  text,
-  detail = "",
-  broker,
-  x,
-  y,
-  width,
-  hands,
-}: Node & { hands?: Hands }) {
-  const room = width - 22;
-  const whole = textWidth(text + detail) <= room ? text + detail : text;
-  const isDown = look === "down";
-  return (
-    <g
-      class={`card ${look}`}
-      aria-pressed={hands && hands.selected === id}
-      {...(hands && asButton(`${name}: ${text}`, () => hands.onNode(id)))}
-    >
-      <rect x={x + 0.5} y={y + 0.5} width={width - 1} height={CARD.height - 1} rx={8} />
-      {broker !== undefined && !isDown && (
-        <rect
-          class={`mark ${brokerColour(broker)}`}
-          x={x + 8}
-          y={y + 10}
-          width={4}
-          height={30}
-          rx={2}
-        />
-      )}
-      <text class="title" x={x + (broker === undefined ? 12 : 18)} y={y + 21}>
-        {fit(name, room)}
-      </text>
-      <text x={x + (broker === undefined ? 12 : 18)} y={y + 38}>
-        {fit(isDown ? `✕ ${t("down")}` : whole, room)}
-      </text>
-    </g>
-  );
-}
-
-/** A line between two nodes: from edge to edge between rows, and an arc below one row. */
-function Link({ from, to, look, hasArrow, hands }: Line & { hands?: Hands }) {
-  // Lines end beside the middle, so that the two directions do not cover each other.
-  const [startX, endX] = [
-    from.x + from.width / 2,
-    to.x + to.width * (!hasArrow ? 0.5 : from.y < to.y ? 0.65 : 0.85),
-  ];
-  // 1 is the lower edge of a card, and -1 the upper one.
-  const [leaves, arrives] = [from.y <= to.y ? 1 : -1, from.y < to.y ? -1 : 1];
-  const edge = (node: Node, side: number) => node.y + (side === 1 ? CARD.height : 0);
-  const [startY, endY] = [edge(from, leaves), edge(to, arrives) + (hasArrow ? arrives * ARROW : 0)];
-  const [outY, inY] = [startY + leaves * BEND, endY + arrives * BEND];
-  const path = `M${startX} ${startY}C${startX} ${outY} ${endX} ${inY} ${endX} ${endY}`;
-  const [middleX, middleY] = [(startX + endX) / 2, (startY + endY + 3 * (outY + inY)) / 8];
-  const isCut = look === "cut";
-  const label = t(
-    isCut ? "Heal the link between {0} and {1}" : "Cut the link from {0} to {1}",
-    from.id,
-    to.id,
-  );
-  const button = hands && asButton(label, () => hands.onLink(from.id, to.id, isCut, label));
-  return (
-    <g class={`link ${look}`} {...button}>
-      {hands && <title>{label}</title>}
-      {hands && !hasArrow && <path class="target" d={path} />}
-      <path d={path} />
-      {look && <path class="cross" d={`M${middleX - 4} ${middleY - 4}l8 8m0 -8l-8 8`} />}
-      {hasArrow && <circle cx={endX} cy={endY} r={ARROW} />}
-      {hasArrow && (
-        <path
-          class="cross"
-          d={`M${endX - 4} ${endY + 2 * arrives}l4 ${-4 * arrives}l4 ${4 * arrives}`}
-        />
-      )}
-    </g>
-  );
-}
-
-function lookOf(state: string): string {
-  if (state === "leading" || state === "standalone") return "leads";
-  if (state === "serving" || state === "following") return "follows";
-  return state === "down" || state === "paused" ? state : "starting";
-}
-
-/** Since when a client is interrupted. */
-export function stoppedSince(report: Report, operation: string, time: number): number | undefined {
-  const lane = report.lanes.find((one) => one.operation === operation);
-  const isOpen = (from: number, to: number) =>
-    from <= time && (time < to || to === report.story.end);
-  const looks = ["stopped", "unexpected"];
-  return lane?.bars.find((bar) => looks.includes(bar.look) && isOpen(bar.from, bar.to))?.from;
+  // A lesson explains the events itself.
+  const { at, kinds } = story.events;
+  let event = lastBefore(at, time);
+  while (event >= 0 && !(scene.value ? "!" : "!*x").includes(kinds[event]!)) event -= 1;
+  const isRecent = () =>
+    at[event]! >= scene.value!.from && screen - pace.screenAt(at[event]!) < STEP_CAPTION;
+  return event >= 0 && (!scene.value || isRecent()) ? <Sentence event={event} /> : null;
 }
 
 /** Where what a node believes, or what ZooKeeper has recorded, is not true. */
@@ -348,7 +174,9 @@ function differences(story: Story, time: number): string[] {
   story.brokers.forEach((broker, index) => {
     const isRegistered = valueAt(broker.registered, time);
     if (states[index] === "down" && isRegistered) {
-      notes.push(tOn(story, "{0} is dead, but its session in ZooKeeper has not ended.", broker.name));
+      notes.push(
+        tOn(story, "{0} is dead, but its session in ZooKeeper has not ended.", broker.name),
+      );
     }
     if (states[index] !== "down" && !isRegistered && hasStarted(index)) {
       notes.push(tOn(story, "{0} is running, but has no session in ZooKeeper.", broker.name));

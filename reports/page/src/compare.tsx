@@ -1,8 +1,9 @@
 // Two runs side by side, with one cursor and their first difference.
 
 import { Cluster } from "./cluster";
+import { describe } from "./controls";
 import { activeIndex, otherIndex, runs } from "./forks";
-import { language, t } from "./language";
+import { language, t, told } from "./language";
 import { Logs } from "./logs";
 import { seconds, type Report } from "./report";
 import { Timeline } from "./timeline";
@@ -12,7 +13,7 @@ import { name } from "./why";
 function lines({ story: { events } }: Report) {
   return events.at.flatMap((at, event) => {
     const kind = events.kinds[event]!;
-    const text = `${kind === "!" ? "" : `${name(events, event)} `}${events.texts[event]}`;
+    const text = `${kind === "!" ? "" : `${name(events, event)} `}${told(events.texts[event]!)}`;
     return "~x".includes(kind) ? [] : [{ at, text }];
   });
 }
@@ -22,8 +23,9 @@ export function Compare() {
   const sides = indices.map((index) => {
     const { report, fork } = runs.value[index]!;
     // A producer or consumer that is started by hand is not a step.
-    const clients = fork.actions.filter(({ action }) => "produce" in action || "consume" in action);
-    const all = [...clients.map(({ at, label }) => ({ at, text: label })), ...lines(report)];
+    const clients = fork.actions.filter(([, action]) => "produce" in action || "consume" in action);
+    const started = clients.map(([at, action]) => ({ at, text: describe(action) }));
+    const all = [...started, ...lines(report)];
     return { index, report, lines: all.sort((one, other) => one.at - other.at) };
   });
   const [left, right] = [sides[0]!.lines, sides[1]!.lines];

@@ -1,13 +1,15 @@
 // What can be done by hand: to a node, to its links, and as a client.
 
 import { computed, signal, useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
+import type { Action } from "./backend";
 import { Cluster } from "./cluster";
-import { act, active, goBack, type Action } from "./forks";
+import { act, active, goBack } from "./forks";
 import { useKeys } from "./keys";
 import { tOn } from "./kraft";
-import { t, type Phrase } from "./language";
+import { t, translate, type Phrase } from "./language";
 import { isWaiting } from "./playback";
 import { seconds, valueAt } from "./report";
 import { cursor, horizon, report } from "./state";
@@ -17,11 +19,36 @@ const isInPast = computed(() => cursor.value < horizon.value);
 
 /** Ends the selection, and returns the focus to its node. */
 function deselect(): void {
-  document.querySelector<SVGElement>(".card[aria-pressed=true]")?.focus();
+  document.querySelector<SVGElement>(".node[aria-pressed=true]")?.focus();
   selected.value = "";
 }
 
-export function Controls() {
+/** The verbs of the scenario language that a button stands for. */
+const VERBS = {
+  kill: "Kill",
+  stop: "Shut down",
+  restart: "Start",
+  pause: "Pause",
+  resume: "Resume",
+  "power-loss": "Cut the power",
+  isolate: "Cut off",
+  rejoin: "Reconnect",
+  "full-disk": "Fill the disk",
+  "free-disk-space": "Free the disk",
+} satisfies Record<string, Phrase>;
+
+export function describe(action: Action): string {
+  if ("cut" in action) return t("Cut the link from {0} to {1}", ...action.cut);
+  if ("heal" in action) return t("Heal the link between {0} and {1}", ...action.heal);
+  if ("produce" in action) return `${t("Produce")}: ${action.produce.join(", acks=")}`;
+  if ("consume" in action) return `${t("Consume")}: ${action.consume}`;
+  if (!("node" in action)) return `${t("Expire the session")}: ${action["expire-session"]}`;
+  const [verb, node] = action.node;
+  return `${translate(VERBS[verb as keyof typeof VERBS] ?? verb)}: ${node}`;
+}
+
+/** `children` are shown beside the picture, in place of the actions of a client. */
+export function Controls({ children }: { children?: ComponentChildren }) {
   useKeys({ Escape: deselect, b: () => goBack() });
   return (
     <div class="panels">
@@ -30,14 +57,16 @@ export function Controls() {
         hands={{
           selected: selected.value,
           onNode: (name) => (selected.value = selected.value === name ? "" : name),
-          onLink: (from, to, isCut, label) =>
-            act(isCut ? { heal: [from, to] } : { cut: [from, to] }, label),
+          onLink: (from, to, isCut) => act(isCut ? { heal: [from, to] } : { cut: [from, to] }),
         }}
       />
       <section class="controls">
-        <div class="box">
-          {selected.value ? <NodeActions name={selected.value} /> : <ClientActions />}
-        </div>
+        {(selected.value || !children) && (
+          <div class="box">
+            {selected.value ? <NodeActions name={selected.value} /> : <ClientActions />}
+          </div>
+        )}
+        {children}
         <History />
       </section>
     </div>
@@ -50,26 +79,25 @@ function actionsOf(name: string): [Phrase, Action][] {
   const time = cursor.value;
   const lasts = ({ at, until }: { at: number; until: number }) =>
     at <= time && (time < until || until === report.value.story.end);
-  const verb = (label: Phrase, verb: string): [Phrase, Action] => [label, { node: [verb, name] }];
+  const verb = (verb: keyof typeof VERBS): [Phrase, Action] => [
+    VERBS[verb],
+    { node: [verb, name] },
+  ];
   const node = [...brokers, ...servers, ...clients].find((one) => one.name === name);
   if (!node) return [];
   const isCut = cuts.some((cut) => lasts(cut) && [cut.from, cut.to].includes(node.host));
-  const network = [verb("Cut off", "isolate"), ...(isCut ? [verb("Reconnect", "rejoin")] : [])];
-  if (!("state" in node)) return network;
+  const network = [verb("isolate"), ...(isCut ? [verb("rejoin")] : [])];
   const isFull = steps.some((step) => lasts(step) && step.fills_disk && step.nodes.includes(name));
-  const disk = isFull
-    ? verb("Free the disk", "free-disk-space")
-    : verb("Fill the disk", "full-disk");
+  const disk = isFull ? verb("free-disk-space") : verb("full-disk");
   const state = valueAt(node.state, time) ?? "down";
-  if (state === "down") return [verb("Start", "restart"), ...network, disk];
-  const actions = [
-    verb("Kill", "kill"),
-    verb("Shut down", "stop"),
-    state === "paused" ? verb("Resume", "resume") : verb("Pause", "pause"),
-    verb("Cut the power", "power-loss"),
-    ...network,
-    disk,
-  ];
+  const pause = state === "paused" ? verb("resume") : verb("pause");
+  if ("operation" in node) {
+    return ["down", "ended"].includes(state)
+      ? [verb("restart")]
+      : [verb("kill"), pause, ...network];
+  }
+  if (state === "down") return [verb("restart"), ...network, disk];
+  const actions = [verb("kill"), verb("stop"), pause, verb("power-loss"), ...network, disk];
   if ("registered" in node) actions.push(["Expire the session", { "expire-session": name }]);
   return actions;
 }
@@ -93,13 +121,16 @@ function NodeActions({ name }: { name: string }) {
             aria-disabled={isWaiting.value}
             title={
               "expire-session" in action
-                ? tOn(report.value.story, "Keeps it from ZooKeeper until its session has timed out.")
+                ? tOn(
+                    report.value.story,
+                    "Keeps it from ZooKeeper until its session has timed out.",
+                  )
                 : undefined
             }
             onClick={() => {
               if (isWaiting.value) return;
               deselect();
-              act(action, `${t(label)}: ${name}`);
+              act(action);
             }}
           >
             {t(label)}
@@ -116,12 +147,8 @@ function ClientActions() {
   const topics = [...new Set(names)].filter((name) => !name.startsWith("__"));
   const [chosen, acks] = [useSignal(""), useSignal("all")];
   const topic = topics.includes(chosen.value) ? chosen.value : topics[0];
-  const button = (label: Phrase, action: Action, what: string) => (
-    <button
-      class="button"
-      aria-disabled={isWaiting.value}
-      onClick={() => act(action, `${t(label)}: ${what}`)}
-    >
+  const button = (label: Phrase, action: Action) => (
+    <button class="button" aria-disabled={isWaiting.value} onClick={() => act(action)}>
       {t(label)}
     </button>
   );
@@ -149,8 +176,8 @@ function ClientActions() {
               <option value="all">acks=all</option>
               <option value="1">acks=1</option>
             </select>
-            {button("Produce", { produce: [topic, acks.value] }, `${topic}, acks=${acks.value}`)}
-            {button("Consume", { consume: topic }, topic)}
+            {button("Produce", { produce: [topic, acks.value] })}
+            {button("Consume", { consume: topic })}
           </div>
         </>
       )}
@@ -163,11 +190,11 @@ function History() {
   return (
     <>
       <ol class="history" aria-label={t("What you did")}>
-        {actions.toReversed().map((one) => (
-          <li key={one.at}>
-            <time>{seconds(one.at)}</time>
-            <span>{one.label}</span>
-            <button class="plain" onClick={() => goBack(one)}>
+        {actions.toReversed().map(([at, action]) => (
+          <li key={at}>
+            <time>{seconds(at)}</time>
+            <span>{describe(action)}</span>
+            <button class="plain" onClick={() => goBack(at)}>
               {t("Go back")}
             </button>
           </li>

@@ -1,86 +1,130 @@
-// Lessons as `lesson.rs` writes them, what their runs have shown, and what the learner predicted.
+// Lessons as `lesson/file.rs` writes them, their runs, and what the learner has predicted and solved.
 
 import { signal } from "@preact/signals";
 
-import { language, type Language } from "./language";
-import { decodeReport, type Report } from "./report";
-import { ask } from "./server";
+import { ask, problem, type LessonSource, type Source } from "./backend";
+import type { LessonEntry } from "./contents";
+import { t, type Text } from "./language";
+import { decodeReport, type Purpose, type Report } from "./report";
 import { download, stored } from "./stored";
 
-export type Text = Partial<Record<Language, string>>;
-
-export interface Claim {
+export interface LessonStep {
   text: Text;
+  variant: string | null;
+  show: Purpose[];
+  prediction: { question: Text; reason: Text } | null;
+}
+
+export interface Challenge {
+  text: Text;
+  moves: number;
+  choices: { text: Text; options: { text: Text }[] }[];
+  goals: { text: Text }[];
 }
 
 export interface Lesson {
   name: string;
   title: Text;
   minutes: number;
-  question: Text;
-  claims: Claim[];
-  reason: { rule: Text; text: Text; source: string | null };
-  switch: { text: Text; label: Text; explanation: Text; claim: Claim } | null;
-  own_cluster: { text: Text; command: string } | null;
+  rule: Text;
+  source: string | null;
+  steps: LessonStep[];
+  challenge: Challenge | null;
 }
 
-export interface Outcome {
-  holds: boolean;
-  variant: number;
-  at: number;
+/** The run of a variant, and the parts of it that steps show. */
+export interface Scenes {
+  report: Report;
+  scenes: { step: number; from: number; to: number; answer: boolean | null }[];
+  scenario: string;
 }
 
-export interface Answers {
-  /** One for each variant. */
-  reports: Report[];
-  /** Of each claim, and then of the switch: with the rule, and without it. */
-  outcomes: Outcome[];
+/** Those that were loaded from files come first. */
+export const lessons = signal<LessonEntry[]>([]);
+
+const answers = new Map<string, Promise<unknown>>();
+
+/** Asks once, unless that fails. */
+function once<T>(key: unknown[], request: () => Promise<T | undefined>): Promise<T | undefined> {
+  const text = JSON.stringify(key);
+  if (!answers.has(text)) {
+    answers.set(
+      text,
+      request().then((answer) => (answer === undefined && answers.delete(text), answer)),
+    );
+  }
+  return answers.get(text) as Promise<T | undefined>;
 }
 
-export const answers = signal<Record<string, Answers>>({});
-/** What was predicted for each claim, and what the run has shown since. */
-const entries = stored<Record<string, { predicted?: boolean; computed?: boolean }>>("answers", {});
-
-/** A teacher's lesson may have only one language. */
-export function say(text: Text): string {
-  return (text[language.value] ?? text.en ?? text.ko ?? "").trim();
+export function loadLesson(lesson: LessonSource): Promise<Lesson | undefined> {
+  return once([lesson], () => ask<Lesson>({ lesson }));
 }
 
-/** A claim that its author has changed is a new one. */
-function keyOf(lesson: Lesson, { text }: Claim): string {
-  return `${lesson.name}: ${text.en ?? text.ko}`;
+export function loadScenes(lesson: LessonSource, variant: string | null) {
+  return once([lesson, variant], async () => {
+    const scenes = await ask<Scenes>({ scenes: { lesson, variant } });
+    return scenes && { ...scenes, report: decodeReport(scenes.report) };
+  });
 }
 
-export function entryOf(lesson: Lesson, claim: Claim) {
-  return entries.value[keyOf(lesson, claim)] ?? {};
+/** Adds the lessons among these files, and returns the name of the first. */
+export async function addLessons(files: Source[]): Promise<string | undefined> {
+  const added: LessonEntry[] = [];
+  for (const lesson of files.filter(({ name }) => name.endsWith(".lesson.toml"))) {
+    const scenario = files.find(
+      ({ name }) => name === lesson.name.replace(".lesson.toml", ".toml"),
+    );
+    if (!scenario) break;
+    const parsed = await loadLesson({ lesson, scenario });
+    if (!parsed) return undefined;
+    added.push({ ...parsed, source: { lesson, scenario } });
+  }
+  if (added.length === 0)
+    problem.value = t("A lesson is two files: NAME.lesson.toml and NAME.toml.");
+  const isReplaced = ({ name }: LessonEntry) => added.some((one) => one.name === name);
+  lessons.value = [...added, ...lessons.value.filter((one) => !isReplaced(one))];
+  return added[0]?.name;
 }
 
-export function note(lesson: Lesson, claim: Claim, entry: ReturnType<typeof entryOf>): void {
-  entries.value = { ...entries.value, [keyOf(lesson, claim)]: entry };
+interface Entry {
+  lesson: string;
+  /** The number of the step, or `challenge`. */
+  step: number | "challenge";
+  text: string;
+  predicted: boolean;
+  computed: boolean;
 }
 
-/** How many predictions were right, and how many a run has decided. */
-export function score(lesson: Lesson): [right: number, decided: number] {
-  const all = lesson.claims.map((claim) => entryOf(lesson, claim));
-  const decided = all.filter((one) => one.predicted !== undefined && one.computed !== undefined);
-  return [decided.filter((one) => one.predicted === one.computed).length, decided.length];
+/** Only the first prediction counts. A solved challenge is a prediction that has come true. */
+const entries = stored<Entry[]>("predictions", []);
+
+export function note(
+  lesson: Lesson,
+  step: Entry["step"],
+  question: Text,
+  predicted: boolean,
+  computed: boolean,
+): void {
+  // A question that its author has changed is a new one.
+  const text = (question.en ?? question.ko ?? "").trim();
+  const isSame = (one: Entry) =>
+    one.lesson === lesson.name && one.step === step && one.text === text;
+  if (entries.value.some(isSame)) return;
+  entries.value = [...entries.value, { lesson: lesson.name, step, text, predicted, computed }];
 }
 
-export async function runLesson({ name }: Lesson): Promise<void> {
-  const computed = answers.value[name] ? undefined : await ask<Answers>(`${name}/answers`);
-  computed?.reports.forEach(decodeReport);
-  if (computed) answers.value = { ...answers.value, [name]: computed };
+export function score(name: string) {
+  const own = entries.value.filter((one) => one.lesson === name);
+  const decided = own.filter((one) => one.step !== "challenge");
+  const right = decided.filter((one) => one.predicted === one.computed).length;
+  return { right, decided: decided.length, isSolved: own.length > decided.length };
 }
 
-/** One row for each claim, so that the files of a class can be joined. */
-export function exportAnswers(lessons: Lesson[], learner: string): void {
-  const rows = lessons.flatMap((lesson) =>
-    lesson.claims.map((claim, index) => {
-      const { predicted = "", computed = "" } = entryOf(lesson, claim);
-      const isRight = predicted === "" || computed === "" ? "" : predicted === computed;
-      return [learner, lesson.name, index + 1, say(claim.text), predicted, computed, isRight];
-    }),
-  );
+/** One row for each prediction, so that the files of a class can be joined. */
+export function exportAnswers(learner: string): void {
+  const rows = entries.value.map(({ lesson, step, text, predicted, computed }) => {
+    return [learner, lesson, step, text, predicted, computed, predicted === computed];
+  });
   // A spreadsheet must not take a cell for a formula.
   const cell = (value: unknown) => {
     const text = String(value).replace(/\s+/g, " ").trim();
@@ -88,6 +132,6 @@ export function exportAnswers(lessons: Lesson[], learner: string): void {
   };
   const lines = rows.map((row) => `${row.map(cell).join(",")}\r\n`);
   // Excel reads UTF-8 only after a byte order mark.
-  const head = "\ufefflearner,lesson,claim,text,predicted,computed,right\r\n";
+  const head = "\ufefflearner,lesson,step,text,predicted,computed,right\r\n";
   download(`answers${learner && "-"}${learner}.csv`, head + lines.join(""));
 }

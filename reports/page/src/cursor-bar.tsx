@@ -32,22 +32,14 @@ export function CursorBar() {
   const event = current.value;
   return (
     <nav class="cursor-bar" aria-label={t("Time")}>
-      <button
-        class="play"
-        aria-label={t(isPlaying.value ? "Stop time" : "Play")}
-        onClick={playOrPause}
-      >
-        <svg width={36} height={36} aria-hidden="true">
-          <path d={isPlaying.value ? "M12 11h4v14h-4zm8 0h4v14h-4z" : "M13 11l12 7l-12 7z"} />
-        </svg>
-      </button>
+      <PlayButton />
       <select
         aria-label={t("Speed")}
-        value={speed.value}
-        onChange={(event) => (speed.value = Number(event.currentTarget.value))}
+        value={speed.value ?? ""}
+        onChange={(event) => (speed.value = SPEEDS[event.currentTarget.selectedIndex])}
       >
         {SPEEDS.map((one) => (
-          <option value={one}>{one}×</option>
+          <option value={one ?? ""}>{one ? `${one}×` : t("auto")}</option>
         ))}
       </select>
       <button aria-label={t("Previous decisive event")} onClick={() => pauseAndStep(-1)}>
@@ -64,7 +56,7 @@ export function CursorBar() {
       >
         +10 s
       </button>
-      <p lang="en">{event >= 0 && <Sentence event={event} />}</p>
+      <p>{event >= 0 && <Sentence event={event} />}</p>
       <small>
         <kbd>p</kbd> {t("play")}, <kbd>←</kbd> <kbd>→</kbd> {t("events")}, <kbd>w</kbd> {t("why?")}
       </small>
@@ -72,6 +64,20 @@ export function CursorBar() {
   );
 }
 
-function Time() {
+export function PlayButton() {
+  return (
+    <button
+      class="play"
+      aria-label={t(isPlaying.value ? "Stop time" : "Play")}
+      onClick={playOrPause}
+    >
+      <svg width={36} height={36} aria-hidden="true">
+        <path d={isPlaying.value ? "M12 11h4v14h-4zm8 0h4v14h-4z" : "M13 11l12 7l-12 7z"} />
+      </svg>
+    </button>
+  );
+}
+
+export function Time() {
   return <output aria-live={isPlaying.value ? "off" : "polite"}>{seconds(cursor.value)}</output>;
 }

@@ -3,7 +3,7 @@
 import { computed, signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 
-import { t, translate } from "./language";
+import { t, told, translate } from "./language";
 import { grouped, lastBefore, seconds } from "./report";
 import { choose, current, explained, horizon, isDecisive, report } from "./state";
 import { Sentence } from "./sentence";
@@ -24,7 +24,8 @@ const matching = computed(() => {
   const text = search.value.toLowerCase();
   const matches = (event: number) =>
     (showsAll.value || isDecisive(events, event) || event === explained.value) &&
-    (text === "" || `${name(events, event)} ${events.texts[event]}`.toLowerCase().includes(text));
+    (text === "" ||
+      `${name(events, event)} ${told(events.texts[event]!)}`.toLowerCase().includes(text));
   return Array.from({ length: known.value }, (_, event) => event).filter(matches);
 });
 
@@ -92,7 +93,7 @@ function Event({ event, isNow }: { event: number; isNow: boolean }) {
         <button
           class="why"
           aria-expanded={isExplained}
-          aria-label={t("Why: {0} {1}", name(events, event), events.texts[event]!)}
+          aria-label={t("Why: {0} {1}", name(events, event), told(events.texts[event]!))}
           onClick={() => {
             choose(event);
             explained.value = isExplained ? -1 : event;
@@ -109,14 +110,14 @@ function Event({ event, isNow }: { event: number; isNow: boolean }) {
 function Causes({ event }: { event: number }) {
   const { events } = report.value.story;
   const causes = why(report.value, event).filter((cause) => cause < known.value);
-  const told = new Set<number>();
+  const seen = new Set<number>();
   return (
     <ol class="causes" aria-label={t("What led to it")}>
       {causes.length === 0 && <li>{t("Nothing led to it.")}</li>}
       {causes.map((cause) => {
         const rule = events.rule[cause]!;
-        const isNew = rule !== -1 && !told.has(rule);
-        told.add(rule);
+        const isNew = rule !== -1 && !seen.has(rule);
+        seen.add(rule);
         return (
           <li key={cause}>
             <button
@@ -131,7 +132,7 @@ function Causes({ event }: { event: number }) {
                 <Sentence event={cause} />
               </span>
             </button>
-            {isNew && <p>{events.rules[rule]}</p>}
+            {isNew && <p>{told(events.rules[rule]!)}</p>}
           </li>
         );
       })}

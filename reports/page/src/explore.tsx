@@ -7,6 +7,7 @@ import { Cluster } from "./cluster";
 import { CursorBar } from "./cursor-bar";
 import { EventList } from "./event-list";
 import { Logs } from "./logs";
+import { isPlaying } from "./playback";
 import type { Report } from "./report";
 import { cursor, moveTo, report } from "./state";
 import { Legend, Timeline } from "./timeline";
@@ -25,7 +26,7 @@ export function explore(run: Report): void {
   // The address always shows the same moment, so that it can be sent to somebody.
   let waiting = 0;
   effect(() => {
-    const time = cursor.value / 1e6;
+    const time = Math.round(cursor.value) / 1e6;
     clearTimeout(waiting);
     waiting = window.setTimeout(() => history.replaceState(null, "", `#t=${time}`), 300);
   });
@@ -48,6 +49,13 @@ function mostInteresting(): number {
   return failure ?? (longest ? (longest.from + longest.to) / 2 : story.end);
 }
 
+/** Plays the part of the run whose messages are known. */
+function watch(): void {
+  moveTo(report.value.story.traffic!.from);
+  isPlaying.value = true;
+  document.querySelector(".picture")!.scrollIntoView({ block: "center" });
+}
+
 function Explore() {
   return (
     <>
@@ -58,6 +66,11 @@ function Explore() {
       </p>
       <Timeline report={report.value} />
       <Legend report={report.value} />
+      {report.value.story.traffic && (
+        <button class="button watch" onClick={watch}>
+          Watch it happen
+        </button>
+      )}
       <div class="panels">
         <Cluster report={report.value} />
         <Logs report={report.value} />

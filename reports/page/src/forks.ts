@@ -1,37 +1,28 @@
-// The runs of the live page. A run is a list of actions: the server simulates all of it, and the
+// The runs of the playground. A run is a list of actions: the simulator computes all of it, and the
 // page shows it up to the horizon. An action before the horizon begins another run.
 
-import { batch, computed, signal, type Signal } from "@preact/signals";
+import { batch, computed, signal } from "@preact/signals";
 
-import { isPlaying, isWaiting } from "./playback";
+import { ask, type Action, type Fork, type Subject } from "./backend";
+import { contents } from "./contents";
+import { FORKS_MAX, type Link } from "./link";
+import { isPlaying, isWaiting, prefersStillness, scene } from "./playback";
 import { decodeReport, type Report } from "./report";
-import { ask } from "./server";
 import { cursor, horizon, moveTo, show } from "./state";
-import { stored } from "./stored";
 
 /** An action takes effect this long after the cursor at most, in µs. */
 const MILLISECOND = 1000;
 /** The run is extended if less time than this is left after an action, in µs. */
 const AFTERMATH = 40e6;
-
-/** `ManualAction` of `playground.rs`. */
-export type Action =
-  | { node: [verb: string, node: string] }
-  | { cut: [string, string] }
-  | { heal: [string, string] }
-  | { "expire-session": string }
-  | { produce: [topic: string, acks: string] }
-  | { consume: string };
-
-interface Fork {
-  extra_minutes: number;
-  actions: { at: number; action: Action; label: string }[];
-}
+/** The traffic of a run is asked for from this long before the cursor, in µs. */
+const LOOK_BACK = 2e6;
 
 export interface Run {
   fork: Fork;
   /** How far it had been watched when another run was shown. */
   horizon: number;
+  name: string;
+  seed: string;
   report: Report;
   fingerprint: string;
   scenario: string;
@@ -45,65 +36,110 @@ export const active = computed(() => runs.value[activeIndex.value]!);
 /** The run that was shown before the active one. */
 export const otherIndex = signal(0);
 export const isComparing = signal(false);
-/** Reloading the page does not lose what was done. */
-let saved: Signal<Fork[]>;
+/** What all runs begin with. */
+let origin: { subject: Subject; seed?: string };
 
-export async function start(): Promise<void> {
-  saved = stored<Fork[]>(location.pathname, [{ extra_minutes: 0, actions: [] }], "sessionStorage");
-  for (const [index, fork] of saved.value.entries()) {
-    await simulate(index, fork, fork.actions.at(-1)?.at ?? 0);
+/** Replaces all runs. Returns the one that is shown. */
+export async function open(link: Link): Promise<Run | undefined> {
+  const own = (origin = { subject: link.subject, seed: link.seed });
+  isPlaying.value = isComparing.value = false;
+  isWaiting.value = true;
+  const all: Run[] = [];
+  for (const fork of link.forks) {
+    const run = await simulate(fork, 0);
+    if (origin !== own) return undefined;
+    isWaiting.value = run !== undefined;
+    if (!run) return undefined;
+    all.push({ ...run, horizon: fork.actions.at(-1)?.[0] ?? 0 });
   }
-  isPlaying.value = runs.value.length > 0 && !matchMedia("(prefers-reduced-motion)").matches;
+  const { report, horizon } = all[link.active]!;
+  batch(() => {
+    isWaiting.value = false;
+    runs.value = all;
+    scene.value = undefined;
+    activeIndex.value = link.active;
+    otherIndex.value = link.active === 0 ? all.length - 1 : link.active - 1;
+    show(report, link.time ?? 0, Math.max(horizon, link.time ?? 0));
+    isPlaying.value = link.time === undefined && !prefersStillness();
+  });
+  return active.value;
+}
+
+/** The link to what is shown. */
+export function currentLink(): Link {
+  const { seed, fingerprint } = active.value;
+  const forks = runs.value.map((run) => run.fork);
+  const { version } = contents;
+  const shown = { active: activeIndex.value, time: cursor.value };
+  return { subject: origin.subject, forks, seed, version, fingerprint, ...shown };
+}
+
+async function simulate(fork: Fork, trafficFrom: number): Promise<Run | undefined> {
+  const traffic_from = Math.max(0, Math.floor(trafficFrom));
+  const answer = await ask<Run>({ run: { ...origin, fork, traffic_from } });
+  return answer && { ...answer, fork, report: decodeReport(answer.report), horizon: 0 };
 }
 
 /** Replaces a run or adds one. With a time, it is shown there, and what follows is not known yet. */
-async function simulate(index: number, fork: Fork, time?: number): Promise<void> {
+async function replace(index: number, fork: Fork, time?: number): Promise<void> {
   if (isWaiting.value) return;
   isWaiting.value = true;
-  const actions = fork.actions.map(({ at, action }) => [at, action]);
-  const answer = await ask<Run>("run", { ...fork, actions });
+  const own = origin;
+  const { from } = active.value.report.story.traffic!;
+  const run = await simulate(fork, hasTraffic.value ? from : cursor.value - LOOK_BACK);
+  if (origin !== own) return;
   batch(() => {
     isWaiting.value = false;
-    if (!answer) return;
-    const report = decodeReport(answer.report);
-    const run = { ...answer, fork, report, horizon: runs.value[index]?.horizon ?? 0 };
+    if (!run) return;
+    run.horizon = time === undefined ? horizon.value : 0;
     runs.value = runs.value.toSpliced(index, 1, run);
-    saved.value = saved.value.toSpliced(index, 1, fork);
-    activate(time === undefined ? activeIndex.value : index);
-    if (time !== undefined) show(report, time, time);
+    activate(index);
+    if (time !== undefined) show(run.report, time, time);
   });
+}
+
+/** Whether the messages around the cursor are known. A busy run has too many to ask for all. */
+export const hasTraffic = computed(() => {
+  const { traffic, end } = active.value.report.story;
+  return traffic!.from <= cursor.value && (cursor.value < traffic!.until || traffic!.until === end);
+});
+
+export function loadTraffic(): Promise<void> {
+  return replace(activeIndex.value, active.value.fork);
 }
 
 export function activate(index: number): void {
   batch(() => {
-    active.value.horizon = horizon.value;
-    if (index !== activeIndex.value) otherIndex.value = activeIndex.value;
+    if (index !== activeIndex.value) {
+      active.value.horizon = horizon.value;
+      otherIndex.value = activeIndex.value;
+    }
     activeIndex.value = index;
     show(active.value.report, cursor.value, active.value.horizon);
   });
 }
 
 /** Does something at the cursor. */
-export function act(action: Action, label: string): Promise<void> {
+export function act(action: Action): Promise<void> {
   const { fork, report } = active.value;
   const at = (Math.floor(cursor.value / MILLISECOND) + 1) * MILLISECOND;
-  const actions = [...fork.actions.filter((one) => one.at < at), { at, action, label }];
+  const actions: Fork["actions"] = [...fork.actions.filter(([time]) => time < at), [at, action]];
   const extra_minutes = fork.extra_minutes + Number(at + AFTERMATH > report.story.end);
-  const index = cursor.value < horizon.value ? runs.value.length : activeIndex.value;
-  return simulate(index, { extra_minutes, actions }, at);
+  const isNew = cursor.value < horizon.value && runs.value.length < FORKS_MAX;
+  return replace(isNew ? runs.value.length : activeIndex.value, { extra_minutes, actions }, at);
 }
 
 /** Goes to the moment before an action: by default, the last one before the cursor. */
 export function goBack(
-  action = active.value.fork.actions.findLast((one) => one.at <= cursor.value),
+  at = active.value.fork.actions.findLast(([time]) => time <= cursor.value)?.[0],
 ): void {
   isPlaying.value = false;
-  if (action) moveTo(action.at - MILLISECOND);
+  if (at !== undefined) moveTo(at - MILLISECOND);
 }
 
 export async function extend(): Promise<void> {
   const { fork } = active.value;
-  await simulate(activeIndex.value, { ...fork, extra_minutes: fork.extra_minutes + 1 });
+  await replace(activeIndex.value, { ...fork, extra_minutes: fork.extra_minutes + 1 });
   isPlaying.value = true;
 }
 

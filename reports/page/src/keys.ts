@@ -1,15 +1,17 @@
 // The keyboard: everything that the mouse can do.
 
-import { useLayoutEffect } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 
 /** Listens to these keys for as long as a component is shown. */
 export function useKeys(actions: Record<string, (event: KeyboardEvent) => unknown>): void {
+  const latest = useRef(actions);
+  latest.current = actions;
   useLayoutEffect(() => {
     const listen = (event: KeyboardEvent) => {
       const target = event.target as HTMLElement;
       const isTyping = target.matches("input:not([type=checkbox]), select, dialog *");
       if (isTyping && event.key === "Escape") target.blur();
-      const action = actions[event.key];
+      const action = latest.current[event.key];
       if (!action || isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
       event.preventDefault();
       action(event);

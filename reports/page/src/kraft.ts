@@ -6,8 +6,10 @@ const ON_KRAFT = {
   "session: ZooKeeper counts the broker as alive":
     "unfenced: the controllers count the broker as alive",
   "ZooKeeper: quorum, {0} of {1} up": "Controllers: quorum, {0} of {1} voters up",
+  "ZooKeeper: a leader without a quorum, {0} of {1} up":
+    "Controllers: a leader without a quorum, {0} of {1} voters up",
   "ZooKeeper: {0} servers lead at once": "Controllers: {0} lead at once",
-  "ZooKeeper: no quorum, {0} of {1} up": "Controllers: no leader, {0} of {1} voters up",
+  "ZooKeeper: no leader, {0} of {1} up": "Controllers: no leader, {0} of {1} voters up",
   "All brokers agree with what ZooKeeper has recorded.": "All brokers agree with the metadata log.",
   "{0} is dead, but its session in ZooKeeper has not ended.":
     "{0} is dead, but has not been fenced yet.",

@@ -1,14 +1,19 @@
-// The language of the page. Events and steps stay in English, as in logs and scenario files.
+// The language of the page.
 
 import { signal } from "@preact/signals";
 
 import { KOREAN } from "./korean";
+import { translatorOf } from "./korean-events";
+import KOREAN_EVENTS from "./korean-events.txt?raw";
 import { stored } from "./stored";
 
 const NAMES = { en: "English", ko: "한국어" };
 export type Language = keyof typeof NAMES;
 /** An English text that has a translation. */
 export type Phrase = keyof typeof KOREAN;
+
+/** A text of a lesson. */
+export type Text = Partial<Record<Language, string>>;
 
 export const language = signal<Language>("en");
 
@@ -28,6 +33,18 @@ export function translate(text: string, ...values: (string | number)[]): string 
 
 /** The same for the page's own texts: one without a translation does not compile. */
 export const t: (text: Phrase, ...values: (string | number)[]) => string = translate;
+
+/** A teacher's lesson may have only one language. */
+export function say(text: Text): string {
+  return (text[language.value] ?? text.en ?? text.ko ?? "").trim();
+}
+
+const toKorean = translatorOf(KOREAN_EVENTS);
+
+/** Translates what the simulator has written: an event, a step, a rule or a failure. */
+export function told(text: string): string {
+  return language.value === "ko" ? toKorean(text) : text;
+}
 
 export function LanguageButton() {
   const other = language.value === "en" ? "ko" : "en";

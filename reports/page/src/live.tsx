@@ -1,37 +1,32 @@
-// The page of `rehearsal ui`: a cluster to watch and to break.
+// The playground: a cluster to watch and to break.
 
-import { computed } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
+import { computed, effect, useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useEffect } from "preact/hooks";
 
-import { stoppedSince } from "./cluster";
+import { problem } from "./backend";
 import { Compare } from "./compare";
+import { contents } from "./contents";
 import { Controls } from "./controls";
 import { CursorBar } from "./cursor-bar";
 import { EventList } from "./event-list";
-import {
-  activate,
-  active,
-  activeIndex,
-  compareOrReturn,
-  extend,
-  isComparing,
-  runs,
-  start,
-} from "./forks";
+import { activate, activeIndex, compareOrReturn, currentLink, extend } from "./forks";
+import { hasTraffic, isComparing, loadTraffic, open, runs } from "./forks";
 import { useKeys } from "./keys";
 import { tOn } from "./kraft";
-import { LanguageButton, t } from "./language";
+import { t } from "./language";
+import { decodeLink, encodeLink, linkTo, type Link } from "./link";
 import { Logs } from "./logs";
-import { columnAt, lastBefore, valueAt } from "./report";
-import { Problem } from "./server";
+import { ownFiles } from "./own-files";
+import { isPlaying } from "./playback";
+import { columnAt, lastBefore, stoppedSince, valueAt } from "./report";
+import { hasOwnFiles, Share } from "./share";
 import { cursor, horizon, report } from "./state";
-import { download } from "./stored";
 import { Legend, Timeline } from "./timeline";
 
-interface LiveProps {
-  name: string;
-  seed: string;
-}
+/** How long the cursor has to rest before the address or the traffic follow it, in ms. */
+const REST = 300;
+const PLATFORM = "kafka-4.4-kraft";
 
 const isOver = computed(() => cursor.value === report.value.story.end);
 
@@ -57,29 +52,96 @@ const status = computed(() => {
     : t("No client is interrupted.");
 });
 
-export function Live({ name, seed }: LiveProps) {
-  useEffect(() => void start(), []);
-  useKeys({ c: compareOrReturn });
-  const isReady = runs.value.length > 0;
+/** What follows `#run/`: a link, a scenario of the library, the dropped files, or nothing. */
+async function linkOf(query: string): Promise<Link> {
+  const name = new URLSearchParams(query).get("library");
+  const scenario = contents.library.find((one) => one.name === name)?.source;
+  if (scenario) return linkTo({ scenario });
+  if (query === "files" && ownFiles.value.length > 0) return linkTo({ files: ownFiles.value });
+  if (query === "" || query === "files") {
+    return { ...linkTo({ platform: PLATFORM }), ...contents.served };
+  }
+  return decodeLink(query);
+}
+
+/** The address always leads to the run and the moment that are shown. */
+function followInAddress(): () => void {
+  let [waiting, hasEnded] = [0, false];
+  const stop = effect(() => {
+    const link = currentLink();
+    if (hasOwnFiles(link) || waiting) return;
+    waiting = window.setTimeout(
+      async () => {
+        const address = await encodeLink(currentLink());
+        waiting = 0;
+        if (!hasEnded) history.replaceState(null, "", address);
+      },
+      isPlaying.value ? 4 * REST : REST,
+    );
+  });
+  return () => {
+    hasEnded = true;
+    stop();
+  };
+}
+
+export function Playground({ query }: { query: string }) {
+  const notice = useSignal("");
+  const isOpen = useSignal(false);
+  useEffect(() => {
+    let stop = () => {};
+    const start = async (link: Link) => {
+      const run = await open(link);
+      if (!run) return;
+      isOpen.value = true;
+      const isSame = run.fingerprint === (link.fingerprint ?? run.fingerprint);
+      const versions = [link.version ?? "?", contents.version];
+      if (!isSame) {
+        notice.value = t(
+          "This is not the run that its sender saw: the link is from version {0}, and this is {1}.",
+          ...versions,
+        );
+      } else if (link.version && link.version !== contents.version) {
+        notice.value = t(
+          "This link is from version {0}. Version {1} gives the same run.",
+          ...versions,
+        );
+      }
+      stop = followInAddress();
+    };
+    linkOf(query).then(start, () => (problem.value = t("This link is incomplete or damaged.")));
+    return () => stop();
+  }, []);
+  if (!isOpen.value) return null;
+  const { name, seed } = runs.value[activeIndex.value]!;
   return (
-    <div class="live">
-      <header class="top">
+    <>
+      {notice.value && <pre role="status">{notice.value}</pre>}
+      <div class="top about">
         <p>
-          <b>rehearsal</b> <span>{name}</span> <span>{t("seed {0}", seed)}</span>
+          <span>{name}</span> <span>{t("seed {0}", seed)}</span>
         </p>
         {runs.value.length > 1 && <Runs />}
-        {isReady && <Save name={name} seed={seed} />}
-        <LanguageButton />
-      </header>
-      <Problem />
-      {!isReady ? (
-        <p class="hint">{t("Simulating…")}</p>
-      ) : isComparing.value ? (
-        <Compare />
-      ) : (
-        <Watch />
-      )}
-      {isReady && <CursorBar />}
+        <Share />
+      </div>
+      <Live />
+    </>
+  );
+}
+
+/** The runs that are open. `children` are shown beside the picture. */
+export function Live({ children }: { children?: ComponentChildren }) {
+  useKeys({ c: compareOrReturn });
+  useEffect(() => () => void (isPlaying.value = false), []);
+  const lacksTraffic = !hasTraffic.value;
+  useEffect(() => {
+    const waiting = lacksTraffic ? window.setTimeout(loadTraffic, REST) : 0;
+    return () => clearTimeout(waiting);
+  }, [lacksTraffic]);
+  return (
+    <div class="live">
+      {isComparing.value ? <Compare /> : <Watch>{children}</Watch>}
+      <CursorBar />
     </div>
   );
 }
@@ -101,53 +163,24 @@ function Runs() {
   );
 }
 
-function Watch() {
+function Watch({ children }: { children?: ComponentChildren }) {
   return (
     <>
       <div class="row status">
-        <h1 aria-live="polite">{status}</h1>
+        <h1 aria-live="polite" tabIndex={-1}>
+          {status}
+        </h1>
         {isOver.value && (
           <button class="button primary" onClick={extend}>
             {t("Run for another minute")}
           </button>
         )}
       </div>
-      <Controls />
+      <Controls>{children}</Controls>
       <Timeline report={report.value} horizon={horizon} />
       <Legend report={report.value} />
       <Logs report={report.value} />
       <EventList />
-    </>
-  );
-}
-
-function Save({ name, seed }: LiveProps) {
-  const dialog = useRef<HTMLDialogElement>(null);
-  const { scenario, test, command, fingerprint } = active.value;
-  return (
-    <>
-      <button class="button" onClick={() => dialog.current!.showModal()}>
-        {t("Save")}
-      </button>
-      <dialog ref={dialog} aria-labelledby="save-title">
-        <h2 id="save-title">{t("What you did is a scenario")}</h2>
-        <div class="row">
-          <button class="button primary" onClick={() => download(`${name}.toml`, scenario)}>
-            {t("Download the scenario")}
-          </button>
-          <button class="button" onClick={() => download(`${name.replaceAll("-", "_")}.rs`, test)}>
-            {t("Download a Rust test")}
-          </button>
-          <button class="plain" onClick={() => dialog.current!.close()}>
-            {t("Close")}
-          </button>
-        </div>
-        <p class="hint">
-          {t("Whoever runs it gets the same run: seed {0}, fingerprint {1}.", seed, fingerprint)}
-        </p>
-        <pre>{command}</pre>
-        <pre tabIndex={0}>{scenario}</pre>
-      </dialog>
     </>
   );
 }

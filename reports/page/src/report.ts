@@ -16,7 +16,10 @@ export interface Server {
   host: number;
   state: Track<string>;
   epoch: Track<number>;
+  is_voter: Track<boolean>;
   zxid: Column;
+  log_end: Column;
+  committed: Column;
 }
 
 export interface Ensemble {
@@ -39,12 +42,14 @@ export interface PartitionState {
   leader: number;
   epoch: number;
   isr: number[];
+  elr?: number[];
 }
 
 export interface Replica {
   broker: number;
   /** Whether it leads, and in which epoch. */
   role: Track<[boolean, number] | null>;
+  exists: Track<boolean>;
   /** The leader epochs in its log, each with its first offset. */
   epochs: Track<[number, number][]>;
   log_end: Column;
@@ -61,6 +66,7 @@ export interface Partition {
   state: Track<PartitionState | null>;
   served_by: Track<number | null>;
   replicas: Replica[];
+  markers: { offset: number; broker: number; is_commit: boolean }[];
   losses: { at: number; from: number; to: number; records: number; allowed_by: string | null }[];
 }
 
@@ -73,6 +79,9 @@ export interface Client {
   /** To which broker a producer sends the records of each partition. */
   sends: { partition: string; to: Track<number> }[];
   done: Column;
+  duplicated: Column;
+  state: Track<string>;
+  assigned: Track<number[]>;
 }
 
 export interface Step {
@@ -100,6 +109,62 @@ export interface Events {
   causes: number[][];
 }
 
+export type Purpose =
+  | "votes"
+  | "quorum"
+  | "heartbeats"
+  | "idle"
+  | "control"
+  | "writes"
+  | "replication"
+  | "reads"
+  | "groups"
+  | "transactions"
+  | "other";
+
+export interface MessageType {
+  kind: string;
+  purpose: Purpose;
+  name: string;
+  is_answer: boolean;
+  error: string | null;
+}
+
+export interface Countdown {
+  kind: "election" | "leader" | "majority" | "session" | "lag";
+  owner: number;
+  subject: number;
+  from: number;
+  deadline: number;
+  until: number;
+}
+
+export interface Tally {
+  candidate: number;
+  votes: number;
+  is_pre_vote: boolean;
+}
+
+/** As `reports/src/traffic.rs` writes it. */
+export interface Traffic {
+  from: number;
+  until: number;
+  spacing: number;
+  nodes: string[];
+  types: MessageType[];
+  messages: [
+    from: number,
+    to: number,
+    sent: number,
+    flight: number | null,
+    meetsCut: 0 | 1,
+    type: number,
+    number: number | null,
+  ][];
+  countdowns: Countdown[];
+  tallies: [node: number, at: number, tally: Tally | null][];
+}
+
 export interface Story {
   end: number;
   is_kraft: boolean;
@@ -113,6 +178,8 @@ export interface Story {
   cuts: { from: number; to: number; at: number; until: number }[];
   samples: number[];
   events: Events;
+  zones: [name: string, nodes: string[]][];
+  traffic: Traffic | null;
 }
 
 export interface Bar {
@@ -171,7 +238,15 @@ export function decodeReport(report: Report): Report {
   return report;
 }
 
-const COLUMNS = new Set(["zxid", "done", "log_end", "high_watermark", "acknowledged"]);
+const COLUMNS = new Set([
+  "zxid",
+  "committed",
+  "done",
+  "duplicated",
+  "log_end",
+  "high_watermark",
+  "acknowledged",
+]);
 
 function addUp(numbers: number[], step: number): void {
   for (let index = step; index < numbers.length; index++) {
@@ -202,6 +277,18 @@ export function columnAt(column: Column, sample: number): number {
     else high = middle;
   }
   return low === 0 ? 0 : column[2 * low - 1]!;
+}
+
+/** Since when a client is interrupted. */
+export function stoppedSince(report: Report, operation: string, time: number): number | undefined {
+  const lane = report.lanes.find((one) => one.operation === operation);
+  const isOpen = (from: number, to: number) =>
+    from <= time && (time < to || to === report.story.end);
+  return lane?.bars.find((bar) => isInterruption(bar) && isOpen(bar.from, bar.to))?.from;
+}
+
+export function isInterruption(bar: Bar): boolean {
+  return bar.look === "stopped" || bar.look === "unexpected";
 }
 
 /** The class with the colour of the broker with this index. `style.css` has twelve. */

@@ -5,7 +5,7 @@ import { batch, computed, signal } from "@preact/signals";
 import { lastBefore, type Events, type Report } from "./report";
 
 export const report = signal<Report>(undefined!);
-/** The time at which everything is shown, in µs. */
+/** The time at which everything is shown, in µs. Slow motion needs fractions. */
 export const cursor = signal(0);
 /** How far a live run has come. What happens later is not shown. */
 export const horizon = signal(Infinity);
@@ -26,7 +26,7 @@ export function isDecisive(events: Events, index: number): boolean {
 }
 
 export function moveTo(time: number): void {
-  cursor.value = Math.round(Math.min(Math.max(time, 0), report.value.story.end));
+  cursor.value = Math.min(Math.max(time, 0), report.value.story.end);
   horizon.value = Math.max(horizon.value, cursor.value);
 }
 

@@ -3,7 +3,7 @@
 import { useSignal, type Signal } from "@preact/signals";
 
 import { tOn } from "./kraft";
-import { t, translate } from "./language";
+import { t, told, translate } from "./language";
 import { fit, textWidth, useWidth } from "./measure";
 import { brokerColour, lastBefore, seconds, type Bar, type Lane, type Report } from "./report";
 import { current, cursor, moveTo, report as shown } from "./state";
@@ -68,7 +68,11 @@ export function Legend({ report: { lanes, story } }: { report: Report }) {
     ["stopped", t("does not work")],
     ["expected", has("expected") && t("the scenario allows an interruption")],
     ["session", has("session") && tOn(story, "session: ZooKeeper counts the broker as alive")],
-    ["led", story.partitions.length > 0 && t("colour: leader; height: in-sync replicas; dots: their minimum")],
+    [
+      "led",
+      story.partitions.length > 0 &&
+        t("colour: leader; height: in-sync replicas; dots: their minimum"),
+    ],
   ];
   return (
     <p class="legend">
@@ -148,7 +152,8 @@ function barsUntil(lane: Lane, horizon = Infinity): Bar[] {
     .map((bar) => {
       // How long an interruption will last is not known yet.
       const isOpen = bar.to > horizon && lane.group === "Clients" && bar.text !== "";
-      const text = isOpen ? t("stopped {0}", "") : translate(bar.text, ...(bar.values ?? []));
+      const whole = lane.group === "Steps" ? told(bar.text) : bar.text;
+      const text = isOpen ? t("stopped {0}", "") : translate(whole, ...(bar.values ?? []));
       return { ...bar, to: Math.min(bar.to, horizon), text };
     });
 }

@@ -1,87 +1,161 @@
-import { readFileSync } from "node:fs";
-import { expect } from "@playwright/test";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, type Page } from "@playwright/test";
 
+import { root } from "../scripts/programs.mjs";
 import { button, DEVICES, downloaded, expectToFit, testOf } from "./served";
 
-const test = testOf("learn");
+const LESSONS = join(root, "scenarios/lessons");
 
 const LEARNERS = [
   {
     language: "English",
     device: "mouse",
-    title: "Two of three ZooKeepers are lost",
+    command: ["learn"],
+    title: "Why two of three are a quorum",
     yes: "Yes",
     no: "No",
-    score: "1 of 2 right",
-    lane: "no quorum: 1 of 3",
-    rule: "nothing can change",
-    all: "All lessons",
+    count: "1 of 3 for zk-3",
+    kill: "Kill",
+    mark: "Run to the end, and mark it",
+    solved: "Solved!",
+    unsolved: "Not yet.",
+    again: "Start again",
+    all: "Lessons",
+    score: "2 of 4 right",
     save: "Export my answers",
   },
   {
     language: "한국어",
     device: "keyboard",
-    title: "주키퍼 3대 중 2대가 죽으면",
+    command: [],
+    title: "3대 중 2대가 쿼럼인 이유",
     yes: "예",
     no: "아니요",
-    score: "2개 중 1개 정답",
-    lane: "쿼럼 없음: 3대 중 1대",
-    rule: "아무것도 바꿀 수 없습니다",
-    all: "전체 레슨",
+    count: "zk-3: 3표 중 1표",
+    kill: "강제 종료",
+    mark: "끝까지 실행하고 채점하기",
+    solved: "성공!",
+    unsolved: "아직 아닙니다.",
+    again: "처음부터",
+    all: "레슨",
+    score: "4개 중 2개 정답",
     save: "내 답안 내보내기",
   },
 ] as const;
 
-for (const { language, device, yes, no, ...texts } of LEARNERS) {
-  test(`a lesson from the question to the end: ${language}, ${device}`, async ({ page }) => {
-    const press = DEVICES[device];
-    const goOn = async (step: number) => {
-      await press(page.locator(".next"));
-      await expect(page.locator(".steps a").nth(step)).toHaveAttribute("aria-current", "step");
-    };
-    if (language !== "English") await press(button(page, language));
-    await expect(page.locator(".contents li")).toHaveCount(12);
-    await press(page.getByRole("link", { name: texts.title }));
-    await press(button(page, no).nth(0));
-    await press(button(page, no).nth(1));
+for (const { language, device, command, yes, no, ...texts } of LEARNERS) {
+  testOf(...command)(
+    `a lesson from prediction to challenge: ${language}, ${device}`,
+    async ({ page }) => {
+      const press = DEVICES[device];
+      if (language !== "English") await press(button(page, language));
+      await expect(page.locator(".contents li")).toHaveCount(20);
+      await press(page.getByRole("link", { name: texts.title }));
+      for (const [step, answer] of [undefined, undefined, yes, no, yes, no].entries()) {
+        await expect(page.locator(".steps a").nth(step)).toHaveAttribute("aria-current", "step");
+        if (answer) {
+          await expect(button(page, yes)).toBeEnabled();
+          await expect(page.locator(".outcome")).toBeEmpty();
+          await expect(page.locator(".transport")).toHaveCount(0);
+          await press(button(page, yes));
+          await expect(page.locator(".answer b")).toHaveText(answer);
+        }
+        if (step === 3) await expect(page.locator(".count")).toHaveText(texts.count);
+        await press(page.locator(".next.primary"));
+      }
 
-    await goOn(1);
-    await expect(page.locator(".results b")).toHaveText([no, yes, yes, no]);
-    await expect(page.locator(".stage")).toContainText(texts.score);
-    await expect(page.locator(".timeline")).toContainText(texts.lane);
-    await goOn(2);
-    await expect(page.getByRole("blockquote")).toContainText(texts.rule);
-    await goOn(3);
-    await expect(page.locator(".outcome b")).toHaveText(yes);
-    await expect(page.locator(".timeline .failure")).toHaveCount(0);
-    await press(page.getByRole("switch"));
-    await expect(page.locator(".outcome b")).toHaveText(no);
-    await expect(page.locator(".timeline .failure").first()).toBeVisible();
-    await goOn(4);
-    await expect(page.locator("pre").first()).toContainText("rehearsal what-if");
+      const kill = async (servers: number) => {
+        await expect(page.locator(".node.servers")).toHaveCount(5);
+        await expect(page.locator(".history li")).toHaveCount(0);
+        await page.keyboard.press(".");
+        for (let number = 1; number <= servers; number++) {
+          await press(button(page, new RegExp(`^zk-${number}:`)));
+          await press(button(page, texts.kill));
+          await expect(page.locator(".history li")).toHaveCount(number);
+        }
+        await press(button(page, texts.mark));
+      };
+      await kill(2);
+      await expect(page.getByRole("status").first()).toContainText(texts.unsolved);
+      await press(button(page, texts.again));
+      await kill(3);
+      await expect(page.getByRole("status").first()).toHaveText(texts.solved);
 
-    await press(page.getByRole("link", { name: texts.all }));
-    await expect(page.locator(".contents")).toContainText(texts.score);
-    const file = await downloaded(page, () => press(button(page, texts.save)));
-    expect(readFileSync(file, "utf8")).toMatch(/"two-of-three-lost","2",.*,"false","true","false"/);
-  });
+      await press(page.getByRole("link", { name: texts.all, exact: true }));
+      await expect(page.locator(".contents")).toContainText(texts.score);
+      const file = await downloaded(page, () => press(button(page, texts.save)));
+      expect(readFileSync(file, "utf8")).toMatch(/"quorum","4",.*,"true","false","false"/);
+    },
+  );
 }
 
-test("steps can be skipped, fit 320 pixels, and lead into the live page", async ({ page }) => {
-  await page.setViewportSize({ width: 320, height: 640 });
-  await expectToFit(page);
-  await page.getByRole("link", { name: "KIP-101" }).click();
-  for (const [step, part] of [
-    [4, "pre"],
-    [2, "blockquote"],
-    [1, ".strips"],
-    [0, ".claims"],
-    [3, ".strips"],
-  ] as const) {
-    await page.locator(".steps a").nth(step).click();
-    await expect(page.locator(part).first()).toBeVisible();
-    await expectToFit(page);
-  }
-  await page.getByRole("link", { name: "Step into this run" }).click();
-  await expect(button(page, /^kafka-1:/)).toBeVisible();
+const test = testOf();
+
+async function openStep(page: Page, address: string): Promise<void> {
+  await page.evaluate((hash) => (location.hash = hash), address);
+  await expect(page.locator(".key-to-picture")).toBeVisible();
+}
+
+test("a message is followed, explained and saved as a picture", async ({ page }) => {
+  await openStep(page, "#lesson/quorum/2");
+  await page.getByRole("slider").fill("0");
+  const caption = page.locator("figcaption p");
+  while (!(await caption.textContent())!.includes("proposes"))
+    await button(page, "Next message").click();
+  await expect(page.locator(".count")).toHaveText("1 of 3 confirm");
+  await page.locator(".message.featured .pill").last().click();
+  await expect(caption).toHaveText(/^zk-\d proposes change 4 to zk-\d\. \(PROPOSAL\)$/);
+  const file = await downloaded(page, () => button(page, "Save the picture").click());
+  expect(readFileSync(file).subarray(1, 4).toString()).toBe("PNG");
+  expect(readFileSync(file).length).toBeGreaterThan(20_000);
+
+  await page.getByText("How to read the picture").click();
+  await button(page, "Step into this run, and change it").click();
+  await expect(button(page, /^zk-1:/)).toBeVisible();
 });
+
+test("a lesson moves by itself, in slow motion", async ({ page }) => {
+  await page.emulateMedia({ reducedMotion: "no-preference" });
+  await openStep(page, "#lesson/quorum/1");
+  await expect(page.locator(".next.primary")).toBeVisible();
+  await expect(page.locator(".node.is-leads")).toHaveCount(1);
+});
+
+test("a teacher opens a lesson of their own, on the projector", async ({ page }) => {
+  const guide = readFileSync(join(root, "docs/how-to/write-a-lesson.md"), "utf8");
+  const blocks = [...guide.matchAll(/```toml\n(.*?)```/gs)].map((match) => match[1]!);
+  const file = (name: string, text: string) => ({ name, mimeType: "", buffer: Buffer.from(text) });
+  const input = page.locator("input[type=file]");
+  await input.setInputFiles([file("a.lesson.toml", blocks[1]!)]);
+  await expect(page.getByRole("alert")).toContainText("two files");
+  await input.setInputFiles([file("a.toml", blocks[0]!), file("a.lesson.toml", blocks[1]!)]);
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("One server is lost");
+  await button(page, "Projector").click();
+  await expect(page.locator(".next.primary")).toBeVisible();
+  await page.keyboard.press("PageDown");
+  await expect(button(page, "Yes")).toBeEnabled();
+  await page.keyboard.press("PageDown");
+  await expect(page.locator(".answer b")).toHaveText("No");
+});
+
+const names = readdirSync(LESSONS).filter((name) => name.endsWith(".lesson.toml"));
+testOf("learn")(
+  "every lesson fits a phone, with its picture on the first screen",
+  async ({ page }) => {
+    await page.setViewportSize({ width: 390, height: 844 });
+    await button(page, "한국어").click();
+    const lessons = await page
+      .locator(".contents a")
+      .evaluateAll((all) => all.map((one) => one.getAttribute("href")));
+    expect(lessons).toHaveLength(names.length);
+    for (const lesson of lessons) {
+      await openStep(page, `${lesson}/1`);
+      await expect(page.locator(".node").first()).toBeInViewport();
+      await expectToFit(page);
+      await page.evaluate((hash) => (location.hash = hash), `${lesson}/end`);
+      await expect(page.locator(".challenge")).toBeVisible();
+      await expectToFit(page);
+    }
+  },
+);

@@ -6,7 +6,7 @@ import { button, DEVICES, downloaded, expectToFit, testOf } from "./served";
 const test = testOf("ui", "--platform", "kafka-fixed-zookeeper");
 
 const LEADER = /^kafka-\d: .*leads orders-0/;
-const FOLLOWER = /^kafka-\d: serves/;
+const FOLLOWER = /^kafka-\d: follows/;
 
 /** Moves ahead by some tens of seconds. */
 async function wait(page: Page, tens: number): Promise<void> {
@@ -46,9 +46,9 @@ for (const [device, press] of Object.entries(DEVICES)) {
     await expect(status).toHaveText("The runs are the same until 10.001 s.");
     const differences = [leader, follower].map((name) => `10.001 s: kill ${name}`);
     await expect(page.locator(".first-difference")).toHaveText(differences);
-    await expect(page.locator(".card.down .title")).toHaveText([leader!, follower!]);
+    await expect(page.locator(".node.is-down .title")).toHaveText([leader!, follower!]);
 
-    await press(button(page, "Save"));
+    await press(button(page, "Share"));
     const file = await downloaded(page, () => press(button(page, "Download the scenario")));
     const run = JSON.parse(rehearsal(["run", file, "--json"]));
     expect(run.steps).toMatchObject([{ action: `kill ${follower}` }]);
@@ -61,6 +61,8 @@ test("a link is cut in one direction, and a reload keeps that", async ({ page })
   await button(page, /^kafka-1:/).click();
   await button(page, "Cut the link from kafka-1 to kafka-2").locator("circle").click();
   await expect(button(page, "Heal the link between kafka-1 and kafka-2")).toBeVisible();
+  await wait(page, 1);
+  await page.waitForURL((url) => url.hash.includes("t=20.001"));
   await page.reload();
   await expect(page.locator(".link.cut")).toHaveCount(1);
   await button(page, /^kafka-2:/).click();
@@ -90,12 +92,12 @@ test("each fault offers its repair", async ({ page }) => {
 test("a record is produced and consumed by hand", async ({ page }) => {
   await wait(page, 1);
   await button(page, "Produce").click();
-  await expect(button(page, "produce(you-1): 0 acknowledged")).toBeVisible();
+  await expect(button(page, "you-1: 0 acknowledged")).toBeVisible();
   await button(page, "Consume").click();
-  await expect(button(page, "consume(you-2): 0 read")).toBeVisible();
+  await expect(button(page, "you-2: 0 read")).toBeVisible();
   await wait(page, 1);
-  await expect(button(page, "produce(you-1): 1 acknowledged")).toBeVisible();
-  await expect(button(page, /^consume\(you-2\): \d\d+ read/)).toBeVisible();
+  await expect(button(page, /^you-1: 1 acknowledged/)).toBeVisible();
+  await expect(button(page, /^you-2: \d\d+ read/)).toBeVisible();
 });
 
 test("time passes up to the end, and the run can go on", async ({ page }) => {
@@ -105,8 +107,22 @@ test("time passes up to the end, and the run can go on", async ({ page }) => {
   await expect(page.locator("output")).toHaveText("180.000 s");
 });
 
+test("a run that is cancelled ends in the server too", async ({ page }) => {
+  const scenario = `name = "endless"
+    duration = "20h"
+    cluster.zookeeper = 3
+    clients = [{ id = "a", write = { path = "/a", every = "1ms" } }]`;
+  const run = { subject: { scenario }, fork: { extra_minutes: 0, actions: [] }, traffic_from: 0 };
+  const address = (name: string) => new URL(name, page.url()).href;
+  let status: number | undefined;
+  page.request
+    .post(address("ask"), { data: { run }, timeout: 0 })
+    .then((answer) => (status = answer.status()));
+  await expect.poll(async () => (await page.request.post(address("cancel")), status)).toBe(409);
+});
+
 test("a server that has gone is reported", async ({ page }) => {
-  await page.route("**/run", (route) => route.abort());
+  await page.route("**/ask", (route) => route.abort());
   await button(page, "Produce").click();
   await expect(page.getByRole("alert")).toContainText("rehearsal does not answer");
 });

@@ -36,11 +36,11 @@ test("the cursor moves all panels", async ({ page }) => {
 
 test("a killed broker is down in the picture, and its session lives on", async ({ page }) => {
   await page.goto(`${address("passing")}#t=20`);
-  await expect(page.locator(".card.down")).toHaveCount(1);
+  await expect(page.locator(".node.is-down")).toHaveCount(1);
   await expect(page.locator(".notes")).toContainText(
     "is dead, but its session in ZooKeeper has not ended",
   );
-  await expect(page.locator(".card.trouble")).toHaveCount(2);
+  await expect(page.locator(".node.is-trouble")).toHaveCount(2);
 });
 
 test("an interruption is explained by the chain of its causes", async ({ page }) => {
@@ -119,10 +119,12 @@ test("a large cluster keeps the shape of the page", async ({ page }) => {
   expect(y).toBeLessThan(2 * page.viewportSize()!.height);
   await expect(page.locator(".groups tr").first()).toContainText("topic-0still stopped at the end");
   await expect(page.locator(".logs h3")).toContainText("The logs of topic-");
-  const marks = page.locator(".card .mark");
+  const marks = page.locator(".node.brokers");
   await page.goto(`${address("large")}#t=20`);
   await expect(marks).toHaveCount(12);
-  const fills = await marks.evaluateAll((all) => all.map((one) => getComputedStyle(one).fill));
+  const fills = await marks.evaluateAll((all) =>
+    all.map((one) => getComputedStyle(one).getPropertyValue("--broker")),
+  );
   expect(new Set(fills).size).toBe(12);
   const lanes = page.locator(".timeline .name", { hasText: "produce(" });
   await expect(lanes).toHaveCount(0);

@@ -1,16 +1,23 @@
-// Tests of a page that `rehearsal` serves.
+// Tests of a page that `rehearsal` serves, or of the static site.
 
 import { test as base, expect, type Locator, type Page } from "@playwright/test";
 
-import { serve } from "../scripts/programs.mjs";
+import { serve, serveSite } from "../scripts/programs.mjs";
 
-/** Each test begins on the page of its own server, and fails if a script of the page does. */
+/**
+ * Each test begins on the page of its own server: without a command, that of the static site. It
+ * fails if a script of the page does, or if the page asks another host for anything.
+ */
 export function testOf(...command: string[]) {
   return base.extend({
     page: async ({ page }, use) => {
-      const { url, stop } = await serve(command);
-      const errors: Error[] = [];
+      const { url, stop } = await (command.length > 0 ? serve(command) : serveSite());
+      const errors: unknown[] = [];
       page.on("pageerror", (error) => errors.push(error));
+      page.context().on("request", (request) => {
+        const isOwn = [url, "blob:", "data:"].some((start) => request.url().startsWith(start));
+        if (!isOwn) errors.push(request.url());
+      });
       await page.goto(url);
       await expect(page.getByRole("heading", { level: 1 })).toBeVisible();
       await use(page);

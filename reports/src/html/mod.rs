@@ -46,6 +46,11 @@ impl<'r> PageData<'r> {
         let chains = run.diagnoses.iter().map(|diagnosis| &diagnosis.chain[..]).collect();
         Some(Self { story, lanes: lanes(run, story), headline, chains })
     }
+
+    /// The timeline as SVG, for a page that has our styles.
+    pub fn picture(&self) -> String {
+        picture::svg(&self.lanes, self.story.end)
+    }
 }
 
 /// Returns the page; `None` if the story of the run was not recorded.
@@ -56,10 +61,11 @@ pub fn page(run: &Run) -> Option<String> {
     Some(fill("'none'", &title, &body, &data))
 }
 
-/// The page of `rehearsal ui` and `rehearsal learn`, which asks its server for runs.
+/// The page of `rehearsal ui`, of `rehearsal learn` and of the static site. It asks its own server
+/// for runs, or for the simulator.
 pub fn served_page(title: &str, data: &serde_json::Value) -> String {
     let body = "<noscript>This page needs JavaScript.</noscript>";
-    fill("'self'", &format!("{title} · rehearsal"), body, data)
+    fill("'self'; worker-src 'self' blob:", &format!("{title} · rehearsal"), body, data)
 }
 
 /// `connect` says to which servers the page may connect.

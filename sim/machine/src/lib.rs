@@ -10,6 +10,7 @@
 
 pub mod address;
 mod context;
+mod countdown;
 mod defect;
 mod disk;
 mod event;
@@ -24,6 +25,7 @@ mod timers;
 mod work_time;
 
 pub use context::{Context, Environment};
+pub use countdown::{Countdowns, Tally, Timeout};
 pub use defect::Defect;
 pub use disk::{AtomicFileWrite, AtomicWriteState, Disk, DiskError, parent_dir};
 pub use event::{Event, Level};

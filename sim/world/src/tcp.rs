@@ -261,6 +261,12 @@ impl Tcp {
         self.conns[node as usize].get(place).copied().filter(|id| *id != NO_SOCKET)
     }
 
+    /// The other end of a connection that a node has accepted.
+    pub(crate) fn peer_of(&self, node: u32, conn: Conn) -> Option<(u32, Conn)> {
+        let peer = self.connections.socket(self.socket_of(node, conn)? ^ 1);
+        Some((peer.node, Conn(peer.conn)))
+    }
+
     /// Whether a connection between two processes waits for its retransmission timer.
     pub(crate) fn is_retransmitting(&self, a: u32, b: u32) -> bool {
         self.conns[a as usize].iter().filter(|id| **id != NO_SOCKET).any(|id| {

@@ -1,7 +1,7 @@
 //! The world and its machines: steps, faults and queries.
 
 use bytes::Bytes;
-use machine::{Context, Duration, Input, Instant, Machine, WallTime};
+use machine::{Conn, Context, Duration, Input, Instant, Machine, WallTime};
 
 use crate::event_queue::NodeInput;
 use crate::node::Node;
@@ -342,6 +342,18 @@ impl<M: Machine> World<M> {
     /// packet in a thousand is lost.
     pub fn has_good_link(&self, a: HostId, b: HostId) -> bool {
         self.reachable(a, b) && self.state.tcp.network.is_healthy(a.0, b.0)
+    }
+
+    /// The node that listens at `address` as `from` understands it, and the name of its listener.
+    pub fn listener_at(&self, from: NodeId, address: &str) -> Option<(NodeId, &'static str)> {
+        let network = &self.state.tcp.network;
+        let (host, interface, port) = network.resolve(self.host_of(from).0, address)?;
+        network.listener(host, interface, port).map(|(node, name)| (NodeId(node), name))
+    }
+
+    /// The node that has opened a connection which `node` has accepted, and its name for it.
+    pub fn peer_of(&self, node: NodeId, conn: Conn) -> Option<(NodeId, Conn)> {
+        self.state.tcp.peer_of(node.0, conn).map(|(peer, conn)| (NodeId(peer), conn))
     }
 
     /// Whether a connection between two nodes still waits to retransmit what a cut has lost.

@@ -20,7 +20,7 @@ use kafka_wire::id::{BrokerId, Offset};
 use kraft::mechanism::DirectoryAssignment;
 use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
 use kraft::raft::{KafkaRaftClient, RaftEvent, RaftOutput};
-use machine::{DiskError, Input, Instant, Ticket, defect};
+use machine::{Countdowns, DiskError, Input, Instant, Ticket, defect};
 
 use super::ControlPlane;
 use super::alter_partition_manager::AlterPartitionManager;
@@ -178,6 +178,11 @@ impl ControlPlane for KafkaRaftServer {
 
     fn known_controller(&self) -> Option<BrokerId> {
         self.raft.leader_and_epoch().leader
+    }
+
+    fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        self.raft.list_countdowns(countdowns);
+        self.controller.iter().for_each(|controller| controller.list_countdowns(countdowns));
     }
 }
 

@@ -19,7 +19,7 @@ mod node_to_controller_channel_manager;
 mod zk_server;
 
 use kafka_wire::id::BrokerId;
-use machine::{Input, Instant};
+use machine::{Countdowns, Input, Instant};
 
 use crate::config::KafkaConfig;
 use crate::event::BrokerContext;
@@ -43,6 +43,8 @@ pub trait ControlPlane: Send {
     fn is_registered(&self) -> bool;
     fn is_controller(&self) -> bool;
     fn known_controller(&self) -> Option<BrokerId>;
+    /// Lists the timeouts of a controller.
+    fn list_countdowns(&self, _: &mut Countdowns) {}
 }
 
 /// `Kafka.buildServer`

@@ -8,7 +8,7 @@
 use kafka_wire::id::{
     BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid,
 };
-use machine::{Duration, WallTime};
+use machine::{Countdowns, Duration, Timeout, WallTime};
 
 use crate::mechanism::IsrExpand;
 
@@ -154,6 +154,17 @@ impl LeaderState {
     pub fn is_in_maximal_isr(&self, id: BrokerId) -> bool {
         let is_joining = |update: &IsrUpdate| update.isr.contains(&id);
         self.isr.contains(&id) || self.isr_update.as_ref().is_some_and(is_joining)
+    }
+
+    /// Lists when the in-sync followers that lack records begin to lag.
+    pub fn list_countdowns(&self, log_end: Offset, max_lag: Duration, countdowns: &mut Countdowns) {
+        for follower in &self.followers {
+            if follower.log_end_offset != log_end && self.isr.contains(&follower.id) {
+                let deadline = follower.last_caught_up_time.as_micros() + max_lag.as_micros();
+                let timeout = Timeout::ReplicaLag(follower.id.0);
+                countdowns.add_on_wall_clock(timeout, WallTime::from_micros(deadline));
+            }
+        }
     }
 
     /// The ISR without the lagging followers (`Partition.getOutOfSyncReplicas`), `None` if there

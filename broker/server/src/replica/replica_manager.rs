@@ -18,7 +18,7 @@ use kafka_wire::id::{BrokerEpoch, ControllerEpoch, LeaderEpoch, Offset, TopicPar
 use kafka_wire::messages as m;
 use kafka_wire::produce::{CurrentLeader, ProduceRequest};
 use kafka_wire::{Partitions, Response, error};
-use machine::{Conn, DiskError, Duration, Input, Instant, SortedMap, Ticket, defect};
+use machine::{Conn, Countdowns, DiskError, Duration, Input, Instant, SortedMap, Ticket, defect};
 
 use super::delayed_delete_records::DelayedDeleteRecords;
 use super::delayed_fetch::{DelayedFetch, LogReadResults};
@@ -167,6 +167,15 @@ impl ReplicaManager {
     pub fn view(&self) -> Vec<PartitionView> {
         let partitions = self.partitions.iter();
         partitions.map(|partition| partition.view(self.log_manager.log(partition.log))).collect()
+    }
+
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        for partition in self.partitions.iter() {
+            if let Some(leader) = partition.leader() {
+                let log_end = self.log_manager.log(partition.log).log_end_offset();
+                leader.list_countdowns(log_end, self.config.replica_lag_max, countdowns);
+            }
+        }
     }
 
     /// When it needs the next input.

@@ -10,7 +10,7 @@
 
 use kafka_wire::id::{BrokerId, Offset};
 use kafka_wire::messages::BrokerHeartbeatRequest;
-use machine::{Instant, SortedMap};
+use machine::{Countdowns, Instant, SortedMap, Timeout};
 
 use crate::metadata::MetadataImage;
 
@@ -51,6 +51,12 @@ impl BrokerHeartbeatManager {
 
     pub fn has_valid_session(&self, broker: BrokerId, now: Instant) -> bool {
         self.sessions.get(&broker).is_some_and(|session| now < session.expires_at)
+    }
+
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        for (broker, session) in &self.sessions {
+            countdowns.add(Timeout::BrokerSession(broker.0), session.expires_at);
+        }
     }
 
     /// The session that expires first.

@@ -4,7 +4,7 @@
 use kafka_wire::id::{BrokerEpoch, BrokerId, Offset};
 use kafka_wire::messages as m;
 use kafka_wire::{ApiError, error};
-use machine::{Instant, defect, invariant};
+use machine::{Countdowns, Instant, defect, invariant};
 
 use super::broker_heartbeat_manager::{BrokerControlState, BrokerHeartbeatManager};
 use super::controller_event::{ControllerEvent, StateChangeReason};
@@ -56,6 +56,10 @@ impl ClusterControlManager {
             heartbeats.touch(broker.broker_id, Offset::UNKNOWN, expires_at);
         }
         Self { heartbeats, has_heard_of_broker: false }
+    }
+
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        self.heartbeats.list_countdowns(countdowns);
     }
 
     /// A new incarnation begins fenced. One that repeats its request keeps its state.

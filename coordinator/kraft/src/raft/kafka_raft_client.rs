@@ -13,7 +13,7 @@ use kafka_wire::codec::{Codec, Reader};
 use kafka_wire::error;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
 use kafka_wire::quorum::*;
-use machine::{Conn, Duration, Input, Instant, WorkTime, defect, invariant};
+use machine::{Conn, Countdowns, Duration, Input, Instant, WorkTime, defect, invariant};
 
 use super::batch::OffsetAndEpoch;
 use super::config::RaftConfig;
@@ -173,6 +173,13 @@ impl KafkaRaftClient {
     #[inline]
     pub fn wake_at(&self) -> Option<Instant> {
         (self.wake_at != Instant::NEVER).then_some(self.wake_at)
+    }
+
+    /// Lists the timer of a voter. That of an observer, or of the only voter, begins no election.
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        if self.is_initialized && self.quorum.is_voter(&self.log) && self.voter_ids().len() > 1 {
+            self.quorum.list_countdowns(countdowns);
+        }
     }
 
     pub fn owns(&self, conn: Conn) -> bool {

@@ -12,7 +12,7 @@ mod io_queue;
 mod kafka_raft_client;
 mod leader_state;
 mod listener;
-mod messages;
+pub mod messages;
 mod metadata_log;
 mod quorum_state;
 mod quorum_state_store;

@@ -19,7 +19,7 @@
 use std::sync::Arc;
 
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
-use machine::{Duration, Instant, defect, invariant};
+use machine::{Countdowns, Duration, Instant, Tally, Timeout, WallTime, defect, invariant};
 
 use super::batch::OffsetAndEpoch;
 use super::config::RaftConfig;
@@ -208,6 +208,22 @@ impl QuorumState {
 
     pub fn remaining_time(&self, cx: &RaftContext<'_>) -> Duration {
         self.deadline.duration_since(wall_clock(cx).min(self.deadline))
+    }
+
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        let timeout = match self.state {
+            EpochState::Leader(_) => Timeout::Majority,
+            EpochState::Follower(_) => Timeout::Leader,
+            _ => Timeout::Election,
+        };
+        if let EpochState::Prospective(votes) | EpochState::Candidate(votes) = &self.state {
+            countdowns.tally = Some(Tally {
+                candidate: self.local.id.0.into(),
+                votes: votes.granted.len(),
+                is_pre_vote: self.role() == RaftRole::Prospective,
+            });
+        }
+        countdowns.add_on_wall_clock(timeout, WallTime::from_micros(self.deadline.as_micros()));
     }
 
     /// Reports when more time remains than any timeout has, and when that is over.

@@ -20,7 +20,7 @@
 
 use std::collections::VecDeque;
 
-use machine::{Conn, Duration, Input, Instant, ListenError, Peer, defect};
+use machine::{Conn, Duration, Input, Instant, ListenError, Peer, Tally, defect};
 
 use super::quorum_cnx_manager::QuorumCnxManager;
 use super::votes::{NO_CANDIDATE, ReceivedVotes, Vote};
@@ -158,6 +158,12 @@ impl FastLeaderElection {
     }
 
     /// The logical clock: the current or last round; 0 before the first.
+    pub fn tally(&self) -> Option<Tally> {
+        let ElectionPhase::Looking(search) = &self.phase else { return None };
+        let votes = search.received_votes.supporters(search.vote, search.round).count();
+        Some(Tally { candidate: search.vote.leader.0.cast_signed(), votes, is_pre_vote: false })
+    }
+
     fn round(&self) -> u64 {
         match &self.phase {
             ElectionPhase::Idle => 0,

@@ -73,8 +73,12 @@ impl ReceivedVotes {
 
     /// Whether a quorum has exactly this vote in exactly this round.
     pub fn has_quorum(&self, vote: Vote, round: u64, voters: &Voters) -> bool {
-        let same = self.recv_set.iter().filter(|(_, received)| **received == (vote, round));
-        voters.is_quorum(same.map(|(from, _)| *from))
+        voters.is_quorum(self.supporters(vote, round))
+    }
+
+    pub fn supporters(&self, vote: Vote, round: u64) -> impl Iterator<Item = ServerId> {
+        let same = self.recv_set.iter().filter(move |(_, received)| **received == (vote, round));
+        same.map(|(from, _)| *from)
     }
 
     /// Whether a quorum of servers that follow or lead have the same leader as `notification`.

@@ -83,6 +83,11 @@ impl SessionTracker {
         expired
     }
 
+    /// When each open session expires.
+    pub fn expiries_ms(&self) -> impl Iterator<Item = (u64, SessionId)> {
+        self.expiry_queue.iter().copied()
+    }
+
     /// When the next session expires.
     pub fn next_expiry_ms(&self) -> Option<u64> {
         self.expiry_queue.first().map(|(at, _)| *at)

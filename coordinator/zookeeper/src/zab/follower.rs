@@ -152,6 +152,11 @@ impl Follower {
     }
 
     /// The read timeout, or the time of the next connection attempt.
+    /// When it gives its leader up, unless it hears from it.
+    pub fn deadline(&self) -> Instant {
+        self.deadline
+    }
+
     pub fn wake_at(&self) -> Instant {
         self.reconnect_at.map_or(self.deadline, |at| at.min(self.deadline))
     }

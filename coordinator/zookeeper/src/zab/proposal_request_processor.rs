@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{Duration, Instant, SortedMap, defect, invariant};
+use machine::{Countdowns, Duration, Instant, SortedMap, Timeout, WallTime, defect, invariant};
 
 use super::RoleLost;
 use super::outstanding_proposals::OutstandingProposals;
@@ -73,6 +73,19 @@ impl ProposalRequestProcessor {
     /// Transactions that are proposed and not committed.
     pub fn uncommitted(&self) -> impl Iterator<Item = &Arc<TxnLogEntry>> {
         self.proposals.iter()
+    }
+
+    pub fn list_countdowns(&self, server: &ZooKeeperServer, countdowns: &mut Countdowns) {
+        for (expiry_ms, session) in self.session_tracker.expiries_ms() {
+            let timeout = Timeout::ZooKeeperSession(session.0.cast_unsigned());
+            let expiry = expiry_ms * 1_000;
+            match server.config.mechanisms.session_clock {
+                SessionClock::Monotonic => countdowns.add(timeout, Instant::from_micros(expiry)),
+                SessionClock::Wall => {
+                    countdowns.add_on_wall_clock(timeout, WallTime::from_micros(expiry));
+                }
+            }
+        }
     }
 
     /// When [`Self::expire`] is due.

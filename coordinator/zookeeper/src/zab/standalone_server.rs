@@ -15,7 +15,7 @@ use crate::wire::quorum_packet::LeaderRequest;
 
 #[derive(Debug)]
 pub struct StandaloneServer {
-    processor: ProposalRequestProcessor,
+    pub(crate) processor: ProposalRequestProcessor,
 }
 
 impl StandaloneServer {

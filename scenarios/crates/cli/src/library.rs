@@ -8,7 +8,9 @@ use clap::Args;
 use clap_complete::engine::{
     ArgValueCompleter, CompletionCandidate, PathCompleter, ValueCompleter,
 };
+use cluster::import::Source;
 use cluster::nearest_names;
+use rehearsal::lesson::LessonSource;
 use reports::style::Paint;
 
 use crate::terminal::{self, Exit};
@@ -23,6 +25,8 @@ pub struct LibraryScenario {
 
 /// All scenarios of the library, sorted by name.
 const LIBRARY: &[LibraryScenario] = include!(concat!(env!("OUT_DIR"), "/library.rs"));
+/// The files of `scenarios/lessons`, sorted by name: each scenario, followed by its lesson.
+const LESSONS: &[LibraryScenario] = include!(concat!(env!("OUT_DIR"), "/lessons.rs"));
 
 const EXAMPLES: &str = "\
 Examples:
@@ -70,6 +74,26 @@ impl LibraryScenario {
         let end = about.find(". ").map_or(about.len(), |end| end + 1);
         about[..end].to_owned()
     }
+}
+
+/// The text of all scenarios.
+pub fn sources() -> Vec<String> {
+    LIBRARY.iter().map(|scenario| scenario.source.to_owned()).collect()
+}
+
+/// The lessons that come with the command.
+pub fn lessons() -> Vec<LessonSource> {
+    let source = |file: &LibraryScenario| Source {
+        name: format!("{}.toml", file.name),
+        text: file.source.to_owned(),
+    };
+    let pairs = LESSONS.as_chunks().0.iter();
+    pairs
+        .map(|[scenario, lesson]| LessonSource {
+            lesson: source(lesson),
+            scenario: source(scenario),
+        })
+        .collect()
 }
 
 /// Finds a scenario by name, with or without `.toml`.

@@ -1,14 +1,16 @@
 //! `rehearsal ui`: serves the page on which a cluster is watched and broken by hand.
 
+use std::panic::{self, AssertUnwindSafe};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
-use rehearsal::playground::{Fork, Playground};
-use rehearsal::{ScenarioError, record};
-use reports::html::{self, PageData};
-use serde_json::json;
+use rehearsal::ScenarioError;
+use rehearsal::backend::{Backend, Contents};
+use rehearsal::lesson::LessonSource;
+use rehearsal::playground::Playground;
 
 use crate::diagnostics::exit_of;
 use crate::http::{HttpServer, Request, Response};
@@ -58,9 +60,9 @@ pub struct ServerArgs {
 
 pub fn ui(args: &UiArgs) -> Exit {
     exit_of(load(args).and_then(|playground| {
-        let seed = args.seed.or(playground.script.seed).unwrap_or(1);
         let options = args.target.import.words();
-        args.server.serve(move |request| handle(&playground, seed, &options, request))
+        let backend = Backend { served: Some(playground), options, seed: args.seed };
+        args.server.serve(backend, library::lessons())
     }))
 }
 
@@ -84,51 +86,22 @@ fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, ScenarioErr
     }
 }
 
-/// Answers the requests of the live page. `options` are those that the cluster's files need.
-pub fn handle(
-    playground: &Playground,
-    seed: u64,
-    options: &[String],
-    request: &Request,
-) -> Response {
-    let name = &playground.script.name.value;
-    match (request.method.as_str(), request.path.as_str()) {
-        // JavaScript's numbers cannot hold every seed.
-        ("GET", "") => page(name, &json!({ "live": { "name": name, "seed": seed.to_string() } })),
-        ("POST", "run") => {
-            let fork = serde_json::from_slice::<Fork>(&request.body).map_err(|it| it.to_string());
-            match fork.and_then(|fork| playground.run(&fork, seed).map_err(|it| it.to_string())) {
-                Err(message) => Response::error(400, &message),
-                Ok((run, scenario)) => Response::json(&json!({
-                    "report": PageData::new(&run),
-                    "fingerprint": run.fingerprint,
-                    "command": match options {
-                        [] => format!("rehearsal run {name}.toml"),
-                        _ => format!("rehearsal run {name}.toml {}", options.join(" ")),
-                    },
-                    "test": record::rust_test(name, &scenario),
-                    "scenario": scenario,
-                })),
-            }
-        }
-        _ => not_found(),
-    }
-}
-
-pub fn page(title: &str, data: &serde_json::Value) -> Response {
-    Response::ok("text/html; charset=utf-8", html::served_page(title, data))
-}
-
-pub fn not_found() -> Response {
-    Response::error(404, "there is nothing at this address")
-}
-
 impl ServerArgs {
     /// Prints the address, opens it, and serves until the process is ended.
     pub fn serve(
         &self,
-        handler: impl Fn(&Request) -> Response + Send + Sync + 'static,
+        backend: Backend,
+        lessons: Vec<LessonSource>,
     ) -> Result<Exit, ScenarioError> {
+        let contents = Contents { lessons, library: library::sources(), simulator: None };
+        let page = backend.page(&contents)?;
+        let cancellations = AtomicU64::new(0);
+        let handler = move |request: &Request| match (&*request.method, &*request.path) {
+            ("GET", "") => Response::ok("text/html; charset=utf-8", page.clone()),
+            ("POST", "ask") => answer(&backend, &request.body, &cancellations),
+            ("POST", "cancel") => Response::json(&cancellations.fetch_add(1, Ordering::Relaxed)),
+            _ => Response::error(404, "there is nothing at this address"),
+        };
         let failed = |error| {
             let message = format!("cannot listen on 127.0.0.1: {error}");
             ScenarioError::new("", message, "--port 0 takes any free port")
@@ -148,5 +121,23 @@ impl ServerArgs {
             Ok(Err(error)) => Err(failed(error)),
             Err(_) => Ok(Exit::Panicked),
         }
+    }
+}
+
+/// Gives up as soon as the page has cancelled its requests.
+fn answer(backend: &Backend, request: &[u8], cancellations: &AtomicU64) -> Response {
+    let before = cancellations.load(Ordering::Relaxed);
+    let is_cancelled = || cancellations.load(Ordering::Relaxed) != before;
+    let progress = |_| {
+        if is_cancelled() {
+            // Unlike a panic, this prints nothing.
+            panic::resume_unwind(Box::new(()));
+        }
+    };
+    let answer = panic::catch_unwind(AssertUnwindSafe(|| backend.handle(request, &progress)));
+    match answer {
+        _ if is_cancelled() => Response::error(409, "cancelled"),
+        Ok(answer) => Response::ok("application/json", answer),
+        Err(cause) => panic::resume_unwind(cause),
     }
 }

@@ -45,6 +45,8 @@ mod target_cluster;
 #[doc(hidden)]
 pub mod accept;
 #[doc(hidden)]
+pub mod backend;
+#[doc(hidden)]
 pub mod chaos;
 #[doc(hidden)]
 pub mod check_list;

@@ -1,4 +1,4 @@
-//! A scenario with what somebody has done to it by hand, in `rehearsal ui`.
+//! A scenario with what somebody has done to it by hand, on the web page.
 //!
 //! Nothing is kept between two actions. Each one becomes a step or a client of a new scenario file,
 //! which runs from the beginning. The same seed gives the same past, so every moment can be a fork,
@@ -41,6 +41,15 @@ pub struct Fork {
     pub extra_minutes: u64,
     /// What was done, each with its time in µs.
     pub actions: Vec<(u64, ManualAction)>,
+}
+
+impl Fork {
+    /// How often something was done to the cluster. Being a client is free.
+    pub fn moves(&self) -> usize {
+        let is_client =
+            |it: &ManualAction| matches!(it, ManualAction::Produce(..) | ManualAction::Consume(_));
+        self.actions.iter().filter(|(_, action)| !is_client(action)).count()
+    }
 }
 
 /// Something that is done by hand.
@@ -102,22 +111,46 @@ impl Playground {
         Ok(Self { cluster: target.resolve(&script)?, script, imported: self.imported })
     }
 
-    /// Runs a fork. Returns the run with its story, and the scenario file that repeats it.
+    /// A scenario that defines its own cluster.
+    ///
+    /// # Errors
+    /// It is invalid, or needs files.
+    pub fn of_scenario(source: &str, path: &str) -> Result<Self, ScenarioError> {
+        let script = scenario::parse(source, path)?;
+        if script.build_cluster(None).is_none() {
+            let help = "give it a cluster of its own, or run it with `rehearsal ui`";
+            return Err(ScenarioError::new(
+                path,
+                "this scenario reads its cluster from files",
+                help,
+            ));
+        }
+        let cluster = TargetCluster::FromScenario.resolve(&script)?;
+        Ok(Self { script, cluster, imported: Vec::new() })
+    }
+
+    /// Runs a fork. Returns the run, and the scenario file that repeats it.
     ///
     /// # Errors
     /// An action does not fit the scenario, or the run would be too long.
-    pub fn run(&self, fork: &Fork, seed: u64) -> Result<(Run, String), ScenarioError> {
-        let is_changed = !fork.actions.is_empty() || fork.extra_minutes > 0;
-        let script = if is_changed { &self.script_of(fork)? } else { &self.script };
-        let plan = plan::make_plan(script, &self.cluster, seed);
-        let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
-        let mut run = runner::run(&plan, &self.cluster, &mut observer);
+    pub fn run(
+        &self,
+        fork: &Fork,
+        seed: u64,
+        observer: &mut RunObserver<'_>,
+    ) -> Result<(Run, String), ScenarioError> {
+        let script = self.script_of(fork)?;
+        let plan = plan::make_plan(&script, &self.cluster, seed);
+        let mut run = runner::run(&plan, &self.cluster, observer);
         add_cluster_errors(&mut run, &self.cluster);
-        let file = record::record(script, &self.cluster, &run, &self.imported);
+        let file = record::record(&script, &self.cluster, &run, &self.imported);
         Ok((run, file))
     }
 
-    fn script_of(&self, fork: &Fork) -> Result<ScenarioFile, ScenarioError> {
+    pub(crate) fn script_of(&self, fork: &Fork) -> Result<ScenarioFile, ScenarioError> {
+        if fork.actions.is_empty() && fork.extra_minutes == 0 {
+            return Ok(self.script.clone());
+        }
         if fork.extra_minutes > EXTRA_MINUTES_MAX {
             let message = format!("a run can be extended by {EXTRA_MINUTES_MAX} minutes at most");
             return Err(ScenarioError::new("", message, "save it, and raise its `duration`"));

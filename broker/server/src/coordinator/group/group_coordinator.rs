@@ -26,7 +26,7 @@ use m::offset_fetch_request::OffsetFetchRequestGroup;
 use m::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
-use machine::{Duration, Instant, SortedMap, Ticket, defect};
+use machine::{Countdowns, Duration, Instant, SortedMap, Ticket, Timeout, defect};
 
 use super::consumer::{ConsumerGroupManager, ConsumerGroupRecord};
 use super::group_context::{AfterAppend, ClientRequest, GroupAppend, GroupContext, GroupEffects};
@@ -141,6 +141,14 @@ impl GroupCoordinator {
 
     fn has_consumer_protocol(&self, metadata: &MetadataCache) -> bool {
         self.config.has_consumer_protocol && metadata.feature_level("group.version") >= 1
+    }
+
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        for member in self.groups.values().flat_map(|group| group.members.values()) {
+            let timeout = Timeout::GroupSession(member.client_id.clone());
+            countdowns.add(timeout, member.expires_at().unwrap_or(Instant::NEVER));
+        }
+        self.consumer_groups.list_countdowns(countdowns);
     }
 
     pub fn wake_at(&self) -> Option<Instant> {

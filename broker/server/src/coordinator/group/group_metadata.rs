@@ -94,7 +94,7 @@ pub struct MemberMetadata {
 impl MemberMetadata {
     /// When the member is removed unless it sends something. `None` while the coordinator owes it a
     /// response (`shouldKeepAlive`).
-    fn expires_at(&self) -> Option<Instant> {
+    pub fn expires_at(&self) -> Option<Instant> {
         match (self.awaiting_join, self.awaiting_sync) {
             (Some(_), _) => self.is_new.then(|| self.last_heartbeat + NEW_MEMBER_JOIN_TIMEOUT),
             (None, Some(_)) => None,

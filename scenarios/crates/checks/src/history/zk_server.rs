@@ -254,7 +254,7 @@ impl TxnHistory {
     }
 
     /// The number of transactions up to and including this one.
-    fn count_up_to(&self, zxid: Zxid) -> usize {
+    pub fn count_up_to(&self, zxid: Zxid) -> usize {
         self.0.partition_point(|entry| entry.zxid <= zxid)
     }
 

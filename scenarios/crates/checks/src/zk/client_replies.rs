@@ -146,7 +146,8 @@ fn wrong_success(reply: &ClientReply<'_>, record: &TxnLogEntry) -> Option<String
                 return Some(format!("the version is {now}"));
             }
             let next = was.map(|was| was.wrapping_add(1));
-            (next != Some(*now)).then(|| format!("version {now} does not follow {was:?}"))
+            let was = || was.map_or("no znode".to_owned(), |was| format!("version {was}"));
+            (next != Some(*now)).then(|| format!("version {now} does not follow {}", was()))
         }
         (Txn::Delete { path }, Operation::Delete { version, .. }) => {
             let was = before(path).map(|znode| znode.version);

@@ -120,12 +120,16 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
                 &args.target.on(loaded.platform),
             ),
             records_story: args.html.is_some() || args.compares_platforms(),
+            traffic: None,
         },
     );
     add_cost(&mut run.statistics, thread_cpu_micros().saturating_sub(cpu_before));
     advance(script.duration.value.as_millis());
     if args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
         diagnosis::diagnose(&mut run, &plan, cluster, deployment);
+    }
+    if args.html.is_some() {
+        runner::add_traffic(&mut run, &plan, cluster);
     }
     let repeat = || runner::run(&plan, cluster, &mut RunObserver::default()).fingerprint;
     let second_fingerprint = args.twice.then(repeat);

@@ -94,7 +94,7 @@ pub struct WhatIfArgs {
     #[arg(long, value_name = "TOPIC")]
     topic: Option<TopicSpec>,
     /// `acks` of the producer: all, 1 or 0 [default: that of the files, or all]
-    #[arg(long, value_name = "ACKS", value_parser = parse_acks)]
+    #[arg(long, value_name = "ACKS", value_parser = what_if::parse_acks)]
     acks: Option<Acks>,
     /// A machine that carries several nodes, as in h1=zk-1,kafka-1; may be given several times
     #[arg(long, value_name = "NAME=NODES", value_parser = parse_host)]
@@ -144,15 +144,6 @@ fn parse_few_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
     Ok(seeds)
 }
 
-fn parse_acks(text: &str) -> Result<Acks, String> {
-    match text {
-        "all" | "-1" => Ok(Acks::All),
-        "1" => Ok(Acks::Leader),
-        "0" => Ok(Acks::None),
-        _ => Err("choose one of all, 1, 0".to_owned()),
-    }
-}
-
 fn parse_host(text: &str) -> Result<(String, String), String> {
     let (name, nodes) = text.split_once('=').ok_or("write it as in h1=zk-1,kafka-1")?;
     Ok((name.trim().to_owned(), nodes.trim().to_owned()))
@@ -187,8 +178,6 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     let words: Vec<_> = std::env::args().skip(1).map(|word| quote(&mask_text(&word))).collect();
     let seeds = args.seeds.clone().or(args.seed.map(|seed| seed..=seed));
     let first_seed = seeds.as_ref().map_or(1, |seeds| *seeds.start());
-    let written_acks =
-        source.cluster.clients.producer.get("acks").and_then(|line| parse_acks(&line.value).ok());
     let mut lose: Vec<_> = args.lose.iter().chain(&args.then).cloned().collect();
     if lose.is_empty() && args.how == FailureMode::Restart {
         let servers = if source.cluster.is_kraft() { "controllers" } else { "zk.servers" };
@@ -201,7 +190,7 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         followers_behind: args.behind,
         observe_for: args.observe_for,
         topic: args.topic.clone(),
-        acks: args.acks.or(written_acks).unwrap_or_default(),
+        acks: args.acks.or(source.written_acks()).unwrap_or_default(),
         seeds: seeds.clone().unwrap_or(1..=5),
         command_line: format!("rehearsal {}", words.join(" ")),
     };
@@ -215,7 +204,7 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     if needs_table || (!needs_scenario && what_if::needs_survey(&question, &source)?) {
         return survey::survey(
             args,
-            Question { seeds: seeds.unwrap_or(1..=2), ..question },
+            Question { seeds: seeds.unwrap_or(what_if::SURVEY_SEEDS), ..question },
             &source,
         );
     }

@@ -40,7 +40,8 @@ fn a_page_says_what_broke_and_what_would_have_helped() {
     An orderly stop instead of the kill in step `down`: no interruption instead of 66 s in the same run.
     ");
     assert_has(&page, &["<b>quorum</b>: more than half"]);
-    assert!(page.len() < 200_000, "the page of a short run has {} bytes", page.len());
+    // Two thirds of it are the script, with its Korean.
+    assert!(page.len() < 350_000, "the page of a short run has {} bytes", page.len());
 }
 
 #[test]

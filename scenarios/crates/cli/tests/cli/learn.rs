@@ -7,17 +7,17 @@ use super::{Finished, assert_has, rehearsal, root, scenario};
 fn the_runs_give_the_answers_that_all_lessons_expect() {
     let output = rehearsal(&["learn", "--check"]);
     assert_eq!(output.code, Some(0), "{}{}", output.out, output.err);
-    assert_eq!(output.out.matches("PASS").count(), 12);
+    assert_eq!(output.out.matches("PASS").count(), 20);
 }
 
 /// A lesson is refused unless all of its texts have the languages of its title.
 #[test]
-fn all_lessons_have_both_languages_and_all_steps() {
+fn all_lessons_have_both_languages_a_prediction_and_a_challenge() {
     for entry in std::fs::read_dir(root().join("scenarios/lessons")).expect("they are there") {
         let path = entry.expect("it can be read").path();
         if path.to_string_lossy().ends_with(".lesson.toml") {
             let text = std::fs::read_to_string(path).expect("it is text");
-            assert_has(&text, &["title.en", "title.ko", "[switch]", "[own-cluster]"]);
+            assert_has(&text, &["title.en", "title.ko", "prediction", "[challenge]"]);
         }
     }
 }
@@ -36,13 +36,17 @@ fn check_example(part: &str, by: &str) -> Finished {
 fn a_teacher_is_told_what_is_wrong() {
     let works = "works = \"write(app)\"";
     for (part, by, code, expected) in [
-        ("", "", 0, "PASS  one-of-three  4 answers"),
-        ("expected = true", "expected = false", 1, "`With three servers` is true"),
-        ("[\"half-is-quorum\"]", "[]", 1, "is false after the switch"),
+        ("", "", 0, "PASS  one-of-three  2 steps"),
+        ("expected    = false", "expected = true", 1, "`Can the client still write?` is no"),
+        ("\"pause\", \"zk-2\"", "\"restart\", \"zk-1\"", 1, "misses `The client waits.`"),
+        ("moves          = 2", "moves = 1", 1, "too many moves"),
+        ("timeline.steps = []", "cluster.zookeeper = 2", 1, "solved by doing nothing"),
         ("minutes", "minuets", 3, "unknown field `minuets`"),
         ("question.en", "question.ko", 3, "other languages"),
         ("\"two\"", "\"too\"", 3, "no [variants.too]"),
         ("\"18s\"", "\"1h\"", 3, "after the end"),
+        ("\"18s\"", "\"2s\"", 3, "needs a later `to`"),
+        (">= 3", ">= 300", 3, "is never true"),
         (works, "works = \"app\"", 3, "there are: write(app)"),
         (works, "check = \"ZB-0\"", 3, "no check `ZB-0`"),
         (works, "condition = \"zk-9 is up\"", 3, "zk-9"),

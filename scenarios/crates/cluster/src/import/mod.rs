@@ -16,6 +16,7 @@ mod compose_import;
 mod connect_string;
 mod declared;
 mod ensembles;
+mod essentials;
 mod file_kind;
 mod image;
 mod images;
@@ -54,11 +55,12 @@ use kubernetes::Resources;
 use tool_output::ToolOutput;
 
 pub use declared::is_simulated_setting;
+pub use essentials::essentials;
 pub use importer::join_names;
 pub use tool_output::VOTER_SILENCE_MS;
 
 /// A file in memory.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
 pub struct Source {
     /// The path of the file, as shown in findings. References to other files are relative to its
     /// folder.

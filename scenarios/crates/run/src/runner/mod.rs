@@ -25,7 +25,9 @@ mod setup;
 mod step_effects;
 mod story_recorder;
 mod summary;
+mod traffic;
 mod verdict;
+
 use std::io::Write;
 use std::sync::Arc;
 
@@ -60,6 +62,8 @@ use schedule::{Schedule, ScheduledAction};
 use setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use step_effects::{Execution, StepEffects};
 use story_recorder::StoryRecorder;
+use traffic::TrafficRecorder;
+pub use traffic::TrafficWindow;
 
 /// Callbacks and outputs of a run.
 #[derive(Default)]
@@ -74,6 +78,8 @@ pub struct RunObserver<'a> {
     pub reproduce_command: String,
     /// Whether to record [`Run::story`], for a report as a web page.
     pub records_story: bool,
+    /// The time in which the story also has the messages and timeouts.
+    pub traffic: Option<TrafficWindow>,
 }
 
 /// Called with the name of a node, its event, and the history that includes it.
@@ -102,6 +108,25 @@ pub fn run_for_final_state(
     observer: &mut RunObserver<'_>,
 ) -> (Run, Deployment) {
     run_to_end(plan, cluster, observer).finish(FinalReadBack::Skip)
+}
+
+/// Repeats a run that has a story, to add the traffic from shortly before its first interruption
+/// or failure. The picture of a large cluster would be too crowded for that.
+pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
+    let Some(story) = &run.story else { return };
+    let troubles =
+        run.outages.iter().map(|it| it.from).chain(run.violations.iter().map(|it| it.at));
+    let Some(first) = troubles.min() else { return };
+    if story.servers.len() + story.brokers.len() + story.clients.len() > 30
+        || story.partitions.len() > 300
+    {
+        return;
+    }
+    let spacing = Duration::from_secs(1);
+    let from = Instant::from_micros(first.saturating_sub(spacing.as_micros()));
+    let traffic = Some(TrafficWindow { from, messages_max: 3_000, spacing });
+    let mut observer = RunObserver { records_story: true, traffic, ..RunObserver::default() };
+    run.story = self::run(plan, cluster, &mut observer).story;
 }
 
 fn run_to_end<'w>(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'w>) -> Runner<'w> {
@@ -160,6 +185,7 @@ pub(crate) struct Runner<'w> {
     metadata_loss: MetadataLoss,
     log: RunLog,
     story: Option<StoryRecorder>,
+    traffic: Option<Box<TrafficRecorder>>,
     trace: Option<Trace<Vec<u8>>>,
     next_progress_at: Instant,
     /// Guest programs that must finish before the run ends.
@@ -193,7 +219,7 @@ impl<'w> Runner<'w> {
         let trace = observer.trace.is_some();
         let trace = trace
             .then(|| Trace::new(Vec::new(), plan.seed).expect("writing to memory cannot fail"));
-        if trace.is_none() {
+        if trace.is_none() && observer.traffic.is_none() {
             deployment.world.record_only_exits();
         }
         let mut schedule = Schedule::default();
@@ -223,7 +249,8 @@ impl<'w> Runner<'w> {
             declared_topics: DeclaredTopics::default(),
             metadata_loss: MetadataLoss::new(&plan),
             log: RunLog::new(&plan),
-            story: observer.records_story.then(|| StoryRecorder::new(&plan, &deployment)),
+            story: observer.records_story.then(|| StoryRecorder::new(&plan, cluster, &deployment)),
+            traffic: observer.traffic.map(|window| Box::new(TrafficRecorder::new(window))),
             trace,
             next_progress_at: Instant::ZERO,
             unfinished_guests: SortedSet::new(),
@@ -304,9 +331,9 @@ impl<'w> Runner<'w> {
         let exited = step.outputs.iter().any(|output| matches!(output, Output::Exited { .. }));
         let is_quiet = step.events.is_empty() && panicked.is_none();
         self.log.timeline.add_step(node.0, step.cause);
-        if let Some(trace) = &mut self.trace {
+        if self.trace.is_some() || self.traffic.is_some() {
             let step = step.clone();
-            trace.step(world.name_of(node), &step).expect("writing to memory cannot fail");
+            self.record_io(&step);
         }
         if is_quiet {
             // Most steps have no events. Only time limits need to be checked then.
@@ -319,9 +346,14 @@ impl<'w> Runner<'w> {
         }
         self.deployment.history.now = at;
         self.deployment.history.step = self.log.timeline.current_step();
-        let events = world.take_events();
+        let events = self.deployment.world.take_events();
         for event in &events {
             self.on_event(at, node, event);
+        }
+        if let (Some(story), Some(traffic)) = (&mut self.story, &mut self.traffic)
+            && traffic.takes_sample(at)
+        {
+            story.sample(at, &self.deployment.history);
         }
         self.deployment.world.recycle_events(events);
         if let Some(message) = &panicked {
@@ -332,6 +364,17 @@ impl<'w> Runner<'w> {
         }
         self.evaluate(at);
         true
+    }
+
+    #[cold]
+    fn record_io(&mut self, step: &sim::world::Step<NodeEvent>) {
+        if let Some(trace) = &mut self.trace {
+            let name = self.deployment.world.name_of(step.node);
+            trace.step(name, step).expect("writing to memory cannot fail");
+        }
+        if let Some(traffic) = &mut self.traffic {
+            traffic.on_step(step, &self.deployment);
+        }
     }
 
     fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
@@ -900,7 +943,9 @@ impl<'w> Runner<'w> {
         let story = self.story.map(|story| {
             let expected = outages::expected_interruptions(&self.plan, &self.firings, end);
             let state = &self.deployment.history;
-            Box::new(story.finish(end, state, expected, &self.log.timeline))
+            let mut story = story.finish(end, state, expected, &self.log.timeline);
+            story.traffic = self.traffic.map(|traffic| traffic.finish(end, &self.deployment));
+            Box::new(story)
         });
         let run = Run {
             scenario: self.plan.scenario.clone(),

@@ -6,14 +6,16 @@ use checks::NodeEvent;
 use checks::history::MetadataOwner;
 use checks::history::kafka::{PartitionKey, ReplicaKey, ReplicaRole, StateChange};
 use checks::history::{History, ObservedServerState, ObservedZkServer};
+use cluster::Cluster;
+use kafka_client::GroupProtocol;
 use kafka_client::event::KafkaClientEvent;
-use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::id::{BrokerId, TopicPartition, TransactionResult};
 use kraft::raft::RaftRole;
 use machine::{Duration, Instant, SortedMap};
 use reports::story::{
-    Broker, BrokerState, Client, Cut, Destination, Ensemble, EnsembleState, Events, Loss,
-    Partition, PartitionState, Replica, STORY_VERSION, Server, ServerState, Step, StepKind, Story,
-    Track, Truncation,
+    Broker, BrokerState, Client, ClientState, Cut, Destination, Ensemble, EnsembleState, Events,
+    Loss, Marker, Partition, PartitionState, Replica, STORY_VERSION, Server, ServerState, Step,
+    StepKind, Story, Track, Truncation,
 };
 use reports::timeline::Timeline;
 use scenario::action::{ActionKind, DiskAction};
@@ -58,7 +60,7 @@ enum NodeRole {
 }
 
 impl StoryRecorder {
-    pub(super) fn new(plan: &Plan, deployment: &Deployment) -> Self {
+    pub(super) fn new(plan: &Plan, cluster: &Cluster, deployment: &Deployment) -> Self {
         let Deployment { world, history, .. } = deployment;
         let mut roles = vec![NodeRole::Other; world.nodes().count()];
         let host = |node: NodeId| world.host_of(node).0;
@@ -69,7 +71,10 @@ impl StoryRecorder {
             host: host(node),
             state: Default::default(),
             epoch: Default::default(),
+            is_voter: Default::default(),
             zxid: Default::default(),
+            log_end: Default::default(),
+            committed: Default::default(),
         };
         let is_kraft = history.kafka.metadata_owner() == MetadataOwner::KRaft;
         let controllers: Vec<NodeId> = if is_kraft {
@@ -126,8 +131,15 @@ impl StoryRecorder {
             topic: client.work.topic().map(str::to_owned),
             sends: Vec::new(),
             done: Default::default(),
+            duplicated: Default::default(),
+            state: Default::default(),
+            assigned: Default::default(),
             expected: Vec::new(),
         });
+        let zones = cluster
+            .nodes_by_zone()
+            .into_iter()
+            .map(|(zone, nodes)| (zone.to_owned(), nodes.into_iter().map(str::to_owned).collect()));
         let story = Story {
             version: STORY_VERSION,
             about: plan.about.split_whitespace().collect::<Vec<_>>().join(" "),
@@ -143,6 +155,8 @@ impl StoryRecorder {
             cuts: Vec::new(),
             samples: Vec::new(),
             events: Events::default(),
+            zones: zones.collect(),
+            traffic: None,
         };
         Self {
             story,
@@ -193,11 +207,31 @@ impl StoryRecorder {
                         _ => {}
                     }
                 }
+                if let BrokerEvent::TransactionalAppend {
+                    partition,
+                    base,
+                    marker: Some(result),
+                    ..
+                } = event
+                    && let Some(key) =
+                        state.kafka.find_partition_key(&partition.topic, partition.partition)
+                {
+                    let is_commit = *result == TransactionResult::Commit;
+                    self.partition(key, state).markers.push(Marker {
+                        offset: base.0,
+                        broker: index,
+                        is_commit,
+                    });
+                }
+                if let BrokerEvent::ReplicaStopped { partition, deleted: true } = event {
+                    self.record_deletion(now, index, partition);
+                }
                 self.record_broker(now, index, state, world);
             }
             (NodeEvent::KafkaClient(KafkaClientEvent::Sent { partition, to, .. }), _) => {
                 self.record_destination(now, node, partition, *to);
             }
+            (NodeEvent::KafkaClient(event), _) => self.record_assignment(now, node, event, state),
             _ => {}
         }
         if matches!(event, NodeEvent::Broker(BrokerEvent::Raft(_) | BrokerEvent::Controller(_))) {
@@ -255,6 +289,19 @@ impl StoryRecorder {
         }
         for index in 0..self.story.partitions.len() {
             self.record_service(now, index, state, world);
+        }
+        for (client, node) in self.story.clients.iter_mut().zip(&self.clients) {
+            let is_dead = world.machine(*node).is_none();
+            let state = match world.exit_of(*node) {
+                _ if world.is_up(*node) || world.incarnation(*node) == 0 => ClientState::Running,
+                _ if !is_dead => ClientState::Paused,
+                Some((0, _)) => ClientState::Ended,
+                _ => ClientState::Down,
+            };
+            client.state.set(at, state);
+            if is_dead && client.assigned.last().is_some() {
+                client.assigned.set(at, Vec::new());
+            }
         }
         self.sample(now, state);
     }
@@ -314,6 +361,32 @@ impl StoryRecorder {
         self.story.clients[client].sends[*known].to.set(now.as_micros(), to.0);
     }
 
+    fn record_assignment(
+        &mut self,
+        now: Instant,
+        client: NodeId,
+        event: &KafkaClientEvent,
+        state: &History,
+    ) {
+        let is_eager =
+            || state.kafka.client_on(client).is_some_and(|it| it.protocol == GroupProtocol::Eager);
+        let (partitions, are_revoked) = match event {
+            KafkaClientEvent::PartitionsAssigned { partitions, .. } => (&partitions[..], false),
+            KafkaClientEvent::PartitionsRevoked { partitions, .. } => (&partitions[..], true),
+            // It has given up all of them.
+            KafkaClientEvent::JoinGroupSent { .. } if is_eager() => (&[][..], false),
+            _ => return,
+        };
+        let Some(client) = self.clients.iter().position(|one| *one == client) else { return };
+        let assigned = &mut self.story.clients[client].assigned;
+        let mut numbers: Vec<_> = partitions.iter().map(|it| it.partition).collect();
+        if are_revoked {
+            let before = assigned.last().into_iter().flatten().copied();
+            numbers = before.filter(|it| !numbers.contains(it)).collect();
+        }
+        assigned.set(now.as_micros(), numbers);
+    }
+
     fn record_server(
         &mut self,
         now: Instant,
@@ -344,6 +417,7 @@ impl StoryRecorder {
         };
         let known = &mut self.story.servers[index];
         known.epoch.set(at, server.current_epoch.0);
+        known.is_voter.set(at, state.voters(server.ensemble).contains(server.sid));
         if known.state.last() != Some(&now_in) {
             known.state.set(at, now_in);
             self.record_ensemble(now, server.ensemble, state, world);
@@ -373,6 +447,7 @@ impl StoryRecorder {
     fn record_controllers(&mut self, now: Instant, state: &History, world: &World<Node>) {
         let at = now.as_micros();
         let raft = &state.raft;
+        let voters = raft.voters();
         for (known, node) in self.story.servers.iter_mut().zip(&self.controllers) {
             let replica = raft.replica(*node);
             let now_in = match replica.and_then(|replica| replica.state) {
@@ -384,10 +459,10 @@ impl StoryRecorder {
                 Some(_) => ServerState::Looking,
             };
             known.state.set(at, now_in);
+            known.is_voter.set(at, voters.contains(node));
             known.epoch.set(at, replica.and_then(|it| it.epoch.0.try_into().ok()).unwrap_or(0));
         }
         let leader = raft.leader(&SimWorldQuery(world));
-        let voters = raft.voters();
         let leader = self.controllers.iter().position(|node| Some(*node) == leader);
         let up = voters.iter().filter(|node| world.is_up(**node)).count();
         let voters = voters.len();
@@ -402,6 +477,10 @@ impl StoryRecorder {
         let at = now.as_micros();
         let known = &mut self.story.brokers[index];
         let has_process = world.machine(broker.node).is_some();
+        if !(has_process && broker.is_alive) && known.state.last() != Some(&BrokerState::Down) {
+            let replicas = self.story.partitions.iter_mut().flat_map(|it| &mut it.replicas);
+            replicas.filter(|it| it.broker == index).for_each(|it| it.role.set(at, None));
+        }
         known.state.set(
             at,
             match (world.is_up(broker.node), has_process && broker.is_alive) {
@@ -441,6 +520,15 @@ impl StoryRecorder {
 
     // -- partitions
 
+    fn record_deletion(&mut self, now: Instant, broker: usize, partition: &TopicPartition) {
+        let name = partition.to_string();
+        let partitions = self.story.partitions.iter_mut().filter(|it| it.name == name);
+        for replica in partitions.flat_map(|it| &mut it.replicas).filter(|it| it.broker == broker) {
+            replica.role.set(now.as_micros(), None);
+            replica.exists.set(now.as_micros(), false);
+        }
+    }
+
     /// Returns whether the logs should be sampled now.
     fn on_change(
         &mut self,
@@ -454,9 +542,11 @@ impl StoryRecorder {
             StateChange::PartitionStateChanged { partition, now: zk, .. } => {
                 let known = self.partition(*partition, state);
                 let isr = zk.isr.iter().map(|id| id.0).collect();
+                let elr = &state.kafka.partition(*partition).elr;
+                let elr = elr.iter().map(|key| state.kafka.broker(*key).id.0).collect();
                 let leader = zk.leader.0;
                 let epoch = zk.leader_epoch.0;
-                known.state.set(at, Some(PartitionState { leader, epoch, isr }));
+                known.state.set(at, Some(PartitionState { leader, epoch, isr, elr }));
                 self.record_service(now, partition.index(), state, world);
                 true
             }
@@ -476,7 +566,11 @@ impl StoryRecorder {
                     ReplicaRole::Leading => Some((true, replica.epoch.0)),
                     ReplicaRole::Following(_) => Some((false, replica.epoch.0)),
                 });
-                self.replica(*key, state).role.set(at, role);
+                let replica = self.replica(*key, state);
+                replica.role.set(at, role);
+                if role.is_some() {
+                    replica.exists.set(at, true);
+                }
                 self.record_service(now, key.partition.index(), state, world);
                 true
             }
@@ -554,7 +648,7 @@ impl StoryRecorder {
 
     // -- samples
 
-    fn sample(&mut self, now: Instant, state: &History) {
+    pub(super) fn sample(&mut self, now: Instant, state: &History) {
         let at = now.as_micros();
         while self.next_sample_at <= now {
             self.next_sample_at += self.sample_interval.max(Duration::from_millis(1));
@@ -566,15 +660,26 @@ impl StoryRecorder {
         for (known, server) in self.story.servers.iter_mut().zip(state.servers.values()) {
             let zxid = i64::try_from(server.last_zxid().0).unwrap_or(i64::MAX);
             known.zxid.set(sample, zxid);
+            let count = |zxid| server.history.count_up_to(zxid) as i64;
+            known.log_end.set(sample, count(server.last_zxid()));
+            known.committed.set(sample, count(server.last_processed));
         }
         for (known, node) in self.story.servers.iter_mut().zip(&self.controllers) {
+            let replica = state.raft.replica(*node);
+            let end = replica.map_or(0, |replica| replica.log_end.0);
+            known.zxid.set(sample, end);
+            known.log_end.set(sample, end);
             known
-                .zxid
-                .set(sample, state.raft.replica(*node).map_or(0, |replica| replica.log_end.0));
+                .committed
+                .set(sample, replica.and_then(|it| it.high_watermark).map_or(0, |it| it.0));
         }
         for (client, node) in self.story.clients.iter_mut().zip(&self.clients) {
             let kafka = state.kafka.client_on(*node).map(|one| one.counts);
-            let kafka = kafka.map(|counts| counts.acknowledged + counts.read);
+            client
+                .duplicated
+                .set(sample, kafka.map_or(0, |counts| counts.duplicated.cast_signed()));
+            // A consumer with an output has read whatever it has written.
+            let kafka = kafka.map(|counts| counts.acknowledged.max(counts.read));
             let done = kafka.or(state.clients.get(node).map(|one| one.acked)).unwrap_or(0);
             client.done.set(sample, i64::try_from(done).unwrap_or(i64::MAX));
         }

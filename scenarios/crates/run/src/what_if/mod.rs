@@ -47,14 +47,17 @@ use crate::{ScenarioError, add_cluster_errors, diagnosis};
 
 pub use answer::{Answer, CoordinatorEffect, NodeLoss, RecordCounts};
 pub use interruptions::{AffectedPartitions, ClientWork, Interruption};
-pub use question::{FailureMode, Question, TopicSpec, parse_duration};
+pub use question::{FailureMode, Question, TopicSpec, parse_acks, parse_duration};
 pub use reports::diagnosis::DecidingSetting;
-pub use source::{SourceCluster, read_source, source_of_toml};
+pub use source::{SourceCluster, read_source, source_of_files, source_of_toml};
 pub use survey::{Progress, SurveyOptions, Surveyor, needs_survey};
 
 use experiment::{Experiment, PlannedLoss, TestTopic};
 use measurement::Measurement;
 use scenario_text::{Expected, ScenarioText};
+
+/// The seeds of a table of losses, unless others are asked for.
+pub const SURVEY_SEEDS: std::ops::RangeInclusive<u64> = 1..=2;
 
 /// The replication lag used to measure how many records acks=1 may lose.
 pub const FOLLOWERS_BEHIND: Duration = Duration::from_secs(5);

@@ -52,6 +52,19 @@ impl Question {
     }
 }
 
+/// Reads `acks` as Kafka's producer does.
+///
+/// # Errors
+/// What to write instead.
+pub fn parse_acks(text: &str) -> Result<Acks, String> {
+    match text {
+        "all" | "-1" => Ok(Acks::All),
+        "1" => Ok(Acks::Leader),
+        "0" => Ok(Acks::None),
+        _ => Err("choose one of all, 1, 0".to_owned()),
+    }
+}
+
 pub(super) fn acks_name(acks: Acks) -> &'static str {
     match acks {
         Acks::All => "all",

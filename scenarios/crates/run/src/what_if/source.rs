@@ -3,12 +3,15 @@
 
 use std::path::{Component, Path, PathBuf, absolute};
 
-use cluster::import::{ImportOptions, import_files_with};
+use cluster::diagnostic::Diagnostic;
+use cluster::import::{ImportOptions, Source, import_files_with, import_sources_with};
 use cluster::secrets::mask_value;
 use cluster::{Cluster, did_you_mean};
 use scenario::ScenarioNames;
+use scenario::client::Acks;
 use scenario::cluster_section::{nodes_matching, share_zone};
 
+use super::question::parse_acks;
 use crate::ScenarioError;
 use crate::build::{Table, Value};
 use crate::target_cluster::{cluster_files, import_options, no_files};
@@ -44,10 +47,7 @@ pub fn read_source(
     let is_toml = |file: &&PathBuf| file.extension().is_some_and(|extension| extension == "toml");
     let names = files.iter().map(|file| file.display().to_string());
     let Some(toml) = files.iter().find(is_toml) else {
-        let names = Value::from(names.collect::<Vec<_>>());
-        let only = options.only.iter().map(|node| format!("only = {}\n", Value::from(&**node)));
-        let only = only.collect::<String>();
-        return source_with(&format!("[cluster]\nfrom = {names}\n{only}"), "", options);
+        return source_with(&section_of(names.collect(), options), "", options, &import_files_with);
     };
     let name = toml.display().to_string();
     if files.len() > 1 {
@@ -56,7 +56,28 @@ pub fn read_source(
     }
     let text = std::fs::read_to_string(toml)
         .map_err(|error| ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), ""))?;
-    source_with(&text, &name, options)
+    source_with(&text, &name, options, &import_files_with)
+}
+
+/// Like [`read_source`], for files in memory.
+///
+/// # Errors
+/// As for [`read_source`].
+pub fn source_of_files(files: &[Source]) -> Result<SourceCluster, ScenarioError> {
+    let options = ImportOptions::default();
+    let (own, imported): (Vec<_>, Vec<_>) =
+        files.iter().cloned().partition(|file| file.name.ends_with(".toml"));
+    let import = |_: &[PathBuf], options: &ImportOptions| import_sources_with(&imported, options);
+    if let Some(Source { name, text }) = own.first() {
+        return source_with(text, name, &options, &import);
+    }
+    let names = imported.iter().map(|file| file.name.clone());
+    source_with(&section_of(names.collect(), &options), "", &options, &import)
+}
+
+fn section_of(files: Vec<String>, options: &ImportOptions) -> String {
+    let only = options.only.iter().map(|node| format!("only = {}\n", Value::from(&**node)));
+    format!("[cluster]\nfrom = {}\n{}", Value::from(files), only.collect::<String>())
 }
 
 /// Reads the `[cluster]` and `[hosts]` tables of a TOML file and ignores the rest. File names in it
@@ -65,20 +86,23 @@ pub fn read_source(
 /// # Errors
 /// The TOML file, or a file that it names, is invalid. Errors include their locations.
 pub fn source_of_toml(text: &str, file: &str) -> Result<SourceCluster, ScenarioError> {
-    source_with(text, file, &ImportOptions::default())
+    source_with(text, file, &ImportOptions::default(), &import_files_with)
 }
+
+type Importer<'a> = dyn Fn(&[PathBuf], &ImportOptions) -> Result<Cluster, Vec<Diagnostic>> + 'a;
 
 fn source_with(
     text: &str,
     file: &str,
     options: &ImportOptions,
+    import: &Importer<'_>,
 ) -> Result<SourceCluster, ScenarioError> {
     let section = scenario::read_cluster(text, file)?;
     let files = cluster_files(&section, file);
     let options = import_options(&section, options);
     let imported = match files.as_slice() {
         [] => None,
-        files => Some(import_files_with(files, &options)?),
+        files => Some(import(files, &options)?),
     };
     if let Some([first, second, ..]) = imported.as_ref().map(|one| one.kafka_clusters.as_slice()) {
         let message = "these files describe several Kafka clusters";
@@ -101,6 +125,11 @@ fn source_with(
 }
 
 impl SourceCluster {
+    /// The `acks` in the settings of its producers.
+    pub fn written_acks(&self) -> Option<Acks> {
+        parse_acks(&self.cluster.clients.producer.get("acks")?.value).ok()
+    }
+
     /// The machines of the `[hosts]` table, each with its nodes.
     pub(super) fn declared_hosts(&self) -> Vec<(String, Vec<String>)> {
         let pattern = |value: Value| value.to_string().trim_matches('"').to_owned();

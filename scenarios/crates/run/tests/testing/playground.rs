@@ -1,6 +1,7 @@
 //! Actions by hand: they change the future, never the past, and the saved file repeats them.
 
 use rehearsal::playground::{Fork, ManualAction, Playground};
+use rehearsal::runner::RunObserver;
 use rehearsal::{Run, Scenario, TargetCluster};
 
 /// It has everything that an action could disturb: choices by the seed, a time relative to the end,
@@ -33,8 +34,9 @@ fn a_fork_has_the_same_past_and_its_file_repeats_it() {
         ManualAction::ExpireSession("kafka-1".into()),
     ];
     let fork = Fork { extra_minutes: 1, actions: actions.map(|action| (AT, action)).into() };
-    let (plain, _) = playground().run(&Fork::default(), 7).expect("it runs");
-    let (forked, file) = playground().run(&fork, 7).expect("it runs");
+    let (plain, _) =
+        playground().run(&Fork::default(), 7, &mut RunObserver::default()).expect("it runs");
+    let (forked, file) = playground().run(&fork, 7, &mut RunObserver::default()).expect("it runs");
     let past = |run: &Run| run.timeline[..run.timeline.partition_point(|it| it.at < AT)].to_vec();
     assert_eq!(past(&plain), past(&forked));
     assert_eq!(forked.clients[1].acknowledged, 1);
@@ -54,7 +56,9 @@ fn nodes_of_an_imported_cluster_have_their_own_names() {
     let cluster = TargetCluster::from(file).resolve(&script).expect("it fits");
     let playground = Playground { script, cluster, imported: vec![file.into()] };
     let actions = vec![(AT, ManualAction::Node("kill".into(), "cp-kafka-2".into()))];
-    let (run, file) = playground.run(&Fork { extra_minutes: 0, actions }, 1).expect("it runs");
+    let (run, file) = playground
+        .run(&Fork { extra_minutes: 0, actions }, 1, &mut RunObserver::default())
+        .expect("it runs");
     let saved = Scenario::parse(&file).expect("it is valid").assert_holds();
     assert_eq!(saved[0].fingerprint, run.fingerprint);
 }
@@ -67,7 +71,10 @@ fn wrong_actions_are_refused() {
         (2 * AT, ManualAction::Cut("zk-1".into(), "zk-2".into()), "after the end"),
     ] {
         let fork = Fork { extra_minutes: 0, actions: vec![(at, action)] };
-        let error = playground().run(&fork, 1).expect_err("it is wrong").to_string();
+        let error = playground()
+            .run(&fork, 1, &mut RunObserver::default())
+            .expect_err("it is wrong")
+            .to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -12,7 +12,7 @@ use kafka_wire::release::CoordinatorBehaviour;
 use kafka_wire::{ApiError, error};
 use m::consumer_group_describe_response as describe;
 use m::consumer_group_heartbeat_response as heartbeat;
-use machine::{Duration, Instant, SortedMap, SortedSet, defect};
+use machine::{Countdowns, Duration, Instant, SortedMap, SortedSet, Timeout, defect};
 
 use super::assignors::{Assignment, PartitionId, Subscriber, assign};
 use super::member::{
@@ -170,6 +170,13 @@ impl ConsumerGroup {
         };
         // An assignor of the user's own is not simulated.
         self.assignors.iter().copied().rev().max_by_key(votes).unwrap_or("uniform")
+    }
+
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        for member in self.members.values() {
+            let timeout = Timeout::GroupSession(member.metadata.client_id.clone());
+            countdowns.add(timeout, member.session_deadline.unwrap_or(Instant::NEVER));
+        }
     }
 }
 

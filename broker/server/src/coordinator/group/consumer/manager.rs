@@ -13,7 +13,7 @@ use kafka_wire::messages as m;
 use kafka_wire::record_batch::Record;
 use kafka_wire::release::CoordinatorBehaviour;
 use kafka_wire::{ApiError, Response, error};
-use machine::{Instant, SortedMap};
+use machine::{Countdowns, Instant, SortedMap};
 
 use super::group::ConsumerGroup;
 use super::member::STATIC_LEAVE_EPOCH;
@@ -224,6 +224,10 @@ impl DeferredResponse {
 
 /// Requests.
 impl ConsumerGroupManager {
+    pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
+        self.groups.values().for_each(|group| group.list_countdowns(countdowns));
+    }
+
     /// `GroupCoordinatorService.throwIfConsumerGroupHeartbeatRequestIsInvalid`
     pub fn validate(
         &self,

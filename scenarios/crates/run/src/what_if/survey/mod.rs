@@ -554,12 +554,12 @@ fn in_parallel<J: Sync, T: Send>(
         }
     };
     let cores = thread::available_parallelism().map_or(1, usize::from);
+    // This thread works too: a browser has no others.
     let mut results: Vec<(usize, T)> = thread::scope(|scope| {
-        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
-        workers
-            .into_iter()
-            .flat_map(|worker| worker.join().expect("a run does not panic"))
-            .collect()
+        let others: Vec<_> = (1..cores).map(|_| scope.spawn(work)).collect();
+        let own = work();
+        let others = others.into_iter().flat_map(|it| it.join().expect("a run does not panic"));
+        others.chain(own).collect()
     });
     results.sort_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()

@@ -1,0 +1,146 @@
+// The end of a lesson: its rule, and a challenge in the playground that the simulator marks.
+
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useEffect } from "preact/hooks";
+
+import { ask, type Fork } from "./backend";
+import type { LessonEntry } from "./contents";
+import { note, type Challenge, type Lesson } from "./course";
+import { active, open } from "./forks";
+import { say, t } from "./language";
+import { linkTo } from "./link";
+import { Live } from "./live";
+import { isPlaying } from "./playback";
+import { Inline, Paragraphs } from "./prose";
+import { moveTo } from "./state";
+
+interface Props {
+  entry: LessonEntry;
+  lesson: Lesson;
+  /** The link to what follows. */
+  children: ComponentChildren;
+}
+
+export function ChallengePage(props: Props) {
+  const { rule, source, challenge } = props.lesson;
+  return (
+    <>
+      <blockquote>
+        <Inline text={rule} />
+        {source && (
+          <details class="hint">
+            <summary>{t("Where to read it")}</summary>
+            {source}
+          </details>
+        )}
+      </blockquote>
+      {challenge ? <Attempt {...props} challenge={challenge} /> : props.children}
+    </>
+  );
+}
+
+interface Marks {
+  goals: boolean[];
+  is_solved: boolean;
+}
+
+/** As `Fork::moves`. */
+function movesOf({ actions }: Fork): number {
+  return actions.filter(([, action]) => !("produce" in action || "consume" in action)).length;
+}
+
+function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Challenge }) {
+  const options = useSignal(challenge.choices.map(() => 0));
+  const isOpen = useSignal(false);
+  const marked = useSignal<(Marks & { fork: Fork }) | undefined>(undefined);
+  const start = async () => {
+    const subject = { challenge: { lesson: entry.source, options: options.value } };
+    if (await open(linkTo(subject))) isOpen.value = true;
+  };
+  useEffect(() => void start(), [options.value]);
+  const fork = isOpen.value ? active.value.fork : undefined;
+  const marks = marked.value?.fork === fork ? marked.value : undefined;
+  const mark = async () => {
+    isPlaying.value = false;
+    const request = { lesson: entry.source, options: options.value, fork: fork! };
+    const answer = await ask<Marks>({ mark: request });
+    if (!answer) return;
+    marked.value = { ...answer, fork: fork! };
+    moveTo(Infinity);
+    if (answer.is_solved) note(lesson, "challenge", challenge.text, true, true);
+  };
+  const moves = fork ? movesOf(fork) : 0;
+  return (
+    <>
+      <div class="task">
+        <b>{t("Your turn")}</b>
+        <Paragraphs text={challenge.text} />
+      </div>
+      {fork && (
+        <Live>
+          <section class="challenge box" aria-label={t("Your turn")}>
+            {challenge.choices.map((choice, index) => (
+              <label>
+                <span>
+                  <Inline text={choice.text} />
+                </span>
+                <select
+                  onChange={({ currentTarget }) =>
+                    (options.value = options.value.with(index, currentTarget.selectedIndex))
+                  }
+                >
+                  {choice.options.map((option) => (
+                    <option>{say(option.text).replaceAll("`", "")}</option>
+                  ))}
+                </select>
+              </label>
+            ))}
+            <b>{t("Goals")}</b>
+            <ul class="goals">
+              {challenge.goals.map((goal, index) => (
+                <Goal isReached={marks?.goals[index]}>
+                  <Inline text={goal.text} />
+                </Goal>
+              ))}
+              {(challenge.moves > 0 || moves > 0) && (
+                <Goal isReached={moves > challenge.moves ? false : marks && true}>
+                  {t("Moves: {0} of at most {1}", moves, challenge.moves)}
+                </Goal>
+              )}
+            </ul>
+            <div class="row">
+              <button class={`button ${marks ? "" : "primary"}`} onClick={mark}>
+                {t("Run to the end, and mark it")}
+              </button>
+              <button class="plain" onClick={start}>
+                {t("Start again")}
+              </button>
+            </div>
+            <p role="status" class={marks?.is_solved ? "right" : "wrong"}>
+              {marks && (
+                <b>
+                  {t(marks.is_solved ? "Solved!" : "Not yet. Start again, or go back in time.")}
+                </b>
+              )}
+            </p>
+            {children}
+          </section>
+        </Live>
+      )}
+    </>
+  );
+}
+
+function Goal({ isReached, children }: { isReached?: boolean; children: ComponentChildren }) {
+  const look = isReached === undefined ? "quiet" : isReached ? "right" : "wrong";
+  const label = isReached === undefined ? undefined : t(isReached ? "Yes" : "No");
+  return (
+    <li>
+      <span class={look} role={label ? "img" : "none"} aria-label={label}>
+        {isReached === undefined ? "○" : isReached ? "✓" : "✕"}
+      </span>
+      <span>{children}</span>
+    </li>
+  );
+}

@@ -1,0 +1,279 @@
+// The way through a lesson: each step plays a part of a run, and some first ask what will happen.
+
+import { batch, useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect } from "preact/hooks";
+
+import { ChallengePage } from "./challenge";
+import { Figure } from "./cluster";
+import type { LessonEntry } from "./contents";
+import { lessons, loadLesson, loadScenes, note, type Lesson, type Scenes } from "./course";
+import { PlayButton, Time } from "./cursor-bar";
+import { useKeys } from "./keys";
+import { say, t } from "./language";
+import { encodeLink, linkTo } from "./link";
+import {
+  isAtEnd,
+  isPlaying,
+  isWaiting,
+  pace,
+  playOrPause,
+  prefersStillness,
+  scene,
+} from "./playback";
+import { Inline, Paragraphs } from "./prose";
+import { isForLearners } from "./sentence";
+import { cursor, moveTo, report, show } from "./state";
+
+/** The positions of the slider. */
+const NOTCHES = 200;
+
+/** `place` is the number of a step, or `end`. */
+export function LessonPage({ entry, place }: { entry: LessonEntry; place: string }) {
+  const lesson = useSignal<Lesson | undefined>(undefined);
+  useEffect(() => void loadLesson(entry.source).then((loaded) => (lesson.value = loaded)), []);
+  useLayoutEffect(() => {
+    isForLearners.value = true;
+    return () => void (isForLearners.value = false);
+  }, []);
+  const count = lesson.value?.steps.length ?? 0;
+  const index = place === "end" ? count : Math.min(Math.max(0, parseInt(place) - 1 || 0), count);
+  const address = (to: number) => `#lesson/${entry.name}/${to >= count ? "end" : to + 1}`;
+  const following = lessons.value[lessons.value.indexOf(entry) + 1];
+  const [back, next] = [
+    index > 0 ? address(index - 1) : "#lessons",
+    index < count ? address(index + 1) : following ? `#lesson/${following.name}` : "#lessons",
+  ];
+  const Heading = index === count && lesson.value?.challenge ? "h2" : "h1";
+  return (
+    <div class="lesson">
+      <div class="title">
+        <Heading tabIndex={-1}>{say(entry.title)}</Heading>
+        <nav class="steps" aria-label={t("Steps")}>
+          {Array.from({ length: count && count + 1 }, (_, to) => (
+            <a
+              href={address(to)}
+              aria-label={to < count ? t("Step {0}", to + 1) : t("Your turn")}
+              aria-current={to === index ? "step" : undefined}
+            />
+          ))}
+        </nav>
+      </div>
+      {lesson.value &&
+        (index < count ? (
+          <Step entry={entry} lesson={lesson.value} index={index} back={back} next={next} />
+        ) : (
+          <ChallengePage entry={entry} lesson={lesson.value}>
+            <a class="next" href={next}>
+              {following ? t("Next: {0}", say(following.title)) : t("All lessons")}
+            </a>
+          </ChallengePage>
+        ))}
+    </div>
+  );
+}
+
+interface StepProps {
+  entry: LessonEntry;
+  lesson: Lesson;
+  index: number;
+  back: string;
+  next: string;
+}
+
+function play(): void {
+  if (prefersStillness()) moveTo(scene.value!.to);
+  else isPlaying.value = true;
+}
+
+function Step({ entry, lesson, index, back, next }: StepProps) {
+  const step = lesson.steps[index]!;
+  /** The last step whose run has come. Its picture stays until the next one is there. */
+  const loaded = useSignal<(Scenes & { index: number }) | undefined>(undefined);
+  /** `null` if the learner only wants to see it. */
+  const predicted = useSignal<boolean | null | undefined>(undefined);
+  const hasEnded = useSignal(false);
+  const own = loaded.value?.index === index ? loaded.value : undefined;
+  const isAsking = step.prediction !== null && predicted.value === undefined;
+  const answer = own?.scenes.find((one) => one.step === index)!.answer;
+
+  useLayoutEffect(() => {
+    let isCurrent = true;
+    [predicted.value, hasEnded.value] = [undefined, false];
+    isWaiting.value = false;
+    loadScenes(entry.source, step.variant).then((scenes) => {
+      if (!scenes || !isCurrent) return;
+      const { from, to } = scenes.scenes.find((one) => one.step === index)!;
+      batch(() => {
+        scene.value = { from, to, show: step.show };
+        show(scenes.report, from);
+        loaded.value = { ...scenes, index };
+        if (!step.prediction) play();
+      });
+      const following = lesson.steps[index + 1];
+      if (following) loadScenes(entry.source, following.variant);
+    });
+    return () => void (isCurrent = isPlaying.value = false);
+  }, [index]);
+  const isOver = own !== undefined && !isAsking && isAtEnd.value;
+  useLayoutEffect(() => {
+    if (!isOver) return;
+    hasEnded.value = true;
+    if (step.prediction && typeof predicted.value === "boolean") {
+      note(lesson, index + 1, step.prediction.question, predicted.value, answer!);
+    }
+  }, [isOver]);
+
+  const predict = (guess: boolean | null) => {
+    if (!own || !isAsking) return;
+    predicted.value = guess;
+    play();
+  };
+  const stepIn = async () => {
+    const link = { ...linkTo({ scenario: own!.scenario }), time: cursor.value };
+    location.hash = await encodeLink(link);
+  };
+  return (
+    <div class="stage">
+      <div class="words">
+        <div aria-live="polite">
+          <Paragraphs text={step.text} />
+          {step.prediction && (
+            <div class={`question box ${isAsking ? "" : "answered"}`}>
+              <p id="question">
+                <Inline text={step.prediction.question} />
+              </p>
+              <div class="row" role="group" aria-labelledby="question">
+                {[true, false].map((guess) => (
+                  <button
+                    class="button"
+                    aria-pressed={predicted.value === guess}
+                    aria-disabled={!own || !isAsking}
+                    onClick={() => predict(guess)}
+                  >
+                    {t(guess ? "Yes" : "No")}
+                  </button>
+                ))}
+                {isAsking && (
+                  <button class="plain" onClick={() => predict(null)}>
+                    {t("Just show me")}
+                  </button>
+                )}
+              </div>
+            </div>
+          )}
+        </div>
+      </div>
+      <div class="outcome" aria-live="polite">
+        {step.prediction && own && hasEnded.value && (
+          <Outcome answer={answer!} predicted={predicted.value}>
+            <Paragraphs text={step.prediction.reason} />
+          </Outcome>
+        )}
+      </div>
+      <Turning back={back} next={next} isReady={hasEnded.value} onPlay={() => predict(null)} />
+      <div class="screen">
+        {loaded.value && <Figure key={step.variant} report={report.value} />}
+        {own &&
+          (isAsking ? <p class="before">{t("This is the moment before.")}</p> : <Transport />)}
+        {own && (
+          <details class="key-to-picture" open={index === 0}>
+            <summary>{t("How to read the picture")}</summary>
+            <p>
+              {t(
+                "A filled circle leads. A ring is a timeout that runs down. Each box is an entry of a log: pale until it is committed, and in the colour of the leader that wrote it. Everything that moves is a message; click one to see what it says.",
+              )}
+            </p>
+            <button class="plain" onClick={stepIn}>
+              {t("Step into this run, and change it")}
+            </button>
+          </details>
+        )}
+      </div>
+    </div>
+  );
+}
+
+interface OutcomeProps {
+  answer: boolean;
+  predicted: boolean | null | undefined;
+  children: ComponentChildren;
+}
+
+function Outcome({ answer, predicted, children }: OutcomeProps) {
+  return (
+    <>
+      <p class="answer">
+        <b>{t(answer ? "Yes" : "No")}</b>{" "}
+        {predicted === answer && <span class="right">✓ {t("as you predicted")}</span>}
+        {predicted === !answer && <span class="wrong">✕ {t("not as you predicted")}</span>}
+      </p>
+      {children}
+    </>
+  );
+}
+
+interface TurningProps {
+  back: string;
+  next: string;
+  isReady: boolean;
+  onPlay: () => void;
+}
+
+/** The ways to the other steps. A presenter's remote control sends PageDown and PageUp. */
+function Turning({ back, next, isReady, onPlay }: TurningProps) {
+  const forward = () => (location.hash = next);
+  useKeys({
+    ArrowRight: forward,
+    ArrowLeft: () => (location.hash = back),
+    PageUp: () => (location.hash = back),
+    PageDown: () => (isReady || isPlaying.value ? forward() : (onPlay(), play())),
+  });
+  return (
+    <nav class="row turning" aria-label={t("Lesson")}>
+      <a class="button" href={back}>
+        {t("Back")}
+      </a>
+      <a class={`button next ${isReady ? "primary" : ""}`} href={next}>
+        {t("Next")}
+      </a>
+    </nav>
+  );
+}
+
+/** Shows the next or the previous message of the slow motion, in the middle of its way. */
+function stepToMessage(by: 1 | -1): void {
+  isPlaying.value = false;
+  const now = pace.value.screenAt(cursor.value);
+  const middles = pace.value.featured.map(({ start, end }) => (start + end) / 2);
+  // Messages that travel together are one step.
+  const ahead = middles.filter((middle) => (middle - now) * by > 200);
+  moveTo(pace.value.timeAt(by === 1 ? Math.min(...ahead) : Math.max(...ahead)));
+}
+
+function Transport() {
+  useKeys({ p: playOrPause, ",": () => stepToMessage(-1), ".": () => stepToMessage(1) });
+  const length = pace.value.screenAt(scene.value!.to);
+  return (
+    <div class="transport">
+      <PlayButton />
+      <button aria-label={t("Previous message")} onClick={() => stepToMessage(-1)}>
+        ‹
+      </button>
+      <button aria-label={t("Next message")} onClick={() => stepToMessage(1)}>
+        ›
+      </button>
+      <input
+        type="range"
+        aria-label={t("Time")}
+        max={NOTCHES}
+        value={(NOTCHES * pace.value.screenAt(cursor.value)) / length}
+        onInput={(event) => {
+          isPlaying.value = false;
+          moveTo(pace.value.timeAt((event.currentTarget.valueAsNumber / NOTCHES) * length));
+        }}
+      />
+      <Time />
+    </div>
+  );
+}

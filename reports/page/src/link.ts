@@ -1,0 +1,82 @@
+// A run in the fragment of an address, which no server gets to see:
+// `#run/seed=7&t=25.5&version=0.2.0&fingerprint=…&of=…`. `of` is compressed JSON.
+//
+// A link comes from a stranger. Its parts are only ever shown as text, or given to the simulator.
+
+import type { Fork, Subject } from "./backend";
+
+/** A longer content is refused before it is unpacked in full. */
+const CONTENT_BYTES_MAX = 1 << 20;
+/** How many runs a link can have, for comparisons, and how many actions each of them. */
+export const FORKS_MAX = 8;
+const ACTIONS_MAX = 500;
+
+export interface Link {
+  subject: Subject;
+  forks: Fork[];
+  /** The index of the fork that is shown. */
+  active: number;
+  seed?: string;
+  /** In µs. */
+  time?: number;
+  /** Of the simulator that has made the link, and of the run that it got. */
+  version?: string;
+  fingerprint?: string;
+}
+
+export function linkTo(subject: Subject): Link {
+  return { subject, forks: [{ extra_minutes: 0, actions: [] }], active: 0 };
+}
+
+export async function encodeLink({ subject, forks, active, time, ...rest }: Link): Promise<string> {
+  const json = new Blob([JSON.stringify({ subject, forks, active })]).stream();
+  const packed = await new Response(json.pipeThrough(new CompressionStream("deflate"))).bytes();
+  const base64 = btoa(Array.from(packed, (byte) => String.fromCharCode(byte)).join(""));
+  const of = base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  const parts = Object.entries({ ...rest, t: time && Math.floor(time) / 1e6, of });
+  const given = parts.filter(([, value]) => value !== undefined);
+  return `#run/${given.map((part) => part.join("=")).join("&")}`;
+}
+
+/** Throws if the text is not a link. */
+export async function decodeLink(query: string): Promise<Link> {
+  const parts = new URLSearchParams(query);
+  const { subject, forks, active } = JSON.parse(await unpack(parts.get("of")!));
+  const isFork = (fork: Fork) => Array.isArray(fork.actions) && fork.actions.length <= ACTIONS_MAX;
+  const isValid = Array.isArray(forks) && forks.length <= FORKS_MAX && forks.every(isFork);
+  if (!isValid || !Number.isInteger(active) || !forks[active] || !subject) {
+    throw new Error("not a link");
+  }
+  const text = (name: string) => /^[\w.-]{1,24}$/.exec(parts.get(name) ?? "")?.[0];
+  const time = Math.round(Number(parts.get("t") ?? NaN) * 1e6);
+  return {
+    subject,
+    forks,
+    active,
+    seed: parts.get("seed")?.slice(0, 24),
+    time: Number.isFinite(time) ? Math.max(0, time) : undefined,
+    version: text("version"),
+    fingerprint: text("fingerprint"),
+  };
+}
+
+async function unpack(of: string): Promise<string> {
+  const binary = atob(of.replaceAll("-", "+").replaceAll("_", "/"));
+  const packed = Uint8Array.from(binary, (letter) => letter.charCodeAt(0));
+  // A decompressor unpacks all of a piece at once, and one byte can stand for a thousand.
+  let [start, length] = [0, 0];
+  const pieces = new ReadableStream({
+    pull(queue) {
+      if (start >= packed.length) queue.close();
+      else queue.enqueue(packed.subarray(start, (start += 1024)));
+    },
+  });
+  const limit = new TransformStream<Uint8Array, Uint8Array>({
+    transform(piece, queue) {
+      if ((length += piece.length) > CONTENT_BYTES_MAX) throw new Error("too long");
+      queue.enqueue(piece);
+    },
+  });
+  const unpacked = pieces.pipeThrough(new DecompressionStream("deflate")).pipeThrough(limit);
+  return new Response(unpacked).text();
+}

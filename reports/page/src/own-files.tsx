@@ -1,0 +1,89 @@
+// `rehearsal what-if` for files that are dropped or pasted on the page.
+
+import { signal, useSignal } from "@preact/signals";
+
+import { ask, cancel, type Source } from "./backend";
+import { FileInput } from "./file-input";
+import { t } from "./language";
+
+export const ownFiles = signal<Source[]>([]);
+/** The page of `reports/src/survey`. */
+const answer = signal<string | undefined>(undefined);
+
+async function setFiles(files: Source[]): Promise<void> {
+  cancel();
+  ownFiles.value = files;
+  answer.value = undefined;
+  if (files.length > 0) answer.value = (await ask<{ page: string }>({ "what-if": files }))?.page;
+}
+
+/** The second `zoo.cfg` gets the same folder as the second `myid`, and so on. */
+function add(files: Source[]): void {
+  const all = [...ownFiles.value];
+  for (const { name, text } of files) {
+    let free = name;
+    for (let copy = 2; all.some((one) => one.name === free); copy++) free = `${copy}/${name}`;
+    all.push({ name: free, text });
+  }
+  setFiles(all);
+}
+
+export function OwnFiles() {
+  const pasted = useSignal("");
+  const addPasted = () => {
+    add([
+      {
+        name: /^\s*\[cluster\]/m.test(pasted.value) ? "pasted.toml" : "pasted",
+        text: pasted.value,
+      },
+    ]);
+    pasted.value = "";
+  };
+  return (
+    <>
+      <h1 tabIndex={-1}>{t("What can your cluster lose?")}</h1>
+      <p class="lead">
+        {t("Your files stay on this computer, and your real cluster is never touched.")}
+      </p>
+      <div class="inputs">
+        <FileInput onFiles={add}>
+          <b>{t("Drop files or folders here, or choose files")}</b>
+          <span class="hint">
+            {t("Docker Compose, Strimzi, Helm values, Terraform, server.properties, a snapshot")}
+          </span>
+        </FileInput>
+        <div>
+          <textarea
+            aria-label={t("Or paste a file")}
+            placeholder={t("Or paste a file")}
+            spellcheck={false}
+            value={pasted.value}
+            onInput={(event) => (pasted.value = event.currentTarget.value)}
+          />
+          <button class="button" disabled={!pasted.value.trim()} onClick={addPasted}>
+            {t("Add")}
+          </button>
+        </div>
+      </div>
+      <div class="row">
+        {ownFiles.value.map((file) => (
+          <button
+            class="button"
+            aria-label={t("Remove {0}", file.name)}
+            onClick={() => setFiles(ownFiles.value.filter((one) => one !== file))}
+          >
+            {file.name} ✕
+          </button>
+        ))}
+        {answer.value && (
+          <a class="button primary" href="#run/files">
+            {t("Break it by hand")}
+          </a>
+        )}
+      </div>
+      {answer.value && (
+        <iframe title={t("The answer")} sandbox="allow-scripts" srcdoc={answer.value} />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,233 @@
+// Where the nodes are drawn: in rows by their kind, and in columns by zone and by the side of a
+// split network.
+
+import type { Story } from "../report";
+import type { Node } from "./nodes";
+
+/** The least and the most room for one node. */
+const SLOT = { narrowest: 104, widest: 210 };
+/** The room for messages beside a node, on the side without its text. */
+const OPEN = { servers: 62, brokers: 70, clients: 56 };
+export const RADIUS = { servers: 24, brokers: 24, clients: 17 };
+/** From the edge of a node to its logs, and from one log to the next. */
+export const TEXT_HEIGHT = 63;
+export const LOG_HEIGHT = 19;
+const GAP = { zones: 8, sides: 30 };
+/** Between the two directions of a link. */
+const APART = 26;
+const HEADING = 22;
+/** A column of this width has room for servers in a circle. */
+const CIRCLE_WIDTH = 300;
+
+export interface Point {
+  x: number;
+  y: number;
+}
+
+export interface Place extends Point {
+  /** The width that its text may have. */
+  room: number;
+  /** Its text is above it, out of the way of its messages. */
+  isUpper: boolean;
+}
+
+export interface Layout {
+  places: Map<string, Place>;
+  zones: { name: string; x: number; width: number }[];
+  zonesEnd: number;
+  /** Where the network is split. */
+  tears: number[];
+  height: number;
+}
+
+export type IsCut = (from: Node, to: Node) => boolean;
+
+export function cutsAt(story: Story, time: number): IsCut {
+  const open = story.cuts.filter(
+    (cut) => cut.at <= time && (time < cut.until || cut.until === story.end),
+  );
+  const pairs = new Set(open.map((cut) => `${cut.from} ${cut.to}`));
+  return (from, to) => pairs.size > 0 && pairs.has(`${from.host} ${to.host}`);
+}
+
+/** Servers and brokers are on one side if links lead from one to the other. */
+export function sidesOf(nodes: Node[], isCut: IsCut): Map<string, number> {
+  const isLinked = (one: Node, other: Node) => !isCut(one, other) || !isCut(other, one);
+  const servers = nodes.filter((node) => node.tier !== "clients");
+  const sides = new Map<string, number>();
+  let count = 0;
+  for (const first of servers) {
+    if (sides.has(first.id)) continue;
+    sides.set(first.id, count);
+    for (const open = [first]; open.length > 0;) {
+      const next = open.pop()!;
+      const linked = servers.filter((one) => !sides.has(one.id) && isLinked(next, one));
+      linked.forEach((one) => sides.set(one.id, count));
+      open.push(...linked);
+    }
+    count += 1;
+  }
+  // A client is drawn on the side of which it reaches the most.
+  for (const client of nodes.filter((node) => node.tier === "clients")) {
+    const reached = Array.from({ length: count }, () => 0);
+    servers.filter((one) => isLinked(client, one)).forEach((one) => reached[sides.get(one.id)!]!++);
+    sides.set(client.id, Math.max(0, reached.indexOf(Math.max(...reached))));
+  }
+  return sides;
+}
+
+interface Column {
+  side: number;
+  zone: string;
+  nodes: Node[];
+  x: number;
+  width: number;
+}
+
+function columnsOf(story: Story, nodes: Node[], sides: Map<string, number>, width: number) {
+  const zones = new Map(story.zones.flatMap(([zone, names]) => names.map((name) => [name, zone])));
+  const group = (usesSides: boolean, usesZones: boolean) => {
+    const columns: Column[] = [];
+    for (const node of nodes.filter((one) => one.tier !== "clients")) {
+      const side = usesSides ? sides.get(node.id)! : 0;
+      const zone = (usesZones && zones.get(node.id)) || "";
+      let column = columns.find((one) => one.side === side && one.zone === zone);
+      if (!column) columns.push((column = { side, zone, nodes: [], x: 0, width: 0 }));
+      column.nodes.push(node);
+    }
+    return columns.sort(
+      (one, other) => one.side - other.side || one.zone.localeCompare(other.zone),
+    );
+  };
+  // On a narrow screen the zones go first, and then the sides.
+  const fits = (columns: Column[]) => columns.length * SLOT.narrowest <= width;
+  const columns = [group(true, true), group(true, false)].find(fits) ?? group(false, false);
+
+  const gapBefore = (index: number) =>
+    index === 0 ? 0 : columns[index - 1]!.side === columns[index]!.side ? GAP.zones : GAP.sides;
+  const gaps = columns.reduce((sum, _, index) => sum + gapBefore(index), 0);
+  const weights = columns.map((column) =>
+    Math.max(...["servers", "brokers"].map((tier) => inTier(column.nodes, tier).length)),
+  );
+  const total = weights.reduce((sum, weight) => sum + weight, 0);
+  const least = Math.min(SLOT.narrowest, (width - gaps) / columns.length);
+  const even = (width - gaps) / total >= least;
+  const spare = width - gaps - columns.length * least;
+  let x = 0;
+  for (const [index, column] of columns.entries()) {
+    const weight = weights[index]!;
+    column.x = x + gapBefore(index);
+    column.width = even ? ((width - gaps) * weight) / total : least + (spare * weight) / total;
+    x = column.x + column.width;
+  }
+  return columns;
+}
+
+function inTier(nodes: Node[], tier: string): Node[] {
+  return nodes.filter((node) => node.tier === tier);
+}
+
+export function layoutOf(story: Story, nodes: Node[], isCut: IsCut, width: number): Layout {
+  const sides = sidesOf(nodes, isCut);
+  const columns = columnsOf(story, nodes, sides, width);
+  const places: Layout["places"] = new Map();
+  /** From the middle of a node to the end of its logs. */
+  const textOf = (row: Node[]) =>
+    RADIUS[row[0]!.tier] +
+    TEXT_HEIGHT +
+    LOG_HEIGHT * Math.max(...row.map((one) => one.logs.length));
+
+  /** Returns where the rows end. */
+  const placeInRows = (all: Node[], x: number, room: number, top: number): number => {
+    const rows = Math.ceil(all.length / Math.max(1, Math.floor(room / SLOT.narrowest)));
+    const perRow = Math.ceil(all.length / rows);
+    const slot = Math.min(SLOT.widest, room / perRow);
+    for (let first = 0; first < all.length; first += perRow) {
+      const row = all.slice(first, first + perRow);
+      const { tier } = row[0]!;
+      const isUpper = tier === "servers" && first === 0 && (rows > 1 || story.brokers.length > 0);
+      const left = x + (room - row.length * slot) / 2;
+      const y = top + (isUpper ? textOf(row) + 6 : OPEN[tier]);
+      for (const [at, { id }] of row.entries()) {
+        places.set(id, { x: left + (at + 0.5) * slot, y, room: slot, isUpper });
+      }
+      top += textOf(row) + OPEN[tier];
+    }
+    return top;
+  };
+  const placeInCircle = (all: Node[], x: number, room: number, top: number): number => {
+    const across = Math.min(room / 2 - 62, 130 + 20 * all.length);
+    const down = (room > 2 * CIRCLE_WIDTH ? 74 : 50) + (all.length > 5 ? 70 : 11 * all.length);
+    // With an even number, two share the top.
+    const angles = all.map((_, at) => (Math.PI * (2 * at - 1 + (all.length % 2))) / all.length);
+    const y = (angle: number) =>
+      top + textOf(all) + down * (Math.cos(angles[0]!) - Math.cos(angle));
+    for (const [index, angle] of angles.entries()) {
+      const place = { x: x + room / 2 + across * Math.sin(angle), y: y(angle) };
+      places.set(all[index]!.id, {
+        ...place,
+        room: Math.min(across, 160),
+        isUpper: Math.cos(angle) > 0.1,
+      });
+    }
+    return Math.max(...angles.map(y)) + textOf(all);
+  };
+
+  const hasZones = columns.some((column) => column.zone);
+  let top = hasZones ? HEADING : 0;
+  for (const tier of ["servers", "brokers"]) {
+    const bottoms = columns.map(({ nodes, x, width }) => {
+      const all = inTier(nodes, tier);
+      const isRound = !hasZones && story.brokers.length === 0 && all.length >= 3 && all.length <= 7;
+      const needed = CIRCLE_WIDTH + (all.length > 5 ? 120 : 0);
+      return (isRound && width >= needed ? placeInCircle : placeInRows)(all, x, width, top);
+    });
+    top = Math.max(top, ...bottoms);
+  }
+  if (hasZones) top += GAP.zones + 4;
+  const zonesEnd = top;
+  const spans = [...new Set(columns.map((column) => column.side))].map((side) => {
+    const own = columns.filter((column) => column.side === side);
+    return { side, x: own[0]!.x, end: own.at(-1)!.x + own.at(-1)!.width };
+  });
+  const bottoms = spans.map(({ side, x, end }) => {
+    const isHere = (node: Node) => spans.length === 1 || sides.get(node.id) === side;
+    return placeInRows(inTier(nodes, "clients").filter(isHere), x, end - x, top);
+  });
+  return {
+    places,
+    zones: columns
+      .filter((one) => one.zone)
+      .map(({ zone, x, width }) => ({ name: zone, x, width })),
+    zonesEnd,
+    tears: spans.slice(1).map(({ x }) => x - GAP.sides / 2),
+    height: Math.max(top, ...bottoms),
+  };
+}
+
+/**
+ * The way from one node to another, as a quadratic curve. The two directions keep apart, and in a
+ * row it passes the nodes in between on the side without their text.
+ */
+export function wayBetween(from: Place, to: Place) {
+  const [dx, dy] = [to.x - from.x, to.y - from.y];
+  const length = Math.hypot(dx, dy) || 1;
+  const passesOthers = length > 1.5 * from.room;
+  const arc = Math.abs(dy) < 1 ? (passesOthers ? 84 : 22) : 0;
+  const lift = from.isUpper ? -arc : arc;
+  const bend = {
+    x: (from.x + to.x) / 2 - (dy / length) * APART,
+    y: (from.y + to.y) / 2 + (dx / length) * APART - lift,
+  };
+  const edge = (node: Point): Point => {
+    const part = (RADIUS.servers + 12) / (Math.hypot(bend.x - node.x, bend.y - node.y) || 1);
+    return { x: node.x + (bend.x - node.x) * part, y: node.y + (bend.y - node.y) * part };
+  };
+  const [start, end] = [edge(from), edge(to)];
+  const along = (key: "x" | "y", part: number) =>
+    (1 - part) ** 2 * start[key] + 2 * part * (1 - part) * bend[key] + part ** 2 * end[key];
+  return {
+    path: `M${start.x} ${start.y}Q${bend.x} ${bend.y} ${end.x} ${end.y}`,
+    at: (part: number): Point => ({ x: along("x", part), y: along("y", part) }),
+  };
+}

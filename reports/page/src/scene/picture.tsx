@@ -1,0 +1,365 @@
+// The moving picture: nodes with their timers and logs, and the messages between them.
+
+import { useSignal } from "@preact/signals";
+import { useEffect, useRef } from "preact/hooks";
+
+import { asButton } from "../keys";
+import { t } from "../language";
+import { fit, textWidth } from "../measure";
+import { prefersStillness, scene } from "../playback";
+import { brokerColour, grouped, type Report, type Story } from "../report";
+import { isForLearners } from "../sentence";
+import { cursor } from "../state";
+import type { Flight } from "./flights";
+import { cutsAt, layoutOf, LOG_HEIGHT, RADIUS, TEXT_HEIGHT, wayBetween } from "./layout";
+import type { IsCut, Layout, Place, Point } from "./layout";
+import { CELLS, nodesAt, type Log, type Node } from "./nodes";
+import type { Pace, ShownFlight } from "./pace";
+import { labelOf, sentenceOf } from "./words";
+
+/** How long the place is marked at which a message was lost, in ms. */
+const LINGER = 600;
+/** More messages in slow motion than this are drawn without their labels. */
+const LABELS_MAX = 8;
+/** The labels of messages that take the same way within this many ms are stacked. */
+const TOGETHER = 250;
+/** More cut links than this are only drawn for a selected node. */
+const CUTS_MAX = 24;
+
+/** Makes nodes and links buttons. */
+export interface Hands {
+  selected: string;
+  onNode: (id: string) => void;
+  onLink: (from: string, to: string, isCut: boolean) => void;
+}
+
+interface PictureProps {
+  report: Report;
+  pace: Pace;
+  width: number;
+  /** How much larger than usual everything is drawn. */
+  zoom: number;
+  hands?: Hands;
+  onMessage: (flight: Flight) => void;
+}
+
+export function Picture({ report, pace, width, zoom, hands, onMessage }: PictureProps) {
+  const { story } = report;
+  const time = cursor.value;
+  const screen = pace.screenAt(time);
+  const flights = pace.flightsAt(screen, LINGER);
+  const featured = flights.filter((one) => one.isFeatured).map((one) => one.flight);
+  const nodes = nodesAt(report, time, {
+    isLesson: isForLearners.value,
+    featured,
+    purposes: scene.value?.show ?? [],
+  });
+  const isCut = cutsAt(story, time);
+  const layout = layoutOf(story, nodes, isCut, width / zoom);
+  const places = useGlide(layout.places);
+  // What is below the picture stays where it is.
+  const tallest = useRef({ width, height: 0 });
+  const kept = tallest.current.width === width ? tallest.current.height : 0;
+  const { height } = (tallest.current = { width, height: Math.max(kept, layout.height) });
+  const moving = flights.filter((one) => one.isFeatured && screen < one.end).length;
+  return (
+    <svg
+      class="picture"
+      width={width}
+      height={height * zoom}
+      viewBox={`0 0 ${width / zoom} ${height}`}
+      role={hands ? "group" : "img"}
+      aria-label={hands ? undefined : nodes.map(describe).join("; ")}
+    >
+      {layout.zones.map(({ name, x, width }) => (
+        <g class="zone">
+          <rect x={x} y={0} width={width} height={layout.zonesEnd} rx={14} />
+          <text x={x + 12} y={19}>
+            {fit(t("zone {0}", name), width - 20)}
+          </text>
+        </g>
+      ))}
+      {layout.tears.map((x) => (
+        <path class="tear" d={zigzag(x, layout.height)} />
+      ))}
+      {nodes.map((node) => (
+        <NodeView key={node.id} node={node} place={places.get(node.id)!} hands={hands} />
+      ))}
+      <Links nodes={nodes} places={places} tears={layout.tears} isCut={isCut} hands={hands} />
+      {flights.map((shown) => {
+        const [from, to] = [places.get(shown.flight.from), places.get(shown.flight.to)];
+        const isBeside = ({ flight, start, isFeatured }: ShownFlight) =>
+          isFeatured &&
+          flight.index < shown.flight.index &&
+          flight.from === shown.flight.from &&
+          flight.to === shown.flight.to &&
+          shown.start - start < TOGETHER;
+        const rank = shown.isFeatured ? flights.filter(isBeside).length : 0;
+        const props = { shown, screen, rank, story, tears: layout.tears, onMessage };
+        const hasLabel = shown.isFeatured && moving <= LABELS_MAX;
+        const key = shown.flight.index;
+        return (
+          from && to && <Message key={key} from={from} to={to} hasLabel={hasLabel} {...props} />
+        );
+      })}
+    </svg>
+  );
+}
+
+function describe({ id, role, note, look }: Node): string {
+  const text = look === "down" ? t("down") : [role, note].filter(Boolean).join(", ");
+  return `${id}: ${text}`;
+}
+
+function zigzag(x: number, height: number): string {
+  return `M${x - 4} 2${"l8 11l-8 11".repeat(Math.floor(height / 22))}`;
+}
+
+/** Lets nodes glide to their places, instead of jumping. */
+function useGlide(targets: Layout["places"]): Layout["places"] {
+  const last = useRef<Layout["places"]>(new Map());
+  const frame = useSignal(0);
+  const places: Layout["places"] = new Map();
+  let isMoving = false;
+  for (const [id, target] of targets) {
+    const { x, y } = last.current.get(id) ?? target;
+    const hasArrived = Math.hypot(target.x - x, target.y - y) < 0.5 || prefersStillness();
+    const next = { ...target, x: x + (target.x - x) * 0.16, y: y + (target.y - y) * 0.16 };
+    places.set(id, hasArrived ? target : next);
+    isMoving ||= !hasArrived;
+  }
+  last.current = places;
+  const count = frame.value;
+  useEffect(() => {
+    if (isMoving) frame.value = count + 1;
+  });
+  return places;
+}
+
+interface NodeProps {
+  node: Node;
+  place: Place;
+  hands?: Hands;
+}
+
+function NodeView({ node, place, hands }: NodeProps) {
+  const { id, tier, look, timer, count } = node;
+  const radius = RADIUS[tier];
+  const ring = radius + 7;
+  const room = place.room - 6;
+  const isAlarming = timer?.isAlarming || node.isNoteAlarming;
+  const role = look === "down" && tier !== "clients" ? t("down") : node.role;
+  const note = timer?.isAlarming ? timer.text : node.note;
+  const textHeight = TEXT_HEIGHT + node.logs.length * LOG_HEIGHT;
+  // A count or a timer takes the second line, and what stood there moves up if there is room.
+  const both = `${role}, ${node.note}`;
+  const first = (count || timer?.isAlarming) && node.note && textWidth(both) <= room ? both : role;
+  return (
+    <g
+      class={`node ${tier} is-${look} ${node.broker === undefined ? "" : brokerColour(node.broker)}`}
+      transform={`translate(${place.x} ${place.y})`}
+      aria-pressed={hands && hands.selected === id}
+      {...(hands && asButton(describe(node), () => hands.onNode(id)))}
+    >
+      {hands && (
+        <rect
+          class="target"
+          x={-ring}
+          y={place.isUpper ? -ring - textHeight : 0}
+          width={2 * ring}
+          height={ring + textHeight}
+        />
+      )}
+      <circle class="target" r={ring + 3} />
+      {timer && <circle class="track" r={ring} />}
+      {timer && (
+        <circle
+          class={`timer ${timer.isAlarming ? "alarming" : ""}`}
+          r={ring}
+          pathLength={1}
+          stroke-dasharray={`${timer.left} 1`}
+          transform="rotate(-90)"
+        />
+      )}
+      <circle class="body" r={radius} />
+      <text class="mark" y={6}>
+        {look === "down" ? "✕" : look === "paused" ? "❙❙" : node.mark}
+      </text>
+      <g transform={`translate(0 ${place.isUpper ? -radius - textHeight - 15 : radius})`}>
+        <text class="title" y={24}>
+          {fit(id, room / 1.12)}
+        </text>
+        <text y={39}>{fit(first, room + 4)}</text>
+        {count ? (
+          <Pill
+            look={`count ${count.isEnough ? "enough" : ""}`}
+            at={{ x: 0, y: 53 }}
+            text={count.isEnough ? `✓ ${count.text}` : count.text}
+          />
+        ) : (
+          <text class={isAlarming ? "alarming" : ""} y={55}>
+            {fit(note ?? "", room + 4)}
+          </text>
+        )}
+        {node.logs.map((log, index) => (
+          <LogView log={log} y={TEXT_HEIGHT + 4 + index * LOG_HEIGHT} room={room} />
+        ))}
+      </g>
+    </g>
+  );
+}
+
+function LogView({ log, y, room }: { log: Log; y: number; room: number }) {
+  const step = Math.min(12, (room - 20) / CELLS);
+  const left = (-step * CELLS) / 2;
+  const before = log.name ?? (log.first > 0 && log.lacks === undefined && "…");
+  const hasWatermark = log.watermark >= 0 && log.end > 0 && log.lacks === undefined;
+  return (
+    <g class="log" transform={`translate(${left} ${y})`}>
+      {before && (
+        <text x={-7} y={10.5}>
+          {before}
+        </text>
+      )}
+      {log.lacks !== undefined && (
+        <text x={(step * CELLS) / 2} y={10.5}>
+          {t(room < 130 ? "{0} behind" : "{0} entries behind", grouped(log.lacks))}
+        </text>
+      )}
+      {log.cells.map((cell, index) => {
+        if (log.lacks !== undefined) return null;
+        const isEntry = typeof cell === "object";
+        const colour = isEntry && cell.broker !== undefined ? brokerColour(cell.broker) : "";
+        const look = isEntry ? (cell.isCommitted ? "committed" : "written") : (cell ?? "empty");
+        const [x, width] = [index * step + 1.25, step - 2.5];
+        if (isEntry && cell.marker) {
+          return (
+            <text class="marker" x={x + width / 2} y={11}>
+              {cell.marker}
+            </text>
+          );
+        }
+        return <rect class={`cell is-${look} ${colour}`} x={x} width={width} height={13} rx={2} />;
+      })}
+      {hasWatermark && <path class="watermark" d={`M${log.watermark * step} -2.5v18`} />}
+    </g>
+  );
+}
+
+function Pill({ look, at, text }: { look: string; at: Point; text: string }) {
+  const width = textWidth(text) * 1.06 + 16;
+  return (
+    <g class={`pill ${look}`} transform={`translate(${at.x} ${at.y})`}>
+      <rect x={-width / 2} y={-9.5} width={width} height={19} rx={9.5} />
+      <text y={4.2}>{text}</text>
+    </g>
+  );
+}
+
+interface LinksProps {
+  nodes: Node[];
+  places: Layout["places"];
+  tears: number[];
+  isCut: IsCut;
+  hands?: Hands;
+}
+
+/** The cut links that no tear explains. A selected node shows all of its own, and no others. */
+function Links({ nodes, places, tears, isCut, hands }: LinksProps) {
+  const selected = nodes.find((node) => node.id === hands?.selected);
+  const links = (selected ? [selected] : nodes).flatMap((from) =>
+    nodes.flatMap((to) => {
+      const isShown = selected
+        ? to.host !== from.host
+        : isCut(from, to) &&
+          (!isCut(to, from) || from.host < to.host) &&
+          tearBetween(places.get(from.id)!, places.get(to.id)!, tears) === undefined;
+      return isShown ? [{ from, to }] : [];
+    }),
+  );
+  if (!selected && links.length > CUTS_MAX) return null;
+  return links.map(({ from, to }) => {
+    const way = wayBetween(places.get(from.id)!, places.get(to.id)!);
+    const cut = isCut(from, to);
+    const label = t(
+      cut ? "Heal the link between {0} and {1}" : "Cut the link from {0} to {1}",
+      from.id,
+      to.id,
+    );
+    const hasArrow = selected !== undefined || !isCut(to, from);
+    const [tip, before, middle] = [way.at(0.93), way.at(0.9), way.at(0.5)];
+    const angle = (Math.atan2(tip.y - before.y, tip.x - before.x) * 180) / Math.PI;
+    const button = hands && asButton(label, () => hands.onLink(from.id, to.id, cut));
+    return (
+      <g key={`${from.id} ${to.id}`} class={`link ${cut ? "cut" : ""}`} {...button}>
+        {hands && <title>{label}</title>}
+        {hands && !hasArrow && <path class="target" d={way.path} />}
+        <path d={way.path} />
+        {cut && <Cross at={middle} />}
+        {hasArrow && (
+          <g transform={`translate(${tip.x} ${tip.y}) rotate(${angle})`}>
+            {hands && <circle r={10} />}
+            <path class="cross" d="M-2 -4l4 4l-4 4" />
+          </g>
+        )}
+      </g>
+    );
+  });
+}
+
+function Cross({ at }: { at: Point }) {
+  return <path class="cross" d={`M${at.x - 5} ${at.y - 5}l10 10m0 -10l-10 10`} />;
+}
+
+/** The part of the way after which the first tear comes. */
+function tearBetween(from: Point, to: Point, tears: number[]): number | undefined {
+  const parts = tears.map((x) => (x - from.x) / (to.x - from.x));
+  return parts.filter((part) => part > 0 && part < 1).sort()[0];
+}
+
+interface MessageProps {
+  shown: ShownFlight;
+  screen: number;
+  from: Place;
+  to: Place;
+  tears: number[];
+  hasLabel: boolean;
+  /** How many others travel with it, and have their labels above its own. */
+  rank: number;
+  story: Story;
+  onMessage: (flight: Flight) => void;
+}
+
+function Message(props: MessageProps) {
+  const { shown, screen, from, to, tears, hasLabel, rank, story, onMessage } = props;
+  const { flight, start, end, isFeatured } = shown;
+  const way = wayBetween(from, to);
+  const reach = flight.fate === "cut" ? (tearBetween(from, to, tears) ?? 0.5) : 1;
+  const at = way.at(reach * Math.min(1, (screen - start) / (end - start)));
+  if (screen >= end) {
+    const isLost = flight.fate === "cut" || flight.fate === "unheard";
+    const opacity = (isFeatured ? 1 : 0.6) * (1 - (screen - end) / LINGER);
+    return !isLost ? null : (
+      <g class="lost-message" opacity={opacity}>
+        <Cross at={at} />
+      </g>
+    );
+  }
+  const isRefusal = flight.kind === "refusal" || flight.kind === "no";
+  const look = `is-${isRefusal ? "refusal" : flight.purpose} ${flight.is_answer ? "answer" : ""}`;
+  return (
+    <g
+      class={`message ${look} ${isFeatured ? "featured" : ""}`}
+      onPointerDown={() => onMessage(flight)}
+    >
+      <title>{sentenceOf(flight, story)}</title>
+      {isFeatured && <path class="way" d={way.path} />}
+      <circle class="target" cx={at.x} cy={at.y} r={14} />
+      {hasLabel ? (
+        <Pill look="" at={{ x: at.x, y: at.y + 21 * rank }} text={labelOf(flight, story)} />
+      ) : (
+        <circle class="dot" cx={at.x} cy={at.y} r={isFeatured ? 6 : 3.2} />
+      )}
+    </g>
+  );
+}

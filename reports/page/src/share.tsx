@@ -1,0 +1,112 @@
+// Takes a run elsewhere: to somebody's browser, to the command line, to `cargo test`.
+
+import { useSignal } from "@preact/signals";
+import { useRef } from "preact/hooks";
+
+import { ask, type Source } from "./backend";
+import { active, currentLink } from "./forks";
+import { t } from "./language";
+import { encodeLink, type Link } from "./link";
+import { isPlaying } from "./playback";
+import { download } from "./stored";
+
+export function hasOwnFiles({ subject }: Link): boolean {
+  return typeof subject === "object" && "files" in subject;
+}
+
+export function Share() {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const address = useSignal("");
+  const masked = useSignal<Source[]>([]);
+  /** Something that the run depends on was taken for a secret, or for needless. */
+  const isChanged = useSignal(false);
+  const { name, seed, scenario, test, command, fingerprint } = active.value;
+  const makeAddress = async (link: Link) => {
+    address.value = new URL(await encodeLink(link), location.href).href;
+  };
+  const show = async () => {
+    isPlaying.value = false;
+    [address.value, masked.value] = ["", []];
+    if (!hasOwnFiles(currentLink())) await makeAddress(currentLink());
+    dialog.current!.showModal();
+  };
+  const includeFiles = async () => {
+    const link = currentLink();
+    // The progress, or what has gone wrong, is shown behind the dialog.
+    dialog.current!.close();
+    const files = await ask<Source[]>({ mask: (link.subject as { files: Source[] }).files });
+    const run = { seed, fork: link.forks[link.active]!, traffic_from: Number.MAX_SAFE_INTEGER };
+    const other =
+      files && (await ask<{ fingerprint: string }>({ run: { ...run, subject: { files } } }));
+    masked.value = files ?? [];
+    isChanged.value = other?.fingerprint !== fingerprint;
+    if (files && !isChanged.value) await makeAddress({ ...link, subject: { files } });
+    if (files) dialog.current?.showModal();
+  };
+  return (
+    <>
+      <button class="button" onClick={show}>
+        {t("Share")}
+      </button>
+      <dialog ref={dialog} aria-labelledby="share-title">
+        <div class="row">
+          <h2 id="share-title">{t("Whoever opens this link sees the same run")}</h2>
+          <button class="plain" onClick={() => dialog.current!.close()}>
+            {t("Close")}
+          </button>
+        </div>
+        {address.value ? (
+          <div class="row">
+            <input
+              type="text"
+              aria-label={t("Link")}
+              readOnly
+              value={address.value}
+              onFocus={(event) => event.currentTarget.select()}
+            />
+            {navigator.clipboard && (
+              <button
+                class="button primary"
+                onClick={() => navigator.clipboard.writeText(address.value)}
+              >
+                {t("Copy")}
+              </button>
+            )}
+          </div>
+        ) : (
+          <button class="button" onClick={includeFiles}>
+            {t("Put my files into a link, without their secrets")}
+          </button>
+        )}
+        {masked.value.length > 0 && (
+          <>
+            <p class="hint">
+              {t(
+                isChanged.value
+                  ? "There is no link: without what looks like secrets, the files give another run."
+                  : "The link has exactly this. Look through it before you send it.",
+              )}
+            </p>
+            <pre tabIndex={0}>
+              {masked.value.map(({ name, text }) => `# ${name}\n${text.replace(/\n+/g, "\n")}\n`)}
+            </pre>
+          </>
+        )}
+        <h2>{t("What you did is a scenario")}</h2>
+        <div class="row">
+          <button class="button" onClick={() => download(`${name}.toml`, scenario)}>
+            {t("Download the scenario")}
+          </button>
+          <button class="button" onClick={() => download(`${name.replaceAll("-", "_")}.rs`, test)}>
+            {t("Download a Rust test")}
+          </button>
+        </div>
+        <p class="hint">
+          {t("Whoever runs it gets the same run: seed {0}, fingerprint {1}.", seed, fingerprint)}
+        </p>
+        <pre>{command}</pre>
+        <pre tabIndex={0}>{scenario}</pre>
+      </dialog>
+    </>
+  );
+}

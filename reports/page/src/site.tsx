@@ -1,0 +1,84 @@
+// The frame around lessons, playground, library and what-if. The address says which is shown.
+
+import { signal, useSignal } from "@preact/signals";
+import { useLayoutEffect } from "preact/hooks";
+
+import { cancel, problem, Status } from "./backend";
+import { contents } from "./contents";
+import { lessons } from "./course";
+import { LanguageButton, t } from "./language";
+import { Lessons } from "./learn";
+import { LessonPage } from "./lesson";
+import { Library } from "./library";
+import { Playground } from "./live";
+import { OwnFiles } from "./own-files";
+
+const PAGES = [
+  ["lessons", "Lessons"],
+  ["run", "Playground"],
+  ["library", "Library"],
+  ["files", "Your cluster"],
+] as const;
+
+/** Large letters, and nothing but the lesson. */
+const isProjector = signal(false);
+
+function toggleProjector(): void {
+  isProjector.value = document.documentElement.classList.toggle("projector");
+  // Without a full screen, the large letters remain.
+  if (isProjector.value) document.documentElement.requestFullscreen?.().catch(() => {});
+  else if (document.fullscreenElement) document.exitFullscreen();
+}
+
+function parse(hash: string): string[] {
+  const [page, ...rest] = hash.slice(1).split("/");
+  return [page || (contents.served ? "run" : "lessons"), rest[0] ?? "", rest[1] ?? ""];
+}
+
+export function Site() {
+  /** `visit` counts the pages that were opened. The steps of a lesson are one page. */
+  const address = useSignal({ parts: parse(location.hash), visit: 0 });
+  useLayoutEffect(() => {
+    addEventListener("hashchange", () => {
+      const [parts, { parts: before, visit }] = [parse(location.hash), address.value];
+      const isSame = parts[0] === "lesson" && parts[0] === before[0] && parts[1] === before[1];
+      if (!isSame) cancel();
+      problem.value = "";
+      address.value = { parts, visit: visit + Number(!isSame) };
+    });
+  }, []);
+  const { parts, visit } = address.value;
+  const [page, name, place] = parts as [string, string, string];
+  useLayoutEffect(() => document.querySelector<HTMLElement>("h1")?.focus(), [visit]);
+  useLayoutEffect(() => scrollTo(0, 0), [parts]);
+  const entry = page === "lesson" ? lessons.value.find((one) => one.name === name) : undefined;
+  const shown = PAGES.find(([one]) => one === page)?.[0] ?? "lessons";
+  return (
+    <div class="site">
+      <header class="top">
+        <nav aria-label="rehearsal">
+          <b>rehearsal</b>
+          {PAGES.map(([to, title]) => (
+            <a href={`#${to}`} aria-current={to === shown ? "page" : undefined}>
+              {t(title)}
+            </a>
+          ))}
+        </nav>
+        <button
+          class="plain for-projector"
+          aria-pressed={isProjector.value}
+          onClick={toggleProjector}
+        >
+          {t("Projector")}
+        </button>
+        <LanguageButton />
+      </header>
+      <Status />
+      {entry && <LessonPage key={visit} entry={entry} place={place} />}
+      {!entry && shown === "lessons" && <Lessons />}
+      {shown === "run" && <Playground key={visit} query={name} />}
+      {shown === "library" && <Library />}
+      {shown === "files" && <OwnFiles />}
+    </div>
+  );
+}

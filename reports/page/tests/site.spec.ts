@@ -1,0 +1,179 @@
+// The static site, with the simulator in the browser. `npm run site` builds it.
+
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { deflateSync, gzipSync } from "node:zlib";
+import { test as plain, expect, type Page } from "@playwright/test";
+
+import { rehearsal, root, serveSite, site } from "../scripts/programs.mjs";
+import { button, downloaded, testOf } from "./served";
+
+const test = testOf();
+
+const SCENARIO = 'name = "small"\nduration = "20s"\ncluster.zookeeper = 3\n';
+
+function linkOf(content: unknown, parts = ""): string {
+  const text = typeof content === "string" ? content : JSON.stringify(content);
+  return `#run/${parts}of=${deflateSync(text).toString("base64url")}`;
+}
+
+function runOf(subject: unknown, actions: unknown[] = []) {
+  return { subject, forks: [{ extra_minutes: 0, actions }], active: 0 };
+}
+
+async function follow(page: Page, hash: string): Promise<void> {
+  await page.evaluate((hash) => (location.hash = hash), hash);
+}
+
+async function sharedLink(page: Page): Promise<string> {
+  await button(page, "Share").click();
+  return page.getByRole("textbox", { name: "Link" }).inputValue();
+}
+
+plain("the library has the same fingerprints in the browser's build", () => {
+  const inBrowser = JSON.parse(readFileSync(join(site, "../fingerprints.json"), "utf8"));
+  const files = readdirSync(join(root, "scenarios/library")).filter((name) =>
+    name.endsWith(".toml"),
+  );
+  const paths = files.map((name) => `scenarios/library/${name}`);
+  const lines = rehearsal(["run", "--json", "--seed", "1", ...paths])
+    .trim()
+    .split("\n");
+  const runs = lines.map((line) => JSON.parse(line)).filter((run) => run.fingerprint);
+  expect(runs).toHaveLength(files.length);
+  expect(inBrowser).toEqual(Object.fromEntries(runs.map((run) => [run.scenario, run.fingerprint])));
+});
+
+plain("the site is at most 3.5 MB, compressed", () => {
+  const sizes = readdirSync(site).map((name) => gzipSync(readFileSync(join(site, name))).length);
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(3.5e6);
+});
+
+test("a link gives the same run in another browser, and on the command line", async ({
+  page,
+  browser,
+}) => {
+  await page.getByRole("link", { name: "Library" }).click();
+  await page.getByRole("searchbox").fill("lose-the-leader-broker-2-3");
+  await expect(page.locator(".library svg")).toHaveCount(1);
+  await page.locator(".library a").click();
+  await button(page, "Ten seconds later").click();
+  await button(page, /^zk-2:/).click();
+  await button(page, "Pause").click();
+  await expect(page.locator(".history li")).toHaveCount(1);
+  await button(page, "Ten seconds later").click();
+  const link = await sharedLink(page);
+  const fingerprint = /fingerprint=(\w+)/.exec(link)![1];
+
+  const other = await (await browser.newContext({ reducedMotion: "reduce" })).newPage();
+  await other.goto(link);
+  await expect(other.locator("output")).toHaveText("20.001 s");
+  await expect(other.locator(".site > pre")).toHaveCount(0);
+  expect(await other.locator(".picture").innerHTML()).toBe(
+    await page.locator(".picture").innerHTML(),
+  );
+  expect(await sharedLink(other)).toBe(link);
+  const file = await downloaded(other, () => button(other, "Download the scenario").click());
+  expect(JSON.parse(rehearsal(["run", file, "--json"])).fingerprint).toBe(fingerprint);
+
+  await follow(other, new URL(link).hash.replace(/version=[^&]*/, "version=0.1.0"));
+  await expect(other.locator(".site > pre")).toContainText("from version 0.1.0");
+  await follow(other, new URL(link).hash.replace(fingerprint!, "0123"));
+  await expect(other.locator(".site > pre")).toContainText("not the run that its sender saw");
+});
+
+test("a dropped Strimzi file gets its answer, and is only shared on request", async ({ page }) => {
+  const path = join(import.meta.dirname, "strimzi.yaml");
+  const secret =
+    "---\napiVersion: v1\nkind: Secret\nmetadata: { name: s }\nstringData:\n  password: hunter2\n";
+  const text = `${readFileSync(path, "utf8")}\n${secret}`;
+  await page.getByRole("link", { name: "Your cluster" }).click();
+  const dataTransfer = await page.evaluateHandle((text) => {
+    const transfer = new DataTransfer();
+    transfer.items.add(new File([text], "kafka.yaml"));
+    return transfer;
+  }, text);
+  await page.locator(".drop").dispatchEvent("drop", { dataTransfer });
+  const verdict = await page.frameLocator("iframe").locator("#verdict dd").first().innerText();
+  expect(rehearsal(["what-if", path]).replace(/\s+/g, " ")).toContain(verdict);
+
+  await page.getByRole("link", { name: "Break it by hand" }).click();
+  await button(page, "Share").click();
+  await button(page, "Put my files into a link, without their secrets").click();
+  await expect(page.getByRole("dialog")).toContainText("min.insync.replicas");
+  await expect(page.getByRole("dialog")).not.toContainText("hunter2");
+  expect(new URL(page.url()).hash).toBe("#run/files");
+  await follow(page, new URL(await page.getByRole("textbox", { name: "Link" }).inputValue()).hash);
+  await expect(page.getByRole("dialog")).toHaveCount(0);
+  await expect(page.locator(".node.brokers").first()).toBeVisible();
+  await expect(page.locator(".site > pre")).toHaveCount(0);
+});
+
+test("files with equal names are paired in their order", async ({ page }) => {
+  const folder = join(root, "scenarios/clusters/ansible-three");
+  const paths = readdirSync(folder, { recursive: true, encoding: "utf8" }).sort();
+  const files = paths.filter((path) => /(zoo\.cfg|myid)$/.test(path));
+  await page.getByRole("link", { name: "Your cluster" }).click();
+  await page.locator("input[type=file]").setInputFiles(files.map((path) => join(folder, path)));
+  await page.getByRole("link", { name: "Break it by hand" }).click();
+  await button(page, "Ten seconds later").click();
+  await expect(page.locator(".gauges")).toContainText("quorum, 3 of 3 up");
+});
+
+test("the picture knows observers, and replicas that have moved", async ({ page }) => {
+  const openAt = async (name: string, time: number) => {
+    const scenario = readFileSync(join(root, `scenarios/library/${name}.toml`), "utf8");
+    await follow(page, linkOf(runOf({ scenario }), `t=${time}&`));
+    await expect(page.locator("output")).toHaveText(`${time}.000 s`);
+  };
+  await openAt("observers-do-not-vote", 60);
+  await expect(button(page, /has no vote/)).toHaveCount(2);
+  await openAt("reassignment-to-a-dead-broker", 88);
+  await expect(page.locator(".node.brokers.is-leads")).toHaveCount(2);
+  await expect(page.locator(".cluster")).not.toContainText("believes");
+});
+
+test("a hostile link runs no script, and does not hang the page", async ({ page }) => {
+  const attack = "</script><img src=x onerror=alert(1)>";
+  page.on("dialog", () => expect("no dialog").toBe("a dialog"));
+  for (const [hash, expected] of [
+    ["#run/of=%%%", "damaged"],
+    [linkOf(" ".repeat(500e6)), "damaged"],
+    [
+      linkOf({ ...runOf({ scenario: SCENARIO }), forks: Array(1000).fill({ actions: [] }) }),
+      "damaged",
+    ],
+    [linkOf({ ...runOf({ scenario: SCENARIO }), active: "__proto__" }), "damaged"],
+    [linkOf(runOf({ scenario: attack })), "<img"],
+    [linkOf(runOf({ scenario: SCENARIO }, [[1, { node: [attack, attack] }]])), "<img"],
+    [linkOf(runOf({ scenario: SCENARIO }), `seed=${encodeURIComponent(attack)}&`), "is no seed"],
+    [
+      linkOf(runOf({ scenario: 'name = "a"\nduration = "1s"\ncluster.from = ["/etc/passwd"]' })),
+      "from files",
+    ],
+    [linkOf(runOf("served")), "needs `rehearsal ui`"],
+  ] as const) {
+    await follow(page, hash);
+    await expect(page.getByRole("alert")).toContainText(expected);
+    await follow(page, "#lessons");
+    await expect(page.getByRole("alert")).toHaveCount(0);
+  }
+
+  const clients = 'clients = [{ id = "a", write = { path = "/a", every = "1ms" } }]';
+  await follow(page, linkOf(runOf({ scenario: SCENARIO.replace("20s", "20h") + clients })));
+  await expect.poll(() => page.locator("progress").getAttribute("value")).not.toBeNull();
+  await button(page, "Cancel").click();
+  await expect(page.getByRole("alert")).toHaveText("Cancelled.");
+  await follow(page, linkOf(runOf({ scenario: `about = "${attack}"\n${SCENARIO}` }), "t=1e99&"));
+  await expect(page.locator("output")).toHaveText("20.000 s");
+  await expect(page.locator("img")).toHaveCount(0);
+});
+
+plain("once loaded, the site works without its server", async ({ page }) => {
+  const { url, stop } = await serveSite();
+  await page.goto(url);
+  await page.evaluate(() => navigator.serviceWorker.ready);
+  stop();
+  await page.goto(`${url}?again#lesson/quorum/1`);
+  await expect(page.locator(".node.is-leads")).toHaveCount(1);
+});
