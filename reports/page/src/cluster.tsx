@@ -10,17 +10,20 @@ import { useWidth } from "./measure";
 import { isPlaying, pace as paceOfShown, paceOf, scene, speed } from "./playback";
 import { grouped, lastBefore, seconds, valueAt, type Report, type Story } from "./report";
 import type { Flight } from "./scene/flights";
-import { lossOfQuorum, shownPartitions } from "./scene/nodes";
+import { hasLoneServer, lossOfQuorum, shownPartitions } from "./scene/nodes";
 import type { Pace } from "./scene/pace";
 import { Picture, type Hands } from "./scene/picture";
 import { savePicture } from "./scene/snapshot";
 import { nameOf, sentenceOf } from "./scene/words";
-import { Sentence } from "./sentence";
+import { isForLearners, Sentence } from "./sentence";
 import { cursor, report as shown } from "./state";
 
 /** A few nodes are drawn larger where there is more room than this. */
 const USUAL_WIDTH = 680;
 const FEW_NODES = 7;
+/** On a phone the picture is this much smaller, so that four nodes fit side by side. */
+const PHONE_WIDTH = 420;
+const ON_PHONES = 0.83;
 /** How long a step of the scenario is the caption, in ms on the screen. */
 const STEP_CAPTION = 3000;
 
@@ -62,7 +65,10 @@ export function Figure({ report, hands }: ClusterProps) {
   const pace = other || paceOfShown.value;
   const { story } = report;
   const isFew = story.servers.length + story.brokers.length <= FEW_NODES;
-  const zoom = Math.max(1, width.value / (isFew ? USUAL_WIDTH : 1.6 * USUAL_WIDTH));
+  const zoom =
+    width.value < PHONE_WIDTH
+      ? ON_PHONES
+      : Math.max(1, width.value / (isFew ? USUAL_WIDTH : 1.6 * USUAL_WIDTH));
   const flight = chosen.value?.at === cursor.value ? chosen.value.flight : undefined;
   const save = () =>
     savePicture(
@@ -122,7 +128,9 @@ function Quorum({ story }: { story: Story }) {
   const isr = !otherPartition && partition && valueAt(partition.state, time)?.isr;
   return (
     <p>
-      <span class={another || quorum?.leader != null ? "" : "wrong"}>{text}</span>
+      {!(isForLearners.value && hasLoneServer(story)) && (
+        <span class={another || quorum?.leader != null ? "" : "wrong"}>{text}</span>
+      )}
       {isr && <span>ISR: [{isr.toSorted((one, other) => one - other).join(", ")}]</span>}
       {otherPartition && logs.length === 1 && <span>{t("Logs: {0}", logs[0]!.name)}</span>}
       {loss && (

@@ -12,6 +12,7 @@ export const RADIUS = { servers: 24, brokers: 24, clients: 17 };
 /** From the edge of a node to its logs, and from one log to the next. */
 export const TEXT_HEIGHT = 63;
 export const LOG_HEIGHT = 19;
+const NAME_HEIGHT = 20;
 const GAP = { zones: 8, sides: 30 };
 /** Between the two directions of a link. */
 const APART = 26;
@@ -123,6 +124,10 @@ function columnsOf(story: Story, nodes: Node[], sides: Map<string, number>, widt
   return columns;
 }
 
+export function textHeightOf({ isScenery, logs }: Node): number {
+  return isScenery ? NAME_HEIGHT : TEXT_HEIGHT + LOG_HEIGHT * logs.length;
+}
+
 function inTier(nodes: Node[], tier: string): Node[] {
   return nodes.filter((node) => node.tier === tier);
 }
@@ -132,10 +137,7 @@ export function layoutOf(story: Story, nodes: Node[], isCut: IsCut, width: numbe
   const columns = columnsOf(story, nodes, sides, width);
   const places: Layout["places"] = new Map();
   /** From the middle of a node to the end of its logs. */
-  const textOf = (row: Node[]) =>
-    RADIUS[row[0]!.tier] +
-    TEXT_HEIGHT +
-    LOG_HEIGHT * Math.max(...row.map((one) => one.logs.length));
+  const textOf = (row: Node[]) => RADIUS[row[0]!.tier] + Math.max(...row.map(textHeightOf));
 
   /** Returns where the rows end. */
   const placeInRows = (all: Node[], x: number, room: number, top: number): number => {

@@ -48,8 +48,10 @@ export interface Node {
   note?: string;
   isNoteAlarming?: boolean;
   timer?: { left: number; text: string; isAlarming: boolean };
-  count?: { text: string; isEnough: boolean };
+  count?: { text: string; part: number; whole: number; isEnough: boolean };
   logs: Log[];
+  /** Only its name is written. */
+  isScenery?: boolean;
 }
 
 /** `broker`: the index of the leader that has written it. `marker`: it ends a transaction. */
@@ -130,6 +132,11 @@ function markOf(name: string): string {
   return /\d{1,3}$/.exec(name)?.[0] ?? name[0]!;
 }
 
+/** A lesson with such a cluster is about its brokers. */
+export function hasLoneServer({ servers, brokers }: Story): boolean {
+  return servers.length === 1 && brokers.length > 0;
+}
+
 function serverNode(server: Server, moment: Moment): Node {
   const state = valueAt(server.state, moment.time) ?? "down";
   const epoch = valueAt(server.epoch, moment.time) ?? 0;
@@ -137,6 +144,7 @@ function serverNode(server: Server, moment: Moment): Node {
   // Of the lessons, only those about Raft itself explain these epochs.
   const { is_kraft, brokers } = moment.story;
   const hasEpoch = epoch > 0 && (!moment.attention.isLesson || (is_kraft && brokers.length === 0));
+  const isScenery = moment.attention.isLesson && hasLoneServer(moment.story);
   const isObserver = valueAt(server.is_voter, moment.time) === false;
   const count =
     isRunning && !isObserver ? (votesOf(server, moment) ?? copiesOf(server, moment)) : undefined;
@@ -153,7 +161,8 @@ function serverNode(server: Server, moment: Moment): Node {
         ? t("epoch {0}", epoch)
         : undefined,
     count,
-    logs: [serverLog(server, moment)],
+    logs: isScenery ? [] : [serverLog(server, moment)],
+    isScenery,
   };
 }
 
@@ -180,7 +189,7 @@ function votesOf(server: Server, moment: Moment): Node["count"] {
   const text = !story.is_kraft
     ? t("{0} of {1} for {2}", votes, voters, candidate)
     : t(tally.is_pre_vote ? "{0} of {1} pre-votes" : "{0} of {1} votes", votes, voters);
-  return { text, isEnough: 2 * votes > voters };
+  return { text, part: votes, whole: voters, isEnough: 2 * votes > voters };
 }
 
 /** Whether a follower has told its leader that it has the log up to `end`. */
@@ -199,7 +208,8 @@ function copiesOf(leader: Server, moment: Moment): Node["count"] {
     valueAt(one.is_voter, time) &&
     (one === leader || hasReported("quorum", one.name, leader.name, end, moment));
   const [copies, voters] = [story.servers.filter(has).length, votersOf(leader, moment)];
-  return { text: t("{0} of {1} confirm", copies, voters), isEnough: 2 * copies > voters };
+  const text = t("{0} of {1} confirm", copies, voters);
+  return { text, part: copies, whole: voters, isEnough: 2 * copies > voters };
 }
 
 /** The cells are those of the longest replica, and one for it to grow into. */
@@ -323,10 +333,9 @@ function inSyncCopiesOf(leader: Broker, index: number, moment: Moment): Node["co
   const has = (one: Broker) =>
     one === leader || hasReported("replication", one.name, leader.name, end, moment);
   const copies = isr.filter(has).length;
-  const isEnough = copies === isr.length;
-  return end === 0
-    ? undefined
-    : { text: t("ISR: {0} of {1} confirm", copies, isr.length), isEnough };
+  const text = t("ISR: {0} of {1} confirm", copies, isr.length);
+  if (end === 0) return undefined;
+  return { text, part: copies, whole: isr.length, isEnough: copies === isr.length };
 }
 
 function replicaLog(partition: Partition, broker: number, shown: Partition[], moment: Moment) {

@@ -11,7 +11,15 @@ import { brokerColour, grouped, type Report, type Story } from "../report";
 import { isForLearners } from "../sentence";
 import { cursor } from "../state";
 import type { Flight } from "./flights";
-import { cutsAt, layoutOf, LOG_HEIGHT, RADIUS, TEXT_HEIGHT, wayBetween } from "./layout";
+import {
+  cutsAt,
+  layoutOf,
+  LOG_HEIGHT,
+  RADIUS,
+  TEXT_HEIGHT,
+  textHeightOf,
+  wayBetween,
+} from "./layout";
 import type { IsCut, Layout, Place, Point } from "./layout";
 import { CELLS, nodesAt, type Log, type Node } from "./nodes";
 import type { Pace, ShownFlight } from "./pace";
@@ -20,7 +28,7 @@ import { labelOf, sentenceOf } from "./words";
 /** How long the place is marked at which a message was lost, in ms. */
 const LINGER = 600;
 /** More messages in slow motion than this are drawn without their labels. */
-const LABELS_MAX = 8;
+const LABELS_MAX = 5;
 /** The labels of messages that take the same way within this many ms are stacked. */
 const TOGETHER = 250;
 /** More cut links than this are only drawn for a selected node. */
@@ -150,7 +158,7 @@ function NodeView({ node, place, hands }: NodeProps) {
   const isAlarming = timer?.isAlarming || node.isNoteAlarming;
   const role = look === "down" && tier !== "clients" ? t("down") : node.role;
   const note = timer?.isAlarming ? timer.text : node.note;
-  const textHeight = TEXT_HEIGHT + node.logs.length * LOG_HEIGHT;
+  const textHeight = textHeightOf(node);
   // A count or a timer takes the second line, and what stood there moves up if there is room.
   const both = `${role}, ${node.note}`;
   const first = (count || timer?.isAlarming) && node.note && textWidth(both) <= room ? both : role;
@@ -189,12 +197,12 @@ function NodeView({ node, place, hands }: NodeProps) {
         <text class="title" y={24}>
           {fit(id, room / 1.12)}
         </text>
-        <text y={39}>{fit(first, room + 4)}</text>
+        {!node.isScenery && <text y={39}>{fit(first, room + 4)}</text>}
         {count ? (
           <Pill
             look={`count ${count.isEnough ? "enough" : ""}`}
             at={{ x: 0, y: 53 }}
-            text={count.isEnough ? `✓ ${count.text}` : count.text}
+            text={countText(count, place.room)}
           />
         ) : (
           <text class={isAlarming ? "alarming" : ""} y={55}>
@@ -207,6 +215,11 @@ function NodeView({ node, place, hands }: NodeProps) {
       </g>
     </g>
   );
+}
+
+function countText({ text, part, whole, isEnough }: NonNullable<Node["count"]>, room: number) {
+  const fitting = textWidth(text) + 12 <= room ? text : t("{0} of {1}", part, whole);
+  return isEnough ? `✓ ${fitting}` : fitting;
 }
 
 function LogView({ log, y, room }: { log: Log; y: number; room: number }) {
