@@ -272,14 +272,7 @@ fn check_earlier_cluster(folder: &Path, settings: &ClusterSettings) -> Result<()
         }
         _ if first.is_some() => return Ok(()),
         _ => {
-            let written = std::fs::write(
-                &record,
-                format!(
-                    "{}
-",
-                    settings.platform
-                ),
-            );
+            let written = std::fs::write(&record, format!("{}\n", settings.platform));
             return written.map_err(|error| cannot_write(&record, &error));
         }
     };

@@ -190,7 +190,7 @@ fn assert_records_survive(servers: &str, other_servers: &str) {
     assert_has(&output.err, &["has the files of another cluster"]);
     let output =
         run(&mut command(&["up", servers, "1", "--first-broker-id", "7", "--data", &data]));
-    assert_has(&output.err, &["so that broker 1 starts too"]);
+    assert_has(&output.err, &["choose --brokers"]);
 }
 
 #[test]
