@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::Path;
 
+use cluster::diagnostic::Diagnostic;
 use rehearsal::runner::{self, RunObserver};
 use rehearsal::{Run, Scenario, Verdict};
 use reports::platforms::PlatformTable;
@@ -56,8 +57,11 @@ const EXPECTED: &str = "\
 
 /// `None` if the scenario needs something that the platform does not have.
 fn run_on(path: &Path, platform: &str, seed: u64) -> Option<Run> {
+    let is_lacking = |one: &Diagnostic| {
+        one.code == "E0319" || one.message.contains("does not have the consumer protocol")
+    };
     let scenario = match Scenario::open(path).expect("it is valid").on_platform(platform) {
-        Err(error) if error.diagnostics().iter().any(|one| one.code == "E0319") => return None,
+        Err(error) if error.diagnostics().iter().any(is_lacking) => return None,
         moved => moved.expect("nothing else depends on the platform"),
     };
     let cluster = scenario.cluster().expect("it defines its own cluster");
