@@ -3,6 +3,7 @@
 //!
 //! All reports are based on [`run::Run`]. [`text`] formats a single run, [`summary`] many of them.
 
+pub mod application;
 pub mod compare;
 pub mod diagnosis;
 pub mod explain;
@@ -14,6 +15,7 @@ pub mod not_simulated;
 pub mod origin;
 pub mod platforms;
 pub mod run;
+pub mod search;
 pub mod story;
 pub mod style;
 pub mod summary;

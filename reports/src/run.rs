@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::application::ApplicationReport;
 use crate::diagnosis::{Diagnosis, Subject};
 use crate::known::{KnownBehaviourInfo, ViolationKind};
 use crate::not_simulated::NotSimulated;
@@ -44,6 +45,8 @@ pub struct Run {
     pub outages: Vec<Outage>,
     pub clients: Vec<ClientSummary>,
     pub readers: Vec<ReaderSummary>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub application: Option<Box<ApplicationReport>>,
     /// One for each interruption and for each check that failed, if reasons were asked for.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub diagnoses: Vec<Diagnosis>,
@@ -357,6 +360,11 @@ pub struct Statistics {
 }
 
 impl Run {
+    /// Whether its seed gives this run again: not with an application on the real clock.
+    pub fn is_repeatable(&self) -> bool {
+        self.application.as_ref().is_none_or(|application| !application.has_real_clock)
+    }
+
     pub fn diagnosis(&self, subject: Subject) -> Option<&Diagnosis> {
         self.diagnoses.iter().find(|one| one.subject == subject)
     }

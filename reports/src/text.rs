@@ -46,6 +46,7 @@ pub fn answer(run: &Run, style: &Style) -> String {
     page.known_behaviours();
     page.list("Could not be judged", &run.inconclusive_reasons);
     page.list(DIFFERENCES, &run.differences);
+    page.application();
     page.main_diagnosis();
     page.list(SUSPENDED, &suspensions(run, false));
     page.decisive_events();
@@ -63,6 +64,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     page.known_behaviours();
     page.list("Could not be judged", &run.inconclusive_reasons);
     page.list(DIFFERENCES, &run.differences);
+    page.application();
     page.expectations();
     page.outages(|expected| expected.unwrap_or(NOT_EXPECTED).to_owned());
     page.clients(usize::MAX);
@@ -89,6 +91,7 @@ pub fn failure(run: &Run, commands: &[String], style: &Style) -> String {
     page.known_behaviours();
     page.list("Could not be judged", &run.inconclusive_reasons);
     page.list(DIFFERENCES, &run.differences);
+    page.application();
     page.reproduce(commands);
     page.text
 }
@@ -131,6 +134,16 @@ pub(crate) fn verdict_text(verdict: Verdict, style: &Style) -> String {
         Verdict::Inconclusive => style.paint(Paint::Warning, "INCONCLUSIVE"),
         Verdict::Fail => style.paint(Paint::Failure, "FAIL"),
     }
+}
+
+/// What is known of the application. If the run has not passed, also what it printed last.
+pub(crate) fn application(run: &Run, style: &Style) -> String {
+    let shown = match run.verdict {
+        Verdict::Pass => 0,
+        Verdict::Fail => 4,
+        Verdict::Inconclusive => 12,
+    };
+    run.application.iter().map(|it| it.render(shown, style)).collect()
 }
 
 /// The reason why a run did not pass.
@@ -180,6 +193,13 @@ impl<'r> Page<'r> {
         if !items.is_empty() {
             self.heading(title, "");
             items.iter().for_each(|item| self.wrapped("  - ", item));
+        }
+    }
+
+    fn application(&mut self) {
+        if let Some(report) = &self.run.application {
+            self.heading(&format!("The application {}", report.name), "");
+            self.text.push_str(&application(self.run, self.style));
         }
     }
 
@@ -619,6 +639,7 @@ fn explain_verdict(run: &Run) -> String {
                 count => format!("{} held, ", pluralize(count, "expectation", "expectations")),
             };
             let outages = match run.outages.len() as u64 {
+                0 if run.application.is_some() => "the application kept its promise".to_owned(),
                 0 => "clients were not interrupted".to_owned(),
                 count => {
                     let is_expected = run.outages.iter().all(|outage| outage.expected.is_some());

@@ -41,6 +41,7 @@ fn passed() -> Run {
         expected: Some(expected.to_owned()),
     };
     Run {
+        application: None,
         scenario: "lose-the-leader".to_owned(),
         seed: 7,
         verdict: Verdict::Pass,

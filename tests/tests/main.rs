@@ -1,6 +1,7 @@
 //! Tests of the whole workspace. `limits` is a separate binary, because it limits the memory of its
 //! process.
 
+mod applications;
 mod check_list;
 mod determinism;
 mod failing_scenarios;
@@ -16,6 +17,7 @@ mod raft_simulation;
 mod real_kafka;
 mod reasons;
 mod reports_at_size;
+mod request_faults;
 mod second_opinion;
 mod shrink;
 mod tidy;

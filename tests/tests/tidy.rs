@@ -70,14 +70,17 @@ fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
 
 /// The crates of this workspace from bottom to top, each with its folder and the workspace crates
 /// on which it may depend. `protocols` stands for [`PROTOCOLS`].
-const CRATES: [(&str, &str, &[&str]); 21] = [
+const CRATES: [(&str, &str, &[&str]); 25] = [
     ("machine", "sim/machine", &[]),
     ("sim", "sim/world", &["machine"]),
     ("live", "sim/live", &["machine"]),
     ("guest", "sim/guest", &["machine", "sim"]),
+    ("preload", "sim/preload", &[]),
+    ("process", "sim/process", &["machine", "preload"]),
     ("zookeeper", "coordinator/zookeeper", &["machine"]),
     ("kafka-wire", "broker/protocol", &["machine"]),
     ("kafka-client", "broker/client", &["machine", "kafka-wire"]),
+    ("kafka-proxy", "broker/proxy", &["machine", "kafka-wire"]),
     ("kraft", "coordinator/kraft", &["machine", "kafka-wire"]),
     ("broker", "broker/server", &["machine", "zookeeper", "kafka-wire", "kraft"]),
     ("reports", "reports", &[]),
@@ -91,12 +94,28 @@ const CRATES: [(&str, &str, &[&str]); 21] = [
         &["protocols", "reports", "sim", "cluster", "scenario", "guarantees"],
     ),
     (
+        "application",
+        "scenarios/crates/application",
+        &["protocols", "process", "reports", "scenario", "checks"],
+    ),
+    (
         "rehearsal",
         "scenarios/crates/run",
-        &["protocols", "reports", "sim", "guest", "cluster", "scenario", "guarantees", "checks"],
+        &[
+            "protocols",
+            "reports",
+            "sim",
+            "guest",
+            "cluster",
+            "scenario",
+            "guarantees",
+            "checks",
+            "process",
+            "application",
+        ],
     ),
     ("rehearsal-browser", "scenarios/crates/browser", &["cluster", "rehearsal"]),
-    ("launcher", "scenarios/crates/launcher", &["protocols", "cluster"]),
+    ("launcher", "scenarios/crates/launcher", &["protocols", "process", "cluster"]),
     (
         "witness",
         "scenarios/crates/witness",
@@ -145,8 +164,8 @@ const CRATES: [(&str, &str, &[&str]); 21] = [
         ],
     ),
 ];
-const PROTOCOLS: [&str; 6] =
-    ["machine", "zookeeper", "kraft", "kafka-wire", "kafka-client", "broker"];
+const PROTOCOLS: [&str; 7] =
+    ["machine", "zookeeper", "kraft", "kafka-wire", "kafka-client", "kafka-proxy", "broker"];
 
 #[test]
 fn crates_depend_only_on_those_below() {

@@ -7,6 +7,32 @@ use crate::record_accumulator::RecordGroup;
 /// The number of digits at the beginning of a value, which contain the record's number.
 const DIGITS: usize = 12;
 
+/// Records for a user's program, one for each `send`. The key and the header `id` are its number.
+#[derive(Clone, Debug)]
+pub struct Samples {
+    pub first_number: u64,
+    /// Used in turn, with the number in the place of `{id}`.
+    pub values: Vec<String>,
+}
+
+impl Samples {
+    fn batch(&self, groups: &[RecordGroup]) -> Vec<u8> {
+        let mut batch = BatchBuilder::with_capacity(0);
+        for group in groups {
+            let id = (self.first_number + group.number).to_string();
+            let value = self.values[group.number as usize % self.values.len()].replace("{id}", &id);
+            let id = id.as_bytes();
+            batch.push_with_headers(
+                group.wall_ms,
+                Some(id),
+                Some(value.as_bytes()),
+                &[[b"id", id]],
+            );
+        }
+        batch.finish().0.into()
+    }
+}
+
 #[derive(Debug)]
 pub struct BatchGenerator {
     /// A value without the record's number.
@@ -16,6 +42,7 @@ pub struct BatchGenerator {
     keys: Option<u32>,
     /// One in this many records with a key has no value.
     tombstone_every: Option<u32>,
+    samples: Option<Samples>,
     /// A batch with one group. All others differ only in the numbers and the time of their records.
     batch_template: Vec<u8>,
     /// Where the values of that batch begin.
@@ -45,6 +72,7 @@ impl BatchGenerator {
             records,
             keys,
             tombstone_every: None,
+            samples: None,
             batch_template,
             value_positions,
         }
@@ -54,8 +82,15 @@ impl BatchGenerator {
         Self { tombstone_every, ..self }
     }
 
+    pub fn with_samples(self, samples: Option<Samples>) -> Self {
+        Self { samples, ..self }
+    }
+
     /// A batch of these groups, whose checksum is yet to be set.
     pub fn batch(&self, groups: &[RecordGroup]) -> Vec<u8> {
+        if let Some(samples) = &self.samples {
+            return samples.batch(groups);
+        }
         let first_number = |group: &RecordGroup| group.number.wrapping_mul(u64::from(self.records));
         if let ([group], None) = (groups, self.keys) {
             // Allocators are fastest with powers of two.

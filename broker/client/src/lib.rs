@@ -27,6 +27,8 @@ use kafka_wire::release::KafkaRelease;
 use machine::{Context, Duration, Input, Instant, Machine, SortedMap, SortedSet};
 use serde::Serialize;
 
+pub use crate::batch_generator::Samples;
+
 use crate::admin::metadata_quorum_command::MetadataQuorumCommand;
 use crate::event::KafkaClientEvent;
 use crate::read_back::ReadBack;
@@ -71,6 +73,8 @@ pub struct ProducerConfig {
     pub keys: Option<u32>,
     /// One in this many records with a key has no value.
     pub tombstone_every: Option<u32>,
+    /// Replaces the keys and values of the three fields above.
+    pub samples: Option<Samples>,
     /// The producer ends after this many batches.
     pub batches_max: Option<u64>,
     /// `acks`: 0, 1, or -1 for all.
@@ -114,7 +118,6 @@ pub struct TransactionConfig {
     pub duration: Duration,
     /// The application aborts one in this many transactions.
     pub abort_every: Option<u64>,
-    /// Whether it uses transactions of version 1 although its release has version 2 (KIP-890), as
     /// The version of transactions (KIP-890), if the release is not to decide on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u8>,

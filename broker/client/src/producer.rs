@@ -74,7 +74,8 @@ impl Producer {
             config.keys,
             &origin,
         )
-        .with_tombstones(config.tombstone_every);
+        .with_tombstones(config.tombstone_every)
+        .with_samples(config.samples.clone());
         let accumulator = AccumulatorConfig {
             release: client.release,
             linger: config.linger,

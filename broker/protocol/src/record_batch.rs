@@ -319,6 +319,18 @@ impl BatchBuilder {
 
     /// Adds a record without headers. `timestamp`: ms since 1970
     pub fn push(&mut self, timestamp: i64, key: Option<&[u8]>, value: Option<&[u8]>) {
+        self.push_with_headers(timestamp, key, value, &[]);
+    }
+
+    /// `headers`: names with their values
+    #[inline]
+    pub fn push_with_headers(
+        &mut self,
+        timestamp: i64,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: &[[&[u8]; 2]],
+    ) {
         if self.count == 0 {
             self.first_timestamp = timestamp;
         }
@@ -328,8 +340,10 @@ impl BatchBuilder {
             field.map_or(1, |bytes| varint_size(bytes.len() as i64) + bytes.len())
         };
         let deltas_size = varint_size(deltas[0]) + varint_size(deltas[1]);
-        // One byte of attributes, one for no headers.
-        let size = 1 + deltas_size + field_size(key) + field_size(value) + 1;
+        let header_sizes = headers.as_flattened().iter().map(|it| field_size(Some(it)));
+        let headers_size = varint_size(headers.len() as i64) + header_sizes.sum::<usize>();
+        // One byte of attributes comes first.
+        let size = 1 + deltas_size + field_size(key) + field_size(value) + headers_size;
         put_varint(&mut self.batch, size as i64);
         self.batch.push(0);
         deltas.into_iter().for_each(|delta| put_varint(&mut self.batch, delta));
@@ -337,7 +351,11 @@ impl BatchBuilder {
             put_varint(&mut self.batch, field.map_or(-1, |bytes| bytes.len() as i64));
             self.batch.extend_from_slice(field.unwrap_or_default());
         }
-        self.batch.push(0);
+        put_varint(&mut self.batch, headers.len() as i64);
+        for field in headers.as_flattened() {
+            put_varint(&mut self.batch, field.len() as i64);
+            self.batch.extend_from_slice(field);
+        }
         self.count += 1;
     }
 
@@ -441,6 +459,26 @@ pub fn visit_records(
     visit: &mut dyn FnMut(Offset, &Record, &[u8]),
 ) -> Result<(), Malformed> {
     visit_uncompressed_records(header, &uncompressed_records(header, batch)?, visit)
+}
+
+/// The value of the last header with this name, in the bytes of a record of [`visit_records`].
+pub fn last_header(record: &[u8], name: &str) -> Option<Bytes> {
+    let mut reader = RecordReader { bytes: &Bytes::copy_from_slice(record), position: 0 };
+    // Length, attributes, timestamp and offset; then key and value.
+    for _ in 0..4 {
+        reader.varint().ok()?;
+    }
+    reader.field().ok()?;
+    reader.field().ok()?;
+    let mut found = None;
+    for _ in 0..reader.varint().ok()? {
+        let key = reader.field().ok()??;
+        let value = reader.field().ok()?;
+        if key == name {
+            found = value;
+        }
+    }
+    found
 }
 
 /// The bytes of all records of a complete batch.

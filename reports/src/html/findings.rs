@@ -1,7 +1,7 @@
 //! The top of the page: what broke, for whom, why, and what would have helped. The words are those
 //! of the terminal.
 
-use crate::run::Run;
+use crate::run::{Run, Verdict};
 use crate::style::{group_digits, pluralize};
 use crate::{headline, text};
 
@@ -16,6 +16,9 @@ pub fn findings(run: &Run) -> Findings {
     if !run.inconclusive_reasons.is_empty() {
         let reasons = run.inconclusive_reasons.join("; ");
         answers.push(("What could not be judged", format!("{reasons}.")));
+    }
+    for (label, text) in run.application.iter().flat_map(|it| it.facts()) {
+        answers.push(("The application", sentence(&format!("{label}: {text}"))));
     }
     let missing = text::missing_records(run);
     if !missing.is_empty() {
@@ -73,6 +76,9 @@ fn headline(run: &Run) -> String {
         sentences.push(format!("Readers skipped {}.", pluralize(skipped, "record", "records")));
     }
     sentences.extend(headline::interruptions(run));
+    if sentences.is_empty() && run.verdict == Verdict::Pass {
+        sentences.extend(run.application.iter().map(|it| sentence(&it.summary)));
+    }
     if sentences.is_empty() && text::missing_records(run).is_empty() {
         let noticed =
             if run.clients.is_empty() { "Nothing failed." } else { "Clients noticed nothing." };

@@ -119,10 +119,14 @@ impl Writer<'_> {
             page.html.push_str("</div>");
             page.events();
         });
+        self.application_output();
         self.section("again", "Run it again", |page| {
             let run = page.run;
             page.paragraph(&page.story.about);
             page.html.push_str(&format!("<pre><code>{}</code></pre>", escape(&run.reproduce)));
+            if !run.is_repeatable() {
+                return;
+            }
             page.paragraph(&format!(
                 "The same seed always gives the same run: fingerprint {}.",
                 run.fingerprint
@@ -138,6 +142,19 @@ impl Writer<'_> {
         self.html.push_str(&format!("<section id=\"{id}\"><h2>{title}</h2>"));
         content(self);
         self.html.push_str("</section>");
+    }
+
+    fn application_output(&mut self) {
+        let Some(application) = &self.run.application else { return };
+        self.section("output", "What the application printed", |page| {
+            let count = pluralize(application.output.len() as u64, "line", "lines");
+            page.html.push_str(&format!("<details><summary>The last {count}</summary><pre>"));
+            for line in &application.output {
+                let at = format_seconds(line.at);
+                page.html.push_str(&escape(&format!("{at}  {}  {}\n", line.node, line.text)));
+            }
+            page.html.push_str("</pre></details>");
+        });
     }
 
     fn paragraph(&mut self, text: &str) {

@@ -189,6 +189,22 @@ impl<'a, E> Context<'a, E> {
         !self.defects.is_empty()
     }
 
+    /// Calls `run`, and returns what it did with connections, for a proxy to carry out or not.
+    pub fn capture_socket_calls(
+        &mut self,
+        run: impl FnOnce(&mut Context<'_, E>),
+    ) -> Vec<SocketCall> {
+        let mut capture = SocketCapture { inner: &mut *self.environment, calls: Vec::new() };
+        run(&mut Context {
+            environment: &mut capture,
+            event_sink: &mut *self.event_sink,
+            component: self.component,
+            now: self.now,
+            defects: self.defects,
+        });
+        capture.calls
+    }
+
     /// Calls `run` with a context for a component: its events become this machine's through `wrap`,
     /// and its random streams are its own, keyed by `name`.
     #[inline]
@@ -204,5 +220,68 @@ impl<'a, E> Context<'a, E> {
         let now = self.now;
         let defects = self.defects;
         run(&mut Context { environment, event_sink, component, now, defects })
+    }
+}
+
+/// See [`Context::capture_socket_calls`].
+#[derive(Debug)]
+pub enum SocketCall {
+    /// [`Context::connect`] to this address. Only this call has been carried out.
+    Connect(Conn, String),
+    /// [`Context::send`]
+    Send(Conn, Bytes),
+    /// [`Context::close`]
+    Close(Conn),
+    /// [`Context::abort`]
+    Abort(Conn),
+}
+
+struct SocketCapture<'a> {
+    inner: &'a mut dyn Environment,
+    calls: Vec<SocketCall>,
+}
+
+impl Environment for SocketCapture<'_> {
+    fn connect(&mut self, address: &str) -> Conn {
+        let conn = self.inner.connect(address);
+        self.calls.push(SocketCall::Connect(conn, address.to_owned()));
+        conn
+    }
+    fn send(&mut self, conn: Conn, bytes: Bytes) {
+        self.calls.push(SocketCall::Send(conn, bytes));
+    }
+    fn close(&mut self, conn: Conn) {
+        self.calls.push(SocketCall::Close(conn));
+    }
+    fn abort(&mut self, conn: Conn) {
+        self.calls.push(SocketCall::Abort(conn));
+    }
+
+    fn now(&self) -> Instant {
+        self.inner.now()
+    }
+    fn wall_time(&self) -> WallTime {
+        self.inner.wall_time()
+    }
+    fn rng(&mut self, key: RngKey) -> &mut Rng {
+        self.inner.rng(key)
+    }
+    fn work_time(&self) -> WorkTime {
+        self.inner.work_time()
+    }
+    fn disk(&mut self) -> &mut dyn Disk {
+        self.inner.disk()
+    }
+    fn listen(&mut self, listener: &'static str, address: &str) -> Result<(), ListenError> {
+        self.inner.listen(listener, address)
+    }
+    fn close_listener(&mut self, listener: &'static str) {
+        self.inner.close_listener(listener);
+    }
+    fn queued_bytes(&self, conn: Conn) -> usize {
+        self.inner.queued_bytes(conn)
+    }
+    fn exit(&mut self, code: i32, reason: &str) {
+        self.inner.exit(code, reason);
     }
 }

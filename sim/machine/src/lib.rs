@@ -24,7 +24,7 @@ mod time;
 mod timers;
 mod work_time;
 
-pub use context::{Context, Environment};
+pub use context::{Context, Environment, SocketCall};
 pub use countdown::{Countdowns, Tally, Timeout};
 pub use defect::Defect;
 pub use disk::{AtomicFileWrite, AtomicWriteState, Disk, DiskError, parent_dir};

@@ -194,6 +194,7 @@ pub fn producer() -> ProducerConfig {
         idempotent: false,
         keys: None,
         tombstone_every: None,
+        samples: None,
         transactions: None,
         retries: u32::MAX,
         retry_backoff: Duration::from_millis(100),

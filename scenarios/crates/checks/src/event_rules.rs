@@ -20,7 +20,7 @@ impl NodeEvent {
             Self::Broker(BrokerEvent::Raft(event)) => raft_rule(event),
             Self::Broker(event) => broker_rule(event),
             Self::KafkaClient(event) => client_rule(event),
-            Self::Guest(_) | Self::Real(_) => None,
+            Self::Guest(_) | Self::Proxy(_) | Self::Real(_) => None,
         }
     }
 }

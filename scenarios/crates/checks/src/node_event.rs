@@ -2,6 +2,7 @@
 
 use broker::event::BrokerEvent;
 use kafka_client::event::KafkaClientEvent;
+use kafka_proxy::RuleFired;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::release::KafkaRelease;
 use kraft::controller::ControllerEvent;
@@ -17,8 +18,10 @@ pub enum NodeEvent {
     ZooKeeperClient(ClientCnxnEvent),
     Broker(BrokerEvent),
     KafkaClient(KafkaClientEvent),
-    /// A log line of a guest program.
+    /// A log line of a guest program, or of the application.
     Guest(String),
+    /// A client has reached the request for which a step waits.
+    Proxy(RuleFired),
     /// Of a process of real Kafka.
     Real(RealEvent),
 }
@@ -69,6 +72,12 @@ impl NodeEvent {
     }
 }
 
+impl From<RuleFired> for NodeEvent {
+    fn from(event: RuleFired) -> Self {
+        Self::Proxy(event)
+    }
+}
+
 impl std::fmt::Display for NodeEvent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
@@ -77,6 +86,7 @@ impl std::fmt::Display for NodeEvent {
             Self::Broker(event) => event.fmt(f),
             Self::KafkaClient(event) => event.fmt(f),
             Self::Guest(text) => f.write_str(text),
+            Self::Proxy(event) => write!(f, "{event:?}"),
             Self::Real(event) => write!(f, "{event:?}"),
         }
     }
@@ -90,7 +100,7 @@ impl Event for NodeEvent {
             Self::Broker(event) => event.level(),
             Self::KafkaClient(event) => event.level(),
             Self::Guest(_) => Level::Info,
-            Self::Real(_) => Level::Debug,
+            Self::Proxy(_) | Self::Real(_) => Level::Debug,
         }
     }
 
@@ -101,7 +111,7 @@ impl Event for NodeEvent {
             Self::ZooKeeperClient(event) => event.coverage_mark(),
             Self::Broker(event) => event.coverage_mark(),
             Self::KafkaClient(event) => event.coverage_mark(),
-            Self::Guest(_) | Self::Real(_) => None,
+            Self::Guest(_) | Self::Proxy(_) | Self::Real(_) => None,
         }
     }
 }

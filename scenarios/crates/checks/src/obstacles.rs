@@ -56,6 +56,8 @@ pub enum Obstacle {
     SlowNode(NodeId),
     /// The cluster is ready, and the client waits for a node that will not answer.
     RequestTimeout,
+    /// A step drops, delays or refuses requests of the client.
+    RequestFault,
     /// A member of the group is gone, and keeps its partitions until its session ends.
     MemberSession,
     /// The client has exited with an error.
@@ -171,6 +173,7 @@ impl Survey<'_> {
         match self.history.kafka.client_on(node) {
             None => (self.for_zookeeper_client(node), None),
             Some(client) if client.topic.is_none() => (self.for_admin_tool(node), None),
+            Some(_) if self.world.has_request_fault(node) => (Obstacle::RequestFault, None),
             Some(client) => self.for_kafka_client(client, wait),
         }
     }

@@ -23,6 +23,7 @@ mod single_run;
 mod snapshot;
 mod sweep;
 mod terminal;
+mod test;
 mod ui;
 mod up;
 mod what_if;
@@ -66,6 +67,8 @@ enum Command {
     Check(check::CheckArgs),
     /// Run scenarios, and report what clients noticed and what failed
     Run(run::RunArgs),
+    /// Try your own program with faults: does it lose or repeat records?
+    Test(Box<test::TestArgs>),
     /// Look for failures in thousands of runs with random faults
     Sweep(sweep::SweepArgs),
     /// Explain what led to a failure, or what a check or a code means
@@ -99,7 +102,7 @@ enum Command {
 /// The commands under the headings of the help. All others are only named there.
 const HEADINGS: [(&str, &[&str]); 4] = [
     ("Ask about your cluster", &["what-if", "snapshot", "check"]),
-    ("Test", &["run", "sweep", "explain", "shrink", "confirm", "accept"]),
+    ("Test", &["run", "test", "sweep", "explain", "shrink", "confirm", "accept"]),
     ("Learn", &["learn", "ui", "library"]),
     ("Run a local cluster", &["up", "ctl"]),
 ];
@@ -161,6 +164,7 @@ fn main() -> ExitCode {
         Command::Snapshot(args) => snapshot::snapshot(args),
         Command::Check(args) => check::check(args),
         Command::Run(args) => run::run(args),
+        Command::Test(args) => test::test(args),
         Command::Sweep(args) => sweep::sweep(args),
         Command::Explain(args) => explain::explain(args),
         Command::Shrink(args) => shrink::shrink(args),

@@ -335,7 +335,7 @@ impl Default for Container {
 }
 
 /// Whether Docker starts a container again after its process has exited (`restart`).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestartPolicy {
     #[default]
     No,

@@ -19,10 +19,13 @@
 //! | `clock-jump` `clock-drift` | `nodes`, `by` (`"+40s"`), `ppm` |
 //! | `service-time` | `nodes`, `per-input`, `per-byte-nanos` |
 //! | `add-members` | `group`, `members` |
+//! | `drop-request` `drop-response` `delay-response` `answer-error` | `request`; `by`; `error` |
 //! | `create-topic` and other commands | see [`crate::admin`] |
 
 use std::fmt;
 
+use kafka_proxy::RequestFault;
+use kafka_wire::Api;
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -32,7 +35,7 @@ use crate::client::MEMBERS_MAX;
 use crate::file_context::ReferenceKind;
 use crate::selector::{self, NameKind, Selector};
 use crate::table_reader::{TableReader, integer, number};
-use crate::time;
+use crate::{request, time};
 
 /// The action of a step and the nodes to which it is applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,6 +107,12 @@ pub enum ActionKind {
     AddMembers {
         group: String,
         count: usize,
+    },
+    /// Hits the request that triggers the step. The target is the client that has sent it.
+    Request {
+        fault: RequestFault,
+        /// For how long it also hits those that follow.
+        lasts: Duration,
     },
     /// Runs an admin tool. Only a change of the voters has a target node.
     Admin(Box<AdminAction>),
@@ -224,6 +233,7 @@ impl ActionKind {
             | Self::HealAll
             | Self::Rejoin
             | Self::CorruptPacket
+            | Self::Request { .. }
             | Self::Admin(_) => return None,
         })
     }
@@ -249,6 +259,7 @@ impl fmt::Display for ActionKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Kill => f.write_str("kill"),
+            Self::Request { fault, .. } => write!(f, "{fault} a request of"),
             Self::Admin(admin) => admin.command.fmt(f),
             Self::AddMembers { group, .. } => write!(f, "add to group {group}:"),
             Self::Stop => f.write_str("stop"),
@@ -307,7 +318,7 @@ impl fmt::Display for DiskAction {
 }
 
 /// All verbs.
-pub const VERBS: [&str; 44] = [
+pub const VERBS: [&str; 48] = [
     "kill",
     "stop",
     "restart",
@@ -352,10 +363,14 @@ pub const VERBS: [&str; 44] = [
     "add-voter",
     "remove-voter",
     "force-standalone",
+    "drop-request",
+    "drop-response",
+    "delay-response",
+    "answer-error",
 ];
 
-/// Reads the action of a step from its keys.
-pub fn read(fields: &mut TableReader<'_>) -> Option<Action> {
+/// Reads the action of a step from its keys. `api` is that of the request that it waits for.
+pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
     fields.require("do", "");
     let words = VERBS.map(|verb| (verb, verb));
     let Some(verb) = fields.one_of("do", "What is done", "E0402", &words) else {
@@ -374,6 +389,11 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Action> {
             targets = selector::read(fields, "nodes", "One controller")?;
         }
         return Some(Action { kind: ActionKind::Admin(Box::new(admin)), targets, peers: None });
+    }
+    if request::VERBS.contains(&verb) {
+        let (fault, lasts) = request::read_fault(verb, api, fields)?;
+        let kind = ActionKind::Request { fault, lasts };
+        return Some(Action { kind, targets: Selector::NOBODY, peers: None });
     }
     if verb == "add-members" {
         let count = fields.number("members", "How many: 1 by default", 1..=MEMBERS_MAX);

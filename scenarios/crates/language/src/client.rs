@@ -97,7 +97,7 @@ pub enum ClientWorkload {
 }
 
 /// The load and settings of a producer. `None` stands for the default of Kafka's producer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct ProducerWorkload {
     pub topic: String,
@@ -230,6 +230,7 @@ impl ProducerWorkload {
             record_bytes: self.bytes,
             keys: self.keys,
             tombstone_every: self.tombstone_every,
+            samples: None,
             batches_max: self.batches,
             acks: match self.acks {
                 Acks::None => 0,

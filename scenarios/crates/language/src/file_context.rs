@@ -87,6 +87,8 @@ pub enum ReferenceKind {
     ClientWithWorkload(&'static str),
     /// A client with `output`, or one that is `transactional`.
     ClientWithSetting(&'static str),
+    /// Kafka clients, or copies of the application.
+    Sender,
     /// A client with a ZooKeeper session.
     ClientWithSession,
     /// A word that only has a meaning on KRaft.

@@ -39,7 +39,10 @@ pub fn expand(clients: &mut Vec<ClientEntry>, steps: &mut [StepEntry], cx: &File
         let ActionKind::AddMembers { group, count } = &step.action.kind else { continue };
         if !matches!(
             step.when,
-            StepTime::At(_) | StepTime::Mark { .. } | StepTime::Condition { times: 1, .. }
+            StepTime::At(_)
+                | StepTime::Mark { .. }
+                | StepTime::Request { .. }
+                | StepTime::Condition { times: 1, .. }
         ) {
             let report = cx.error("E0408", step.when.span(), "`add-members` cannot be repeated");
             report.help("write one step for each time");

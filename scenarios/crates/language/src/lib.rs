@@ -32,6 +32,7 @@
 
 pub mod action;
 pub mod admin;
+pub mod application;
 pub mod chaos;
 pub mod client;
 mod client_properties;
@@ -51,6 +52,7 @@ pub mod mechanisms;
 mod names;
 pub mod plan;
 pub mod platform;
+mod request;
 mod scenario_file;
 pub mod schema;
 pub mod selector;

@@ -32,6 +32,8 @@ pub struct ScenarioNames {
     pub clients: Vec<String>,
     /// The guest programs of a test.
     pub guests: Vec<String>,
+    /// The nodes of the application.
+    pub copies: Vec<String>,
     /// The topics, each with the maximum number of partitions it can have; `None` if unknown.
     /// Includes topics of the cluster, topics created by steps and, if `auto.create.topics.enable`
     /// is set explicitly, topics created automatically by clients. Consumer groups have theirs.
@@ -76,6 +78,10 @@ impl ScenarioNames {
                 });
             }
         }
+        if let Some(application) = &script.application {
+            names.copies = application.nodes();
+            names.members.insert(application.name.clone(), application.nodes());
+        }
         for (zone, nodes) in cluster.nodes_by_zone() {
             names
                 .zones
@@ -85,8 +91,12 @@ impl ScenarioNames {
         let brokers = cluster.controllers.iter().chain(&cluster.brokers);
         let brokers = brokers.map(|broker| (&*broker.host, &broker.name));
         let nodes = servers.chain(brokers).map(|(host, node)| (cluster.machine_of(host), node));
-        let programs =
-            names.clients.iter().chain(&names.guests).map(|program| (&**program, program));
+        let programs = names
+            .clients
+            .iter()
+            .chain(&names.guests)
+            .chain(&names.copies)
+            .map(|program| (&**program, program));
         for (host, node) in nodes.chain(programs) {
             names.hosts.entry(host.to_owned()).or_default().push(node.clone());
         }
@@ -97,9 +107,9 @@ impl ScenarioNames {
         names
     }
 
-    /// All nodes: servers, brokers, clients and guests.
+    /// All nodes: servers, brokers, clients, guests and the application.
     pub fn all(&self) -> Vec<String> {
-        let programs = self.clients.iter().chain(&self.guests);
+        let programs = self.clients.iter().chain(&self.guests).chain(&self.copies);
         self.cluster_nodes().chain(programs).cloned().collect()
     }
 
@@ -128,6 +138,15 @@ impl ScenarioNames {
         let fit = numbered.filter(|(alias, _)| matches_pattern(pattern, alias));
         let mut seen = SortedSet::new();
         fit.filter(|(_, node)| seen.insert(*node)).map(|(_, node)| node.clone()).collect()
+    }
+
+    /// The Kafka clients and the copies of the application among [`Self::nodes`].
+    pub fn senders(&self, pattern: &str) -> Vec<String> {
+        let mut nodes = self.nodes(pattern);
+        nodes.retain(|node| {
+            self.copies.contains(node) || self.client_topics.iter().any(|(id, _)| id == node)
+        });
+        nodes
     }
 
     /// The nodes that match a name, a pattern or a list of names.
@@ -194,8 +213,9 @@ impl ScenarioNames {
         if !declared.is_empty() {
             return declared;
         }
-        let is_of_client =
-            |host: &String| self.clients.contains(host) || self.guests.contains(host);
+        let is_of_client = |host: &String| {
+            self.clients.contains(host) || self.guests.contains(host) || self.copies.contains(host)
+        };
         let others = self.hosts.keys().filter(fit);
         others.filter(|host| !is_pattern(pattern) || !is_of_client(host)).cloned().collect()
     }
@@ -280,8 +300,22 @@ pub fn check_id(what: &str, id: &str, span: &Span, cx: &FileContext) {
 
 /// Checks all names used in the scenario. Names of nodes are only checked if the cluster is known.
 pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext) {
-    let clients: Vec<_> =
-        script.clients.iter().map(|client| &client.id).chain(&script.guests).collect();
+    let mut programs = script.guests.clone();
+    if let Some(application) = &script.application {
+        for client in &script.clients {
+            if let Some(topic) =
+                client.work.written_topics().find(|it| application.topics().any(|own| own == *it))
+            {
+                let message =
+                    format!("`{topic}` is a topic of the application, so no client may write it");
+                cx.error("E0314", &client.id.span, message)
+                    .help("its `input` is fed by the run itself");
+            }
+        }
+        let names = [application.name.clone()].into_iter().chain(application.nodes());
+        programs.extend(names.map(|value| Located { value, span: application.span.clone() }));
+    }
+    let clients: Vec<_> = script.clients.iter().map(|client| &client.id).chain(&programs).collect();
     check_ids("client", &clients, cx);
     check_ids("step", &script.steps.iter().map(|step| &step.id).collect::<Vec<_>>(), cx);
     let names = cluster.map(|cluster| ScenarioNames::new(script, cluster));
@@ -402,6 +436,13 @@ impl NameChecker<'_> {
                 self.cx.error("E0206", span, message).suggest(name, words);
             }
             ReferenceKind::Broker => self.check_broker(name, span),
+            ReferenceKind::Sender if names.senders(name).is_empty() => {
+                let message = format!("`{name}` is neither a Kafka client nor the application");
+                let senders = names.senders("*");
+                self.cx
+                    .error("E0301", span, message)
+                    .suggest(name, senders.iter().map(String::as_str));
+            }
             ReferenceKind::Topic => self.check_topic(name, span),
             ReferenceKind::Partition => self.check_partition(name, span),
             ReferenceKind::PartitionNumber => {
@@ -448,6 +489,8 @@ impl NameChecker<'_> {
             | ReferenceKind::ClientWithWorkload(_)
             | ReferenceKind::ClientWithSetting(_)
             | ReferenceKind::ClientWithSession => self.check_client(reference),
+            // Its groups are only known when it runs.
+            ReferenceKind::Group if self.script.application.is_some() => {}
             ReferenceKind::Group => self.check_group(reference),
             _ => return false,
         }
@@ -464,7 +507,7 @@ impl NameChecker<'_> {
             return;
         };
         if reference.kind == ReferenceKind::StepWithMark
-            && !matches!(step.when, StepTime::Mark { .. })
+            && !matches!(step.when, StepTime::Mark { .. } | StepTime::Request { .. })
         {
             let report = self.cx.error("E0313", span, format!("step `{name}` waits for no mark"));
             report.also(&step.span, "it has no `on`");

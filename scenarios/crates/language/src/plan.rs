@@ -7,6 +7,7 @@
 
 use cluster::{Broker, Cluster, Topic};
 use kafka_client::{ClientConfig, ClientKind};
+use kafka_proxy::RequestPattern;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, Rng, RngKey, SortedMap};
 use reports::not_simulated::NotSimulated;
@@ -18,6 +19,7 @@ pub use crate::expect::{Expectations, ExpectedOutage, WindowedCondition};
 use crate::ScenarioFile;
 use crate::action::{Action, ActionKind};
 use crate::admin::{AdminAction, AdminToolCommand};
+use crate::application::Application;
 use crate::client::{ClientEntry, ClientWorkload, KnownServers};
 use crate::cluster_section::{KRaftOverrides, KafkaOverrides, ZooKeeperOverrides, client_address};
 use crate::names::ScenarioNames;
@@ -56,6 +58,8 @@ pub struct Plan {
     pub clients: Vec<Client>,
     /// The names of the guest programs of a test.
     pub guests: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<Application>,
     /// All steps. The repetitions of a step share its id.
     pub steps: Vec<Step>,
     /// The ids of steps that fire and do nothing, to see what the run is without them. Other steps
@@ -140,6 +144,12 @@ pub enum Trigger {
         name: String,
         from: Instant,
         to: Instant,
+        after: Duration,
+    },
+    /// `after` one of these clients has sent this request, or is about to get its response.
+    OnRequest {
+        pattern: RequestPattern,
+        clients: Vec<String>,
         after: Duration,
     },
 }
@@ -233,6 +243,7 @@ pub fn make_plan(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Plan {
         kraft_mechanisms: script.cluster_section.kraft_mechanisms.clone(),
         clients: script.clients.iter().map(client).collect(),
         guests: names.guests.clone(),
+        application: script.application.as_deref().cloned(),
         steps: script.steps.iter().flat_map(|step| planner.step(step)).collect(),
         left_out: Vec::new(),
         expectations: planner.expectations(),
@@ -335,7 +346,7 @@ impl<'n> Planner<'n> {
                 Some(self.rng(&step.id, "when").between(from, to.max(from)))
             }
             StepTime::Every { first, .. } => self.time_of(first),
-            StepTime::Condition { .. } | StepTime::Mark { .. } => None,
+            StepTime::Condition { .. } | StepTime::Mark { .. } | StepTime::Request { .. } => None,
         }
     }
 
@@ -374,6 +385,11 @@ impl<'n> Planner<'n> {
                     1,
                     Trigger::OnMark { name, from: window.start, to: window.end, after: *after },
                 )]
+            }
+            StepTime::Request { request, after } => {
+                let clients = self.names.senders(request.from.as_deref().unwrap_or("*"));
+                let pattern = request.pattern.clone();
+                vec![planned(1, Trigger::OnRequest { pattern, clients, after: *after })]
             }
             StepTime::Condition { condition, after, times } => {
                 let condition = Box::new(self.condition(condition, id));

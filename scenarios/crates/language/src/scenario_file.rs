@@ -2,10 +2,12 @@
 
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
+use kafka_wire::topic_names;
 use machine::{Duration, SortedMap};
 
 use crate::action::ActionKind;
 use crate::admin::AdminAction;
+use crate::application::{self, Application};
 use crate::chaos::{self, ChaosSection};
 use crate::client::{self, ClientEntry};
 use crate::cluster_section::{self, ClusterSection};
@@ -36,6 +38,8 @@ pub struct ScenarioFile {
     /// The names of guest programs that a test adds (`rehearsal::Scenario::guest`), and of their
     /// nodes.
     pub guests: Vec<Located<String>>,
+    /// Located at its name.
+    pub application: Option<Located<Application>>,
     pub steps: Vec<StepEntry>,
     pub expect: Expectations,
     pub chaos: Option<ChaosSection>,
@@ -62,6 +66,15 @@ impl ScenarioFile {
         for nodes in self.hosts.values() {
             cluster_section::share_zone(&mut cluster, nodes.iter().map(|node| node.as_str()));
         }
+        if let Some(application) = &self.application
+            && let Some(others) = &application.other_topics
+        {
+            cluster.topics.retain(|topic| {
+                others.contains(&topic.name)
+                    || topic_names::is_internal(&topic.name)
+                    || application.topics().any(|own| own == topic.name)
+            });
+        }
         Some(cluster)
     }
 
@@ -79,6 +92,10 @@ impl ScenarioFile {
             if matches!(step.action.kind, ActionKind::AddMembers { .. }) {
                 let report = fields.cx.error("E0402", &step.span, "a run cannot get new clients");
                 report.help("put `add-members` into the timeline of the scenario");
+            }
+            if matches!(step.action.kind, ActionKind::Request { .. }) {
+                let report = fields.cx.error("E0402", &step.span, "this step waits for a request");
+                report.help("put it into the timeline of the scenario");
             }
             script.steps.push(step);
             Some(())
@@ -192,6 +209,8 @@ pub(crate) fn read(fields: &mut TableReader<'_>, file: &str) -> Option<ScenarioF
     let client = |value| TableReader::read(value, "a client", cx, client::read);
     let clients = fields.list("clients", "Clients, each with a workload", client::schema, client);
     let guests = fields.texts("guests", "Programs that a test brings along");
+    let about_application = "A program of your own. Running the scenario executes it";
+    let application = fields.table("application", about_application, application::read);
     let steps = fields.table("timeline", "What happens", |fields| {
         let values = fields.list("steps", "What happens, in any order", step::schema, Some);
         let steps = (1..).zip(values.into_iter().flatten()).map(|(number, value)| {
@@ -222,6 +241,7 @@ pub(crate) fn read(fields: &mut TableReader<'_>, file: &str) -> Option<ScenarioF
         hosts,
         clients: clients.into_iter().collect::<Option<_>>()?,
         guests,
+        application,
         steps: has_steps.then(|| steps.unwrap_or_default())?,
         expect: expect.unwrap_or_default(),
         chaos,

@@ -2,13 +2,15 @@
 
 use std::ops::Range;
 
+use kafka_proxy::Moment;
 use machine::{Duration, Instant};
 use serde_json::Value as Json;
 
-use crate::action::{self, Action, VERBS};
+use crate::action::{self, Action, ActionKind, VERBS};
 use crate::condition::{self, StatedCondition};
 use crate::expect::COVERAGE_MARKS;
 use crate::file_context::{Located, Span};
+use crate::request::{self, RequestEntry};
 use crate::table_reader::{TableReader, describe};
 use crate::time::{self, Anchor, TimePoint, Window};
 
@@ -51,6 +53,8 @@ pub enum StepTime {
     },
     /// `on`: once, when a node reaches a coverage mark.
     Mark { name: Located<String>, window: Range<Instant>, after: Duration },
+    /// `request` or `response`: once, when a client sends or gets it.
+    Request { request: Located<RequestEntry>, after: Duration },
 }
 
 impl StepTime {
@@ -61,6 +65,7 @@ impl StepTime {
             Self::Every { period, .. } => &period.span,
             Self::Condition { condition, .. } => &condition.text.span,
             Self::Mark { name, .. } => &name.span,
+            Self::Request { request, .. } => &request.span,
         }
     }
 
@@ -69,7 +74,7 @@ impl StepTime {
         match self {
             Self::At(window) => Some((&window.from, &window.to)),
             Self::Every { first, .. } => Some((first, first)),
-            Self::Condition { .. } | Self::Mark { .. } => None,
+            Self::Condition { .. } | Self::Mark { .. } | Self::Request { .. } => None,
         }
     }
 }
@@ -105,15 +110,20 @@ pub fn schema() -> Json {
 pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
     let id = fields.text("id", "Its name, for other steps and for expectations");
     let when = read_when(fields);
+    let api = match &when {
+        Some(StepTime::Request { request, .. }) => Some(request.api),
+        _ => None,
+    };
     // The other keys depend on the verb, so nothing else can be checked without it.
-    let action = action::read(fields);
+    let action = action::read(fields, api);
     if action.is_none() && !fields.has("do") {
         return None;
     }
     let is_undone = action.as_ref().is_none_or(|action| action.undo("").is_some());
     let undo_after =
         if is_undone { fields.duration("for", "Undone after this time") } else { None };
-    if !is_undone && fields.has("for") {
+    let ends_by_itself = matches!(action, Some(Action { kind: ActionKind::Request { .. }, .. }));
+    if !is_undone && !ends_by_itself && fields.has("for") {
         let message = "this cannot be undone, so it has no `for`";
         let report = fields.cx.error("E0404", &fields.value_span("for"), message);
         report.also(&fields.value_span("do"), "this").help("leave `for` out");
@@ -138,12 +148,18 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
     let every = fields.duration("every", "Repeatedly");
     let when = fields.text("when", "As soon as this condition is true");
     let on = fields.text("on", "As soon as a node reaches this coverage mark");
-    let about = "The first time of a repeated step, or from when to wait for a mark";
+    let about = "As soon as a client has sent this request";
+    let request = fields.table("request", about, |it| request::read(it, Moment::Request));
+    let about = "Just before a client gets the response to this request";
+    let response = fields.table("response", about, |it| request::read(it, Moment::Response));
+    let about = "The first time of a repeated step, or from when to wait for a mark or request";
     let starting = fields.time("starting", about, time::time_point);
     let within = fields.duration("within", "For how long to wait for the mark");
     let times = fields.number("times", "How often at most", 0..=u64::MAX);
-    let after = fields.duration("after", "This long after the condition or the mark");
-    let mut written = ["at", "every", "when", "on"].into_iter().filter(|key| fields.has(key));
+    let after = fields.duration("after", "This long after the condition, mark or request");
+    let mut written = ["at", "every", "when", "on", "request", "response"]
+        .into_iter()
+        .filter(|key| fields.has(key));
     let Some(first) = written.next() else {
         let report = fields.cx.error("E0401", &fields.span, "a step needs a time");
         let report = report.label("no `at`, `every`, `when` or `on` here");
@@ -161,6 +177,7 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
         "at" => &[],
         "every" => &["starting", "times"],
         "on" => &["starting", "within", "after"],
+        "request" | "response" => &["starting", "after"],
         _ => &["after", "times"],
     };
     for key in ["starting", "times", "after", "within"] {
@@ -183,23 +200,17 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
             Some(StepTime::Every { period, first, times })
         }
         "on" => {
-            let from = match starting {
-                None => Instant::ZERO,
-                Some(point) if point.anchor == Anchor::Start => Instant::from_micros(point.at(0)),
-                Some(point) => {
-                    let message = "a step with `on` begins to wait at a fixed time";
-                    fields
-                        .cx
-                        .error("E0405", &point.span, message)
-                        .help("as in `starting = \"10s\"`");
-                    return None;
-                }
-            };
+            let from = fixed_start(starting, first, fields)?;
             Some(StepTime::Mark {
                 name: known_mark(on?, fields)?,
                 window: from..within.map_or(Instant::NEVER, |within| from + within.value),
                 after: after.map_or(Duration::ZERO, |after| after.value),
             })
+        }
+        "request" | "response" => {
+            let mut request = request.or(response)?;
+            request.value.pattern.starting = fixed_start(starting, first, fields)?;
+            Some(StepTime::Request { request, after: after.map_or(Duration::ZERO, |it| it.value) })
         }
         _ => Some(StepTime::Condition {
             condition: condition::parse(when?, fields.cx)?,
@@ -207,6 +218,21 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
             times: times.unwrap_or(1),
         }),
     }
+}
+
+/// From when a step with this key waits.
+fn fixed_start(
+    starting: Option<Located<TimePoint>>,
+    key: &str,
+    fields: &TableReader<'_>,
+) -> Option<Instant> {
+    let Some(point) = starting else { return Some(Instant::ZERO) };
+    if point.anchor != Anchor::Start {
+        let message = format!("a step with `{key}` begins to wait at a fixed time");
+        fields.cx.error("E0405", &point.span, message).help("as in `starting = \"10s\"`");
+        return None;
+    }
+    Some(Instant::from_micros(point.at(0)))
 }
 
 fn known_mark(name: Located<String>, fields: &TableReader<'_>) -> Option<Located<String>> {

@@ -8,8 +8,9 @@ use std::process::{Command, Output};
 use std::str::FromStr;
 use std::{env, fmt, fs, io};
 
+use process::Sandbox;
+
 use crate::error::LaunchError;
-use crate::sandbox::Sandbox;
 
 /// A release as Maven names it: `4.4.0`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

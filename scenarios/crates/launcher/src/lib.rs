@@ -10,11 +10,10 @@ mod layout;
 mod process;
 mod real_cluster;
 mod relay;
-mod sandbox;
 
+pub use ::process::Sandbox;
 pub use distribution::{Distribution, KafkaVersion};
 pub use error::LaunchError;
 pub use layout::{SecureListener, TOOLS, is_withheld};
 pub use real_cluster::{ClusterEvent, EventKind, LaunchOptions, RealCluster};
 pub use relay::{CAN_BREAK_LINKS, LinkState};
-pub use sandbox::Sandbox;

@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 
 use cluster::Cluster;
 use nix::sys::signal::Signal;
+use process::Sandbox;
 
 use crate::distribution::Distribution;
 use crate::error::LaunchError;
 use crate::layout::{Layout, Node, Role, SecureListener, TOOLS};
 use crate::process::{Process, ProcessOutput};
 use crate::relay::{LinkState, Relays};
-use crate::sandbox::Sandbox;
 
 /// How long servers may take to start, or disks to be formatted, on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(180);

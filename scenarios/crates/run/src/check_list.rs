@@ -62,7 +62,10 @@ pub fn invariants() -> impl Iterator<Item = &'static CheckDescription> {
 
 /// All checks.
 pub fn all() -> impl Iterator<Item = &'static CheckDescription> {
-    [&EXPECT, &OUTAGE, &RECOVERY, &GUEST, &PANIC].into_iter().chain(invariants())
+    [&EXPECT, &OUTAGE, &RECOVERY, &GUEST, &PANIC]
+        .into_iter()
+        .chain(application::verdict::CHECKS)
+        .chain(invariants())
 }
 
 /// The check with this name.

@@ -65,6 +65,8 @@ pub mod record;
 #[doc(hidden)]
 pub mod runner;
 #[doc(hidden)]
+pub mod search;
+#[doc(hidden)]
 pub mod shrink;
 #[doc(hidden)]
 pub mod testing;
@@ -91,6 +93,8 @@ pub use target_cluster::{add_cluster_errors, move_to_platform};
 /// The types of the fields of a [`Run`].
 pub mod results {
     #[doc(inline)]
+    pub use reports::application::{ApplicationReport, ClientProfile, OutputLine};
+    #[doc(inline)]
     pub use reports::diagnosis::Diagnosis;
     #[doc(inline)]
     pub use reports::known::{KnownBehaviourInfo, ViolationKind};
@@ -101,6 +105,8 @@ pub mod results {
         AllowedLoss, ClientSummary, ExecutedStep, Outage, ReaderSummary, Statistics, Suspension,
         Symptom, Violation,
     };
+    #[doc(inline)]
+    pub use reports::search::{PointOutcome, Search, TriedPoint};
 }
 
 /// The API for [`Scenario::guest`] programs: [`Net`](guest::Net), and madsim's time, tasks and

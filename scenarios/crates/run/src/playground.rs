@@ -116,7 +116,7 @@ impl Playground {
     /// # Errors
     /// It is invalid, or needs files.
     pub fn of_scenario(source: &str, path: &str) -> Result<Self, ScenarioError> {
-        let script = scenario::parse(source, path)?;
+        let script = parse_without_application(source, path)?;
         if script.build_cluster(None).is_none() {
             let help = "give it a cluster of its own, or run it with `rehearsal ui`";
             return Err(ScenarioError::new(
@@ -189,7 +189,7 @@ impl Playground {
             };
         }
         let text = self.without_expectations(scenario).to_toml();
-        let script = scenario::parse(&text, &self.script.file)?;
+        let script = parse_without_application(&text, &self.script.file)?;
         let problems = script.check(&self.cluster);
         if problems.is_empty() { Ok(script) } else { Err(problems.into()) }
     }
@@ -266,4 +266,14 @@ impl Playground {
         // A session lasts at least two ticks, and the leader looks for expired ones once per tick.
         Some(step.lasting((timeout.max(two_ticks) + two_ticks).to_string()))
     }
+}
+
+/// Scenarios come here from links and lessons, which must not be able to execute a command.
+fn parse_without_application(source: &str, path: &str) -> Result<ScenarioFile, ScenarioError> {
+    let script = scenario::parse(source, path)?;
+    if script.application.is_some() {
+        let help = "if you trust its command, use `rehearsal run FILE --html report.html`";
+        return Err(ScenarioError::new(path, "a page does not run an [application]", help));
+    }
+    Ok(script)
 }

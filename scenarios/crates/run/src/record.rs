@@ -14,7 +14,11 @@ use crate::target_cluster::cluster_files;
 /// The file that repeats `run`, a run of `script`. It imports its cluster from the same files, or
 /// from `imported` if the run was on those instead.
 pub fn record(script: &ScenarioFile, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> String {
-    standalone(script, cluster, imported).with_record(run.seed, &run.fingerprint).to_toml()
+    let scenario = standalone(script, cluster, imported);
+    if !run.is_repeatable() {
+        return scenario.with("seed", run.seed).to_toml();
+    }
+    scenario.with_record(run.seed, &run.fingerprint).to_toml()
 }
 
 /// The scenario without the known behaviours that it accepts, so that they fail its runs.

@@ -78,6 +78,10 @@ pub fn shrink_on(
     seed: u64,
     on_progress: &mut dyn FnMut(ShrinkProgress),
 ) -> Result<ShrunkScenario, ScenarioError> {
+    if script.application.as_ref().is_some_and(|application| application.has_real_clock) {
+        let message = "runs on the real clock do not repeat, so they cannot be shrunk";
+        return Err(ScenarioError::new(&script.file, message, "try `clock = \"simulated\"`"));
+    }
     let first =
         runner::run(&plan::make_plan(script, cluster, seed), cluster, &mut RunObserver::default());
     let Some(violation) = first.main_violation().cloned() else {

@@ -66,6 +66,9 @@ pub fn obstacles(plan: &Plan, cluster: &Cluster) -> Vec<Unplayable> {
     if voter_count(cluster) < cluster.all_controllers().count() {
         add("controllers that do not vote", "all real controllers are voters");
     }
+    if plan.application.is_some() {
+        add("the application", "it only runs against the simulated cluster");
+    }
     for guest in &plan.guests {
         add(&format!("guest `{guest}`"), "it is a program of a test");
     }
@@ -187,6 +190,7 @@ fn trigger_problem(trigger: &Trigger, never_fire: &[String]) -> Option<&'static 
             never_fire.contains(step).then_some("it follows such a step")
         }
         Trigger::When { condition, .. } => condition_problem(&condition.condition, false),
+        Trigger::OnRequest { .. } => Some("the requests of real clients are not read"),
         Trigger::OnMark { .. } => Some("real nodes do not report the marks of `on`"),
     }
 }
@@ -198,6 +202,7 @@ fn action_problem(
 ) -> Option<&'static str> {
     use ActionKind::*;
     match kind {
+        ActionKind::Request { .. } => Some("the requests of real clients are not read"),
         Kill | Stop | Restart | Pause | Resume | Wipe | AddMembers { .. } => None,
         Cut { .. } | Heal | HealAll | Isolate | Rejoin | Latency { .. } => {
             (!CAN_BREAK_LINKS).then_some("real links can only be changed on Linux")

@@ -56,6 +56,10 @@ pub trait WorldQuery {
     fn is_retransmitting(&self, _a: NodeId, _b: NodeId) -> bool {
         false
     }
+    /// Whether a step drops, delays or refuses requests of this client now.
+    fn has_request_fault(&self, _node: NodeId) -> bool {
+        false
+    }
     /// The number of bytes of a file that would survive a power loss; `None` if the file does not
     /// exist.
     fn durable_len(&self, node: NodeId, path: &str) -> Option<u64>;
@@ -120,7 +124,7 @@ impl History {
             }
             NodeEvent::Broker(event) => self.kafka.on_broker_event(node, event),
             NodeEvent::KafkaClient(event) => self.kafka.on_client_event(node, event),
-            NodeEvent::Guest(_) => {}
+            NodeEvent::Guest(_) | NodeEvent::Proxy(_) => {}
             NodeEvent::Real(event) => self.apply_real_event(node, event),
         }
     }

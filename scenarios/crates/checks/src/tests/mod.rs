@@ -200,6 +200,7 @@ impl CheckHarness {
             record_bytes: 1,
             keys: None,
             tombstone_every: None,
+            samples: None,
             batches_max: None,
             acks: -1,
             idempotent: false,

@@ -144,7 +144,8 @@ fn other_commands_and_their_options_exist() {
             if name == "help" || !name.starts_with(char::is_lowercase) {
                 continue;
             }
-            let mut options = words.filter(|word| word.starts_with("--"));
+            let mut options =
+                words.take_while(|word| *word != "--").filter(|word| word.starts_with("--"));
             let has = |help: &String, option: &str| help.split([' ', '\n']).any(|it| it == option);
             if !helps.get(name).is_some_and(|help| options.all(|option| has(help, option))) {
                 wrong.push(format!("{}: {line}", document.path.display()));

@@ -3,11 +3,13 @@
 //! A builder is converted to the text of a scenario file and then parsed. The language therefore
 //! has a single definition, and errors are reported as for a file.
 
+mod application;
 mod expectations;
 mod parts;
 mod steps;
 mod value;
 
+pub use application::{Application, Request, application, request};
 pub use expectations::{
     ExpectEntry, allowed_loss, always, eventually, finally, known, never, outage, sometimes,
 };
@@ -28,6 +30,7 @@ pub struct Builder {
     pub(crate) cluster: Table,
     hosts: Table,
     pub(crate) clients: Vec<Table>,
+    pub(crate) application: Table,
     pub(crate) steps: Vec<Value>,
     pub(crate) expect: Table,
     chaos: Table,
@@ -58,6 +61,7 @@ impl Builder {
         };
         let cluster = table("cluster");
         let hosts = table("hosts");
+        let application = table("application");
         let expect = table("expect");
         let chaos = table("chaos");
         let steps = table("timeline").remove("steps").map(Value::into_list);
@@ -67,13 +71,22 @@ impl Builder {
             _ => None,
         });
         let clients = clients.collect();
-        Self { steps: steps.unwrap_or_default(), top_level, cluster, hosts, clients, expect, chaos }
+        Self {
+            steps: steps.unwrap_or_default(),
+            top_level,
+            cluster,
+            hosts,
+            clients,
+            application,
+            expect,
+            chaos,
+        }
     }
 
     /// The same scenario without its timeline, its expectations and its random faults.
     pub(crate) fn without_story(self) -> Self {
-        let Self { top_level, cluster, hosts, clients, .. } = self;
-        Self { top_level, cluster, hosts, clients, ..Self::default() }
+        let Self { top_level, cluster, hosts, clients, application, .. } = self;
+        Self { top_level, cluster, hosts, clients, application, ..Self::default() }
     }
 
     /// Forgets of which run this is a record.
@@ -120,6 +133,13 @@ impl Builder {
         self
     }
 
+    /// Runs a program of your own in the scenario, and judges its results.
+    #[must_use]
+    pub fn application(mut self, application: Application) -> Self {
+        self.application = application.table;
+        self
+    }
+
     /// Adds a step.
     #[must_use]
     pub fn step(mut self, step: Step) -> Self {
@@ -150,7 +170,12 @@ impl Builder {
         }
         let clients = self.clients.iter().map(|client| ("[[clients]]", client));
         let sections = [("[cluster]", &self.cluster), ("[hosts]", &self.hosts)].into_iter();
-        let rest = [("[timeline]", &steps), ("[expect]", &self.expect), ("[chaos]", &self.chaos)];
+        let rest = [
+            ("[application]", &self.application),
+            ("[timeline]", &steps),
+            ("[expect]", &self.expect),
+            ("[chaos]", &self.chaos),
+        ];
         for (head, table) in sections.chain(clients).chain(rest) {
             if !table.0.is_empty() || head == "[cluster]" {
                 text.push_str(&format!("\n{head}\n{}", table.lines()));

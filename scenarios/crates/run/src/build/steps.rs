@@ -1,5 +1,6 @@
 //! The steps of a timeline: one function for each verb of the scenario language.
 
+use super::application::Request;
 use super::value::{Table, Value, keys};
 
 /// An entry of `steps`. It needs a time: [`Step::at`], [`Step::every`] or [`Step::when`].
@@ -13,7 +14,7 @@ impl From<Step> for Value {
     fn from(Step { table: Table(mut entries) }: Step) -> Self {
         entries.sort_by_key(|(key, _)| match key.as_str() {
             "id" => 0,
-            "at" | "every" | "when" | "on" => 1,
+            "at" | "every" | "when" | "on" | "request" | "response" => 1,
             _ => 2,
         });
         Table(entries).into()
@@ -40,6 +41,10 @@ keys!(Step {
     when = "when",
     /// As soon as a node reaches this coverage mark.
     on = "on",
+    /// As soon as a client has sent this [`Request`].
+    request = "request",
+    /// Just before a client gets the response to this [`Request`].
+    response = "response",
     /// For how long to wait for the mark.
     within = "within",
     /// The delay after the condition became true.
@@ -119,7 +124,15 @@ impl Step {
         let is_time = |key: &str| {
             matches!(
                 key,
-                "at" | "every" | "when" | "on" | "within" | "after" | "starting" | "times"
+                "at" | "every"
+                    | "when"
+                    | "on"
+                    | "request"
+                    | "response"
+                    | "within"
+                    | "after"
+                    | "starting"
+                    | "times"
             )
         };
         entries.retain(|(key, _)| !is_time(key));
@@ -136,10 +149,19 @@ impl Step {
     }
 }
 
+macro_rules! argument_type {
+    () => {
+        &str
+    };
+    ($type:ty) => {
+        $type
+    };
+}
+
 macro_rules! verbs {
-    ($($(#[$about:meta])* $name:ident($($key:ident),*) = $verb:literal,)*) => {
+    ($($(#[$about:meta])* $name:ident($($key:ident $(: $type:ty)?),*) = $verb:literal,)*) => {
         $($(#[$about])*
-        pub fn $name($($key: &str),*) -> Step {
+        pub fn $name($($key: argument_type!($($type)?)),*) -> Step {
             step($verb)$(.with(stringify!($key), $key))*
         })*
 
@@ -239,4 +261,12 @@ verbs!(
     remove_voter(nodes) = "remove-voter",
     /// Restarts a KRaft controller as the only voter.
     force_standalone(nodes) = "force-standalone",
+    /// Resets the connection before the broker has this request.
+    drop_request(request: Request) = "drop-request",
+    /// Resets the connection after the broker has executed this request.
+    drop_response(request: Request) = "drop-response",
+    /// Holds back the response to this request.
+    delay_response(request: Request, by) = "delay-response",
+    /// Answers this request with an error that a broker could give there.
+    answer_error(request: Request, error) = "answer-error",
 );

@@ -273,7 +273,7 @@ macro_rules! scalars {
     )*};
 }
 
-scalars!(bool, u8, u16, u32, i16, i32, i64);
+scalars!(bool, u8, u16, u32, u64, i16, i32, i64);
 
 /// Generates builder methods: each sets the key of the same name.
 macro_rules! keys {

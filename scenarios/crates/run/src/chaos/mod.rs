@@ -99,6 +99,10 @@ fn draw_text(
     if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
         section.faults.retain(|fault| *fault != ChaosFault::ChangeVoters);
     }
+    if base.application.is_some() && base.chaos.is_none() {
+        // These let Kafka lose acknowledged records, whatever the program does.
+        section.faults.retain(|it| ![ChaosFault::PowerLoss, ChaosFault::ReplaceDisk].contains(it));
+    }
     // The topics that steps create are gone with the timeline.
     let mut without_steps = base.clone();
     without_steps.steps.clear();
@@ -109,7 +113,9 @@ fn draw_text(
         ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
         _ => names.servers.len(),
     };
-    let lost = swarm.draw_lost_nodes(&names, voters);
+    // An application can only be judged on a cluster that comes back.
+    let lost =
+        if base.application.is_some() { Vec::new() } else { swarm.draw_lost_nodes(&names, voters) };
     let generator = FaultGenerator::new(&swarm, &names, cluster, healed_at);
     let faults = generator.draw(&lost);
     let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
@@ -276,7 +282,11 @@ impl Swarm {
                 };
                 (client.id.value.clone(), coordinator)
             }),
-            coordinated_clients: coordinated.iter().map(|client| client.id.value.clone()).collect(),
+            coordinated_clients: coordinated
+                .iter()
+                .map(|client| client.id.value.clone())
+                .chain(names.copies.iter().cloned())
+                .collect(),
             hits_controller: may_hit_controller && rng("controller").random_ratio(1, 3),
             goes_on,
             groups,

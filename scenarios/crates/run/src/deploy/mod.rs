@@ -2,6 +2,7 @@
 
 mod ensemble_choice;
 mod ensemble_index;
+mod feeder;
 mod generated_ids;
 mod kraft_nodes;
 mod node;
@@ -9,6 +10,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use application::{Bridge, Site};
 use broker::defect::InjectedDefect;
 use broker::mechanism::Mechanisms;
 use checks::history::zk_server::EnsembleConfig;
@@ -16,20 +18,23 @@ use checks::history::{CommittedState, History, MetadataOwner, ObservedZkClient, 
 use checks::obstacles::ObstacleLog;
 use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command, ConsumerConfig, GroupProtocol};
+use kafka_proxy::{Proxy, Rule, Rules};
 use kafka_wire::id::BrokerId;
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, SortedSet};
 use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
+use scenario::application::Application;
 use scenario::client::ClientWorkload;
-use scenario::plan::{self, Plan};
-use sim::world::{Hardware, HostId, HostSpec, NodeId, World};
+use scenario::plan::{self, Plan, Trigger};
+use sim::world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
 use zookeeper::client::ConnectString;
 use zookeeper::quorum_peer::QuorumPeer;
 use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
 
 use ensemble_choice::{ClusterRoot, EnsembleChoice};
 use ensemble_index::{EnsembleIndex, ListedServer};
+pub(crate) use feeder::Feed;
 use generated_ids::GeneratedIds;
 use kraft_nodes::{KRaftNodes, SharedFormat};
 use node::RealExit;
@@ -37,6 +42,8 @@ pub use node::{Node, NodeView};
 
 /// How long a process takes to open a file that existed when it started.
 const FILE_OPEN_TIME: Duration = Duration::from_micros(200);
+/// `terminationGracePeriodSeconds` of Kubernetes, for a step that stops the application.
+const APPLICATION_GRACE_PERIOD: Duration = Duration::from_secs(30);
 
 /// A simulated world with all nodes. None of them is started yet.
 pub struct Deployment {
@@ -58,6 +65,11 @@ pub struct Deployment {
     pub clients: Vec<NodeId>,
     /// Guest programs of a test, in the order in which they were added.
     pub guests: Vec<NodeId>,
+    /// The application: its nodes, the producer of its input, and what its processes share.
+    pub(crate) copies: Vec<NodeId>,
+    pub(crate) feeder: Option<NodeId>,
+    pub(crate) site: Option<Rc<Site>>,
+    request_rules: Rc<RefCell<Rules>>,
     /// Admin tools that create the scenario's topics, in the order of the topics.
     pub topic_creators: Vec<NodeId>,
     /// Admin tools of steps, by the step's index in the plan.
@@ -127,6 +139,10 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         brokers: Vec::new(),
         clients: Vec::new(),
         guests: Vec::new(),
+        copies: Vec::new(),
+        feeder: None,
+        site: None,
+        request_rules: Rc::new(RefCell::new(request_rules(plan))),
         topic_creators: Vec::new(),
         step_admins: Vec::new(),
         containers: SortedMap::new(),
@@ -187,11 +203,29 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         };
         deployment.clients.push(node);
     }
+    if let Some(application) = &plan.application {
+        deployment.add_application(application);
+    }
     deployment.add_admins(plan);
     deployment.notices.extend(cluster.not_deployed.iter().cloned());
     let mut seen = SortedSet::new();
     deployment.notices.retain(|notice| seen.insert(notice.clone()));
     deployment
+}
+
+fn request_rules(plan: &Plan) -> Rules {
+    let mut rules = Rules::default();
+    for (index, step) in plan.steps.iter().enumerate() {
+        let Trigger::OnRequest { pattern, clients, .. } = step.trigger.clone() else { continue };
+        let (fault, lasts) = match step.action.kind {
+            ActionKind::Request { fault, lasts } if !plan.left_out.contains(&step.id) => {
+                (Some(fault), lasts)
+            }
+            _ => (None, Duration::ZERO),
+        };
+        rules.add(Rule { step: index, pattern, clients, fault, lasts });
+    }
+    rules
 }
 
 /// Publishes container ports on the hosts that carry the containers. Returns those of the Docker
@@ -609,6 +643,47 @@ impl Deployment {
         })
     }
 
+    // -- the application
+
+    fn add_application(&mut self, application: &Application) {
+        let site = Rc::new(Site::new(application.clone(), self.broker_addresses.clone()));
+        for (copy, name) in (1..).zip(application.nodes()) {
+            let host = self.add_external_host(&name);
+            let site = site.clone();
+            let node = self.add_node(&name, host, move |start| {
+                Node::Application(Box::new(Bridge::new(site.clone(), &start.node, copy)))
+            });
+            let container = Container {
+                restart_policy: application.restart,
+                stop_grace_period: APPLICATION_GRACE_PERIOD,
+                pod: None,
+            };
+            self.containers.insert(node, container);
+            self.copies.push(node);
+        }
+        if let Some(config) = feeder::config(application, Feed::Main, self.release) {
+            self.feeder = Some(self.add_kafka_client(ClientConfig {
+                id: format!("input of {}", application.name),
+                bootstrap: self.broker_addresses.clone(),
+                release: self.release,
+                start_delay: Duration::ZERO,
+                kind: ClientKind::Producer(config),
+                injected_defects: SortedSet::new(),
+            }));
+        }
+        self.site = Some(site);
+        self.history.has_guests = true;
+    }
+
+    /// Prepares the next process of the feeder, and returns the faults that start it.
+    pub(crate) fn feed(&self, feed: Feed) -> Vec<Fault> {
+        let (Some(node), Some(site)) = (self.feeder, &self.site) else { return Vec::new() };
+        let config =
+            feeder::config(&site.application, feed, self.release).expect("it has an input");
+        self.client_configs[&node].borrow_mut().kind = ClientKind::Producer(config);
+        vec![Fault::Kill { node }, Fault::Restart { node }]
+    }
+
     // -- nodes
 
     /// Adds a guest program of a test.
@@ -628,6 +703,12 @@ impl Deployment {
         make: impl Fn(&sim::world::ProcessStart) -> Node + 'static,
     ) -> NodeId {
         let node = match &mut self.real_exits {
+            None if self.request_rules.borrow().concern(name) => {
+                let rules = self.request_rules.clone();
+                self.world.add_node(name, host, move |start| {
+                    Node::Proxied(Box::new(Proxy::new(make(start), &start.node, rules.clone())))
+                })
+            }
             None => self.world.add_node(name, host, make),
             Some(exits) => {
                 let exit = RealExit::default();

@@ -3,9 +3,11 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use application::Bridge;
 use broker::kafka_process::{BrokerView, KafkaProcess};
 use checks::NodeEvent;
 use kafka_client::KafkaClientView;
+use kafka_proxy::Proxy;
 use machine::{Context, Input, Instant, Machine};
 use serde::Serialize;
 use zookeeper::event::QuorumPeerEvent;
@@ -25,6 +27,10 @@ pub enum Node {
     Broker(Box<KafkaProcess>),
     /// A producer, a consumer or an admin tool.
     KafkaClient(Box<kafka_client::Client>),
+    /// A process of the user's application.
+    Application(Box<Bridge>),
+    /// One of these two, if a step waits for one of its requests.
+    Proxied(Box<Proxy<Node>>),
     /// A guest program of a test.
     #[cfg(feature = "guests")]
     Guest(guest::GuestMachine),
@@ -50,6 +56,17 @@ pub enum NodeView {
     Empty,
 }
 
+impl Node {
+    /// The process of the application, if this is one.
+    pub(crate) fn bridge(&self) -> Option<&Bridge> {
+        match self {
+            Self::Application(bridge) => Some(bridge),
+            Self::Proxied(proxy) => proxy.client().bridge(),
+            _ => None,
+        }
+    }
+}
+
 impl Machine for Node {
     type Event = NodeEvent;
     type View = NodeView;
@@ -73,6 +90,8 @@ impl Machine for Node {
             }
             #[cfg(feature = "guests")]
             Self::Guest(guest) => guest.handle(input, cx, NodeEvent::Guest),
+            Self::Application(bridge) => bridge.handle(input, cx),
+            Self::Proxied(proxy) => proxy.handle(input, cx),
             Self::Real(exit) => {
                 if input == Input::Booted {
                     exit.take();
@@ -98,6 +117,8 @@ impl Machine for Node {
             Self::KafkaClient(client) => client.wake_at(),
             #[cfg(feature = "guests")]
             Self::Guest(_) => None,
+            Self::Application(bridge) => bridge.wake_at(),
+            Self::Proxied(proxy) => proxy.wake_at(),
             Self::FailsToStart(_) | Self::Real(_) => None,
         }
     }
@@ -110,7 +131,8 @@ impl Machine for Node {
             Self::KafkaClient(client) => NodeView::KafkaClient(Box::new(client.view())),
             #[cfg(feature = "guests")]
             Self::Guest(_) => NodeView::Empty,
-            Self::FailsToStart(_) | Self::Real(_) => NodeView::Empty,
+            Self::Proxied(proxy) => proxy.view(),
+            Self::Application(_) | Self::FailsToStart(_) | Self::Real(_) => NodeView::Empty,
         }
     }
 }

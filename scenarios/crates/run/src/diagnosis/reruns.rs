@@ -19,6 +19,9 @@ const EVENTS_MAX: u64 = 20_000_000;
 /// So many repetitions are made of a run of any size, and no more than so many of a small one.
 const RERUNS: std::ops::RangeInclusive<u64> = 3..=200;
 
+/// With the processes of an application, each takes seconds.
+const APPLICATION_RERUNS: u64 = 6;
+
 pub(super) struct Reruns<'a> {
     pub run: &'a Run,
     pub plan: &'a Plan,
@@ -39,8 +42,13 @@ pub(super) struct Rerun {
 
 impl<'a> Reruns<'a> {
     pub fn new(run: &'a Run, plan: &'a Plan, cluster: &'a Cluster) -> Self {
-        let left =
-            (EVENTS_MAX / run.statistics.events.max(1)).clamp(*RERUNS.start(), *RERUNS.end());
+        let left = match run.application {
+            _ if !run.is_repeatable() => 0,
+            Some(_) => APPLICATION_RERUNS,
+            None => {
+                (EVENTS_MAX / run.statistics.events.max(1)).clamp(*RERUNS.start(), *RERUNS.end())
+            }
+        };
         Self { run, plan, cluster, left, done: SortedMap::new() }
     }
 

@@ -146,6 +146,9 @@ impl Rules<'_> {
         let name = |node| deployment.world.name_of(node);
         let topic_name = topic.unwrap_or("the topic");
         match obstacle {
+            Obstacle::RequestFault => {
+                fact("a fault of its requests", "a step drops, delays or refuses them")
+            }
             Obstacle::NoQuorum { running, voters, first } => {
                 let left = match (running, first) {
                     (1, Some(node)) => format!("only {} is left", name(node)),

@@ -342,6 +342,7 @@ fn idle_plan(cluster: &Cluster, seed: u64) -> Plan {
         kafka_mechanisms: cluster_section::KafkaOverrides::default(),
         clients: Vec::new(),
         guests: Vec::new(),
+        application: None,
         steps: Vec::new(),
         expectations: Expectations::default(),
     }

@@ -55,7 +55,11 @@ impl WorldQuery for SimWorldQuery<'_> {
         self.0.reachable(self.0.host_of(from), self.0.host_of(to))
     }
     fn is_healthy(&self, node: NodeId) -> bool {
-        self.0.is_healthy(node)
+        self.0.is_healthy(node) && !self.has_request_fault(node)
+    }
+    fn has_request_fault(&self, node: NodeId) -> bool {
+        let Some(Node::Proxied(proxy)) = self.0.machine(node) else { return false };
+        proxy.has_active_fault(self.0.clock_of(node))
     }
     fn has_healthy_link(&self, from: NodeId, to: NodeId) -> bool {
         self.0.has_good_link(self.0.host_of(from), self.0.host_of(to))

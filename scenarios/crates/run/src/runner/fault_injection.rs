@@ -1,7 +1,8 @@
 //! Translates the actions of steps into faults of the simulated world.
 
 use checks::history::faults::{DEFAULT_LINK_LATENCY, DEFAULT_SYNC_LATENCY};
-use machine::SortedSet;
+use kafka_proxy::RequestPattern;
+use machine::{Duration, SortedSet};
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::plan::Plan;
 use scenario::selector::Selector;
@@ -71,7 +72,7 @@ pub fn faults_of(
         }
         ActionKind::Heal => links(&nodes, &others, true, &|from, to| Fault::Heal { from, to }),
         ActionKind::HealAll => vec![Fault::HealAll],
-        ActionKind::Admin(_) => Vec::new(),
+        ActionKind::Admin(_) | ActionKind::Request { .. } => Vec::new(),
         ActionKind::Isolate => links(&nodes, &rest(), true, &|from, to| Fault::Cut { from, to }),
         ActionKind::Rejoin => links(&nodes, &rest(), true, &|from, to| Fault::Heal { from, to }),
         ActionKind::Latency { bounds } => {
@@ -174,5 +175,23 @@ pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]
             format!("{action} {who} to {}", peers.join(", "))
         }
         (_, false) => format!("{action} {who} and {}", peers.join(", ")),
+    }
+}
+
+/// Adds to that description the request of `client` that has triggered the step.
+pub fn with_request(
+    description: &str,
+    action: &ActionKind,
+    pattern: &RequestPattern,
+    client: &str,
+) -> String {
+    match action {
+        ActionKind::Request { fault, lasts: Duration::ZERO } => {
+            format!("{fault} {pattern} from {client}")
+        }
+        ActionKind::Request { fault, lasts } => {
+            format!("{fault} {pattern} from {client}, and the next ones for {lasts}")
+        }
+        _ => format!("{description} at {pattern} from {client}"),
     }
 }

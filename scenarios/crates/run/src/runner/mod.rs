@@ -8,6 +8,7 @@
 //! history ─► checks, expectations, outages, timeline
 //! ```
 
+mod application_run;
 pub(crate) mod cluster_view;
 mod declared_topics;
 mod expectations;
@@ -31,13 +32,16 @@ mod verdict;
 use std::io::Write;
 use std::sync::Arc;
 
+use application::Bridge;
 use checks::history::{History, MetadataOwner};
 use checks::{
     ALL_CHECKS, Anomaly, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses, NodeEvent,
 };
 use cluster::Cluster;
 use guarantees::{KafkaModel, ServerProperties};
-use machine::{Duration, Event, Instant, Level, SortedSet};
+use kafka_proxy::RuleFired;
+use machine::{Duration, Event, Instant, Level, SortedMap, SortedSet};
+use reports::application::ApplicationReport;
 use reports::run::{ExecutedStep, Run, StepEffect, Verdict};
 use reports::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
@@ -48,6 +52,7 @@ use sim::world::{Fault, NodeId, Output};
 use crate::check_list::{self, KnownBehaviour};
 use crate::deploy::{self, Deployment, Node, Processes};
 
+use application_run::{ApplicationRun, StoryProgress};
 pub(crate) use cluster_view::SimWorldQuery;
 use cluster_view::{ClusterView, StepFiring, StepFirings};
 use declared_topics::DeclaredTopics;
@@ -119,6 +124,7 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
     let Some(first) = troubles.min() else { return };
     if story.servers.len() + story.brokers.len() + story.clients.len() > 30
         || story.partitions.len() > 300
+        || !run.is_repeatable()
     {
         return;
     }
@@ -159,6 +165,8 @@ fn server_properties(cluster: &Cluster) -> ServerProperties {
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Clients may start this much later than a step without missing anything of note.
 const LATE_START: Duration = Duration::from_secs(5);
+/// How long an application may go on after the `duration` of its scenario.
+const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(4 * 3_600);
 /// A run ends early after this number of violations, not counting those by known behaviours.
 const VIOLATIONS_MAX: usize = 20;
 
@@ -190,6 +198,10 @@ pub(crate) struct Runner<'w> {
     next_progress_at: Instant,
     /// Guest programs that must finish before the run ends.
     unfinished_guests: SortedSet<String>,
+    /// From the start of the application on.
+    application: Option<Box<ApplicationRun>>,
+    /// By step: the client whose request has triggered it.
+    senders: SortedMap<String, String>,
     isolations: Isolations,
     /// Why a KRaft cluster last had no active controller; `None` before it had one.
     controller_problem: Option<Option<String>>,
@@ -254,6 +266,8 @@ impl<'w> Runner<'w> {
             trace,
             next_progress_at: Instant::ZERO,
             unfinished_guests: SortedSet::new(),
+            application: None,
+            senders: SortedMap::new(),
             isolations: Isolations::default(),
             controller_problem: None,
             real_faults: is_real.then(Vec::new),
@@ -275,9 +289,11 @@ impl<'w> Runner<'w> {
         }
     }
 
-    /// The end of the scenario.
+    /// The end of the scenario. An application ends the run before that, when it has caught up.
     fn end_time(&self) -> Instant {
-        Instant::ZERO + self.plan.duration
+        let extension =
+            if self.plan.application.is_some() { CATCH_UP_TIME_MAX } else { Duration::ZERO };
+        Instant::ZERO + self.plan.duration + extension
     }
 
     /// Whether the rest of the scenario is left out.
@@ -304,7 +320,11 @@ impl<'w> Runner<'w> {
     /// Executes one step of the world or one scheduled action, whichever is due first, unless it is
     /// due after `until`.
     fn step(&mut self, until: Instant) -> StepOutcome {
-        if self.log.other_violations >= VIOLATIONS_MAX || self.ends_early() {
+        let is_over = match &self.application {
+            Some(application) => self.is_cut_short || application.is_done(),
+            None => self.ends_early(),
+        };
+        if self.log.other_violations >= VIOLATIONS_MAX || is_over {
             return StepOutcome::Finished;
         }
         let due = self.schedule.next_at();
@@ -410,6 +430,13 @@ impl<'w> Runner<'w> {
                 history,
                 &SimWorldQuery(world),
             ));
+            if let Some(application) = &mut self.application
+                && self.deployment.feeder == Some(node)
+            {
+                application.on_feeder_event(event);
+            }
+        } else if let NodeEvent::Proxy(fired) = event {
+            self.request_reached(node, fired, at);
         }
         if !failures.is_empty() {
             self.add_failures(failures, at, true);
@@ -422,6 +449,19 @@ impl<'w> Runner<'w> {
             let Deployment { history, world, .. } = &self.deployment;
             story.on_event(at, node, event, history, world);
         }
+    }
+
+    /// Schedules the step that has waited for a request of this client.
+    #[cold]
+    fn request_reached(&mut self, client: NodeId, fired: &RuleFired, now: Instant) {
+        let Step { id, trigger, .. } = &self.plan.steps[fired.step];
+        let Trigger::OnRequest { after, .. } = trigger else { unreachable!("only it has a rule") };
+        let Deployment { world, marked_nodes, .. } = &mut self.deployment;
+        if let Some((broker, _)) = world.listener_at(client, &fired.address) {
+            marked_nodes.insert(id.clone(), broker);
+        }
+        self.senders.insert(id.clone(), world.name_of(client).to_owned());
+        self.schedule(now + *after, ScheduledAction::RunStep(fired.step));
     }
 
     /// Adds a line when a KRaft cluster loses its active controller, or the reason changes.
@@ -572,7 +612,9 @@ impl<'w> Runner<'w> {
             && !is_client
         {
             let message = format!("exits {code}: {why}");
-            let is_decisive = code != 0 && self.deployment.clients.contains(&node);
+            let is_decisive = code != 0
+                && (self.deployment.clients.contains(&node)
+                    || self.deployment.copies.contains(&node));
             let kind = if is_decisive { TimelineKind::KeyEvent } else { TimelineKind::Event };
             self.log.add_line(now, kind, world.name_of(node), message);
             if let Some(pause) = self.restart_manager.exited(node, code, now) {
@@ -588,9 +630,28 @@ impl<'w> Runner<'w> {
     }
 
     fn start_guests(&mut self, at: Instant) {
-        for node in self.deployment.guests.clone() {
+        for node in [&self.deployment.guests[..], &self.deployment.copies].concat() {
             self.schedule(at, ScheduledAction::StartClient(node));
         }
+        if let Some(site) = self.deployment.site.clone() {
+            self.application = Some(Box::new(ApplicationRun::new(site, at)));
+            self.schedule(at, ScheduledAction::PollApplication);
+        }
+    }
+
+    fn poll_application(&mut self, now: Instant) {
+        let story = StoryProgress {
+            is_over: now >= Instant::ZERO + self.plan.duration || self.ends_early(),
+            has_pending_steps: self.schedule.has_pending_steps(),
+            last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at)),
+        };
+        let application = self.application.as_mut().expect("it has started");
+        let faults = application.poll(&story, &self.deployment, &self.restart_manager);
+        for fault in &faults {
+            self.control_containers(fault, now);
+            self.apply_fault(fault);
+        }
+        self.schedule(now + application_run::POLL_INTERVAL, ScheduledAction::PollApplication);
     }
 
     fn start_kafka_clients(&mut self, at: Instant) {
@@ -650,7 +711,8 @@ impl<'w> Runner<'w> {
             ScheduledAction::UndoStep(index, undo) => {
                 self.execute(&self.plan.clone().steps[index], Some(&undo), now);
             }
-            ScheduledAction::Evaluate => {}
+            ScheduledAction::Evaluate | ScheduledAction::RequestFaultEnds => {}
+            ScheduledAction::PollApplication => self.poll_application(now),
         }
         self.evaluate(now);
     }
@@ -727,7 +789,11 @@ impl<'w> Runner<'w> {
     fn execute(&mut self, step: &Step, undo: Option<&Action>, now: Instant) -> StepFiring {
         let action = undo.unwrap_or(&step.action);
         let id = &if undo.is_some() { format!("{} ends", step.id) } else { step.id.clone() };
-        let StepFiring { targets, peers, .. } = self.resolve(action, now);
+        let StepFiring { mut targets, peers, .. } = self.resolve(action, now);
+        if let ActionKind::Request { lasts, .. } = action.kind {
+            self.schedule(now + lasts, ScheduledAction::RequestFaultEnds);
+            targets.push(self.senders[id].clone());
+        }
         if let (ActionKind::ForceStandalone, [survivor]) = (&action.kind, &targets[..]) {
             self.deployment.kraft_nodes.force_standalone(self.deployment.nodes[survivor]);
         }
@@ -752,7 +818,12 @@ impl<'w> Runner<'w> {
             self.control_containers(fault, now);
             self.apply_fault(fault);
         }
-        let text = fault_injection::describe_action(&action.kind, &targets, &peers);
+        let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
+        if let (Trigger::OnRequest { pattern, after: Duration::ZERO, .. }, None) =
+            (&step.trigger, undo)
+        {
+            text = fault_injection::with_request(&text, &action.kind, pattern, &self.senders[id]);
+        }
 
         let nodes: Vec<_> = targets.iter().chain(&peers).cloned().collect();
         let entry = TimelineEntry::new(now.as_micros(), TimelineKind::Fault, id, text.clone());
@@ -820,6 +891,12 @@ impl<'w> Runner<'w> {
         if let Some(faults) = &mut self.real_faults {
             faults.push(fault.clone());
         }
+        let bridge = |node: &NodeId| self.deployment.world.machine(*node)?.bridge();
+        match fault {
+            Fault::Pause { node } => bridge(node).into_iter().for_each(Bridge::pause),
+            Fault::Resume { node } => bridge(node).into_iter().for_each(Bridge::resume),
+            _ => {}
+        }
         self.deployment.world.apply(fault);
         let Deployment { history: state, world, .. } = &mut self.deployment;
         state.now = now;
@@ -844,6 +921,23 @@ impl<'w> Runner<'w> {
     }
 
     // -- the end
+
+    /// Adds the violations of the application, after its topics have been read back.
+    fn judge_application(
+        &mut self,
+        end: Instant,
+        undecided: &mut Vec<String>,
+    ) -> Option<Box<ApplicationReport>> {
+        let site = self.deployment.site.clone()?;
+        let application =
+            self.application.get_or_insert_with(|| ApplicationRun::new(site, end).into());
+        let judgement = application.judge(&self.log, &self.deployment);
+        for (check, message) in judgement.violations {
+            self.log.add_violation(check, end, message, false);
+        }
+        undecided.splice(0..0, judgement.undecided);
+        Some(Box::new(judgement.report))
+    }
 
     fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
         let end = self.now();
@@ -888,7 +982,8 @@ impl<'w> Runner<'w> {
         self.deployment.notices.extend(step_effects::partial_effects(&self.log.steps));
         self.log.mark_idle_steps();
         for step in &self.plan.steps {
-            let may_miss = step.is_best_effort && matches!(step.trigger, Trigger::OnMark { .. });
+            let may_miss = step.is_best_effort
+                && matches!(step.trigger, Trigger::OnMark { .. } | Trigger::OnRequest { .. });
             if !self.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
                 undecided.push(format!(
                     "step `{}` was never executed: its trigger did not fire",
@@ -935,6 +1030,7 @@ impl<'w> Runner<'w> {
         {
             unread = self.read_back();
         }
+        let application = self.judge_application(end, &mut undecided);
         let verdict = match (self.log.violations.is_empty(), undecided.is_empty()) {
             (false, _) => Verdict::Fail,
             (true, false) => Verdict::Inconclusive,
@@ -961,6 +1057,7 @@ impl<'w> Runner<'w> {
             outages,
             clients,
             readers: summary::readers(&self.deployment.history.kafka),
+            application,
             diagnoses: Vec::new(),
             suspensions: [summary::suspensions(&self.checks, &self.deployment), unread].concat(),
             steps: self.log.steps,

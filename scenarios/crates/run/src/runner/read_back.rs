@@ -5,6 +5,7 @@
 //! the fingerprint, the timeline or the history of the run.
 
 use checks::{CheckFailure, NodeEvent, OutdatedAnswer};
+use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant};
@@ -17,6 +18,8 @@ use crate::deploy::Deployment;
 
 /// The pause before everything is read again, if a broker seems to be behind or has not answered.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// `transaction.max.timeout.ms`, and time for the coordinator to notice.
+const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(16 * 60);
 
 impl Runner<'_> {
     /// Adds the violations that a read-back shows, and returns what it could not judge. Afterwards
@@ -31,6 +34,12 @@ impl Runner<'_> {
         let limit = failover_time + limits.socket_timeout;
         while failures.is_empty() && self.may_read_more() && self.now() <= end + failover_time {
             self.checks.take_outdated_answers();
+            failures = self.read_again(client);
+        }
+        while failures.is_empty()
+            && self.has_open_results()
+            && self.now() <= end + TRANSACTION_TIME_MAX
+        {
             failures = self.read_again(client);
         }
         let mut outdated = self.checks.take_outdated_answers();
@@ -71,6 +80,12 @@ impl Runner<'_> {
         })
     }
 
+    /// Whether the application has left a transaction open.
+    fn has_open_results(&self) -> bool {
+        let mut batches = self.log.application_logs.values().flat_map(|log| &log.batches);
+        batches.any(|batch| batch.visibility == Visibility::Unstable)
+    }
+
     fn read_again(&mut self, client: NodeId) -> Vec<CheckFailure> {
         let mut failures = self.advance_unobserved(self.now() + RETRY_INTERVAL, None);
         failures.extend(self.read_once(client));
@@ -84,7 +99,7 @@ impl Runner<'_> {
 
     /// Lets the world go on until a time, or until this client exits.
     fn advance_unobserved(&mut self, until: Instant, client: Option<NodeId>) -> Vec<CheckFailure> {
-        let Self { deployment, checks, known, log, .. } = self;
+        let Self { plan, deployment, checks, known, log, .. } = self;
         let world = &mut deployment.world;
         let history = &mut deployment.history;
         let mut failures = Vec::new();
@@ -108,6 +123,11 @@ impl Runner<'_> {
                 if let KafkaClientEvent::ReadBack(contents) = event {
                     failures.extend(found);
                     log.read_back = Some(contents.to_string());
+                    for topic in plan.application.iter().flat_map(|it| it.topics()) {
+                        let own = contents.logs.iter().filter(|(name, _)| *name.topic == *topic);
+                        log.application_logs
+                            .extend(own.map(|(name, it)| (name.clone(), it.clone())));
+                    }
                     if !contents.is_empty() {
                         let unread = log.unread.get_or_insert_with(|| contents.unread_partitions());
                         unread.retain(|partition| !contents.logs.contains_key(partition));

@@ -99,6 +99,11 @@ impl RestartManager {
         true
     }
 
+    /// Whether a step has stopped the container.
+    pub fn is_stopped(&self, node: NodeId) -> bool {
+        self.0.get(&node).is_some_and(|container| container.is_stopped)
+    }
+
     /// Whether the policy is about to start the container again.
     pub fn is_waiting(&self, node: NodeId) -> bool {
         self.0.get(&node).is_some_and(|container| container.is_waiting)

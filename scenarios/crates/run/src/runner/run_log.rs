@@ -2,8 +2,9 @@
 //! marks.
 
 use checks::{Anomaly, CheckFailure};
+use kafka_client::cluster_contents::FetchedLog;
 use kafka_wire::id::TopicPartition;
-use machine::{Instant, SortedSet};
+use machine::{Instant, SortedMap, SortedSet};
 use reports::known::ViolationKind;
 use reports::run::{ExecutedStep, Violation};
 use reports::timeline::{Timeline, TimelineEntry, TimelineKind};
@@ -40,6 +41,8 @@ pub(super) struct RunLog {
     pub read_back: Option<String>,
     /// The partitions that it could not read in any attempt; `None` if no broker has answered.
     pub unread: Option<Vec<TopicPartition>>,
+    /// What it has last read of the topics of the application.
+    pub application_logs: SortedMap<TopicPartition, FetchedLog>,
 }
 
 impl RunLog {

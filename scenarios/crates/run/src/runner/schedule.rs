@@ -23,6 +23,9 @@ pub(super) enum ScheduledAction {
     StartAfterExit(NodeId),
     /// The window of an expectation begins or ends.
     Evaluate,
+    PollApplication,
+    /// A fault of requests with `for` is over.
+    RequestFaultEnds,
 }
 
 #[derive(Default)]
@@ -52,7 +55,7 @@ impl Schedule {
                     self.triggers.insert(index, ConditionTrigger::default());
                 }
                 Trigger::OnMark { .. } => self.awaiting_mark.push(index),
-                Trigger::After { .. } => {}
+                Trigger::After { .. } | Trigger::OnRequest { .. } => {}
             }
         }
     }
@@ -91,6 +94,18 @@ impl Schedule {
             }
         }
         triggered
+    }
+
+    /// Whether a step, or the end of one, has its time and is still to come.
+    pub(super) fn has_pending_steps(&self) -> bool {
+        self.due.values().any(|it| {
+            matches!(
+                it,
+                ScheduledAction::RunStep(_)
+                    | ScheduledAction::UndoStep(..)
+                    | ScheduledAction::RequestFaultEnds
+            )
+        })
     }
 
     pub(super) fn has_triggers(&self) -> bool {

@@ -81,6 +81,8 @@ impl StepEffects {
                 outcome.is_excused |= !admin.expected_output.is_empty()
                     || admin.expect_exit.is_some_and(|code| code != 0);
             }
+        } else if matches!(action.kind, ActionKind::Request { .. }) {
+            // The proxy has carried it out.
         } else if faults.is_empty() || faults.iter().any(|fault| node_of(fault).is_none()) {
             if !faults.iter().any(|fault| world.would_change(fault)) {
                 let why = why_links_stay(&action.kind, !faults.is_empty());

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use cluster::Cluster;
 use reports::run::{Run, Verdict};
+use reports::search::Search;
 use scenario::ScenarioFile;
 use scenario::plan::{self, Plan};
 
@@ -18,6 +19,7 @@ use crate::chaos::ChaosSource;
 use crate::diagnosis;
 use crate::runner::RunObserver;
 use crate::runner::interactive::{InteractiveRun, ScheduledGuest};
+use crate::search::{self, SearchOptions};
 use crate::{ScenarioError, TargetCluster, add_cluster_errors, move_to_platform};
 
 /// A scenario that can be run. It is opened from a file, parsed from a string, or built in Rust.
@@ -160,7 +162,7 @@ impl Scenario {
     ///
     /// Use the time, tasks and randomness of madsim ([`crate::guest`]). The program must not depend
     /// on anything else, or its runs are not reproducible. See
-    /// `scenarios/examples/consumer-producer` for a complete service.
+    /// `scenarios/examples/consumer-producer` for a complete test.
     #[cfg(feature = "guests")]
     #[must_use]
     pub fn guest<F, L>(mut self, name: &str, program: F) -> Self
@@ -267,6 +269,20 @@ impl Scenario {
         Ok(Sim::new(run, self.script.clone(), cluster, seed))
     }
 
+    /// Tries the scenario's application with one fault after the other, as `rehearsal test` does,
+    /// with the first seed. If the scenario has steps, only those are played.
+    ///
+    /// # Errors
+    /// The scenario has no application, or does not fit its cluster.
+    pub fn search(&self) -> Result<Search, ScenarioError> {
+        let seed = *seeds_to_run(&self.seeds)?.start();
+        search::search(
+            &self.script,
+            &self.target,
+            &SearchOptions { seed, ..SearchOptions::default() },
+        )
+    }
+
     fn run_on(&self, cluster: &Cluster, seed: u64) -> Run {
         // Determine the command on this thread: it contains the name of the current test.
         let command = failure::rerun_command(seed);
@@ -274,7 +290,7 @@ impl Scenario {
             let run = self.interactive(cluster, seed, command.clone()).finish();
             // The page says why. That takes further runs, which must not repeat a test's guests.
             let has_page = run.verdict == Verdict::Fail && run.story.is_some();
-            if has_page && self.guest_programs(cluster).is_empty() {
+            if has_page && run.application.is_none() && self.guest_programs(cluster).is_empty() {
                 return diagnosis::run(&self.plan(cluster, seed), cluster, &mut observer(command));
             }
             run

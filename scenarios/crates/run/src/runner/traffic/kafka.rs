@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_proxy::frames;
 use kafka_wire::codec::{Codec, Reader};
 use kafka_wire::quorum::{QuorumApi, QuorumRequestHeader};
 use kafka_wire::release::KafkaRelease;
@@ -66,12 +66,10 @@ impl KafkaPort {
             ));
             return Some(meaning);
         }
-        let api = Api::of(i16::from_be_bytes(*frame.first_chunk()?))?;
-        let ranges = [(api, (0, api.highest_version()))].into_iter().collect();
-        let request = kafka_wire::decode_request(frame, &ApiVersionRanges { ranges }).ok()?;
+        let request = frames::decode_request(&frame)?;
         let meaning = self.kafka_request(&request.body);
-        let header = Header::Kafka(api, request.version);
-        if !matches!(&request.body, Request::Produce(body) if body.acks == 0) {
+        let header = Header::Kafka(request.body.api(), request.version);
+        if frames::expects_response(&request.body) {
             self.unanswered.push_back((request.correlation_id, header, meaning.clone()));
         }
         Some(meaning)

@@ -1,35 +1,54 @@
-//! A folder and a process group that do not outlive this program, even after `kill -9`.
+//! A folder and processes that do not outlive this program, even after `kill -9`.
 //!
 //! A shell watches a pipe from this process. When that closes, for whatever reason, it kills the
-//! group and removes the folder.
+//! processes and removes the folder.
 
 use std::io;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 
-/// `$1` is the process group, and `$2` the folder or empty. A process that is dying can still
-/// create a file, so the removal is repeated.
+use crate::os;
+
+/// `$1` is the process group, `$2` the folder, and `$3` the folder to remove or empty. A process
+/// that is dying can still fork or create a file, so both steps are repeated.
 const WATCHDOG: &str = r#"
 trap '' INT TERM HUP
 read -r _
 kill -s KILL -- "-$1"
+for file in "$2"/.process-*/group; do
+    read -r group < "$file" || continue
+    kill -s KILL -- "-$group"
+    marker="REHEARSAL_SANDBOX=${file%/*}"
+    for _ in 1 2 3; do
+        kill -s KILL $(grep -lzxF "$marker" /proc/[0-9]*/environ | cut -d/ -f3)
+    done
+done
 for _ in 1 2 3; do
-    [ -z "$2" ] || rm -rf -- "$2" && exit
+    [ -z "$3" ] || rm -rf -- "$3" && exit
     sleep 1
 done
 "#;
+
+/// The file in the folder of a running process that tells the watchdog its process group.
+pub(crate) const GROUP_FILE: &str = "group";
+/// A variable with the folder of a process. It identifies the children that have left the group.
+pub(crate) const MARKER: &str = "REHEARSAL_SANDBOX";
 
 pub struct Sandbox {
     dir: PathBuf,
     /// Does nothing but keep the process group in existence.
     group_leader: Child,
     watchdog: Child,
+    processes: AtomicU32,
 }
 
 impl Sandbox {
     /// With a temporary folder.
     pub fn new() -> io::Result<Self> {
+        if cfg!(not(unix)) {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
         let dir = tempfile::Builder::new().prefix("rehearsal-kafka-").tempdir()?.keep();
         Self::start(dir.clone(), &dir)
     }
@@ -47,13 +66,15 @@ impl Sandbox {
         // Each has a group of its own, which Ctrl-C in the terminal does not reach.
         let shell = |script: &str| {
             let mut command = Command::new("/bin/sh");
-            command.args(["-c", script, "watchdog"]).process_group(0);
+            command.args(["-c", script, "watchdog"]);
+            os::set_group(&mut command, 0);
             command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
             command
         };
         let group_leader = shell("read -r _").spawn()?;
-        let watchdog = shell(WATCHDOG).arg(group_leader.id().to_string()).arg(to_remove).spawn()?;
-        Ok(Self { dir, group_leader, watchdog })
+        let watchdog =
+            shell(WATCHDOG).arg(group_leader.id().to_string()).arg(&dir).arg(to_remove).spawn()?;
+        Ok(Self { dir, group_leader, watchdog, processes: AtomicU32::new(0) })
     }
 
     pub fn dir(&self) -> &Path {
@@ -63,9 +84,17 @@ impl Sandbox {
     /// A command whose process, with all its children, ends with the sandbox.
     pub fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
-        command.process_group(self.group_leader.id().cast_signed());
+        os::set_group(&mut command, self.group_leader.id());
         command.current_dir(&self.dir).stdin(Stdio::null());
         command
+    }
+
+    /// Creates the folder for the next process.
+    pub(crate) fn process_dir(&self) -> io::Result<PathBuf> {
+        let number = self.processes.fetch_add(1, Ordering::Relaxed);
+        let dir = self.dir.join(format!(".process-{number}"));
+        std::fs::create_dir(&dir)?;
+        Ok(dir)
     }
 }
 

@@ -1,0 +1,92 @@
+//! Reads the messages of a connection between a client and a broker, as a third party.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::id::Uuid;
+use kafka_wire::{Api, DecodedRequest, Request, Response};
+use machine::SortedMap;
+
+/// Decodes a frame of any API and version that we know.
+pub fn decode_request(frame: &Bytes) -> Option<DecodedRequest> {
+    let api = Api::of(i16::from_be_bytes(*frame.first_chunk()?))?;
+    let ranges = [(api, (0, api.highest_version()))].into_iter().collect();
+    kafka_wire::decode_request(frame.clone(), &ApiVersionRanges { ranges }).ok()
+}
+
+pub fn decode_response(frame: &Bytes, request: &DecodedRequest) -> Option<Response> {
+    kafka_wire::decode_response(frame.clone(), request.body.api(), request.version).ok()
+}
+
+/// With its length prefix.
+pub fn encode_response(response: &Response, request: &DecodedRequest) -> Bytes {
+    kafka_wire::encode_response(response, request.version, request.correlation_id)
+}
+
+pub fn with_length_prefix(frame: &[u8]) -> Bytes {
+    [&(frame.len() as u32).to_be_bytes(), frame].concat().into()
+}
+
+pub fn expects_response(request: &Request) -> bool {
+    !matches!(request, Request::Produce(body) if body.acks == 0)
+}
+
+/// The APIs whose topics [`TopicNames::of_request`] knows.
+pub const APIS_WITH_TOPICS: [Api; 7] = [
+    Api::Produce,
+    Api::Fetch,
+    Api::ListOffsets,
+    Api::Metadata,
+    Api::OffsetCommit,
+    Api::AddPartitionsToTxn,
+    Api::TxnOffsetCommit,
+];
+
+/// The names that a client has learned for the ids in newer requests (KIP-516).
+#[derive(Debug, Default)]
+pub struct TopicNames(SortedMap<Uuid, Arc<str>>);
+
+impl TopicNames {
+    pub fn learn(&mut self, response: &Response) {
+        let Response::Metadata(metadata) = response else { return };
+        for topic in metadata.topics.iter().filter(|topic| !topic.topic_id.is_nil()) {
+            if let Some(name) = &topic.name {
+                self.0.insert(topic.topic_id, name.as_str().into());
+            }
+        }
+    }
+
+    /// A message has either a name or an id.
+    pub fn resolve<'a>(&'a self, name: &'a str, id: Uuid) -> &'a str {
+        self.0.get(&id).map_or(name, |known| known)
+    }
+
+    pub fn of_request<'a>(&'a self, request: &'a Request) -> Vec<&'a str> {
+        match request {
+            Request::Produce(body) => {
+                body.partitions.iter().map(|it| self.resolve(&it.topic, it.topic_id)).collect()
+            }
+            Request::Fetch(body) => {
+                body.partitions.iter().map(|it| self.resolve(&it.topic, it.topic_id)).collect()
+            }
+            Request::ListOffsets(body) => body.topics.iter().map(|it| it.name.as_str()).collect(),
+            Request::Metadata(body) => {
+                let topics = body.topics.iter().flatten();
+                topics
+                    .map(|it| self.resolve(it.name.as_ref().map_or("", |it| it), it.topic_id))
+                    .collect()
+            }
+            Request::OffsetCommit(body) => {
+                body.topics.iter().map(|it| self.resolve(&it.name, it.topic_id)).collect()
+            }
+            Request::AddPartitionsToTxn(body) => {
+                body.v3_and_below_topics.iter().map(|it| it.name.as_str()).collect()
+            }
+            Request::TxnOffsetCommit(body) => {
+                body.topics.iter().map(|it| self.resolve(&it.name, it.topic_id)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}

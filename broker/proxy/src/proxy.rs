@@ -1,0 +1,221 @@
+//! A machine around a client, through which all its requests and responses pass.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use kafka_wire::{Api, DecodedRequest};
+use machine::{
+    CloseReason, Conn, Context, Duration, FrameDecoder, Input, Instant, Machine, SocketCall,
+    SortedMap,
+};
+
+use crate::errors;
+use crate::frames::{self, TopicNames};
+use crate::rules::{Moment, RequestFault, RuleFired, Rules};
+
+/// How long a refusal or a reset takes, so that a client that retries at once lets time pass.
+const ROUND_TRIP: Duration = Duration::from_millis(1);
+
+pub struct Proxy<M> {
+    client: M,
+    name: String,
+    rules: Rc<RefCell<Rules>>,
+    topics: TopicNames,
+    connections: SortedMap<Conn, Connection>,
+}
+
+struct Connection {
+    address: String,
+    requests: FrameDecoder,
+    responses: FrameDecoder,
+    /// The client gets its responses in this order.
+    calls: VecDeque<Call>,
+    /// A request was dropped, so the broker gets none of those behind it.
+    is_broken: bool,
+}
+
+struct Call {
+    /// `None` if it cannot be decoded.
+    request: Option<DecodedRequest>,
+    fault: Option<RequestFault>,
+    /// What the client gets, and when; `None` until the broker has answered.
+    outcome: Option<(Instant, Input)>,
+}
+
+impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
+    pub fn new(client: M, name: &str, rules: Rc<RefCell<Rules>>) -> Self {
+        let connections = SortedMap::new();
+        Self { client, name: name.to_owned(), rules, topics: TopicNames::default(), connections }
+    }
+
+    pub fn client(&self) -> &M {
+        &self.client
+    }
+
+    /// Whether a fault holds up a request of the client, or would hit the next one.
+    pub fn has_active_fault(&self, now: Instant) -> bool {
+        self.rules.borrow().has_active_fault(&self.name, now)
+            || self.connections.values().flat_map(|it| &it.calls).any(|call| call.fault.is_some())
+    }
+
+    fn pass_to_client(&mut self, input: Input, cx: &mut Context<'_, M::Event>) {
+        if let Input::Closed { conn, .. } = &input {
+            self.connections.remove(conn);
+        }
+        for call in cx.capture_socket_calls(|cx| self.client.handle(input, cx)) {
+            match call {
+                SocketCall::Connect(conn, address) => {
+                    let connection = Connection {
+                        address,
+                        requests: FrameDecoder::new(i32::MAX as usize),
+                        responses: FrameDecoder::new(i32::MAX as usize),
+                        calls: VecDeque::new(),
+                        is_broken: false,
+                    };
+                    self.connections.insert(conn, connection);
+                }
+                SocketCall::Send(conn, bytes) => self.send_requests(conn, &bytes, cx),
+                SocketCall::Close(conn) => {
+                    self.connections.remove(&conn);
+                    cx.close(conn);
+                }
+                SocketCall::Abort(conn) => {
+                    self.connections.remove(&conn);
+                    cx.abort(conn);
+                }
+            }
+        }
+    }
+
+    fn send_requests(&mut self, conn: Conn, bytes: &Bytes, cx: &mut Context<'_, M::Event>) {
+        let Self { name, rules, topics, connections, .. } = self;
+        let Some(connection) = connections.get_mut(&conn) else { return };
+        connection.requests.push(bytes);
+        while !connection.is_broken
+            && let Ok(Some(frame)) = connection.requests.next_frame()
+        {
+            let Some(request) = frames::decode_request(&frame) else {
+                cx.send(conn, frames::with_length_prefix(&frame));
+                connection.calls.push_back(Call { request: None, fault: None, outcome: None });
+                continue;
+            };
+            let now = cx.now();
+            let matches =
+                rules.borrow_mut().count(Moment::Request, name, &request.body, topics, now);
+            for step in matches.fired_steps {
+                cx.emit(RuleFired { step, address: connection.address.clone() });
+            }
+            let fault = matches.fault;
+            connection.is_broken = fault == Some(RequestFault::DropRequest);
+            let answer = match fault {
+                Some(RequestFault::DropRequest) => Some(reset(conn)),
+                Some(RequestFault::AnswerError(code)) => {
+                    errors::refusal(&request.body, code).map(|it| Input::Received {
+                        conn,
+                        bytes: frames::encode_response(&it, &request),
+                    })
+                }
+                _ => None,
+            };
+            if answer.is_none() {
+                cx.send(conn, frames::with_length_prefix(&frame));
+            }
+            if answer.is_some() || frames::expects_response(&request.body) {
+                let outcome = answer.map(|input| (now + ROUND_TRIP, input));
+                connection.calls.push_back(Call { request: Some(request), fault, outcome });
+            }
+        }
+    }
+
+    fn receive_responses(&mut self, conn: Conn, bytes: &Bytes, cx: &mut Context<'_, M::Event>) {
+        let Self { name, rules, topics, connections, .. } = self;
+        let Some(connection) = connections.get_mut(&conn) else { return };
+        connection.responses.push(bytes);
+        for call in connection.calls.iter_mut().filter(|call| call.outcome.is_none()) {
+            let Ok(Some(frame)) = connection.responses.next_frame() else { return };
+            let mut due = cx.now();
+            if let Some(request) = &call.request {
+                if request.body.api() == Api::Metadata
+                    && let Some(metadata) = frames::decode_response(&frame, request)
+                {
+                    topics.learn(&metadata);
+                }
+                let matches =
+                    rules.borrow_mut().count(Moment::Response, name, &request.body, topics, due);
+                for step in matches.fired_steps {
+                    cx.emit(RuleFired { step, address: connection.address.clone() });
+                    // The step comes first.
+                    due += Duration::from_micros(1);
+                }
+            }
+            call.complete(conn, &frame, due);
+        }
+    }
+
+    fn take_due_outcome(&mut self, now: Instant) -> Option<Input> {
+        let mut connections = self.connections.values_mut();
+        let connection = connections.find(|it| it.due_at().is_some_and(|at| at <= now))?;
+        connection.calls.pop_front()?.outcome.map(|(_, input)| input)
+    }
+}
+
+impl Connection {
+    fn due_at(&self) -> Option<Instant> {
+        self.calls.front()?.outcome.as_ref().map(|(at, _)| *at)
+    }
+}
+
+impl Call {
+    fn complete(&mut self, conn: Conn, frame: &Bytes, mut due: Instant) {
+        let mut input = Input::Received { conn, bytes: frames::with_length_prefix(frame) };
+        match (self.fault, &self.request) {
+            (Some(RequestFault::DropResponse), _) => input = reset(conn),
+            (Some(RequestFault::DelayResponse(by)), _) => due += by,
+            (Some(RequestFault::AnswerError(code)), Some(request)) => {
+                if let Some(mut response) = frames::decode_response(frame, request) {
+                    errors::set_error(&request.body, &mut response, code);
+                    input = Input::Received {
+                        conn,
+                        bytes: frames::encode_response(&response, request),
+                    };
+                }
+            }
+            _ => {}
+        }
+        self.outcome = Some((due, input));
+    }
+}
+
+fn reset(conn: Conn) -> Input {
+    Input::Closed { conn, reason: CloseReason::Reset }
+}
+
+impl<M: Machine<Event: From<RuleFired>>> Machine for Proxy<M> {
+    type Event = M::Event;
+    type View = M::View;
+
+    #[inline(never)]
+    fn handle(&mut self, input: Input, cx: &mut Context<'_, M::Event>) {
+        match input {
+            Input::Received { conn, bytes } => self.receive_responses(conn, &bytes, cx),
+            other => self.pass_to_client(other, cx),
+        }
+        while let Some(input) = self.take_due_outcome(cx.now()) {
+            if let Input::Closed { conn, .. } = input {
+                cx.abort(conn);
+            }
+            self.pass_to_client(input, cx);
+        }
+    }
+
+    #[inline(never)]
+    fn wake_at(&self) -> Option<Instant> {
+        self.connections.values().filter_map(Connection::due_at).chain(self.client.wake_at()).min()
+    }
+
+    fn view(&self) -> M::View {
+        self.client.view()
+    }
+}

@@ -1,0 +1,394 @@
+//! A process as a machine: its sockets lead into the simulated network.
+//!
+//! The process has a port on loopback for each broker, and the addresses in responses are replaced
+//! by these. One more port takes the reports that it makes by HTTP.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use checks::NodeEvent;
+use kafka_proxy::frames;
+use kafka_wire::messages::StrBytes;
+use kafka_wire::{Request, Response};
+use machine::{Conn, Context, Duration, FrameDecoder, Input, Instant, Machine};
+use process::{Clock, Effect, Launch, Ports, Process, Sandbox, Socket};
+use scenario::application::Application;
+
+use crate::ids;
+use crate::journal::{Journal, ProcessRecord};
+use crate::wire::{InFlightRequest, WireReader};
+
+const LOOPBACK: &str = "127.0.0.1";
+const BOOTSTRAP_VARIABLES: [&str; 2] =
+    ["KAFKA_BOOTSTRAP_SERVERS", "SPRING_KAFKA_BOOTSTRAP_SERVERS"];
+/// `socket.request.max.bytes`. The first bytes of TLS announce more.
+const REQUEST_BYTES_MAX: usize = 100 << 20;
+/// The timeline gets one line in this time, and may be ahead of that by [`LINE_BURST`].
+const LINE_INTERVAL: Duration = Duration::from_millis(200);
+const LINE_BURST: Duration = Duration::from_secs(10);
+const NOT_PLAINTEXT: &str = "connects with TLS or SASL, which the simulated cluster does not have: \
+    set security.protocol=PLAINTEXT for the test";
+
+type Cx<'a> = Context<'a, NodeEvent>;
+
+/// What all processes of one run share. None of them outlives it.
+pub struct Site {
+    pub application: Application,
+    pub journal: RefCell<Journal>,
+    /// Where clients reach the brokers.
+    brokers: Vec<String>,
+    sandbox: io::Result<Sandbox>,
+}
+
+impl Site {
+    /// Runs the application's `reset`.
+    pub fn new(application: Application, brokers: Vec<String>) -> Self {
+        Self { sandbox: prepare(&application), application, journal: RefCell::default(), brokers }
+    }
+}
+
+fn prepare(application: &Application) -> io::Result<Sandbox> {
+    let sandbox = Sandbox::new()?;
+    std::fs::create_dir(sandbox.dir().join("state"))?;
+    if let Some(script) = &application.reset {
+        let mut shell = sandbox.command("/bin/sh".as_ref());
+        let output = shell.current_dir(std::env::current_dir()?).args(["-c", script]).output()?;
+        if !output.status.success() {
+            let printed = String::from_utf8_lossy(&output.stderr);
+            return Err(io::Error::other(format!("its `reset` has failed: {}", printed.trim())));
+        }
+    }
+    Ok(sandbox)
+}
+
+pub struct Bridge {
+    /// `None` until it has started.
+    process: Option<Process>,
+    site: Rc<Site>,
+    copy: u32,
+    /// In the journal.
+    index: usize,
+    reader: WireReader,
+    /// One for each broker, then that of HTTP.
+    ports: Vec<u16>,
+    connections: BTreeMap<Socket, Connection>,
+    /// The bytes so far.
+    http_requests: BTreeMap<Socket, Vec<u8>>,
+    now: Instant,
+    lines_shown_until: Instant,
+}
+
+struct Connection {
+    conn: Conn,
+    is_open: bool,
+    requests: FrameDecoder,
+    responses: FrameDecoder,
+    in_flight: VecDeque<InFlightRequest>,
+}
+
+impl Bridge {
+    /// `copy` counts from 1.
+    pub fn new(site: Rc<Site>, node: &str, copy: u32) -> Self {
+        let index = site.journal.borrow().processes.len();
+        let record = ProcessRecord { node: node.to_owned(), ..ProcessRecord::default() };
+        site.journal.borrow_mut().processes.push(record);
+        Self {
+            process: None,
+            reader: WireReader::new(site.application.clone(), index),
+            site,
+            copy,
+            index,
+            ports: Vec::new(),
+            connections: BTreeMap::new(),
+            http_requests: BTreeMap::new(),
+            now: Instant::ZERO,
+            lines_shown_until: Instant::ZERO,
+        }
+    }
+
+    /// The world only holds back the inputs of a paused node. A real process has to be told.
+    pub fn pause(&self) {
+        self.site.journal.borrow_mut().processes[self.index].was_paused = true;
+        self.process.iter().for_each(Process::pause);
+    }
+
+    pub fn resume(&self) {
+        self.process.iter().for_each(Process::resume);
+    }
+
+    fn start(&mut self, seed: u64) -> io::Result<Process> {
+        let Site { application, brokers, sandbox, .. } = &*self.site;
+        let sandbox = sandbox.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
+        let clock = if application.has_real_clock { Clock::Real } else { Clock::Simulated };
+        let ports = Ports::open(clock, brokers.len() + 1)?;
+        self.ports = ports.numbers().to_vec();
+        let addresses: Vec<_> =
+            self.ports.iter().map(|port| format!("{LOOPBACK}:{port}")).collect();
+        let bootstrap = addresses[..brokers.len()].join(",");
+        let mut variables = vec![
+            ("REHEARSAL_COPY", self.copy.to_string()),
+            ("REHEARSAL_PROCESS", (self.index + 1).to_string()),
+            ("REHEARSAL_STATE", sandbox.dir().join("state").display().to_string()),
+            ("REHEARSAL_URL", format!("http://{}", addresses[brokers.len()])),
+        ];
+        let names =
+            BOOTSTRAP_VARIABLES.into_iter().chain(application.bootstrap_variable.as_deref());
+        variables.extend(names.map(|name| (name, bootstrap.clone())));
+        let variables =
+            variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        let command = application.command.iter().map(|it| it.replace("{bootstrap}", &bootstrap));
+        Process::spawn(Launch { command: command.collect(), variables, ports, seed }, sandbox)
+    }
+
+    fn give_up(&self, problem: String, cx: &mut Cx<'_>) {
+        cx.exit(1, &problem);
+        self.site.journal.borrow_mut().problem.get_or_insert(problem);
+    }
+
+    fn process(&mut self) -> &mut Process {
+        self.process.as_mut().expect("a node without a process has exited")
+    }
+
+    fn socket_of(&self, conn: Conn) -> Option<Socket> {
+        self.connections.iter().find(|(_, it)| it.conn == conn).map(|(socket, _)| *socket)
+    }
+
+    fn apply(&mut self, effect: Effect, cx: &mut Cx<'_>) {
+        match effect {
+            Effect::Connected { socket, port_index } => {
+                let Some(address) = self.site.brokers.get(port_index) else {
+                    self.http_requests.insert(socket, Vec::new());
+                    return;
+                };
+                let connection = Connection {
+                    conn: cx.connect(address),
+                    is_open: false,
+                    requests: FrameDecoder::new(REQUEST_BYTES_MAX),
+                    responses: FrameDecoder::new(i32::MAX as usize),
+                    in_flight: VecDeque::new(),
+                };
+                self.connections.insert(socket, connection);
+            }
+            Effect::Sent { socket, bytes } => match self.connections.get_mut(&socket) {
+                Some(connection) => {
+                    connection.requests.push(&bytes);
+                    self.forward_requests(socket, cx);
+                }
+                None => self.receive_http(socket, &bytes),
+            },
+            Effect::Closed { socket } => {
+                self.http_requests.remove(&socket);
+                if let Some(connection) = self.connections.remove(&socket) {
+                    cx.close(connection.conn);
+                }
+            }
+            Effect::Printed(line) => {
+                if !self.record_line(&line) && self.lines_shown_until < self.now + LINE_BURST {
+                    self.lines_shown_until = self.lines_shown_until.max(self.now) + LINE_INTERVAL;
+                    cx.emit(NodeEvent::Guest(format!("prints: {line}")));
+                }
+            }
+            Effect::Exited { code } => {
+                self.site.journal.borrow_mut().processes[self.index].exit = Some((self.now, code));
+                cx.exit(code, "the program has ended");
+            }
+            Effect::Escaped(how) => {
+                self.site.journal.borrow_mut().has_escaped = true;
+                self.give_up(how, cx);
+            }
+        }
+    }
+
+    fn forward_requests(&mut self, socket: Socket, cx: &mut Cx<'_>) {
+        while let Some(connection) = self.connections.get_mut(&socket).filter(|it| it.is_open) {
+            let frame = match connection.requests.next_frame() {
+                Ok(Some(frame)) => frame,
+                Ok(None) => return,
+                Err(_) => return self.give_up(NOT_PLAINTEXT.to_owned(), cx),
+            };
+            let mut bytes = frames::with_length_prefix(&frame);
+            if let Some(mut request) = frames::decode_request(&frame) {
+                match (&mut request.body, self.site.application.session_timeout) {
+                    (Request::SaslHandshake(_), _) => {
+                        return self.give_up(NOT_PLAINTEXT.to_owned(), cx);
+                    }
+                    (Request::JoinGroup(body), Some(timeout)) => {
+                        body.session_timeout_ms =
+                            timeout.as_millis().try_into().unwrap_or(i32::MAX);
+                        let client = request.client_id.as_deref().unwrap_or_default();
+                        let id = request.correlation_id;
+                        bytes =
+                            kafka_wire::encode_request(&request.body, request.version, id, client);
+                    }
+                    _ => {}
+                }
+                let call =
+                    self.reader.request(request, &mut self.site.journal.borrow_mut(), self.now);
+                if frames::expects_response(&call.request.body) {
+                    connection.in_flight.push_back(call);
+                }
+            }
+            cx.send(connection.conn, bytes);
+        }
+    }
+
+    fn forward_responses(&mut self, socket: Socket) {
+        while let Some(connection) = self.connections.get_mut(&socket)
+            && let Ok(Some(frame)) = connection.responses.next_frame()
+        {
+            let id = kafka_wire::correlation_id(&frame);
+            let mut bytes = frames::with_length_prefix(&frame);
+            if let Some(call) =
+                connection.in_flight.pop_front_if(|it| Some(it.request.correlation_id) == id)
+                && let Some(mut response) = frames::decode_response(&frame, &call.request)
+            {
+                if self.replace_addresses(&mut response) {
+                    bytes = frames::encode_response(&response, &call.request);
+                }
+                self.reader.response(
+                    call,
+                    &response,
+                    &mut self.site.journal.borrow_mut(),
+                    self.now,
+                );
+            }
+            self.process().send(socket, &bytes);
+        }
+    }
+
+    /// Returns whether there were any. An address that is not ours must not get through: with the
+    /// files of a production cluster, it could lead there.
+    fn replace_addresses(&self, response: &mut Response) -> bool {
+        let mut addresses = addresses_in(response);
+        addresses.retain(|(host, _)| !host.is_empty());
+        for (host, port) in &mut addresses {
+            let address = format!("{host}:{port}");
+            let broker = self.site.brokers.iter().position(|known| *known == address);
+            if broker.is_none() {
+                let problem = format!("is sent to {address}, where clients reach no broker");
+                self.site.journal.borrow_mut().problem.get_or_insert(problem);
+            }
+            **host = LOOPBACK.into();
+            **port = self.ports[broker.unwrap_or(0)].into();
+        }
+        !addresses.is_empty()
+    }
+
+    /// Returns whether the line is a report. A logger may have put something around it.
+    fn record_line(&self, line: &str) -> bool {
+        let mut words = line.split_once("rehearsal: ").unwrap_or_default().1.split([' ', '"']);
+        let is_report = self.report(words.next(), words.next());
+        if !is_report {
+            self.site.journal.borrow_mut().print(self.index, line.to_owned(), self.now);
+        }
+        is_report
+    }
+
+    fn report(&self, word: Option<&str>, id: Option<&str>) -> bool {
+        let application = &self.site.application;
+        let id = id.and_then(|id| ids::normalize(id, application));
+        let (Some(word), Some(id)) = (word, id) else { return false };
+        // A program's word is no substitute for a record in its output.
+        if word == "done" && application.output.is_some() {
+            return false;
+        }
+        self.site.journal.borrow_mut().report(self.index, word, &id, self.now)
+    }
+
+    /// Answers `POST /done/17`, and leaves it to the client to close the connection.
+    fn receive_http(&mut self, socket: Socket, bytes: &Bytes) {
+        let Some(mut received) = self.http_requests.remove(&socket) else { return };
+        received.extend_from_slice(bytes);
+        let mut headers = [httparse::EMPTY_HEADER; 64];
+        let mut request = httparse::Request::new(&mut headers);
+        if request.parse(&received).is_ok_and(|status| status.is_partial()) {
+            self.http_requests.insert(socket, received);
+            return;
+        }
+        let mut words = request.path.unwrap_or_default().splitn(3, '/').skip(1);
+        let status =
+            if self.report(words.next(), words.next()) { "200 OK" } else { "404 Not Found" };
+        let response =
+            format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+        self.process().send(socket, response.as_bytes());
+    }
+}
+
+fn addresses_in(response: &mut Response) -> Vec<(&mut StrBytes, &mut i32)> {
+    let endpoints = match response {
+        Response::Metadata(body) => {
+            return body.brokers.iter_mut().map(|it| (&mut it.host, &mut it.port)).collect();
+        }
+        Response::DescribeCluster(body) => {
+            return body.brokers.iter_mut().map(|it| (&mut it.host, &mut it.port)).collect();
+        }
+        Response::FindCoordinator(body) => {
+            let listed = body.coordinators.iter_mut().map(|it| (&mut it.host, &mut it.port));
+            return listed.chain([(&mut body.host, &mut body.port)]).collect();
+        }
+        Response::Produce(body) => &mut body.node_endpoints,
+        Response::Fetch(body) => &mut body.node_endpoints,
+        _ => return Vec::new(),
+    };
+    endpoints.iter_mut().map(|it| (&mut it.host, &mut it.port)).collect()
+}
+
+impl Machine for Bridge {
+    type Event = NodeEvent;
+    type View = ();
+
+    fn handle(&mut self, input: Input, cx: &mut Cx<'_>) {
+        self.now = cx.now();
+        match input {
+            Input::Booted => match self.start(cx.rng("process").next_u64()) {
+                Ok(process) => self.process = Some(process),
+                Err(error) => {
+                    let program = &self.site.application.command[0];
+                    return self
+                        .give_up(format!("cannot be started with `{program}`: {error}"), cx);
+                }
+            },
+            Input::Opened { conn, .. } => {
+                let Some(socket) = self.socket_of(conn) else { return };
+                self.connections.entry(socket).and_modify(|it| it.is_open = true);
+                self.forward_requests(socket, cx);
+            }
+            Input::Received { conn, bytes } => {
+                let Some(socket) = self.socket_of(conn) else { return };
+                self.connections.entry(socket).and_modify(|it| it.responses.push(&bytes));
+                self.forward_responses(socket);
+            }
+            Input::Closed { conn, .. } => {
+                let Some(socket) = self.socket_of(conn) else { return };
+                self.connections.remove(&socket);
+                self.process().close(socket);
+            }
+            Input::Stop => {
+                self.site.journal.borrow_mut().processes[self.index].got_sigterm = true;
+                self.process().terminate();
+            }
+            _ => {}
+        }
+        for effect in self.process().run(cx.now(), cx.wall_time()) {
+            self.apply(effect, cx);
+        }
+    }
+
+    fn wake_at(&self) -> Option<Instant> {
+        self.process.as_ref()?.wake_at()
+    }
+
+    fn view(&self) {}
+}
+
+impl Drop for Bridge {
+    fn drop(&mut self) {
+        for line in self.process.as_mut().map(Process::kill).unwrap_or_default() {
+            self.record_line(&line);
+        }
+        self.site.journal.borrow_mut().processes[self.index].ended_at = Some(self.now);
+    }
+}

@@ -1,0 +1,19 @@
+//! A user's program in a run.
+//!
+//! ```text
+//! process ◄─sockets─► Bridge ◄─simulated TCP─► brokers ──read back──┐
+//!                       └─ requests, responses, lines ─► Journal ─► judge
+//! ```
+//!
+//! What is lost or duplicated is decided by the logs that a client reads back at the end. The
+//! journal tells why, and what the program has promised.
+
+mod bridge;
+mod ids;
+mod journal;
+mod reasons;
+pub mod verdict;
+mod wire;
+
+pub use bridge::{Bridge, Site};
+pub use journal::Journal;

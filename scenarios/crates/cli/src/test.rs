@@ -1,0 +1,303 @@
+//! `rehearsal test`: tries the user's own program with faults, and judges its results.
+
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::{Args, ValueHint};
+use indicatif::{ProgressBar, ProgressStyle};
+use rehearsal::search::{self, SearchOptions};
+use rehearsal::{
+    Platform, ScenarioError, TargetCluster, Verdict, build, move_to_platform, what_if,
+};
+use reports::search::{PointOutcome, Search};
+use reports::sweep::{SweepSummary, SweptRun};
+use scenario::ScenarioFile;
+
+use crate::ci_reports::CiReportArgs;
+use crate::diagnostics::{exit_of, write_file};
+use crate::load::{self, ImportArgs, quote};
+use crate::terminal::{self, Exit};
+
+const EXAMPLES: &str = "\
+Examples:
+  rehearsal test --input orders --output invoices -- python shop.py
+      every order must get an invoice with the same key
+  rehearsal test --input orders -- node mailer.js
+      it prints `rehearsal: done 17` when it has handled record 17
+  rehearsal test --output clicks -- ./tracker {bootstrap}
+      it prints `rehearsal: sent KEY` for each record that it takes as stored";
+
+#[derive(Args, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct TestArgs {
+    /// A scenario, or the files of your cluster [default: three brokers]
+    #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
+    files: Vec<PathBuf>,
+    /// The program and its arguments
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<String>,
+    /// The seed [default: that of a saved run, or else 1]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    /// Move the cluster to a platform: kafka-3.9-zookeeper, …
+    #[arg(long, value_name = "NAME")]
+    platform: Option<Platform>,
+    /// Stop trying faults after this time
+    #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration, default_value = "10m")]
+    time_limit: machine::Duration,
+    /// Stop after so many of them
+    #[arg(long, value_name = "N")]
+    points: Option<usize>,
+    /// Runs in parallel [default: as many as the cores allow]
+    #[arg(long, short, value_name = "N")]
+    jobs: Option<NonZeroUsize>,
+    #[command(flatten)]
+    import: ImportArgs,
+    #[command(flatten)]
+    application: ApplicationArgs,
+    /// List every point that was tried
+    #[arg(long, short, help_heading = "Output")]
+    verbose: bool,
+    /// One JSON object on stdout, and nothing else there
+    #[arg(long, help_heading = "Output")]
+    json: bool,
+    /// Write the deciding run as a web page, with the program's output
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
+    html: Option<PathBuf>,
+    /// Write it as a scenario [default for a failure: NAME.failure.toml]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
+    save: Option<PathBuf>,
+    #[command(flatten)]
+    reports: CiReportArgs,
+}
+
+#[derive(Args, Debug)]
+#[command(next_help_heading = "The application")]
+struct ApplicationArgs {
+    /// The topic that it reads, which is fed with numbered records
+    #[arg(long, value_name = "TOPIC")]
+    input: Option<String>,
+    /// The topic of its results
+    #[arg(long, value_name = "TOPIC")]
+    output: Option<String>,
+    /// A topic in which a result may be instead
+    #[arg(long, value_name = "TOPIC")]
+    dead_letters: Option<String>,
+    /// Where a result names its input: key, value, header:NAME or json:FIELD [default: key]
+    #[arg(long = "match", value_name = "WHERE")]
+    id_location: Option<String>,
+    /// What it promises [default: at-least-once]
+    #[arg(long, value_name = "WORD", value_parser = ["at-least-once", "exactly-once"])]
+    promise: Option<String>,
+    /// It also promises to keep the order of each partition
+    #[arg(long)]
+    in_order: bool,
+    /// It may commit offsets before their results are acknowledged
+    #[arg(long)]
+    allow_at_risk: bool,
+    /// Values for the input, one in each line, with {id} for the number
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    samples: Option<PathBuf>,
+    /// Input records in each run [default: 240]
+    #[arg(long, value_name = "N")]
+    records: Option<u64>,
+    /// Input records in a second [default: 20]
+    #[arg(long, value_name = "N")]
+    rate: Option<u64>,
+    /// Write the input in transactions, and abort some
+    #[arg(long)]
+    transactional_input: bool,
+    /// Without an input: it must not finish with fewer records [default: as without faults]
+    #[arg(long, value_name = "N")]
+    sends: Option<u64>,
+    /// Processes side by side [default: 1]
+    #[arg(long, value_name = "N")]
+    copies: Option<u64>,
+    /// Its clock [default: the simulated one, if that can hold it]
+    #[arg(long, value_name = "WORD", value_parser = ["simulated", "real"])]
+    clock: Option<String>,
+    /// When it is started again after it has exited [default: on-failure]
+    #[arg(long, value_name = "WHEN", value_parser = ["on-failure", "always", "never"])]
+    restart: Option<String>,
+    /// For how long it may make no progress after the faults [default: 120s]
+    #[arg(long, value_name = "TIME")]
+    recovers_within: Option<String>,
+    /// Replace its session.timeout.ms, to save time on the real clock: 6s
+    #[arg(long, value_name = "TIME")]
+    session_timeout: Option<String>,
+    /// A shell command before each run, to empty its database; runs then take turns
+    #[arg(long, value_name = "COMMAND")]
+    reset: Option<String>,
+    /// One more variable that gets the addresses of the brokers
+    #[arg(long, value_name = "NAME")]
+    bootstrap_variable: Option<String>,
+    /// Its name in steps and reports [default: that of its file]
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+}
+
+impl ApplicationArgs {
+    fn to_builder(&self, command: &[String]) -> Result<build::Application, ScenarioError> {
+        let text = |text: &Option<String>| text.clone().map(build::Value::from);
+        let flag = |is_set: bool| is_set.then(|| true.into());
+        let keys = [
+            ("command", (!command.is_empty()).then(|| command.to_vec().into())),
+            ("input", text(&self.input)),
+            ("output", text(&self.output)),
+            ("dead-letters", text(&self.dead_letters)),
+            ("match", text(&self.id_location)),
+            ("promise", text(&self.promise)),
+            ("in-order", flag(self.in_order)),
+            ("allow-at-risk", flag(self.allow_at_risk)),
+            ("samples", self.samples.as_deref().map(read_samples).transpose()?.map(Into::into)),
+            ("records", self.records.map(Into::into)),
+            ("rate", self.rate.map(Into::into)),
+            ("transactional-input", flag(self.transactional_input)),
+            ("sends", self.sends.map(Into::into)),
+            ("copies", self.copies.map(Into::into)),
+            ("clock", text(&self.clock)),
+            ("restart", text(&self.restart)),
+            ("recovers-within", text(&self.recovers_within)),
+            ("session-timeout", text(&self.session_timeout)),
+            ("reset", text(&self.reset)),
+            ("bootstrap-variable", text(&self.bootstrap_variable)),
+        ];
+        let mut application =
+            build::application(&self.name.clone().unwrap_or_else(|| name_of(command)));
+        for (key, value) in keys {
+            if let Some(value) = value {
+                application = application.with(key, value);
+            }
+        }
+        Ok(application)
+    }
+}
+
+fn read_samples(path: &Path) -> Result<Vec<String>, ScenarioError> {
+    let name = path.display().to_string();
+    let help = "it is text with one value in each line, such as {\"order\": {id}, \"total\": 5}";
+    let error =
+        |why: String| ScenarioError::new(&name, format!("cannot use `{name}`: {why}"), help);
+    let text = std::fs::read_to_string(path).map_err(|why| error(why.to_string()))?;
+    let samples: Vec<_> =
+        text.lines().filter(|it| !it.trim().is_empty()).map(str::to_owned).collect();
+    if samples.is_empty() { Err(error("it is empty".to_owned())) } else { Ok(samples) }
+}
+
+/// `shop` for `python shop.py` and for `./shop`; `app` if there is no file with a usable name.
+fn name_of(command: &[String]) -> String {
+    let mut paths = command.iter().map(Path::new);
+    let is_script = |path: &&Path| {
+        path.extension()
+            .is_some_and(|it| ["py", "js", "mjs", "jar", "java", "sh"].iter().any(|own| it == *own))
+    };
+    let file = paths.clone().find(is_script).or(paths.next().filter(|it| it.is_file()));
+    let stem = file.and_then(Path::file_stem).and_then(|it| it.to_str()).unwrap_or_default();
+    let name = stem.replace('_', "-").to_lowercase();
+    let is_usable = name
+        .split('-')
+        .all(|word| !word.is_empty() && word.bytes().all(|it| it.is_ascii_lowercase()))
+        && !["start", "kafka", "controller", "clients"].contains(&name.as_str());
+    if is_usable { name } else { "app".to_owned() }
+}
+
+pub fn test(args: &TestArgs) -> Exit {
+    exit_of(search_and_report(args))
+}
+
+fn load(args: &TestArgs) -> Result<(ScenarioFile, TargetCluster), ScenarioError> {
+    let application = args.application.to_builder(&args.command)?;
+    let mut target = TargetCluster::FromScenario;
+    let script = match &args.files[..] {
+        [file]
+            if file.extension().is_some_and(|it| it == "toml")
+                || file.extension().is_none() && !file.exists() =>
+        {
+            let name = file.to_string_lossy();
+            let source = load::read_text(&name)?;
+            scenario::read_cluster(&source, &name)?;
+            scenario::parse(&search::with_application(&source, application), &name)?
+        }
+        _ if args.command.is_empty()
+            || args.application.input.is_none() && args.application.output.is_none() =>
+        {
+            let message = "a test needs a program, and its --input, its --output or both";
+            let help = "rehearsal test --input orders --output invoices -- python shop.py";
+            return Err(ScenarioError::new("", message, help));
+        }
+        files => {
+            let imported = load::load_cluster(files, &args.import.options())?;
+            let source = search::default_scenario(application, files, imported.as_ref());
+            target = imported.map_or(target, TargetCluster::from);
+            scenario::parse(&source, "the options")?
+        }
+    };
+    let Some(platform) = args.platform else { return Ok((script, target)) };
+    Ok((move_to_platform(&script, &target.resolve(&script)?, platform)?, target))
+}
+
+fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
+    args.reports.clear()?;
+    let (script, target) = load(args)?;
+    let style =
+        ProgressStyle::with_template("{spinner} {msg}, {elapsed}").expect("it is a constant");
+    let progress = ProgressBar::new_spinner().with_style(style).with_message("the first runs");
+    progress.enable_steady_tick(Duration::from_millis(200));
+    let options = SearchOptions {
+        seed: args.seed.or(script.seed).unwrap_or(1),
+        time_limit: Duration::from_micros(args.time_limit.as_micros()),
+        points_max: args.points,
+        jobs: args.jobs.map(usize::from),
+        on_progress: &|done, all| progress.set_message(format!("{done} of {all} points")),
+    };
+    let found = search::search(&script, &target, &options);
+    progress.finish_and_clear();
+    let mut found = found?;
+    if args.json {
+        terminal::print_json(&Search {
+            run: rehearsal::Run { story: None, ..found.run.clone() },
+            ..found.clone()
+        });
+    } else {
+        terminal::print(&found.render(args.verbose, &terminal::stdout_style()));
+    }
+    write_files(args, &mut found)?;
+    Ok(match found.verdict {
+        Verdict::Pass => Exit::Pass,
+        Verdict::Inconclusive => Exit::Inconclusive,
+        Verdict::Fail => Exit::Fail,
+    })
+}
+
+fn write_files(args: &TestArgs, found: &mut Search) -> Result<(), ScenarioError> {
+    let run = &mut found.run;
+    let is_finding =
+        run.verdict == Verdict::Fail || run.verdict != Verdict::Pass && !found.points.is_empty();
+    let default = is_finding.then(|| PathBuf::from(format!("{}.failure.toml", run.scenario)));
+    run.reproduce = std::env::args().map(|word| quote(&word)).collect::<Vec<_>>().join(" ");
+    if let Some(path) = args.save.clone().or(default) {
+        write_file(&path, &found.scenario)?;
+        run.reproduce = format!("rehearsal run {}", quote(&path.to_string_lossy()));
+        if !args.json {
+            terminal::print(&format!("  again    {} --html report.html\n", run.reproduce));
+        }
+    }
+    if let Some(path) = &args.html {
+        write_file(path, &reports::html::page(run).expect("a search records stories"))?;
+    }
+    let mut deciding = SweptRun { verdict: found.verdict, ..SweptRun::from(&*run) };
+    deciding.failure.get_or_insert((String::new(), found.headline.clone()));
+    let mut summary = SweepSummary::default();
+    summary.add(&deciding);
+    for point in &found.points {
+        if matches!(point.outcome, PointOutcome::Passed | PointOutcome::PassedAfterCrash) {
+            summary.add(&SweptRun {
+                verdict: Verdict::Pass,
+                known: Vec::new(),
+                ..deciding.clone()
+            });
+        }
+    }
+    args.reports.write(&summary)
+}

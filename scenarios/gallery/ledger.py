@@ -1,0 +1,48 @@
+"""Books each order exactly once, in transactions.
+
+Mistake: the offsets are outside the transaction. After a crash between the two commits, the
+orders are booked again.
+Repair: send the offsets to the transaction.
+"""
+
+import faulthandler
+import os
+import sys
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+repaired = "--repaired" in sys.argv
+servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
+consumer = Consumer({
+    "bootstrap.servers": servers,
+    "group.id": "ledger",
+    "auto.offset.reset": "earliest",
+    "enable.auto.commit": False,
+})
+producer = Producer({
+    "bootstrap.servers": servers,
+    "transactional.id": "ledger-" + os.environ["REHEARSAL_COPY"],
+})
+
+# An exception ends the program. This call then aborts its transaction at the next start.
+producer.init_transactions()
+consumer.subscribe(["orders"])
+while True:
+    # A watchdog: send_offsets_to_transaction() can hang for good if the coordinator dies.
+    faulthandler.dump_traceback_later(60, exit=True)
+    orders = consumer.consume(100, timeout=0.5)
+    if not orders:
+        continue
+    producer.begin_transaction()
+    for order in orders:
+        if order.error():
+            raise KafkaException(order.error())
+        producer.produce("bookings", order.value(), order.key())
+    positions = {order.partition(): order.offset() + 1 for order in orders}
+    offsets = [TopicPartition("orders", *position) for position in positions.items()]
+    if repaired:
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
+        producer.commit_transaction()
+    else:
+        producer.commit_transaction()
+        consumer.commit(offsets=offsets, asynchronous=False)

@@ -1,0 +1,58 @@
+//! Prepares a command so that its program starts with the runtime.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+use crate::linux::*;
+use crate::protocol::{CONTROL_FD, LAST_FD};
+use crate::syscall::{input, syscall};
+
+const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libpreload.so"));
+
+/// Returns the control socket of the process. `listener` is the path of a Unix socket, and
+/// `sandbox` of a folder. The caller adds [`crate::protocol::LIBRARY_PATH`] to `LD_PRELOAD`.
+pub fn inject(command: &mut Command, listener: &Path, sandbox: &Path) -> io::Result<UnixStream> {
+    let (ours, theirs) = UnixStream::pair()?;
+    let open = |path| File::options().read(true).custom_flags(O_PATH as i32).open(path);
+    let inherited: [OwnedFd; 4] =
+        [theirs.into(), library()?.into(), open(listener)?.into(), open(sandbox)?.into()];
+    // SAFETY: `prepare` only makes system calls, which is allowed between `fork` and `execve`.
+    unsafe { command.pre_exec(move || prepare(&inherited)) };
+    Ok(ours)
+}
+
+/// A file in memory, because temporary folders are often mounted with `noexec`.
+fn library() -> io::Result<File> {
+    let fd = check(syscall(SYS_MEMFD_CREATE, [input(c"rehearsal"), MFD_CLOEXEC]))?;
+    // SAFETY: The descriptor is new.
+    let mut file = unsafe { File::from_raw_fd(fd as i32) };
+    file.write_all(LIBRARY)?;
+    Ok(file)
+}
+
+fn prepare(inherited: &[OwnedFd; 4]) -> io::Result<()> {
+    // If this is refused, the runtime reports it.
+    syscall(SYS_PERSONALITY, [ADDR_NO_RANDOMIZE]);
+    // A run must not depend on the ignored signals and the open files of whoever started it.
+    for signal in 1..=64 {
+        syscall(SYS_RT_SIGACTION, [signal, input(&SignalAction::default()), 0, 8]);
+    }
+    syscall(SYS_CLOSE_RANGE, [3, u32::MAX.into(), CLOSE_RANGE_CLOEXEC]);
+    // In two steps, since one of them may have the number that another is to get.
+    let copy =
+        |fd: &OwnedFd| syscall(SYS_FCNTL, [fd.as_raw_fd().into(), F_DUPFD_CLOEXEC, LAST_FD + 1]);
+    for (target, copy) in (CONTROL_FD..).zip(inherited.each_ref().map(copy)) {
+        check(syscall(SYS_DUP2, [check(copy)?, target]))?;
+    }
+    Ok(())
+}
+
+fn check(result: i64) -> io::Result<i64> {
+    if result < 0 { Err(io::Error::from_raw_os_error(-result as i32)) } else { Ok(result) }
+}

@@ -1,0 +1,71 @@
+//! The program's clocks and timeouts. A deadline is in microseconds of the supervisor's time.
+
+use super::call::int;
+use super::memory::{load, store};
+use super::supervisor::{now_us, wall_us};
+use crate::linux::*;
+use crate::protocol::NEVER;
+
+const SECOND_US: i64 = 1_000_000;
+/// Programs take a monotonic time near zero for "never".
+const UPTIME_US: i64 = 100_000 * SECOND_US;
+
+fn read_us(clock: i64) -> i64 {
+    match int(clock) {
+        CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_TAI => wall_us(),
+        _ => UPTIME_US + now_us(),
+    }
+}
+
+fn timespec(micros: i64) -> [i64; 2] {
+    [micros / SECOND_US, micros % SECOND_US * 1_000]
+}
+
+pub fn clock_gettime(clock: i64, result: i64) -> i64 {
+    store(result, timespec(read_us(clock)));
+    0
+}
+
+pub fn gettimeofday(result: i64, timezone: i64) -> i64 {
+    store(result, [wall_us() / SECOND_US, wall_us() % SECOND_US]);
+    store(timezone, [0_i32; 2]);
+    0
+}
+
+pub fn time(result: i64) -> i64 {
+    store(result, wall_us() / SECOND_US);
+    wall_us() / SECOND_US
+}
+
+/// The time until a deadline, as a `timespec`.
+pub fn remaining(deadline: i64) -> [i64; 2] {
+    timespec((deadline - now_us()).max(0))
+}
+
+pub fn after_ms(timeout_ms: i64) -> i64 {
+    if int(timeout_ms) < 0 { NEVER } else { now_us() + int(timeout_ms) * 1_000 }
+}
+
+pub fn after_timeval(timeval: i64) -> i64 {
+    deadline(now_us(), timeval, 1)
+}
+
+pub fn after(timespec: i64) -> i64 {
+    deadline(now_us(), timespec, 1_000)
+}
+
+pub fn at(clock: i64, timespec: i64) -> i64 {
+    deadline(now_us() - read_us(clock), timespec, 1_000)
+}
+
+/// `time` is null, or points to seconds and their fraction.
+fn deadline(origin_us: i64, time: i64, units_per_us: i64) -> i64 {
+    if time == 0 {
+        return NEVER;
+    }
+    let [seconds, fraction]: [i64; 2] = load(time);
+    if seconds > u32::MAX.into() {
+        return NEVER;
+    }
+    origin_us + seconds * SECOND_US + (fraction + units_per_us - 1) / units_per_us
+}

@@ -1,0 +1,41 @@
+//! Opening and closing files. They are real, except those that describe the machine.
+
+use super::call::{Call, int};
+use super::memory::{format, string};
+use super::{host, supervisor};
+use crate::linux::*;
+use crate::protocol::{CONTROL_FD, LAST_FD, RequestKind};
+use crate::syscall::{input, syscall};
+
+pub fn open(call: Call, path_index: usize) -> i64 {
+    let path = string(call.arguments[path_index]);
+    if host::is_hidden(path) {
+        return -ENOENT;
+    }
+    if let Some(content) = host::file(path) {
+        let fd = syscall(SYS_MEMFD_CREATE, [input(c"host"), MFD_CLOEXEC]);
+        syscall(SYS_PWRITE64, [fd, input(content), content.len() as i64, 0]);
+        return fd;
+    }
+    if let Some((pid, file)) = path.strip_prefix("/proc/").and_then(|rest| rest.split_once('/'))
+        && let Ok(pid) = pid.parse()
+    {
+        let pid = supervisor::request(RequestKind::RealPid, pid);
+        let path = format::<128>(format_args!("/proc/{pid}/{file}"));
+        return call.with(path_index, input(&path)).run();
+    }
+    call.run()
+}
+
+/// Whether the runtime needs a descriptor. Programs close all they find before they start a child.
+pub fn is_reserved(fd: i64) -> bool {
+    (CONTROL_FD..=LAST_FD).contains(&int(fd))
+}
+
+pub fn close_range(call: Call) -> i64 {
+    let [first, last, ..] = call.arguments.map(|fd| i64::from(fd as u32));
+    // An empty part fails, without harm.
+    call.with(1, last.min(CONTROL_FD - 1)).run();
+    call.with(0, first.max(LAST_FD + 1)).run();
+    0
+}

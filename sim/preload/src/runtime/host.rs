@@ -1,0 +1,47 @@
+//! The machine that the program sees: `localhost`, with two idle processors and 8 GiB of memory.
+
+use super::call::Call;
+use super::memory::store;
+
+const MEMORY_BYTES: i64 = 8 << 30;
+
+/// The content of a file that would tell the real machine's size or load.
+pub fn file(path: &str) -> Option<&'static str> {
+    Some(match path {
+        "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => "0-1\n",
+        "/proc/loadavg" => "0.00 0.00 0.00 1/1 1\n",
+        "/proc/meminfo" => {
+            "MemTotal: 8388608 kB\nMemFree: 8388608 kB\nMemAvailable: 8388608 kB\n\
+             Buffers: 0 kB\nCached: 0 kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n"
+        }
+        "/proc/stat" => {
+            "cpu  0 0 0 2 0 0 0 0 0 0\ncpu0 0 0 0 1 0 0 0 0 0 0\ncpu1 0 0 0 1 0 0 0 0 0 0\n\
+             ctxt 0\nbtime 0\n"
+        }
+        _ => return None,
+    })
+}
+
+/// The files that lead to the limits and the usage of a container.
+pub fn is_hidden(path: &str) -> bool {
+    ["/proc/cgroups", "/proc/self/cgroup", "/sys/fs/cgroup"].iter().any(|it| path.starts_with(it))
+}
+
+pub fn sched_getaffinity(result: i64) -> i64 {
+    store(result, 0b11_u64);
+    8
+}
+
+pub fn sysinfo(result: i64) -> i64 {
+    // Uptime, three loads, total and free memory, …, and last the unit of memory.
+    store(result, [0, 0, 0, 0, MEMORY_BYTES, MEMORY_BYTES, 0, 0, 0, 0, 0, 0, 0, 1]);
+    0
+}
+
+/// Programs look up their own name, and this one is known without the DNS.
+pub fn uname(call: Call) -> i64 {
+    const NODENAME_OFFSET: i64 = 65;
+    let result = call.run();
+    store(call.arguments[0] + NODENAME_OFFSET, *b"localhost\0");
+    result
+}

@@ -1,0 +1,111 @@
+//! Reads, writes and polls. The kernel does them, but the scheduler does the waiting.
+
+use super::call::{Call, int};
+use super::memory::{copy, output};
+use super::supervisor::escape;
+use super::{clock, network, random, scheduler};
+use crate::linux::*;
+use crate::protocol::NEVER;
+use crate::syscall::{input, syscall};
+
+/// `/dev/random` and `/dev/urandom`.
+const RANDOM_DEVICES: [u64; 2] = [0x108, 0x109];
+
+/// Any call that reads from the descriptor in its first argument. `flags` are those of `recv`.
+pub fn read(call: Call, flags: i64) -> i64 {
+    let [fd, buffer, length, ..] = call.arguments;
+    let status = status(fd);
+    match i64::from(status.mode) & S_IFMT {
+        S_IFREG => call.run(),
+        S_IFCHR if call.number == SYS_READ && RANDOM_DEVICES.contains(&status.device) => {
+            random::fill(buffer, length)
+        }
+        _ if call.number == SYS_RECVFROM && flags & (MSG_WAITALL | MSG_PEEK) == MSG_WAITALL => {
+            transfer_all(call, flags, SO_RCVTIMEO)
+        }
+        _ => transfer(call, flags, SO_RCVTIMEO),
+    }
+}
+
+/// Any call that writes to the descriptor in its first argument. `flags` are those of `send`.
+pub fn write(call: Call, flags: i64) -> i64 {
+    network::check_send(call);
+    match call.number {
+        SYS_WRITE | SYS_SENDTO => transfer_all(call, flags, SO_SNDTIMEO),
+        _ => transfer(call, flags, SO_SNDTIMEO),
+    }
+}
+
+pub fn is_regular_file(fd: i64) -> bool {
+    i64::from(status(fd).mode) & S_IFMT == S_IFREG
+}
+
+fn status(fd: i64) -> FileStatus {
+    let mut status = FileStatus::default();
+    syscall(SYS_FSTAT, [fd, output(&mut status)]);
+    status
+}
+
+fn transfer_all(call: Call, flags: i64, timeout_option: i64) -> i64 {
+    let [_, buffer, length, ..] = call.arguments;
+    let mut done = 0;
+    loop {
+        let rest = call.with(1, buffer + done).with(2, length - done);
+        let result = transfer(rest, flags, timeout_option);
+        done += result.max(0);
+        if result <= 0 || done >= length {
+            return if done > 0 { done } else { result };
+        }
+        scheduler::notify();
+    }
+}
+
+fn transfer(call: Call, flags: i64, timeout_option: i64) -> i64 {
+    let fd = call.arguments[0];
+    let mode = syscall(SYS_FCNTL, [fd, F_GETFL]);
+    if mode < 0 || mode & O_NONBLOCK != 0 || flags & MSG_DONTWAIT != 0 {
+        return call.run();
+    }
+    let timeout: [i64; 2] = network::option(fd, timeout_option);
+    let deadline = if timeout == [0, 0] { NEVER } else { clock::after_timeval(input(&timeout)) };
+    let attempt = || {
+        let mode = syscall(SYS_FCNTL, [fd, F_GETFL]);
+        syscall(SYS_FCNTL, [fd, F_SETFL, mode | O_NONBLOCK]);
+        let result = call.run();
+        syscall(SYS_FCNTL, [fd, F_SETFL, mode]);
+        (result != -EAGAIN).then_some(result)
+    };
+    scheduler::poll(deadline, attempt).unwrap_or(-EAGAIN)
+}
+
+pub fn poll(call: Call, deadline: i64) -> i64 {
+    let [fds, count, ..] = call.arguments;
+    until_ready(deadline, || syscall(SYS_POLL, [fds, count, 0]))
+}
+
+pub fn epoll_wait(call: Call, deadline: i64) -> i64 {
+    let [fd, events, count, ..] = call.arguments;
+    until_ready(deadline, || syscall(SYS_EPOLL_WAIT, [fd, events, count, 0]))
+}
+
+pub fn select(call: Call, deadline: i64) -> i64 {
+    let [count, read, write, except, ..] = call.arguments;
+    if !(0..=1_024).contains(&int(count)) {
+        escape!("calls `select` with more than 1,024 descriptors");
+    }
+    // Each attempt overwrites the sets.
+    let bytes = (int(count) + 7) / 8;
+    let sets = [read, write, except].map(|set| {
+        let mut original = [0_u8; 128];
+        copy(set, output(&mut original), bytes);
+        (set, original)
+    });
+    until_ready(deadline, || {
+        sets.iter().for_each(|(set, original)| copy(input(original), *set, bytes));
+        syscall(SYS_SELECT, [count, read, write, except, output(&mut [0_i64; 2])])
+    })
+}
+
+fn until_ready(deadline: i64, count_ready: impl Fn() -> i64) -> i64 {
+    scheduler::poll(deadline, || Some(count_ready()).filter(|&count| count != 0)).unwrap_or(0)
+}

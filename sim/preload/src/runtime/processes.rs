@@ -1,0 +1,144 @@
+//! Child processes. Each has a runtime of its own, and the supervisor lets one run at a time.
+
+use super::call::{self, Call, int};
+use super::memory::{Global, format, load, output, store, string};
+use super::supervisor::{self, escape, request};
+use super::{random, scheduler, signals};
+use crate::linux::*;
+use crate::protocol::{CONTROL_FD, LIBRARY_PATH, NEVER, RequestKind};
+use crate::syscall::{input, syscall};
+
+const MAX_VARIABLES: usize = 2_048;
+
+static ID: Global<i64> = Global::new(0);
+
+/// The simulated id of this process.
+pub fn id() -> i64 {
+    ID.get()
+}
+
+/// Translates the id that `call` returns. A process outside the program has the id 1.
+pub fn related_id(call: Call) -> i64 {
+    let real = call.run();
+    let simulated = request(RequestKind::SimulatedPid, real);
+    if simulated == real { 1 } else { simulated }
+}
+
+/// Takes control of a new process, once it is its turn.
+pub fn start() {
+    random::set_seed(request(RequestKind::Start, 0));
+    ID.set(request(RequestKind::SimulatedPid, syscall(SYS_GETPID, [])));
+    scheduler::start();
+    if !call::intercept() {
+        escape!("needs syscall user dispatch (Linux 5.11), which this system does not offer");
+    }
+}
+
+/// The child always gets a copy of the memory, also after `vfork`: it has its own threads.
+pub fn fork(flags: i64, stack: i64, child_id: i64, context: &mut Context) -> i64 {
+    let control = syscall(SYS_SOCKET, [AF_UNIX, SOCK_STREAM]);
+    if supervisor::connect(control) < 0 {
+        return -EAGAIN;
+    }
+    let child = syscall(SYS_FORK, []);
+    if child < 0 {
+        escape!("cannot fork (os error {})", -child);
+    }
+    if child > 0 {
+        syscall(SYS_CLOSE, [control]);
+        return request(RequestKind::Fork, child);
+    }
+    syscall(SYS_DUP2, [control, CONTROL_FD]);
+    syscall(SYS_CLOSE, [control]);
+    start();
+    if flags & CLONE_CHILD_SETTID != 0 {
+        store(child_id, id() as i32);
+    }
+    if stack != 0 {
+        context.rsp = stack;
+    }
+    0
+}
+
+/// Not inlined, because the other calls must get by with little stack.
+#[inline(never)]
+pub fn execve(call: Call, context: &Context) -> i64 {
+    let [path, _, environment, ..] = call.arguments;
+    let access = syscall(SYS_ACCESS, [path, X_OK]);
+    if access < 0 {
+        return access;
+    }
+    // The runtime has to be loaded again, even if the program has cleared its environment.
+    let mut variables = [0; MAX_VARIABLES + 2];
+    let mut count = 0;
+    let mut libraries = "";
+    let given = (environment..).step_by(8).take_while(|&it| it != 0).map(load::<i64>);
+    for variable in given.take_while(|&it| it != 0) {
+        if let Some(value) = string(variable).strip_prefix("LD_PRELOAD=") {
+            libraries = value.trim_start_matches(LIBRARY_PATH).trim_start();
+        } else if count < MAX_VARIABLES {
+            variables[count] = variable;
+            count += 1;
+        } else {
+            escape!("has more than {MAX_VARIABLES} environment variables");
+        }
+    }
+    let preload = format::<1_024>(format_args!("LD_PRELOAD={LIBRARY_PATH} {libraries}"));
+    variables[count] = input(&preload);
+
+    // A helper without the runtime runs to its end while nobody reads its output.
+    if supervisor::request_with_text(RequestKind::Execute, 0, string(path)) != 0 {
+        syscall(SYS_FCNTL, [1, F_SETPIPE_SZ, 1 << 20]);
+    }
+    let error = signals::with_mask(context.mask, || call.with(2, input(&variables)).run());
+    request(RequestKind::Start, 0);
+    error
+}
+
+pub fn wait4(call: Call) -> i64 {
+    let [pid, _, options, usage, ..] = call.arguments;
+    store(usage, ResourceUsage::default());
+    let call = call.with(0, request(RequestKind::RealPid, int(pid)));
+    wait_for_child(options, || call.with(2, options | WNOHANG).with(3, 0).run())
+}
+
+pub fn waitid(call: Call) -> i64 {
+    const PID_INDEX: usize = 4;
+    let [kind, pid, result, options, ..] = call.arguments;
+    let pid = request(RequestKind::RealPid, int(pid));
+    let mut info = [0_i32; 32];
+    let child = wait_for_child(options, || {
+        match syscall(SYS_WAITID, [kind, pid, output(&mut info), options | WNOHANG]) {
+            0 => info[PID_INDEX].into(),
+            error => error,
+        }
+    });
+    info[PID_INDEX] = child.max(0) as i32;
+    store(result, info);
+    child.min(0)
+}
+
+/// `attempt` gives the real id of a child, an error, or 0 if none has ended.
+fn wait_for_child(options: i64, mut attempt: impl FnMut() -> i64) -> i64 {
+    let deadline = if options & WNOHANG == 0 { NEVER } else { 0 };
+    let child = scheduler::poll(deadline, || Some(attempt()).filter(|&child| child != 0));
+    child.map_or(0, |child| request(RequestKind::SimulatedPid, child))
+}
+
+/// All processes stay in one group, so a signal for a group goes to its leader.
+pub fn kill(pid: i64, signal: i64) -> i64 {
+    let pid = if pid == 0 { id() } else { pid.abs() };
+    let real = request(RequestKind::RealPid, pid);
+    if real == pid {
+        return -ESRCH;
+    }
+    if signal == SIGSTOP {
+        escape!("sends SIGSTOP, which is not simulated");
+    }
+    let result = syscall(SYS_KILL, [real, signal]);
+    if signal == SIGKILL {
+        request(RequestKind::Kill, real);
+    }
+    scheduler::interrupt_for_pending_signals();
+    result
+}

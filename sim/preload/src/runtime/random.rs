@@ -1,0 +1,29 @@
+//! Random numbers from the seed, with SplitMix64.
+
+use super::memory::{Global, copy};
+use crate::syscall::input;
+
+static SEED: Global<u64> = Global::new(0);
+static DRAWS: Global<i64> = Global::new(0);
+
+pub fn set_seed(seed: i64) {
+    SEED.set(seed.cast_unsigned());
+}
+
+/// A number that depends only on the seed and the key.
+pub fn hash(key: [i64; 2]) -> u64 {
+    key.into_iter().fold(SEED.get(), |state, part| {
+        let mut bits = state.wrapping_add(part.cast_unsigned().wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        bits ^ (bits >> 31)
+    })
+}
+
+pub fn fill(buffer: i64, length: i64) -> i64 {
+    for offset in (0..length).step_by(8) {
+        DRAWS.update(|draws| draws + 1);
+        copy(input(&hash([-1, DRAWS.get()])), buffer + offset, (length - offset).min(8));
+    }
+    length
+}

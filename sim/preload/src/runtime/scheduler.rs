@@ -1,0 +1,295 @@
+//! Runs the program's threads one at a time, as coroutines of a single kernel thread.
+//!
+//! A thread runs until it waits; when all wait, the supervisor moves the clock. The order of the
+//! threads is a hash of the seed and the time, not a sequence of random numbers, so that one more
+//! switch (for a garbage collection, say) does not change all later ones. For the same reason
+//! computing takes no time, except in a thread that never waits: see [`charge`].
+
+use super::memory::{Global, output, store};
+use super::supervisor::{self, escape, now_us};
+use super::{random, signals};
+use crate::linux::*;
+use crate::protocol::{NEVER, RequestKind};
+use crate::syscall::syscall;
+
+const MAX_THREADS: usize = 4_096;
+/// As in Linux, a wait ends a little after its deadline.
+const TIMER_SLACK_US: i64 = 50;
+
+/// Work is counted in readings of the clock. This is the work of a call that could wait.
+pub const CALL_WORK: i64 = 8;
+/// A thread is busy after this much work without waiting.
+const BUSY_WORK: i64 = 4_000;
+/// A new thread has credit, because the work of starting depends on the environment.
+const INITIAL_WORK: i64 = -40_000;
+/// A busy thread pauses after each slice of work, longer each time.
+const SLICE_WORK: i64 = 200;
+const PAUSE_STEP_US: i64 = 50;
+const MAX_PAUSE_US: i64 = 10_000;
+
+#[derive(Clone, Copy, PartialEq)]
+enum State {
+    Unused,
+    Runnable,
+    Waiting(Wait),
+}
+
+/// What ends a wait.
+#[derive(Clone, Copy, PartialEq)]
+pub struct Wait {
+    pub deadline: i64,
+    /// A [`wake`] with this address.
+    pub futex: Option<i64>,
+    /// Any [`notify`].
+    pub polls: bool,
+}
+
+pub struct Thread {
+    state: Global<State>,
+    /// 0 for the main thread. Never reused.
+    pub number: Global<i64>,
+    /// The signals that do not interrupt its current call.
+    pub mask: Global<u64>,
+    /// Signals that were sent to this thread, and not yet raised.
+    pub signals: Global<u64>,
+    /// Where `pthread_join` waits for it.
+    pub exit_futex: Global<i64>,
+    is_interrupted: Global<bool>,
+    stack_pointer: Global<i64>,
+    thread_pointer: Global<i64>,
+    /// Since it last waited for time to pass.
+    work: Global<i64>,
+    /// The value of `TICKETS` when it began to wait.
+    ticket: Global<u64>,
+    /// Since the clock last moved.
+    yields: Global<u64>,
+}
+
+static THREADS: [Thread; MAX_THREADS] = [const {
+    Thread {
+        state: Global::new(State::Unused),
+        number: Global::new(0),
+        mask: Global::new(0),
+        signals: Global::new(0),
+        exit_futex: Global::new(0),
+        is_interrupted: Global::new(false),
+        stack_pointer: Global::new(0),
+        thread_pointer: Global::new(0),
+        work: Global::new(0),
+        ticket: Global::new(0),
+        yields: Global::new(0),
+    }
+}; MAX_THREADS];
+/// The part of `THREADS` that was ever used.
+static LENGTH: Global<usize> = Global::new(1);
+static CURRENT: Global<&Thread> = Global::new(&THREADS[0]);
+static LAST_NUMBER: Global<i64> = Global::new(0);
+static TICKETS: Global<u64> = Global::new(0);
+/// Whether `notify` was called since the supervisor last let this process run.
+static HAS_NOTIFIED: Global<bool> = Global::new(false);
+
+pub fn current() -> &'static Thread {
+    CURRENT.get()
+}
+
+pub fn threads() -> impl Iterator<Item = &'static Thread> {
+    THREADS[..LENGTH.get()].iter().filter(|thread| thread.state.get() != State::Unused)
+}
+
+fn waiting() -> impl Iterator<Item = (&'static Thread, Wait)> {
+    threads().filter_map(|thread| match thread.state.get() {
+        State::Waiting(wait) => Some((thread, wait)),
+        State::Unused | State::Runnable => None,
+    })
+}
+
+/// Makes the caller the main thread, and the only one.
+pub fn start() {
+    threads().for_each(|thread| thread.state.set(State::Unused));
+    let mut thread_pointer = 0;
+    syscall(SYS_ARCH_PRCTL, [ARCH_GET_FS, output(&mut thread_pointer)]);
+    current().thread_pointer.set(thread_pointer);
+    current().number.set(0);
+    current().work.set(INITIAL_WORK);
+    current().state.set(State::Runnable);
+    notify();
+}
+
+/// Adds a thread that begins at the address `entry`.
+pub fn spawn(entry: i64, stack_pointer: i64, thread_pointer: i64) -> &'static Thread {
+    let Some(index) = THREADS.iter().position(|thread| thread.state.get() == State::Unused) else {
+        escape!("has more than {MAX_THREADS} threads");
+    };
+    LENGTH.update(|length| length.max(index + 1));
+    LAST_NUMBER.update(|number| number + 1);
+    // What `switch_stack` pops.
+    let frame = [0, 0, 0, 0, 0, 0, entry];
+    let thread = &THREADS[index];
+    thread.stack_pointer.set(stack_pointer - size_of_val(&frame) as i64);
+    store(thread.stack_pointer.get(), frame);
+    thread.thread_pointer.set(thread_pointer);
+    thread.number.set(LAST_NUMBER.get());
+    thread.signals.set(0);
+    thread.work.set(INITIAL_WORK);
+    thread.yields.set(0);
+    thread.state.set(State::Runnable);
+    thread
+}
+
+pub fn exit() -> ! {
+    current().state.set(State::Unused);
+    switch();
+    unreachable!("a thread that has exited is not chosen")
+}
+
+/// Lets all other runnable threads go first.
+pub fn yield_now() {
+    current().yields.set(threads().map(|thread| thread.yields.get()).fold(0, u64::max) + 1);
+    switch();
+}
+
+/// Returns 0, `-ETIMEDOUT` or `-EINTR`.
+pub fn wait(wait: Wait) -> i64 {
+    let thread = current();
+    let start_us = now_us();
+    if wait.deadline <= start_us {
+        return -ETIMEDOUT;
+    }
+    TICKETS.update(|tickets| tickets + 1);
+    thread.ticket.set(TICKETS.get());
+    thread.state.set(State::Waiting(wait));
+    switch();
+    if now_us() > start_us {
+        thread.work.set(0);
+    }
+    if thread.is_interrupted.take() {
+        return -EINTR;
+    }
+    if wait.deadline <= now_us() { -ETIMEDOUT } else { 0 }
+}
+
+/// Repeats `attempt`, which must not block, until it has a result. Gives `-EINTR` after a signal,
+/// and `None` at the deadline.
+pub fn poll(deadline: i64, mut attempt: impl FnMut() -> Option<i64>) -> Option<i64> {
+    let mut outcome = 0;
+    loop {
+        if let Some(result) = attempt() {
+            return Some(result);
+        }
+        if outcome == -EINTR {
+            return Some(outcome);
+        }
+        if deadline <= now_us() {
+            return None;
+        }
+        outcome = wait(Wait { deadline, futex: None, polls: true });
+    }
+}
+
+/// Something may have changed in the kernel: the threads in [`poll`] try again.
+pub fn notify() {
+    HAS_NOTIFIED.set(true);
+    for (thread, _) in waiting().filter(|(_, wait)| wait.polls) {
+        thread.state.set(State::Runnable);
+    }
+}
+
+/// Wakes the `limit` threads that have waited longest for a futex, and returns how many there were.
+pub fn wake(futex: i64, limit: i64) -> i64 {
+    for woken in 0..limit {
+        let waiters = waiting().filter(|(_, wait)| wait.futex == Some(futex));
+        match waiters.min_by_key(|(thread, _)| thread.ticket.get()) {
+            Some((thread, _)) => thread.state.set(State::Runnable),
+            None => return woken,
+        }
+    }
+    limit
+}
+
+/// Ends the wait of a thread, if it does not block all of `signals`.
+pub fn interrupt(thread: &Thread, signals: u64) {
+    if signals & !thread.mask.get() != 0 && thread.state.get() != State::Runnable {
+        thread.is_interrupted.set(true);
+        thread.state.set(State::Runnable);
+    }
+}
+
+/// Interrupts the first thread that can take a signal that was sent to the process.
+pub fn interrupt_for_pending_signals() -> Option<&'static Thread> {
+    let pending = signals::pending();
+    let thread = threads().find(|thread| pending & !thread.mask.get() != 0)?;
+    interrupt(thread, pending);
+    Some(thread)
+}
+
+pub fn is_busy() -> bool {
+    current().work.get() >= BUSY_WORK
+}
+
+/// Counts work of the current thread, unless it would have to pause for it.
+pub fn try_charge(work: i64) -> bool {
+    let before = current().work.get();
+    let is_free = before + work < BUSY_WORK || before % SLICE_WORK + work < SLICE_WORK;
+    if is_free {
+        current().work.set(before + work);
+    }
+    is_free
+}
+
+/// Counts work of the current thread. A busy one pauses, so that a loop that reads the clock or
+/// polls sees time pass, and costs little.
+pub fn charge(work: i64) {
+    if try_charge(work) {
+        return;
+    }
+    let total = current().work.get() + work;
+    let pause_us = (1 + (total - BUSY_WORK) / SLICE_WORK) * PAUSE_STEP_US;
+    let deadline = now_us() + pause_us.min(MAX_PAUSE_US) * (work / SLICE_WORK).max(1);
+    wait(Wait { deadline, futex: None, polls: false });
+    current().work.set(total);
+}
+
+fn switch() {
+    let next = choose();
+    let previous = CURRENT.replace(next);
+    if !core::ptr::eq(previous, next) {
+        syscall(SYS_ARCH_PRCTL, [ARCH_SET_FS, next.thread_pointer.get()]);
+        // SAFETY: `switch_stack` or `spawn` has left a frame on the stack of `next`.
+        unsafe { switch_stack(previous.stack_pointer.as_ptr(), next.stack_pointer.get()) };
+    }
+}
+
+fn choose() -> &'static Thread {
+    let order = |it: &&Thread| (it.yields.get(), random::hash([it.number.get(), now_us()]));
+    loop {
+        let runnable = threads().filter(|thread| thread.state.get() == State::Runnable);
+        if let Some(thread) = runnable.min_by_key(order) {
+            return thread;
+        }
+        let kind = if HAS_NOTIFIED.take() { RequestKind::Wait } else { RequestKind::WaitAgain };
+        let deadline = waiting().map(|(_, wait)| wait.deadline).fold(NEVER, i64::min);
+        supervisor::request(kind, deadline.saturating_add(TIMER_SLACK_US));
+
+        let receiver = interrupt_for_pending_signals();
+        for (thread, wait) in waiting() {
+            thread.yields.set(0);
+            if wait.polls || wait.deadline <= now_us() {
+                thread.state.set(State::Runnable);
+            }
+        }
+        // The kernel gives the signal to whichever thread returns to the program first.
+        if let Some(thread) = receiver {
+            return thread;
+        }
+    }
+}
+
+/// Saves the registers that a function must preserve. The program's are in its signal frame.
+#[unsafe(naked)]
+unsafe extern "C" fn switch_stack(previous: *mut i64, next: i64) {
+    core::arch::naked_asm!(
+        "push rbx; push rbp; push r12; push r13; push r14; push r15",
+        "mov [rdi], rsp; mov rsp, rsi",
+        "pop r15; pop r14; pop r13; pop r12; pop rbp; pop rbx; ret",
+    )
+}

@@ -1,0 +1,57 @@
+//! Sends requests to the supervisor. The clocks change only with its replies.
+
+use super::memory::{Global, format, output, string};
+use crate::linux::*;
+use crate::protocol::{CONTROL_FD, LISTENER_PATH, Message, Reply, Request, RequestKind};
+use crate::syscall::{input, syscall};
+
+static LAST_REPLY: Global<Reply> = Global::new(Reply { value: 0, now_us: 0, wall_us: 0 });
+
+pub fn now_us() -> i64 {
+    LAST_REPLY.get().now_us
+}
+
+pub fn wall_us() -> i64 {
+    LAST_REPLY.get().wall_us
+}
+
+pub fn request(kind: RequestKind, value: i64) -> i64 {
+    request_with_text(kind, value, "")
+}
+
+pub fn request_with_text(kind: RequestKind, value: i64, text: &str) -> i64 {
+    const BYTES: i64 = size_of::<Message>() as i64;
+    let mut message = Request { kind, value, text_bytes: text.len() }.encode();
+    let parts = [[input(&message), BYTES], [input(text), text.len() as i64]];
+    syscall(SYS_WRITEV, [CONTROL_FD, input(&parts), 2]);
+    if syscall(SYS_READ, [CONTROL_FD, output(&mut message), BYTES]) != BYTES {
+        // The supervisor is gone.
+        syscall(SYS_EXIT_GROUP, [1]);
+    }
+    LAST_REPLY.set(Reply::decode(message));
+    LAST_REPLY.get().value
+}
+
+/// Connects a Unix socket to the supervisor's listener.
+pub fn connect(fd: i64) -> i64 {
+    with_unix_address(SYS_CONNECT, fd, format_args!("{LISTENER_PATH}"))
+}
+
+/// Calls `connect` or `bind`.
+pub fn with_unix_address(number: i64, fd: i64, path: core::fmt::Arguments) -> i64 {
+    let address = format::<64>(format_args!("{}\0{path}", char::from(AF_UNIX as u8)));
+    syscall(number, [fd, input(&address), address.len() as i64])
+}
+
+pub fn report_escape(reason: core::fmt::Arguments) -> ! {
+    let reason = format::<512>(reason);
+    loop {
+        request_with_text(RequestKind::Escape, 0, string(input(&reason)));
+    }
+}
+
+/// Ends the program, with a predicate that says what it does.
+macro_rules! escape {
+    ($($reason:tt)*) => { $crate::runtime::supervisor::report_escape(format_args!($($reason)*)) };
+}
+pub(super) use escape;

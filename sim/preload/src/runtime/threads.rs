@@ -1,0 +1,128 @@
+//! The system calls with which threads start, end, sleep, and wait for each other.
+
+use super::call::{Call, int, rehearsal_sigreturn};
+use super::memory::{load, store};
+use super::scheduler::{self, Thread, Wait};
+use super::supervisor::{escape, now_us};
+use super::{clock, processes, signals};
+use crate::linux::*;
+use crate::syscall::{input, syscall};
+
+/// A sleep this short only lets other threads run. The JVM has one in many garbage collections,
+/// whose number would otherwise shift all later times.
+const MAX_YIELD_US: i64 = 10;
+
+pub fn id(thread: &Thread) -> i64 {
+    processes::id() + thread.number.get()
+}
+
+/// The new thread begins as if it returned from the handler, with a copy of the caller's context.
+pub fn clone(call: Call, context: &Context) -> i64 {
+    let [flags, stack, parent_id, child_id, thread_pointer, _] = call.arguments;
+    let alternate_stack = [0, SS_DISABLE, 0];
+    let copy = (stack - 2 * size_of::<Context>() as i64) & !15;
+    store(copy, Context { rax: 0, rsp: stack, float_state: 0, alternate_stack, ..*context });
+    let thread = scheduler::spawn(rehearsal_sigreturn as *const () as i64, copy, thread_pointer);
+    thread.exit_futex.set(if flags & CLONE_CHILD_CLEARTID != 0 { child_id } else { 0 });
+    if flags & CLONE_PARENT_SETTID != 0 {
+        store(parent_id, id(thread) as i32);
+    }
+    id(thread)
+}
+
+pub fn exit(call: Call) -> i64 {
+    if scheduler::threads().count() == 1 {
+        return call.run();
+    }
+    let futex = scheduler::current().exit_futex.get();
+    store(futex, 0_i32);
+    scheduler::wake(futex, 1);
+    scheduler::notify();
+    scheduler::exit()
+}
+
+pub fn futex(call: Call) -> i64 {
+    let [address, operation, value, timeout, ..] = call.arguments;
+    let is_shared = operation & FUTEX_PRIVATE_FLAG == 0;
+    let is_realtime = operation & FUTEX_CLOCK_REALTIME != 0;
+    let deadline = match int(operation) & !(FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME) {
+        FUTEX_WAIT => clock::after(timeout),
+        FUTEX_WAIT_BITSET if is_realtime => clock::at(CLOCK_REALTIME, timeout),
+        FUTEX_WAIT_BITSET => clock::at(CLOCK_MONOTONIC, timeout),
+        FUTEX_WAKE | FUTEX_WAKE_BITSET => {
+            let woken = scheduler::wake(address, int(value).max(1));
+            // A busy thread might hold a lock in all its pauses. Now it has released it.
+            if woken > 0 && scheduler::is_busy() {
+                scheduler::yield_now();
+            }
+            return woken;
+        }
+        other => escape!("calls `futex` with operation {other}, which is not simulated"),
+    };
+    let has_changed = || load::<i32>(address) != value as i32;
+    if has_changed() {
+        return -EAGAIN;
+    }
+    if is_shared {
+        // Another process cannot wake this thread, but it changes the value before it tries.
+        return scheduler::poll(deadline, || has_changed().then_some(0)).unwrap_or(-ETIMEDOUT);
+    }
+    scheduler::wait(Wait { deadline, futex: Some(address), polls: false })
+}
+
+pub fn sleep(deadline: i64, remaining: i64) -> i64 {
+    if deadline <= now_us() + MAX_YIELD_US {
+        scheduler::yield_now();
+        return 0;
+    }
+    if scheduler::wait(Wait { deadline, futex: None, polls: false }) != -EINTR {
+        return 0;
+    }
+    store(remaining, clock::remaining(deadline));
+    -EINTR
+}
+
+pub fn kill(thread_id: i64, signal: i64) -> i64 {
+    // libc has noted the real id of the main thread before the runtime started.
+    let is_main = thread_id == syscall(SYS_GETPID, []);
+    let thread_id = if is_main { processes::id() } else { thread_id };
+    let Some(thread) = scheduler::threads().find(|thread| id(thread) == thread_id) else {
+        return -ESRCH;
+    };
+    if signal != 0 {
+        thread.signals.update(|set| set | signals::bit(signal));
+        scheduler::interrupt(thread, signals::bit(signal));
+    }
+    0
+}
+
+/// Raises the signals that were sent to the current thread, except those in `mask`.
+pub fn raise_signals(mask: u64) {
+    let sent = &scheduler::current().signals;
+    signals::raise(sent.replace(sent.get() & mask) & !mask);
+}
+
+/// Runs `wait` with the signal mask at the address `mask`, if there is one, as `ppoll` does.
+pub fn with_signal_mask(mask: i64, wait: impl FnOnce() -> i64) -> i64 {
+    if mask == 0 {
+        return wait();
+    }
+    let mask: u64 = load(mask);
+    scheduler::current().mask.set(mask);
+    raise_signals(mask);
+    let result = if signals::pending() & !mask == 0 { wait() } else { -EINTR };
+    if result == -EINTR {
+        raise_signals(mask);
+        signals::with_mask(mask, || ());
+    }
+    result
+}
+
+pub fn sigtimedwait(call: Call) -> i64 {
+    let [set, _, timeout, ..] = call.arguments;
+    let attempt = || {
+        raise_signals(!load::<u64>(set));
+        Some(call.with(2, input(&[0_i64; 2])).run()).filter(|&result| result != -EAGAIN)
+    };
+    scheduler::poll(clock::after(timeout), attempt).unwrap_or(-EAGAIN)
+}

@@ -1,0 +1,103 @@
+//! Our ends of a program's connections. Nothing here blocks.
+
+use std::collections::BTreeMap;
+use std::io::{ErrorKind, Read, Write};
+
+use bytes::{Buf, BytesMut};
+
+use crate::effect::{Effect, Socket};
+
+/// For each connection and call. More than the kernel buffers, so an exit loses nothing.
+const MAX_READ_BYTES: u64 = 16 * 1024 * 1024;
+
+pub trait Stream: Read + Write {
+    /// Dropping is not enough: a child that another thread is starting holds a copy for a moment.
+    fn shut_down(&self);
+}
+
+struct Connection {
+    stream: Box<dyn Stream>,
+    unsent: BytesMut,
+    is_closing: bool,
+}
+
+#[derive(Default)]
+pub struct Connections {
+    open: BTreeMap<Socket, Connection>,
+    count: u64,
+    /// In the last call of `receive`.
+    has_received: bool,
+    effects: Vec<Effect>,
+}
+
+impl Connections {
+    /// `stream` must be non-blocking.
+    pub fn add(&mut self, stream: Box<dyn Stream>, port_index: usize) {
+        self.count += 1;
+        let socket = Socket(self.count);
+        self.open.insert(socket, Connection { stream, unsent: BytesMut::new(), is_closing: false });
+        self.effects.push(Effect::Connected { socket, port_index });
+    }
+
+    pub fn send(&mut self, socket: Socket, bytes: &[u8]) {
+        if let Some(connection) = self.open.get_mut(&socket)
+            && !connection.is_closing
+        {
+            connection.unsent.extend_from_slice(bytes);
+        }
+    }
+
+    pub fn close(&mut self, socket: Socket) {
+        if let Some(connection) = self.open.get_mut(&socket) {
+            connection.is_closing = true;
+        }
+    }
+
+    /// Whether we wait for room in a socket, or the program may. A few small writes can fill one.
+    pub fn were_busy(&self) -> bool {
+        self.has_received || self.open.values().any(|connection| !connection.unsent.is_empty())
+    }
+
+    /// Writes as much as the sockets take.
+    pub fn flush(&mut self) {
+        self.open.retain(|_, Connection { stream, unsent, is_closing }| {
+            while !unsent.is_empty() {
+                match stream.write(unsent) {
+                    Ok(written) => unsent.advance(written),
+                    Err(error) if error.kind() == ErrorKind::WouldBlock => return true,
+                    // The program has closed its end, which `receive` reports.
+                    Err(_) => unsent.clear(),
+                }
+            }
+            if *is_closing {
+                stream.shut_down();
+            }
+            !*is_closing
+        });
+    }
+
+    /// What the program has done since the last call.
+    pub fn receive(&mut self) -> Vec<Effect> {
+        let mut effects = std::mem::take(&mut self.effects);
+        self.open.retain(|&socket, connection| {
+            let mut bytes = Vec::new();
+            let is_open =
+                match (&mut connection.stream).take(MAX_READ_BYTES).read_to_end(&mut bytes) {
+                    Ok(length) => length as u64 == MAX_READ_BYTES,
+                    Err(error) => error.kind() == ErrorKind::WouldBlock,
+                };
+            if !connection.is_closing && !bytes.is_empty() {
+                effects.push(Effect::Sent { socket, bytes: bytes.into() });
+            }
+            if !connection.is_closing && !is_open {
+                effects.push(Effect::Closed { socket });
+            }
+            if !is_open {
+                connection.stream.shut_down();
+            }
+            is_open
+        });
+        self.has_received = !effects.is_empty();
+        effects
+    }
+}

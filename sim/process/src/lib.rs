@@ -1,0 +1,35 @@
+//! Runs an unchanged program as a node: time and bytes go in, [`Effect`]s come out.
+//!
+//! On the real [`Clock`] a [`Process`] runs freely, and the caller keeps pace with it. On the
+//! simulated one it runs only within [`Process::run`], and the same seed gives the same effects.
+//! This crate knows nothing of Kafka.
+
+mod connections;
+mod driver;
+mod effect;
+mod launch;
+mod os;
+mod output;
+mod process;
+mod process_group;
+mod procfs;
+mod real_clock;
+mod sandbox;
+#[cfg_attr(
+    not(all(
+        feature = "simulated-clock",
+        target_os = "linux",
+        target_arch = "x86_64",
+        target_env = "gnu"
+    )),
+    path = "simulated_clock/unavailable.rs"
+)]
+mod simulated_clock;
+#[cfg(all(test, target_os = "linux"))]
+mod tests;
+
+pub use effect::{Effect, Socket};
+pub use launch::{Clock, Launch, Ports};
+pub use os::cpu_time_of_children;
+pub use process::Process;
+pub use sandbox::Sandbox;

@@ -1,0 +1,77 @@
+//! The calls that only Unix has. Elsewhere there is no sandbox, so no process needs them.
+
+pub use platform::*;
+
+#[cfg(unix)]
+mod platform {
+    use std::io::{self, PipeReader};
+    use std::os::unix::process::{CommandExt, ExitStatusExt};
+    use std::process::{Command, ExitStatus};
+    use std::time::Duration;
+
+    use nix::fcntl::{FcntlArg, OFlag, fcntl};
+    use nix::sys::resource::{UsageWho, getrusage};
+    pub use nix::sys::signal::Signal::{
+        self, SIGCONT as CONTINUE, SIGKILL as KILL, SIGSTOP as STOP, SIGTERM as TERMINATE,
+    };
+    use nix::sys::signal::{kill, killpg};
+    use nix::sys::time::TimeValLike;
+    use nix::unistd::Pid;
+
+    /// Group 0 is a new one.
+    pub fn set_group(command: &mut Command, group: u32) {
+        command.process_group(group.cast_signed());
+    }
+
+    /// Does nothing if the process has ended.
+    pub fn signal(pid: u32, signal: Signal) {
+        let _ = kill(Pid::from_raw(pid.cast_signed()), signal);
+    }
+
+    pub fn signal_group(group: u32, signal: Signal) {
+        let _ = killpg(Pid::from_raw(group.cast_signed()), signal);
+    }
+
+    pub fn set_nonblocking(pipe: &PipeReader) -> io::Result<()> {
+        fcntl(pipe, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+        Ok(())
+    }
+
+    pub fn exit_code(status: ExitStatus) -> i32 {
+        status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or_default())
+    }
+
+    /// The CPU time of the children of this program that have ended.
+    pub fn cpu_time_of_children() -> Duration {
+        let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("the arguments are valid");
+        let time = usage.user_time() + usage.system_time();
+        Duration::from_micros(time.num_microseconds().cast_unsigned())
+    }
+}
+
+#[cfg(not(unix))]
+mod platform {
+    use std::io::{self, PipeReader};
+    use std::process::{Command, ExitStatus};
+    use std::time::Duration;
+
+    #[derive(Clone, Copy)]
+    pub struct Signal;
+    pub use {Signal as CONTINUE, Signal as KILL, Signal as STOP, Signal as TERMINATE};
+
+    pub fn set_group(_: &mut Command, _: u32) {}
+    pub fn signal(_: u32, _: Signal) {}
+    pub fn signal_group(_: u32, _: Signal) {}
+
+    pub fn set_nonblocking(_: &PipeReader) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    pub fn exit_code(status: ExitStatus) -> i32 {
+        status.code().unwrap_or_default()
+    }
+
+    pub fn cpu_time_of_children() -> Duration {
+        Duration::ZERO
+    }
+}

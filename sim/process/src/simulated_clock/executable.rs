@@ -1,0 +1,55 @@
+//! Finds a program, and tells from its file whether the library can be preloaded into it.
+
+use std::ffi::OsStr;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use nix::unistd::{AccessFlags, access};
+
+const PT_INTERP: u64 = 3;
+
+/// Searches as `execvp` does.
+pub fn find(program: &str, search_path: &OsStr) -> Option<PathBuf> {
+    let is_executable = |it: &PathBuf| it.is_file() && access(it, AccessFlags::X_OK).is_ok();
+    if program.contains('/') {
+        return Some(program.into()).filter(is_executable);
+    }
+    std::env::split_paths(search_path).map(|dir| dir.join(program)).find(is_executable)
+}
+
+/// Whether it may run without the library. These parts of glibc are statically linked, but only
+/// list libraries: Python runs the first, and RocksDB the others, through `ldd`.
+pub fn is_harmless(program: &str) -> bool {
+    let names = ["ldconfig", "ldconfig.real", "ld-linux-x86-64.so.2", "ld-linux.so.2"];
+    names.iter().any(|name| Path::new(program).ends_with(name))
+}
+
+/// What kind of program it is, if it is known not to work.
+pub fn obstacle(path: &Path) -> Option<&'static str> {
+    let file = File::open(path).ok()?;
+    let number = |offset: u64, length: usize| {
+        let mut bytes = [0; 8];
+        file.read_exact_at(&mut bytes[..length], offset).ok().map(|()| u64::from_le_bytes(bytes))
+    };
+    let text = |offset: u64, length: u64| {
+        let mut bytes = vec![0; length.min(4_096) as usize];
+        file.read_exact_at(&mut bytes, offset).ok()?;
+        Some(String::from_utf8_lossy(&bytes).into_owned())
+    };
+    if text(0, 5)? != "\x7fELF\x02" {
+        return None;
+    }
+    // The offsets are those of `Elf64_Ehdr`, `Elf64_Shdr` and `Elf64_Phdr`.
+    let section_names = number(40, 6)? + 64 * number(62, 2)?;
+    let names = text(number(section_names + 24, 8)?, number(section_names + 32, 8)?);
+    if names.is_some_and(|names| names.contains(".go.buildinfo")) {
+        return Some("a Go program, which does not use libc");
+    }
+    let mut segments = (number(32, 6)?..).step_by(56).take(number(56, 2)? as usize);
+    let Some(loader) = segments.find(|&segment| number(segment, 4) == Some(PT_INTERP)) else {
+        return Some("a statically linked program");
+    };
+    let loader = text(number(loader + 8, 8)?, number(loader + 32, 8)?)?;
+    loader.contains("musl").then_some("a program that uses musl instead of glibc")
+}

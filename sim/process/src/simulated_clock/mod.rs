@@ -1,0 +1,224 @@
+//! The simulated clock: the supervisor of the library in the crate `preload`.
+//!
+//! The program and its children take turns. A turn ends when all threads of the process wait, and a
+//! `run` when no process has anything left to do. In between, all of them stand still.
+
+mod control;
+mod environment;
+mod executable;
+mod watchdog;
+
+use std::collections::VecDeque;
+use std::fs::{self, File};
+use std::io;
+use std::net::Shutdown;
+use std::os::fd::AsRawFd;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+
+use machine::{Instant, Rng, RngKey, WallTime};
+use preload::protocol::{NEVER, Reply, RequestKind};
+
+use self::control::Control;
+use crate::connections::{Connections, Stream};
+use crate::driver::{Driver, Escape, State};
+use crate::launch::Launch;
+use crate::process_group::ProcessGroup;
+use crate::sandbox::Sandbox;
+
+/// Simulated process ids are above all that Linux assigns.
+const MIN_PID: u64 = 5_000_000;
+/// Leaves room for the ids of threads.
+const PID_STEP: i64 = 1_000;
+const MAX_PROCESSES: usize = 256;
+/// For one `run`. Ends a loop such as a script that executes itself.
+const MAX_REQUESTS: u32 = 50_000;
+
+/// The program, or one of its descendants.
+struct Member {
+    control: Control,
+    /// Until when it waits, in microseconds. `None` before its first turn.
+    deadline: Option<i64>,
+}
+
+enum Turn {
+    /// Nothing happened that another process could notice.
+    Idle,
+    Active,
+    Exited,
+}
+
+struct SimulatedClock {
+    /// In the order of their next turns.
+    members: VecDeque<Member>,
+    /// The real ids of all members that there have been, in the order of their simulated ones.
+    real_pids: Vec<i64>,
+    first_pid: i64,
+    /// The program that is being executed, until the library in it reports.
+    loading: Option<String>,
+    listener: UnixListener,
+    ports: Vec<u16>,
+    rng: Rng,
+    requests: u32,
+}
+
+pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
+    let program = &launch.command[0];
+    let path = executable::find(program, environment::variable(&launch, "PATH").as_ref());
+    if let Some(obstacle) = path.and_then(|path| executable::obstacle(&path)) {
+        return Ok(State::Refused(Escape(format!("is {obstacle}"))));
+    }
+    fs::create_dir_all(sandbox.dir().join(environment::TEMP_FOLDER))?;
+    let dir = sandbox.process_dir()?;
+    // The full path may be too long for a socket.
+    let open_dir = File::open(&dir)?;
+    let address = PathBuf::from(format!("/proc/self/fd/{}/listener", open_dir.as_raw_fd()));
+    let listener = UnixListener::bind(&address)?;
+    listener.set_nonblocking(true)?;
+
+    let mut command = environment::command(&launch, sandbox.dir());
+    let socket = preload::inject(&mut command, &address, sandbox.dir())?;
+    let group = ProcessGroup::spawn(command, dir)?;
+    let mut rng = Rng::for_key(launch.seed, "", 0, RngKey { component: 0, purpose: "process" });
+    let clock = SimulatedClock {
+        members: [Member { control: Control::new(group.id(), socket)?, deadline: None }].into(),
+        real_pids: vec![group.id().into()],
+        first_pid: rng.between(MIN_PID, MIN_PID + 1_000_000).cast_signed(),
+        loading: Some(program.clone()),
+        listener,
+        ports: launch.ports.numbers().to_vec(),
+        rng,
+        requests: 0,
+    };
+    Ok(State::Running(group, Box::new(clock)))
+}
+
+impl Driver for SimulatedClock {
+    fn run(
+        &mut self,
+        now: Instant,
+        wall: WallTime,
+        group: &mut ProcessGroup,
+        connections: &mut Connections,
+    ) -> Result<Option<i32>, Escape> {
+        let now_us = now.as_micros().cast_signed();
+        let clocks = Reply { value: 0, now_us, wall_us: wall.as_micros().cast_signed() };
+        self.requests = 0;
+        // How many members have seen all that has happened.
+        let mut settled = 0;
+        while settled < self.members.len() {
+            let mut member = self.members.pop_front().expect("one is not settled");
+            let turn = self.take_turn(&mut member, clocks, connections);
+            if let Some(program) = self.loading.take() {
+                // The loader exits with 127 if a library is missing. Above that are signals.
+                let code = group.exit_code().filter(|&code| code >= 127);
+                let reason = format!("runs `{program}`, which does not load preloaded libraries");
+                return code.map(Some).ok_or(Escape(reason));
+            }
+            match turn? {
+                Turn::Idle => settled += 1,
+                Turn::Active => settled = 1,
+                Turn::Exited => {
+                    // This also waits for the kernel's lock under which SIGCHLD is being sent.
+                    if let Some(code) = group.exit_code() {
+                        return Ok(Some(code));
+                    }
+                    settled = 0;
+                    continue;
+                }
+            }
+            self.members.push_back(member);
+        }
+        Ok(None)
+    }
+
+    fn wake_at(&self) -> Option<Instant> {
+        let deadline = self.members.iter().map(|member| member.deadline.unwrap_or(0)).min()?;
+        (deadline != NEVER).then(|| Instant::from_micros(deadline.cast_unsigned()))
+    }
+}
+
+impl SimulatedClock {
+    fn take_turn(
+        &mut self,
+        member: &mut Member,
+        clocks: Reply,
+        connections: &mut Connections,
+    ) -> Result<Turn, Escape> {
+        if member.deadline.is_some() {
+            member.control.reply(clocks);
+        }
+        while let Some((request, text)) = member.control.receive()? {
+            self.loading = None;
+            self.requests += 1;
+            if self.requests > MAX_REQUESTS {
+                return Err(Escape("spins: its processes never all wait".to_owned()));
+            }
+            let value = match request.kind {
+                RequestKind::Wait | RequestKind::WaitAgain => {
+                    member.deadline = Some(request.value);
+                    let is_active = request.kind == RequestKind::Wait;
+                    return Ok(if is_active { Turn::Active } else { Turn::Idle });
+                }
+                RequestKind::Start => self.rng.next_u64().cast_signed(),
+                RequestKind::Connect => self.connect(request.value, connections).map(|()| 0)?,
+                RequestKind::Fork => self.add_child(request.value)?,
+                RequestKind::Execute if executable::is_harmless(&text) => 1,
+                RequestKind::Execute => self.execute(member.control.pid, text).map(|()| 0)?,
+                RequestKind::Kill => watchdog::wait_until_dead(request.value as u32).map(|()| 0)?,
+                RequestKind::SimulatedPid => self.simulated_pid(request.value),
+                RequestKind::RealPid => self.real_pid(request.value),
+                RequestKind::Escape => return Err(Escape(text)),
+            };
+            member.control.reply(Reply { value, ..clocks });
+        }
+        Ok(Turn::Exited)
+    }
+
+    fn connect(&self, port: i64, connections: &mut Connections) -> Result<(), Escape> {
+        let Some(port_index) = self.ports.iter().position(|&it| i64::from(it) == port) else {
+            return Err(Escape(format!("connects to 127.0.0.1:{port}")));
+        };
+        let (stream, _) = self.listener.accept()?;
+        stream.set_nonblocking(true)?;
+        connections.add(Box::new(stream), port_index);
+        Ok(())
+    }
+
+    /// Returns its simulated id.
+    fn add_child(&mut self, pid: i64) -> Result<i64, Escape> {
+        if self.members.len() >= MAX_PROCESSES {
+            return Err(Escape(format!("has more than {MAX_PROCESSES} processes")));
+        }
+        let control = Control::new(pid as u32, self.listener.accept()?.0)?;
+        self.members.push_back(Member { control, deadline: None });
+        self.real_pids.push(pid);
+        Ok(self.simulated_pid(pid))
+    }
+
+    fn execute(&mut self, pid: u32, program: String) -> Result<(), Escape> {
+        let path = program.replace("/proc/self/", &format!("/proc/{pid}/"));
+        let path = Path::new(&format!("/proc/{pid}/cwd")).join(path);
+        if let Some(obstacle) = executable::obstacle(&path) {
+            return Err(Escape(format!("runs `{program}`, {obstacle}")));
+        }
+        self.loading = Some(program);
+        Ok(())
+    }
+
+    fn simulated_pid(&self, real: i64) -> i64 {
+        let index = self.real_pids.iter().rposition(|&pid| pid == real);
+        index.map_or(real, |index| self.first_pid + index as i64 * PID_STEP)
+    }
+
+    fn real_pid(&self, simulated: i64) -> i64 {
+        let mut pids = (self.first_pid..).step_by(PID_STEP as usize).zip(&self.real_pids);
+        pids.find(|(pid, _)| *pid == simulated).map_or(simulated, |(_, &real)| real)
+    }
+}
+
+impl Stream for UnixStream {
+    fn shut_down(&self) {
+        let _ = self.shutdown(Shutdown::Both);
+    }
+}

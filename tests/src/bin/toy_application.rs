@@ -1,0 +1,113 @@
+//! A program for the tests of `[application]` that needs no client library. It copies `orders-0` to
+//! `invoices-0` on a single broker. Its argument names a mistake.
+
+use std::io::{self, Read, Write};
+use std::net::TcpStream;
+
+use kafka_wire::fetch::{FetchPartition, FetchRequest};
+use kafka_wire::id::Offset;
+use kafka_wire::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
+use kafka_wire::record_batch::{self, Record};
+use kafka_wire::{ApiRequest, messages as m};
+
+struct Client(TcpStream);
+
+impl Client {
+    fn call<R: ApiRequest>(&mut self, request: R, version: i16) -> io::Result<R::Response> {
+        self.0.write_all(&kafka_wire::encode_request(&request.into(), version, 1, "toy"))?;
+        let mut length = [0; 4];
+        self.0.read_exact(&mut length)?;
+        let mut frame = vec![0; u32::from_be_bytes(length) as usize];
+        self.0.read_exact(&mut frame)?;
+        kafka_wire::decode_response_to::<R>(frame.into(), version).map_err(io::Error::other)
+    }
+
+    fn committed_offset(&mut self) -> io::Result<Offset> {
+        loop {
+            self.call(m::FindCoordinatorRequest::default().with_key("toy".into()), 1)?;
+            let request = m::OffsetFetchRequest::default().with_group_id(m::GroupId("toy".into()));
+            let response = self.call(request.with_topics(None), 2)?;
+            if response.error_code == 0 {
+                let topic = response.topics.first();
+                return Ok(Offset(topic.map_or(0, |it| it.partitions[0].committed_offset)));
+            }
+        }
+    }
+
+    /// Also moves the position past them.
+    fn fetch(&mut self, position: &mut Offset) -> io::Result<Vec<Record>> {
+        let topic = m::TopicName("orders".into());
+        let partition = FetchPartition {
+            topic,
+            fetch_offset: *position,
+            max_bytes: 1 << 20,
+            ..Default::default()
+        };
+        let request = FetchRequest {
+            max_wait_ms: 500,
+            min_bytes: 1,
+            partitions: [partition].into(),
+            ..Default::default()
+        };
+        let bytes = &self.call(request, 4)?.partitions[0].records;
+        let mut records = Vec::new();
+        for (header, batch) in record_batch::split_batches(bytes).map_err(io::Error::other)? {
+            *position = header.next_offset();
+            if !header.is_control() {
+                records.extend(record_batch::read_records(&batch).map_err(io::Error::other)?);
+            }
+        }
+        Ok(records.into_iter().map(|(_, record)| record).collect())
+    }
+
+    /// Returns whether they were acknowledged.
+    fn produce(&mut self, records: &[Record]) -> io::Result<bool> {
+        let topic = m::TopicName("invoices".into());
+        let data = PartitionProduceData {
+            topic,
+            records: record_batch::build_batch(records),
+            ..Default::default()
+        };
+        let request = ProduceRequest {
+            acks: -1,
+            timeout_ms: 30_000,
+            partitions: [data].into(),
+            ..Default::default()
+        };
+        Ok(self.call(request, 3)?.partitions[0].error_code == 0)
+    }
+
+    fn commit(&mut self, offset: Offset) -> io::Result<()> {
+        let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset.0);
+        let topic = OffsetCommitRequestTopic::default().with_name(m::TopicName("orders".into()));
+        let request = m::OffsetCommitRequest::default().with_group_id(m::GroupId("toy".into()));
+        self.call(request.with_topics(vec![topic.with_partitions(vec![partition])]), 2).map(drop)
+    }
+}
+
+fn main() -> io::Result<()> {
+    let mistake = std::env::args().nth(1).unwrap_or_default();
+    let address = std::env::var("KAFKA_BOOTSTRAP_SERVERS").map_err(io::Error::other)?;
+    let mut client = Client(TcpStream::connect(address)?);
+    let mut position = client.committed_offset()?;
+    loop {
+        let mut records = client.fetch(&mut position)?;
+        match mistake.as_str() {
+            _ if records.is_empty() => continue,
+            "commits-first" => client.commit(position)?,
+            "reverses" => records.reverse(),
+            _ => {}
+        }
+        if !client.produce(&records)? {
+            match mistake.as_str() {
+                "ignores-errors" => {}
+                "gives-up" => return Ok(()),
+                _ => return Err(io::Error::other("a broker has refused an invoice")),
+            }
+        }
+        client.commit(position)?;
+    }
+}

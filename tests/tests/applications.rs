@@ -1,0 +1,126 @@
+//! A process in a run: each check of its results is seen failing, and no trouble ends in a pass.
+//! Programs with real client libraries are in `scenarios/gallery`.
+
+#![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+
+use rehearsal::backend::Backend;
+use rehearsal::build::*;
+use rehearsal::results::{PointOutcome, Search};
+use rehearsal::{Run, Scenario, Verdict, shrink};
+use tests::{problems, run_source};
+
+const TOY: &str = env!("CARGO_BIN_EXE_toy_application");
+
+fn toy(mistake: &str) -> Application {
+    application("toy").command([TOY, mistake]).input("orders").output("invoices").records(20)
+}
+
+fn scenario(application: Application) -> Builder {
+    let mut cluster = cluster()
+        .controllers(1)
+        .brokers(1)
+        .kafka_config("transaction.state.log.min.isr", 1)
+        .topic(topic("orders"))
+        .topic(topic("invoices"));
+    for topic in ["offsets.topic", "transaction.state.log"] {
+        cluster = cluster
+            .kafka_config(&format!("{topic}.num.partitions"), 1)
+            .kafka_config(&format!("{topic}.replication.factor"), 1);
+    }
+    Scenario::builder("toy").duration("100s").cluster(cluster).application(application)
+}
+
+fn run(scenario: &Builder) -> Run {
+    run_source(&scenario.to_toml(), "toy", 1)
+}
+
+fn search(application: Application) -> Search {
+    scenario(application).build().and_then(|it| it.search()).expect("it is valid")
+}
+
+#[test]
+fn a_correct_program_passes_every_point() {
+    let found = search(toy("").in_order(true));
+    found.assert_holds();
+    assert!(found.run.is_repeatable() && found.points.len() > 40);
+    assert!(
+        found.points.iter().all(|it| it.outcome != PointOutcome::NotReached),
+        "{:?}",
+        found.points
+    );
+}
+
+#[test]
+fn each_mistake_is_found_with_its_reason_and_repeats_from_its_file() {
+    for (application, check, reason) in [
+        (toy("commits-first"), "result-lost", "committed offset"),
+        (toy("ignores-errors"), "result-lost", "NOT_LEADER_OR_FOLLOWER"),
+        (toy("gives-up"), "application-recovers", "exited with code 0"),
+        (toy("").restart("never"), "application-recovers", "exited with code 1"),
+        (toy("reverses").in_order(true), "result-reordered", "after a later one"),
+        (toy("").transactional_input(true), "result-of-aborted-input", "read_uncommitted"),
+    ] {
+        let Search { run, scenario, headline, .. } = search(application);
+        assert_eq!(run.violations.first().map(|it| &*it.check), Some(check), "{headline}");
+        let found = run.application.and_then(|it| it.reason).unwrap_or_default();
+        assert!(found.contains(reason), "{found}");
+        assert_eq!(run_source(&scenario, "saved", 1).fingerprint, run.fingerprint);
+    }
+}
+
+#[test]
+fn an_early_commit_is_seen_without_a_crash() {
+    assert_eq!(run(&scenario(toy("commits-first"))).violations[0].check, "result-at-risk");
+    assert_eq!(run(&scenario(toy("commits-first").allow_at_risk(true))).verdict, Verdict::Pass);
+}
+
+#[test]
+fn a_lost_response_repeats_a_result_on_both_clocks() {
+    for clock in ["simulated", "real"] {
+        let application = toy("").clock(clock).promise("exactly-once").matching("json:id");
+        let run = run(&scenario(application).step(drop_response(request("Produce"))));
+        assert_eq!(run.is_repeatable(), clock == "simulated");
+        assert_eq!(
+            run.application.expect("it has one").failed_records["result-duplicated"][0],
+            "1"
+        );
+    }
+}
+
+#[test]
+fn a_failure_shrinks_to_its_step() {
+    let error = answer_error(request("Produce").nth(3), "KAFKA_STORAGE_ERROR");
+    let scenario =
+        scenario(toy("ignores-errors")).step(error).step(pause("toy").at("8s").lasting("1s"));
+    let scenario = scenario.build().expect("it is valid");
+    let cluster = scenario.cluster().expect("it has one");
+    let shrunk = shrink::shrink(scenario.script(), &cluster, 1, &mut |_| {}).expect("it fails");
+    assert_eq!(shrunk.steps, (2, 1));
+    assert_eq!(shrunk.violation.check, "result-lost");
+}
+
+#[test]
+fn what_cannot_be_judged_is_inconclusive() {
+    let shell =
+        |script: &str| scenario(toy("").command(["sh", "-c", script]).recovers_within("5s"));
+    for (scenario, why) in [
+        (shell("exit 3"), "exited with code 3"),
+        (shell("trap '' TERM; sleep 600 & yes"), "never connected"),
+        (scenario(toy("").command(["no-such-program"])), "cannot be started"),
+        (scenario(toy("").reset("false")), "`reset` has failed"),
+        (scenario(toy("").matching("header:order")), "has no id"),
+        (scenario(toy("").samples(["9{id}"]).matching("value")), "is `match` right?"),
+        (scenario(toy("")).step(isolate("toy").request(request("Produce"))), "had not ended"),
+    ] {
+        let run = run(&scenario);
+        assert_eq!(run.verdict, Verdict::Inconclusive, "{why}: {}", problems(&run));
+        assert!(run.inconclusive_reasons[0].contains(why), "{:?}", run.inconclusive_reasons);
+    }
+}
+
+#[test]
+fn a_link_cannot_execute_a_command() {
+    let request = format!(r#"{{"picture": {:?}}}"#, scenario(toy("")).to_toml());
+    let answer = Backend::default().handle(request.as_bytes(), &|_| {});
+    assert!(answer.contains("does not run an [application]"), "{answer}");
+}

@@ -1,0 +1,81 @@
+//! Faults that hit single requests of simulated clients.
+
+use kafka_wire::{Api, error};
+use rehearsal::build::*;
+use rehearsal::{Scenario, Verdict};
+use tests::{problems, run_source};
+
+fn scenario(producer: WorkloadEntry) -> Builder {
+    let cluster = cluster()
+        .controllers(1)
+        .brokers(3)
+        .kafka_config("offsets.topic.num.partitions", 1)
+        .kafka_config("transaction.state.log.num.partitions", 1)
+        .topic(topic("orders").replication_factor(3))
+        .topic(topic("invoices").replication_factor(3));
+    Scenario::builder("requests")
+        .duration("25s")
+        .cluster(cluster)
+        .client(client("shop").does(producer.rate("2/s")))
+}
+
+#[track_caller]
+fn assert_passes(scenario: &Builder) {
+    let source = scenario.to_toml();
+    let run = run_source(&source, "requests", 1);
+    assert_eq!(run.verdict, Verdict::Pass, "{source}\n{}", problems(&run));
+}
+
+#[test]
+fn only_a_fault_after_the_append_repeats_a_record_and_only_without_idempotence() {
+    let third = || request("Produce").from("shop").topic("orders").nth(3);
+    for (step, duplicates) in [
+        (drop_request(third()), 0),
+        (drop_response(third()), 1),
+        (delay_response(third(), "300ms"), 0),
+        (answer_error(third(), "NOT_ENOUGH_REPLICAS"), 0),
+        (answer_error(third(), "NOT_ENOUGH_REPLICAS_AFTER_APPEND"), 1),
+    ] {
+        for (idempotent, duplicates) in [(false, duplicates), (true, 0)] {
+            let expected =
+                finally(&format!("duplicated(shop) = {duplicates} and failed(shop) = 0"));
+            assert_passes(
+                &scenario(produce("orders").idempotent(idempotent))
+                    .step(step.clone())
+                    .expect(expected),
+            );
+        }
+    }
+}
+
+#[test]
+fn a_step_at_a_response_comes_between_the_broker_and_the_client() {
+    let step = pause("shop").id("held").response(request("Produce").nth(3));
+    let expected =
+        "acked(shop) = 2 and high-watermark(orders-0) = 3 and marked(held) is leader(orders-0)";
+    let waits = outage("produce(shop)").may_begin("0s..end");
+    assert_passes(&scenario(produce("orders")).step(step).expect(finally(expected)).expect(waits));
+}
+
+#[test]
+fn a_request_that_never_comes_is_no_pass() {
+    let scenario =
+        scenario(produce("orders")).step(drop_request(request("Produce").topic("invoices")));
+    assert_eq!(run_source(&scenario.to_toml(), "requests", 1).verdict, Verdict::Inconclusive);
+}
+
+#[test]
+fn no_error_of_any_api_breaks_a_guarantee() {
+    let output = produce("invoices").transactional(true).transaction_version(1);
+    let scenario = scenario(produce("orders"))
+        .client(client("reader").does(consume("orders").group("readers").protocol("consumer")))
+        .client(client("biller").does(consume("orders").group("billing").output(output)))
+        .step(stop("biller").at("20s").best_effort(true));
+    for api in Api::ALL {
+        for code in kafka_proxy::errors::of_api(*api) {
+            assert_passes(
+                &scenario.clone().step(answer_error(request(api.name()), &error::name(*code))),
+            );
+        }
+    }
+}
