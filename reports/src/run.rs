@@ -180,7 +180,7 @@ pub enum Symptom {
     NoAnswer,
     /// The producer accepts no records.
     SendBlocks,
-    /// A consumer that has started has no assignment yet.
+    /// A consumer that has started, or has polled too late, has no assignment yet.
     NotInGroup,
     /// Records arrive in a partition whose member of the group is dead or paused.
     NoMemberReads,

@@ -70,7 +70,7 @@ pub struct ObservedKafkaClient {
     call_since: Option<Instant>,
     /// Since when `send` blocks.
     blocked_since: Option<Instant>,
-    /// Since when a consumer waits for its first partition.
+    /// Since when a consumer waits for its first partition, or to return to its group.
     starting_since: Option<Instant>,
     /// The longest time from `send` to the answer, or from the append to the consumption.
     longest_wait: Duration,
@@ -604,6 +604,12 @@ impl ObservedKafkaClient {
             self.waits.end(None, self.starting_symptom(), since, now);
         }
         self.waits.succeeded(now.at);
+    }
+
+    /// The member leaves its group, and waits until it has an assignment again.
+    pub(super) fn poll_timer_expired(&mut self, now: Instant) {
+        self.poll_timer_expired_at = Some(now);
+        self.starting_since.get_or_insert(now);
     }
 
     fn consuming_mut(&mut self, key: PartitionKey, now: Instant) -> &mut ConsumerPartition {

@@ -1101,6 +1101,11 @@ impl KafkaState {
                     self.changes.push(StateChange::PositionRejected { client, partition, offset });
                 }
                 self.clients[index].set_position(partition, *offset, now);
+                // A backlog waits for a slow application from now on.
+                if self.clients[index].processing_time > machine::Duration::ZERO {
+                    let end = self.partition(partition).committed.end();
+                    self.clients[index].appended(partition, end, now.at);
+                }
                 self.groups.position_set(client, partition, *offset);
                 if let Some(reader) = self.clients[index].reader {
                     self.readers[reader].position_set(partition, *offset, now.at);
@@ -1128,7 +1133,7 @@ impl KafkaState {
             }
             KafkaClientEvent::ConsumerFailed { .. } => self.clients[index].waits.was_refused(),
             KafkaClientEvent::PollTimerExpired { .. } => {
-                self.clients[index].poll_timer_expired_at = Some(now.at)
+                self.clients[index].poll_timer_expired(now.at)
             }
             KafkaClientEvent::ReadReplicaChosen { partition, replica } => {
                 let partition = self.key_or_insert(partition);
