@@ -69,6 +69,8 @@ pub struct ClientDefaults {
     pub linger: Duration,
     /// `enable.idempotence`, unless another setting prevents it.
     pub is_idempotent: bool,
+    /// More than five requests in flight do not switch that default off: they are an error.
+    pub limits_in_flight: bool,
     /// `session.timeout.ms`
     pub session_timeout: Duration,
     /// How long a call of the admin client may take; see [`AdminTimeout`].

@@ -113,6 +113,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
     client_defaults: ClientDefaults {
         linger: Duration::ZERO,
         is_idempotent: false,
+        limits_in_flight: false,
         session_timeout: Duration::from_secs(10),
         admin_timeout: Duration::from_secs(120),
     },
@@ -588,6 +589,7 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
     broker: BrokerBehaviour { requires_exact_scram_nonce: true, ..V3_9.broker },
     client_defaults: ClientDefaults {
         linger: Duration::from_millis(5), // KIP-1030
+        limits_in_flight: true,           // ProducerConfig.postProcessAndValidateIdempotenceConfigs
         ..V3_9.client_defaults
     },
     clients: ClientBehaviour { rebootstraps: true, ..V3_9.clients },

@@ -122,10 +122,16 @@ fn to_toml(name: &str, key: &str, text: &str) -> String {
     toml_string(&text)
 }
 
-/// The first of a list decides, by the name of its Java class or as librdkafka calls it.
+/// The first of a list decides, by the name of its Java class or as librdkafka calls it. A name
+/// that no client knows is returned instead, so that it is refused.
 fn assignor(list: &str) -> &str {
-    let first = list.split(',').next().unwrap_or_default().trim();
-    match first.trim_start_matches("org.apache.kafka.clients.consumer.") {
+    let known = ["range", "roundrobin", "sticky", "cooperativesticky", "cooperative-sticky"];
+    let mut names = list
+        .split(',')
+        .map(|it| it.trim().trim_start_matches("org.apache.kafka.clients.consumer."));
+    let first = names.next().unwrap_or_default();
+    let unknown = names.find(|it| !known.contains(&it.trim_end_matches("assignor")));
+    match unknown.unwrap_or(first) {
         "rangeassignor" => "range",
         // One eager assignor in the list makes the whole group eager.
         "cooperativestickyassignor" | "cooperative-sticky" if list.contains(',') => "range",

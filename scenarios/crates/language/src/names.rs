@@ -290,6 +290,7 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
         checker.check_hosts();
         check_zones(script, cluster, cx);
         check_protocols(script, cluster, cx);
+        check_client_defaults(script, cluster, cx);
         if cluster.is_kraft() {
             checker.check_fits_kraft();
         } else {
@@ -342,6 +343,33 @@ fn check_protocols(script: &ScenarioFile, cluster: &Cluster, cx: &FileContext) {
             let report = cx.error("E0408", &client.id.span, message).label("this client needs it");
             report.help(format!("it is simulated since Kafka {since}"));
             return;
+        }
+    }
+}
+
+/// Settings that Kafka's clients refuse together with the defaults of their release.
+fn check_client_defaults(script: &ScenarioFile, cluster: &Cluster, cx: &FileContext) {
+    let Some(broker) = cluster.brokers.first() else { return };
+    let defaults = &broker.release.client_defaults;
+    for client in &script.clients {
+        if let Some(produce) = client.work.producer()
+            && defaults.limits_in_flight
+            && produce.idempotent.is_none()
+            && produce.in_flight > Some(5)
+        {
+            cx.error("E0114", &client.id.span, "an idempotent producer cannot work like this")
+                .label("the producer would not start")
+                .help("allow at most 5 requests in flight, or set `idempotent = false`");
+        }
+        if let ClientWorkload::Consume(consume) = &client.work
+            && let Some(between) = consume.heartbeat_interval
+            && consume.session_timeout.is_none()
+            && defaults.session_timeout <= between
+        {
+            let message = format!("a session must be longer than the {between} between heartbeats");
+            cx.error("E0105", &client.id.span, message)
+                .label("the consumer would not start")
+                .help(format!("`session-timeout` is {} by default", defaults.session_timeout));
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Finds consumers whose `client.rack` has no effect.
 
+use broker::config::has_broker_key;
+
 use super::LintContext;
 use crate::client::ClientWorkload;
 
@@ -11,6 +13,8 @@ pub(super) fn check(lint: &LintContext<'_>) {
         let Some(rack) = &consume.rack else { continue };
         let why = if !brokers.iter().any(|broker| broker.rack() == Some(rack)) {
             format!("no broker is in the rack `{rack}`")
+        } else if !brokers.iter().any(|it| has_broker_key("replica.selector.class", it.release)) {
+            "reading from followers (KIP-392) is simulated since Kafka 2.5".to_owned()
         } else if selector.is_none() {
             "the brokers have no `replica.selector.class`".to_owned()
         } else if selector.is_some_and(|it| !it.value.ends_with(".RackAwareReplicaSelector")) {
