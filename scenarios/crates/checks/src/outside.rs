@@ -324,11 +324,12 @@ declare_check! {
     /// break it: let a new coordinator load a group without its members.
     ///
     /// A heartbeat promises nothing if a coordinator accepts it that has been replaced, or that is
-    /// still loading its groups (`GroupCoordinator.handleHeartbeat`).
+    /// still loading its groups (`GroupCoordinator.handleHeartbeat`). The consumer protocol
+    /// assigns by topic id: a topic that is created again has other partitions of the same names.
     HealthyMemberStays {
         name: "healthy-member-stays",
         rule: "A member whose heartbeats are accepted keeps its place and its partitions.",
-        subscription: Kafka(GroupChanged { .. }),
+        subscription: Kafka(GroupChanged { .. } | TopicRemoved(_)),
         exemptions: [ClockMoved, CorruptDisk, LostRecords, LostMetadata, ForeignBrokers, Guests],
     }
 }
@@ -339,10 +340,17 @@ pub struct HealthyMemberStays {
     session_timeouts: SortedMap<Arc<str>, Duration>,
     /// By group: when a heartbeat was last accepted that promises nothing.
     misled_at: SortedMap<Arc<str>, Instant>,
+    /// The epoch of each group with the consumer protocol.
+    epochs: SortedMap<Arc<str>, i32>,
+    /// By topic: these epochs when it was last deleted.
+    epochs_at_deletion: SortedMap<Arc<str>, SortedMap<Arc<str>, i32>>,
 }
 
 impl Check for HealthyMemberStays {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::TopicRemoved(topic) = change {
+            self.epochs_at_deletion.insert(topic.clone(), self.epochs.clone());
+        }
         let StateChange::GroupChanged { by, group, event } = change else { return };
         match **event {
             GroupEvent::JoinReceived { session_timeout_ms, .. }
@@ -351,6 +359,7 @@ impl Check for HealthyMemberStays {
                 *longest =
                     Duration::from_millis(session_timeout_ms.unsigned_abs().into()).max(*longest);
             }
+            GroupEvent::EpochBumped { epoch, .. } => _ = self.epochs.insert(group.clone(), epoch),
             GroupEvent::HeartbeatAcceptedWhileLoading => {
                 self.misled_at.insert(group.clone(), cx.state.now);
             }
@@ -369,6 +378,12 @@ impl Check for HealthyMemberStays {
             return;
         }
         let Some(group) = intact_group(finding, cx) else { return };
+        if let Some((topic, generations)) = &finding.contested
+            && let Some(epochs) = self.epochs_at_deletion.get(topic)
+            && epochs.get(group).is_some_and(|epoch| generations.contains(epoch))
+        {
+            return;
+        }
         let session = self.session_timeouts.get(group).copied().unwrap_or_default();
         if self.misled_at.get(group).is_none_or(|at| *at + session < cx.state.now) {
             report(finding, None, cx);

@@ -1,5 +1,6 @@
 //! A difference between what Kafka has promised and what a client has found.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use kafka_wire::id::{Offset, TopicPartition};
@@ -48,6 +49,8 @@ pub struct Finding {
     pub is_about_acks_one: bool,
     /// If something has happened before its time: by how much clocks would have to be wrong.
     pub early_by: Option<Duration>,
+    /// If two members have one partition: its topic, and from whose generation to whose.
+    pub contested: Option<(Arc<str>, Range<i32>)>,
 }
 
 impl Finding {
@@ -59,6 +62,7 @@ impl Finding {
             may_be_outdated: false,
             is_about_acks_one: false,
             early_by: None,
+            contested: None,
         }
     }
 

@@ -136,7 +136,11 @@ impl Members {
             let message = format!(
                 "a member of group {group} {verb} {partition}, which another one has not given up"
             );
-            Some(finding(group, message).early_by(other.session_end.duration_since(now)))
+            let generations =
+                claimed.generation.min(*generation)..claimed.generation.max(*generation);
+            let mut found = finding(group, message).early_by(other.session_end.duration_since(now));
+            found.contested = Some((partition.topic.clone(), generations));
+            Some(found)
         })
     }
 }

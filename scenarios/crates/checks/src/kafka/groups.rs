@@ -7,6 +7,7 @@ use broker::event::GroupEvent;
 use broker::topic_names::CONSUMER_OFFSETS;
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
+use reports::run::Symptom;
 use scenario::expect::LossCause;
 
 use crate::check::{Check, CheckContext, declare_check};
@@ -61,7 +62,8 @@ declare_check! {
 pub struct GroupProgress {
     /// By group and partition.
     commits: SortedMap<(Arc<str>, TopicPartition), CommitBounds>,
-    owners: SortedMap<(Arc<str>, i32, PartitionKey), ClientKey>,
+    /// Each with the start of its process.
+    owners: SortedMap<(Arc<str>, i32, PartitionKey), (ClientKey, Instant)>,
 }
 
 /// A group may commit a lower offset than before, and that commit may survive unacknowledged.
@@ -113,16 +115,17 @@ impl Check for GroupProgress {
                 }
             }
             StateChange::Revoked { client, partitions } => {
-                self.owners.retain(|(.., partition), owner| {
+                self.owners.retain(|(.., partition), (owner, _)| {
                     owner != client || !partitions.contains(partition)
                 });
             }
             StateChange::Assigned { client, group, generation, partitions }
                 if intact_partition(group, cx).is_some() =>
             {
-                let one = &kafka.client(*client).name;
+                let member = kafka.client(*client);
+                let one = &member.name;
                 let when = format!("in generation {generation} of {group}");
-                for ((id, of, partition), owner) in &self.owners {
+                for ((id, of, partition), (owner, started_at)) in &self.owners {
                     let other = &kafka.client(*owner).name;
                     let name = &kafka.partition(*partition).name;
                     match (owner == client, partitions.contains(partition)) {
@@ -130,12 +133,18 @@ impl Check for GroupProgress {
                         (false, true) => {
                             cx.fail(format!("{one} and {other} both get {name} {when}"))
                         }
+                        // A new process is a new member. It gets the epoch of the last assignment
+                        // until `group.consumer.assignment.interval.ms` has passed.
+                        (true, false) if !member.is_static && *started_at != member.started_at => {}
                         (true, false) => cx.fail(format!("{one} loses {name} to nobody {when}")),
                         _ => {}
                     }
                 }
                 for partition in partitions {
-                    self.owners.insert((group.clone(), *generation, *partition), *client);
+                    self.owners.insert(
+                        (group.clone(), *generation, *partition),
+                        (*client, member.started_at),
+                    );
                 }
             }
             _ => {}
@@ -542,6 +551,11 @@ impl Check for AllPartitionsAssigned {
                 }
             }
             StateChange::HeartbeatAnswered(client) => {
+                // A member joins in `poll`, which it does not call while it waits for its output.
+                let waits = cx.state.kafka.client(*client).open_waits(cx.state.now);
+                if waits.iter().any(|wait| wait.symptom == Symptom::NoAnswer) {
+                    return;
+                }
                 let problem = self.heartbeat_answered(*client, &cx.state.kafka);
                 cx.fail(problem);
             }
