@@ -2,6 +2,7 @@
 //! limit once nothing prevents them. The limits are derived from the configuration of servers and
 //! brokers.
 
+use broker::event::TransactionState;
 use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use sim::world::NodeId;
@@ -241,6 +242,9 @@ declare_check! {
     /// The limit: the time of a failover, one request timeout between brokers, one of the producer,
     /// and 10 s. It starts when the batch was first sent or when the producer could reach all
     /// replicas, whichever is later.
+    ///
+    /// A leader adds its partition to a transaction before the first append (KIP-890). The time
+    /// does not count while the coordinator cannot store that, or still ends the one before.
     BatchCompletion {
         name: "batch-gets-answer",
         rule: "Producers get an answer for every batch in time.",
@@ -257,6 +261,16 @@ pub struct BatchCompletion {
 
 /// The `request.timeout.ms` of a producer, and some time to find the leader.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
+
+/// Whether a client has transactions, and their coordinator cannot add a partition.
+fn is_transaction_blocked(client: usize, cx: &CheckContext<'_>) -> bool {
+    let kafka = &cx.state.kafka;
+    let client = &kafka.clients[client];
+    let Some(partition) = kafka.transaction_partition(client) else { return false };
+    let stored = client.transactional_id.as_ref().and_then(|id| kafka.transactions.ids.get(id));
+    partition.isr.len() < kafka.effective_min_isr(partition)
+        || stored.is_some_and(|it| matches!(it.state, TransactionState::Prepare(_)))
+}
 
 impl Check for BatchCompletion {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
@@ -282,7 +296,11 @@ impl Check for BatchCompletion {
             // Before Kafka 4.0, it does not return to its bootstrap servers (KIP-899).
             let known = kafka.clients[index].known_brokers.as_ref();
             let can_ask = known.is_none_or(|ids| ids.iter().any(|id| is_reached(client, id)));
-            let is_judged = all && partition.state.is_some() && !is_outdated && can_ask;
+            let is_judged = all
+                && partition.state.is_some()
+                && !is_outdated
+                && can_ask
+                && !is_transaction_blocked(index, cx);
             is_judged.then_some((index, batch.partition.index(), 0))
         });
         self.healthy_pairs.update(state.now, pairs);
@@ -515,7 +533,8 @@ declare_check! {
     /// fetches both together, and a response of 10 MiB may take longer than the limit. Nor are
     /// they while one needs an in-sync replica that is not healthy: a broker answers the requests
     /// of a connection in their order. A transaction also needs its coordinator, which the leader
-    /// asks before the first append (KIP-890).
+    /// asks before the first append (KIP-890). A question to a lost coordinator can only time out,
+    /// also if there is a new one by then.
     ProduceResponse {
         name: "leader-answers-producer",
         rule: "A leader with enough in-sync replicas answers producers at once.",
@@ -526,6 +545,8 @@ declare_check! {
 
 #[derive(Default)]
 pub struct ProduceResponse {
+    /// By client and leader: when that leader last could not reach the client's coordinator.
+    coordinator_missed_at: SortedMap<(usize, BrokerKey), Instant>,
     overdue: ConditionTimers,
     healthy_pairs: HealthyPairs,
 }
@@ -543,22 +564,21 @@ impl Check for ProduceResponse {
         let is_stable = |member: &BrokerKey| {
             stability.broker_stable_for(*member, state).is_some_and(|one| one > failover)
         };
-        let awaits_coordinator = |client: usize, leader: NodeId| {
-            kafka.transaction_partition(&kafka.clients[client]).is_some_and(|partition| {
-                let is_out_of_reach = |member: &BrokerKey| {
-                    let node = kafka.broker(*member).node;
-                    !world.has_healthy_connection(leader, node)
-                        || world.is_retransmitting(leader, node)
-                };
-                partition.confirmed_leader.as_ref().is_none_or(is_out_of_reach)
-            })
-        };
         let mut held_up = producers_behind_backlogs(cx);
         for (index, _, batch) in pending_batches(cx) {
             let partition = kafka.partition(batch.partition);
             let is_below_minimum = partition.isr.len() < kafka.effective_min_isr(partition);
             if is_below_minimum || !partition.isr.iter().all(is_stable) {
                 held_up.extend(partition.confirmed_leader.map(|leader| (index, leader)));
+            }
+            let Some(leader) = partition.confirmed_leader else { continue };
+            if is_coordinator_out_of_reach(index, leader, cx) {
+                self.coordinator_missed_at.insert((index, leader), state.now);
+            }
+            if let Some(missed_at) = self.coordinator_missed_at.get(&(index, leader))
+                && batch.last_sent.is_some_and(|(sent, _)| sent <= *missed_at)
+            {
+                held_up.insert((index, leader));
             }
         }
         let pairs = pending_batches(cx).filter_map(|(index, client, batch)| {
@@ -568,8 +588,7 @@ impl Check for ProduceResponse {
                 && !held_up.contains(&(index, leader))
                 && partition.isr.len() >= kafka.effective_min_isr(partition)
                 && world.has_healthy_connection(client, kafka.broker(leader).node)
-                && !world.is_retransmitting(client, kafka.broker(leader).node)
-                && !awaits_coordinator(index, kafka.broker(leader).node);
+                && !world.is_retransmitting(client, kafka.broker(leader).node);
             in_order.then_some((index, batch.partition.index(), leader.index()))
         });
         self.healthy_pairs.update(state.now, pairs);
@@ -596,6 +615,18 @@ impl Check for ProduceResponse {
         }
         self.overdue.end_tick(state.now);
     }
+}
+
+/// Whether a client has transactions, and a leader cannot ask their coordinator.
+fn is_coordinator_out_of_reach(client: usize, leader: BrokerKey, cx: &CheckContext<'_>) -> bool {
+    let kafka = &cx.state.kafka;
+    let Some(partition) = kafka.transaction_partition(&kafka.clients[client]) else { return false };
+    let Some(coordinator) = partition.confirmed_leader else { return true };
+    let from = kafka.broker(leader).node;
+    let to = kafka.broker(coordinator).node;
+    !cx.world.is_healthy(to)
+        || !cx.world.has_healthy_connection(from, to)
+        || cx.world.is_retransmitting(from, to)
 }
 
 /// Clients, each with a leader at which one of its batches needs a follower that has a backlog. The
