@@ -482,14 +482,16 @@ declare_check! {
     MinInSyncReplicas {
         name: "min-insync-replicas",
         rule: "acks=all needs as many in-sync replicas as `min.insync.replicas`.",
-        subscription: Kafka(RoleChanged(..) | LeaderIsrChanged(_) | AckSent { .. }),
+        subscription: Kafka(
+            RoleChanged(..) | LeaderIsrChanged(_) | LogConfigured(..) | AckSent { .. }
+        ),
     }
 }
 
 #[derive(Default)]
 pub struct MinInSyncReplicas {
-    /// The high watermark of each leader when it began to use its ISR. What was committed before
-    /// may be acknowledged later, together with records for other partitions.
+    /// The high watermark of each leader when it began to use its ISR and config. What was
+    /// committed before may be acknowledged later, together with records for other partitions.
     committed_before: SortedMap<(PartitionKey, BrokerKey), Offset>,
 }
 
@@ -498,7 +500,7 @@ impl Check for MinInSyncReplicas {
         let kafka = &cx.state.kafka;
         let (at, last) = match *change {
             StateChange::RoleChanged(at, role) if role.is_leader => (at, None),
-            StateChange::LeaderIsrChanged(at) => (at, None),
+            StateChange::LeaderIsrChanged(at) | StateChange::LogConfigured(at, _) => (at, None),
             StateChange::AckSent { at, last, is_all: true, .. } => (at, Some(last)),
             _ => return,
         };

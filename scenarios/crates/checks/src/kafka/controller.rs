@@ -396,7 +396,10 @@ declare_check! {
         name: "reassignment-keeps-old-replicas",
         rule: "A reassignment keeps the old replicas until the new ones are in sync.",
         subscription: Kafka(
-            ReassignmentStarted { .. } | PartitionStateChanged { .. } | AssignmentChanged { .. }
+            ReassignmentStarted { .. }
+                | PartitionStateChanged { .. }
+                | AssignmentChanged { .. }
+                | TopicRemoved(_)
         ),
     }
 }
@@ -411,6 +414,9 @@ impl Check for ReassignmentOrder {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         if let StateChange::ReassignmentStarted { at, change, .. } = change {
             self.waiting.insert(*at, Reassignment::clone(change));
+        }
+        if let StateChange::TopicRemoved(topic) = change {
+            self.waiting.retain(|key, _| cx.state.kafka.partition(*key).name.topic != *topic);
         }
         // One batch of metadata records may add a replica to the ISR, and remove it again.
         for change in &cx.state.kafka.changes {
