@@ -204,7 +204,10 @@ impl Inquiry<'_> {
             .connections
             .explain_wait(client, history, world)
             .or_else(|| self.unavailable(&offsets()?.name))
-            .or_else(|| self.blocked_transaction(*causes.producer_ids.get(&client)?))
+            .or_else(|| {
+                let id = history.kafka.client_on(client)?.transactional_id.as_ref()?;
+                self.blocked_transaction(causes.transactions.producer_of(id)?.id)
+            })
     }
 
     /// A member reads nothing while a batch of its output is not acknowledged. Its producer may

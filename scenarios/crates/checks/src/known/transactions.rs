@@ -35,9 +35,15 @@ pub(super) struct TransactionCauses {
     ended_by_copy: SortedSet<usize>,
     /// The transactional id of each producer id.
     ids: SortedMap<i64, Arc<str>>,
+    /// By transactional id: what its coordinator has last stored or loaded.
+    producers: SortedMap<Arc<str>, ProducerIdAndEpoch>,
 }
 
 impl TransactionCauses {
+    pub fn producer_of(&self, transactional_id: &Arc<str>) -> Option<ProducerIdAndEpoch> {
+        self.producers.get(transactional_id).copied()
+    }
+
     pub fn end_sent(&mut self, producer: ProducerIdAndEpoch) {
         self.ending.insert(producer.id);
     }
@@ -51,6 +57,7 @@ impl TransactionCauses {
             StateChange::TransactionStored(stored) => {
                 let producer = stored.producer.id;
                 self.ids.insert(producer, stored.id.clone());
+                self.producers.insert(stored.id.clone(), stored.producer);
                 match stored.state {
                     _ if stored.is_loaded => {}
                     TransactionState::Ongoing => _ = self.ending.remove(&producer),
@@ -132,7 +139,7 @@ impl TransactionCauses {
         producer: i64,
         kafka: &KafkaState,
     ) -> Option<KnownBehaviour> {
-        let stored = kafka.transactions.ids.get(self.ids.get(&producer)?)?.producer?;
+        let stored = self.producer_of(self.ids.get(&producer)?)?;
         let state_log = self.state_partition(producer, kafka)?;
         let state_log = kafka.find_partition(&state_log.topic, state_log.partition)?;
         let is_refused = self.unfinished.iter().any(|&(id, key)| {
