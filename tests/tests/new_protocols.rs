@@ -104,3 +104,56 @@ fn the_assignors_of_the_other_protocol_are_refused() {
         assert!(text.contains("cannot be set with group.protocol"), "{text}");
     }
 }
+
+#[test]
+fn clients_that_would_not_start_are_refused() {
+    for (produce, consume) in
+        [("in-flight = 6", ""), ("", r#"group = "g", heartbeat-interval = "45s""#)]
+    {
+        let script = scenario::parse(&source("", produce, consume, ""), "test");
+        assert!(TargetCluster::FromScenario.resolve(&script.expect("it is valid")).is_err());
+    }
+    let consume = r#"group = "g", config = { "partition.assignment.strategy" = "range,nonsense" }"#;
+    assert!(scenario::parse(&source("", "", consume, ""), "test").is_err());
+}
+
+const NEW_MEMBER: &str = r#"group = "g", protocol = "consumer""#;
+
+#[test]
+fn a_backlog_from_before_the_start_of_a_slow_consumer_is_waiting() {
+    let consume = r#"group = "g", processing-time = "1s", max-poll-records = 1"#;
+    let settings = deciding_settings(&run("", "batches = 1, records = 90", consume, ""));
+    assert!(settings.contains("processing-time"), "{settings}");
+}
+
+#[test]
+fn a_member_that_polls_too_late_is_interrupted_also_on_a_quiet_topic() {
+    let consume = format!(r#"{NEW_MEMBER}, processing-time = "20s", max-poll-interval = "10s""#);
+    let settings = deciding_settings(&run("", "batches = 1", &consume, ""));
+    assert!(settings.contains("max.poll.interval.ms"), "{settings}");
+}
+
+#[test]
+fn a_new_process_may_get_the_epoch_of_the_old_one_without_its_partitions() {
+    let steps = r#"{ at = "15s", do = "stop", nodes = "c", for = "2s" },
+        { at = "17.5s", do = "kill", nodes = "c", for = "10ms" }"#;
+    let run = run("", "", NEW_MEMBER, steps);
+    assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
+}
+
+#[test]
+fn nobody_has_to_give_up_the_partitions_of_a_topic_that_is_created_again() {
+    let steps = r#"{ at = "15s", do = "delete-topic", topic = "o" },
+        { at = "16s", do = "add-members", group = "g" }"#;
+    let run = run(r#""num.partitions" = 2,"#, "", NEW_MEMBER, steps);
+    assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
+}
+
+#[test]
+fn a_leader_may_wait_for_a_coordinator_that_has_been_replaced() {
+    let settings = r#""transaction.state.log.num.partitions" = 1,
+        "replica.socket.timeout.ms" = 3000, "controller.socket.timeout.ms" = 3000,"#;
+    let pause = r#"{ at = "40s", do = "pause", nodes = "kafka-3" }"#;
+    let run = run(settings, r#"transactional = true, commit-after = "10ms""#, "", pause);
+    assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
+}

@@ -205,3 +205,40 @@ fn a_slow_disk_excuses_by_its_size_and_while_it_lasts() {
     assert_eq!(lasting.verdict, Verdict::Pass, "{}", problems(&lasting));
     assert!(answer(&lasting).contains("elections can time out"), "{}", answer(&lasting));
 }
+
+#[test]
+fn a_batch_may_wait_for_a_coordinator_that_cannot_store_its_transaction() {
+    let rest = r#"
+        brokers = 3
+        kafka-config = { "transaction.state.log.num.partitions" = 1 }
+        topics = [
+          { name = "t", replicas = [[1]] },
+          { name = "__transaction_state", replicas = [[2, 3]], min-insync-replicas = 2 },
+        ]
+        [[clients]]
+        id = "p"
+        produce = { topic = "t", rate = "1/s", transactional = true, commit-after = "10ms" }
+        [timeline]
+        steps = [{ at = "10s", do = "kill", nodes = "kafka-3" }]"#;
+    assert_eq!(problems(&run(120, rest, 1)), "");
+}
+
+#[test]
+fn a_member_that_waits_for_its_output_cannot_join_for_new_partitions() {
+    let rest = r#"
+        brokers = 4
+        kafka-config = { "offsets.topic.num.partitions" = 1 }
+        topics = [{ name = "t", replicas = [[1]] }, { name = "u", replicas = [[4]] }]
+        [[clients]]
+        id = "p"
+        produce = { topic = "t" }
+        [[clients]]
+        id = "c"
+        consume = { topic = "t", group = "g", metadata-max-age = "1s", output = { topic = "u" } }
+        [timeline]
+        steps = [
+          { at = "10s", do = "stop", nodes = "kafka-4" },
+          { at = "15s", do = "add-partitions", topic = "t", partitions = 2 },
+        ]"#;
+    assert_eq!(problems(&run(40, rest, 1)), "");
+}

@@ -38,18 +38,29 @@ fn a_stranger_cannot_speak_for_a_kraft_node() {
     let heartbeat = m::BrokerHeartbeatRequest::default().with_broker_id(BrokerId(1));
     assert_eq!(try_ask(controller, heartbeat.with_broker_epoch(-1).with_want_fence(true), 1), None);
     assert_eq!(exchange(&mut connect(controller), &vote_of_a_stranger()), None);
+    // BeginQuorumEpoch and EndQuorumEpoch are refused by their keys, before they are decoded.
+    for key in [53, 54] {
+        let mut request = vote_of_a_stranger();
+        request[5] = key;
+        assert_eq!(exchange(&mut connect(controller), &request), None);
+    }
     let fetch = FetchRequest { replica_id: BrokerId(2), ..FetchRequest::default() };
     assert_eq!(try_ask(up.broker(), fetch, 11), None);
     assert!(try_ask(controller, m::DescribeQuorumRequest::default(), 1).is_some());
     assert_eq!(produce(&leader(up.broker())), 0);
     assert_has(&up.log(), &["only the nodes of the cluster may send BrokerRegistration"]);
+    assert_eq!(up.log().matches("may send requests of the quorum").count(), 3);
 }
 
 #[test]
 fn a_stranger_cannot_speak_for_a_controller_with_zookeeper() {
     let folder = tempfile::tempdir().expect("a folder");
     let up = Up::start("--zookeepers 1 --brokers 1", folder.path());
-    assert_eq!(try_ask(up.broker(), m::LeaderAndIsrRequest::default(), 4), None);
+    let outside = m::leader_and_isr_request::LeaderAndIsrTopicState::default()
+        .with_topic_name(m::TopicName("../../../x".into()))
+        .with_partition_states(vec![Default::default()]);
+    let request = m::LeaderAndIsrRequest::default().with_topic_states(vec![outside]);
+    assert_eq!(try_ask(up.broker(), request, 4), None);
     assert_eq!(try_ask(up.broker(), m::UpdateMetadataRequest::default(), 6), None);
     assert_eq!(try_ask(up.broker(), m::StopReplicaRequest::default(), 2), None);
     assert_eq!(try_ask(up.broker(), m::ControlledShutdownRequest::default(), 3), None);
