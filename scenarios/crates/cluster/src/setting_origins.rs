@@ -3,6 +3,7 @@
 
 use broker::config::{broker_key_default, broker_keys_of, has_broker_key};
 use kafka_wire::release::KafkaRelease;
+use machine::SortedSet;
 use reports::inspect::{Modelled, Setting, SettingValue, SettingsGroup};
 use reports::origin::Origin;
 use zookeeper::config::{ConfigWarningKind, QuorumPeerConfig, ZooCfgSyntax};
@@ -35,6 +36,13 @@ pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
         }
     }
     groups.iter().map(|nodes| settings_group(nodes)).collect()
+}
+
+/// The keys that have an effect on a simulated node of the cluster. None is that of a secret.
+pub fn modelled_keys(cluster: &Cluster) -> SortedSet<String> {
+    let settings = settings_by_version(cluster).into_iter().flat_map(|group| group.settings);
+    let is_modelled = |one: &Setting| matches!(one.modelled, Modelled::Fully | Modelled::Partly);
+    settings.filter(is_modelled).map(|one| one.key).collect()
 }
 
 /// The software and version, which determine the known settings and their defaults.

@@ -7,7 +7,6 @@
 use std::path::PathBuf;
 
 use cluster::import::{Source, essentials, import_sources};
-use cluster::secrets::mask_source;
 use machine::Instant;
 use reports::html::{self, PageData};
 use reports::run::Run;
@@ -166,7 +165,9 @@ impl Backend {
             Request::WhatIf(files) => Ok(json!({ "page": what_if_page(&files, progress)? })),
             Request::Mask(files) => match &files[..] {
                 [Source { name, text }] if name.ends_with(".toml") => {
-                    Ok(json!([Source { name: name.clone(), text: mask_source(text) }]))
+                    let Playground { script, cluster, .. } = Playground::of_scenario(text, name)?;
+                    let text = record::without_secrets(&script, &cluster);
+                    Ok(json!([Source { name: name.clone(), text }]))
                 }
                 _ => essentials(&files).map(|files| json!(files)).ok_or_else(too_large),
             },

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use cluster::Cluster;
+use cluster::setting_origins::modelled_keys;
 use reports::run::Run;
 use scenario::ScenarioFile;
 use scenario::platform::Platform;
@@ -70,13 +71,26 @@ pub(crate) fn portable(script: &ScenarioFile, imported: &[PathBuf]) -> Builder {
     scenario
 }
 
-/// A Rust test that runs a saved run.
+/// The scenario without its comments, its description and the settings that are not simulated.
+pub(crate) fn without_secrets(script: &ScenarioFile, cluster: &Cluster) -> String {
+    let keys = modelled_keys(cluster);
+    let mut scenario = Builder::from_toml(&script.source);
+    scenario.top_level.remove("about");
+    for config in ["zookeeper-config", "kafka-config", "controller-config"] {
+        if scenario.cluster.contains(config) {
+            scenario.cluster.table(config).retain("", &|key| keys.contains(key));
+        }
+    }
+    scenario.to_toml()
+}
+
+/// A Rust test that runs a saved run. The prefix makes an identifier of `3-zones` and of `loop`.
 pub fn rust_test(name: &str, text: &str) -> String {
     let name: String =
         name.chars().map(|one| if one.is_ascii_alphanumeric() { one } else { '_' }).collect();
     let quoted = if text.contains("\"#") { toml_string(text) } else { format!("r#\"\n{text}\"#") };
     format!(
-        "#[test]\nfn {}() {{\n    let scenario = rehearsal::Scenario::parse({quoted});\n    \
+        "#[test]\nfn replay_{}() {{\n    let scenario = rehearsal::Scenario::parse({quoted});\n    \
          scenario.expect(\"the scenario is valid\").assert_holds();\n}}\n",
         name.to_ascii_lowercase()
     )

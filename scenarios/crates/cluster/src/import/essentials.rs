@@ -1,13 +1,15 @@
 //! Cuts files down to what a simulation needs, so that they can be passed on.
 //!
-//! Secrets come in too many forms to be found by their looks. But no run depends on one, and the
-//! importer masks the settings that it keeps. So whatever can be erased without changing the
-//! imported cluster is erased.
+//! Secrets come in too many forms to be found by their looks. But no run depends on one. So whatever
+//! can be erased without changing the simulated cluster is erased.
 
 use std::ops::Range;
 
+use machine::SortedSet;
+
 use super::{Source, import_sources};
-use crate::model::Cluster;
+use crate::model::{ClientSettings, Cluster};
+use crate::setting_origins::modelled_keys;
 
 /// How many bytes are imported in all, at most. That takes some seconds.
 const WORK_MAX: usize = 100 << 20;
@@ -17,7 +19,9 @@ const PUNCTUATION: &str = "\"'\\:=,;[]{}";
 /// The same cluster in files without their other lines, and with `x` for their other words.
 /// `None` if they are invalid, or too large for this.
 pub fn essentials(sources: &[Source]) -> Option<Vec<Source>> {
-    let mut eraser = Eraser { cluster: simulated(sources)?, sources: sources.to_vec(), work: 0 };
+    let keys = modelled_keys(&import_sources(sources).ok()?);
+    let cluster = simulated(sources, &keys)?;
+    let mut eraser = Eraser { cluster, keys, sources: sources.to_vec(), work: 0 };
     for (file, source) in sources.iter().enumerate() {
         let lines = pieces(&source.text, |letter| letter == '\n');
         eraser.erase(file, &lines, ' ')?;
@@ -31,12 +35,20 @@ pub fn essentials(sources: &[Source]) -> Option<Vec<Source>> {
     Some(eraser.sources)
 }
 
-/// The cluster, without what is only said about it.
-fn simulated(sources: &[Source]) -> Option<Cluster> {
+/// The cluster, without what is only said about it, and with no other settings than `keys`.
+fn simulated(sources: &[Source], keys: &SortedSet<String>) -> Option<Cluster> {
     let mut cluster = import_sources(sources).ok()?;
     cluster.findings.clear();
     cluster.not_deployed.clear();
     cluster.ignored_settings.clear();
+    // The playground has clients of its own.
+    cluster.clients = ClientSettings::default();
+    for server in &mut cluster.zookeepers {
+        server.properties.retain(|property| keys.contains(property.key.trim()));
+    }
+    for node in cluster.controllers.iter_mut().chain(&mut cluster.brokers) {
+        node.properties.retain(|property| keys.contains(property.key.trim()));
+    }
     Some(cluster)
 }
 
@@ -52,6 +64,7 @@ fn pieces(text: &str, is_between: impl Fn(char) -> bool) -> Vec<Range<usize>> {
 
 struct Eraser {
     cluster: Cluster,
+    keys: SortedSet<String>,
     sources: Vec<Source>,
     work: usize,
 }
@@ -68,7 +81,7 @@ impl Eraser {
         for piece in pieces {
             text.replace_range(piece.clone(), &filler.to_string().repeat(piece.len()));
         }
-        if simulated(&self.sources).as_ref() == Some(&self.cluster) {
+        if simulated(&self.sources, &self.keys).as_ref() == Some(&self.cluster) {
             return Some(());
         }
         self.sources[file].text = before;
@@ -97,20 +110,35 @@ mod tests {
       KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
       KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
       KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka:9093
+      KAFKA_METRICS_OTLP_HEADERS: 'Authorization: Bearer LEAK'
       KAFKA_SSL_KEY_PASSWORD: 'ab''LEAK'
       KAFKA_SASL_JAAS_CONFIG: "PlainLoginModule required password=\"LEAK\" \
         user_admin=\"LEAK\";"
   database: { image: postgres, environment: { WORD: LEAK } }
 "#;
-    const PROPERTIES: &str = "broker.id=1\nzookeeper.connect=zk:2181\nssl.keystore.password:LEAK\nssl.key.password LEAK\n";
+    const PROPERTIES: &str = "broker.id=1
+zookeeper.connect=zk:2181
+ssl.keystore.password:LEAK
+ssl.key.password LEAK
+rsm.config.storage.azure.connection.string=AccountName=a;AccountKey=LEAK
+sasl.oauthbearer.token.endpoint.url=https://a/?code=LEAK
+";
+    const ZOO_CFG: &str = "clientPort=2181\ndataDir=/data\nplugin.auth=LEAK\n";
+    const PRODUCER: &str = "acks=1\nplugin.auth=LEAK\n";
 
     #[test]
     fn the_cluster_stays_and_no_secret_does() {
-        for (name, text) in [("compose.yml", COMPOSE), ("server.properties", PROPERTIES)] {
-            let sources = [Source { name: name.to_owned(), text: text.to_owned() }];
+        let file = |name: &str, text: &str| Source { name: name.to_owned(), text: text.to_owned() };
+        for sources in [
+            [file("compose.yml", COMPOSE), file("producer.properties", PRODUCER)],
+            [file("server.properties", PROPERTIES), file("zoo.cfg", ZOO_CFG)],
+        ] {
             let shared = essentials(&sources).expect("it is valid");
-            assert!(!shared[0].text.contains("LEAK"), "{}", shared[0].text);
-            assert_eq!(simulated(&shared), simulated(&sources));
+            for Source { text, .. } in &shared {
+                assert!(!text.contains("LEAK"), "{text}");
+            }
+            let keys = modelled_keys(&import_sources(&sources).expect("it is valid"));
+            assert_eq!(simulated(&shared, &keys), simulated(&sources, &keys));
         }
     }
 }

@@ -145,6 +145,17 @@ impl Table {
         Some(self.0.remove(at).1)
     }
 
+    /// Keeps the values whose dotted keys, after `prefix`, are wanted.
+    pub(crate) fn retain(&mut self, prefix: &str, is_wanted: &dyn Fn(&str) -> bool) {
+        self.0.retain_mut(|(key, value)| match value {
+            Value::Table(inner) => {
+                inner.retain(&format!("{prefix}{key}."), is_wanted);
+                !inner.0.is_empty()
+            }
+            _ => is_wanted(&format!("{prefix}{key}")),
+        });
+    }
+
     /// Sets a key and replaces its previous value.
     pub(crate) fn set(&mut self, key: &str, value: impl Into<Value>) {
         *self.entry(key) = value.into();
