@@ -13,6 +13,7 @@ import { linkTo } from "./link";
 import { Live } from "./live";
 import { isPlaying } from "./playback";
 import { Inline, Paragraphs } from "./prose";
+import { columnAt, valueAt, type Story } from "./report";
 import { moveTo } from "./state";
 
 interface Props {
@@ -50,13 +51,25 @@ function movesOf({ actions }: Fork): number {
   return actions.filter(([, action]) => !("produce" in action || "consume" in action)).length;
 }
 
+/** The first whole second with a leader and with all clients at work, but before any step. */
+function readyAt({ samples, ensembles, clients, steps }: Story): number {
+  const isReady = (time: number, sample: number) =>
+    ensembles.every((one) => valueAt(one.state, time)?.leader != null) &&
+    clients.every((one) => columnAt(one.done, sample) > 0);
+  const ready = Math.ceil((samples.find(isReady) ?? 0) / 1e6) * 1e6;
+  return Math.min(ready, ...steps.map((step) => step.at - 1e6));
+}
+
 function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Challenge }) {
   const options = useSignal(challenge.choices.map(() => 0));
   const isOpen = useSignal(false);
   const marked = useSignal<(Marks & { fork: Fork }) | undefined>(undefined);
   const start = async () => {
     const subject = { challenge: { lesson: entry.source, options: options.value } };
-    if (await open(linkTo(subject))) isOpen.value = true;
+    const run = await open(linkTo(subject));
+    if (!run) return;
+    if (challenge.moves > 0) moveTo(readyAt(run.report.story));
+    isOpen.value = true;
   };
   useEffect(() => void start(), [options.value]);
   const fork = isOpen.value ? active.value.fork : undefined;

@@ -24,6 +24,8 @@ const FEW_NODES = 7;
 /** On a phone the picture is this much smaller, so that four nodes fit side by side. */
 const PHONE_WIDTH = 420;
 const ON_PHONES = 0.83;
+/** So many nodes may be as small on any screen, so that they fit its height. */
+const MANY_NODES = 12;
 /** How long a step of the scenario is the caption, in ms on the screen. */
 const STEP_CAPTION = 3000;
 
@@ -64,11 +66,13 @@ export function Figure({ report, hands }: ClusterProps) {
   const other = useMemo(() => !isShown && paceOf(report), [report, isShown, speed.value]);
   const pace = other || paceOfShown.value;
   const { story } = report;
-  const isFew = story.servers.length + story.brokers.length <= FEW_NODES;
+  const nodes = story.servers.length + story.brokers.length;
+  const isFew = nodes <= FEW_NODES;
+  const smallest = nodes >= MANY_NODES ? ON_PHONES : 1;
   const zoom =
     width.value < PHONE_WIDTH
       ? ON_PHONES
-      : Math.max(1, width.value / (isFew ? USUAL_WIDTH : 1.6 * USUAL_WIDTH));
+      : Math.max(smallest, width.value / (isFew ? USUAL_WIDTH : 1.6 * USUAL_WIDTH));
   const flight = chosen.value?.at === cursor.value ? chosen.value.flight : undefined;
   const save = () =>
     savePicture(

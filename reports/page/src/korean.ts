@@ -183,6 +183,8 @@ export const KOREAN = {
   "No further event.": "이후 이벤트가 없습니다.",
   "What you did is a scenario": "지금까지 한 일이 곧 시나리오입니다",
   "Download the scenario": "시나리오 내려받기",
+  "It needs these files beside it, under these names. They are not masked:":
+    "다음 파일을 이 이름 그대로 시나리오 옆에 두어야 합니다. 비밀 정보는 가려지지 않습니다:",
   "Download a Rust test": "Rust 테스트 내려받기",
   "Whoever runs it gets the same run: seed {0}, fingerprint {1}.":
     "누가 실행해도 결과가 같습니다. 시드 {0}, 핑거프린트 {1}.",

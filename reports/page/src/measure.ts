@@ -19,6 +19,9 @@ export function useWidth<T extends Element>(): [RefObject<T | null>, Signal<numb
   return [element, width];
 }
 
+/** In pixels. */
+const NARROWEST_LETTER = 3;
+
 const canvas = document.createElement("canvas").getContext("2d")!;
 const known = new Map<string, number>();
 
@@ -36,8 +39,9 @@ export function textWidth(text: string): number {
 
 /** The text, shortened to a width. */
 export function fit(text: string, width: number): string {
-  if (textWidth(text) <= width) return text;
-  let end = text.length;
+  // A text from a link can have any length, so no more of it is measured than could fit.
+  let end = Math.min(text.length, Math.max(1, Math.ceil(width / NARROWEST_LETTER)));
+  if (end === text.length && textWidth(text) <= width) return text;
   while (end > 1 && textWidth(`${text.slice(0, end)}…`) > width) end -= 1;
   return `${text.slice(0, end)}…`;
 }

@@ -14,10 +14,17 @@ export function hasOwnFiles({ subject }: Link): boolean {
   return typeof subject === "object" && "files" in subject;
 }
 
+/** The files that the scenario of a run names in `from`. */
+function clusterFiles(link: Link): Source[] {
+  const files = hasOwnFiles(link) ? (link.subject as { files: Source[] }).files : [];
+  return files.length === 1 && files[0]!.name.endsWith(".toml") ? [] : files;
+}
+
 export function Share() {
   const dialog = useRef<HTMLDialogElement>(null);
   const address = useSignal("");
   const masked = useSignal<Source[]>([]);
+  const needed = useSignal<Source[]>([]);
   /** Something that the run depends on was taken for a secret, or for needless. */
   const isChanged = useSignal(false);
   const { name, seed, scenario, test, command, fingerprint } = active.value;
@@ -27,6 +34,7 @@ export function Share() {
   const show = async () => {
     isPlaying.value = false;
     [address.value, masked.value] = ["", []];
+    needed.value = clusterFiles(currentLink());
     if (!hasOwnFiles(currentLink())) await makeAddress(currentLink());
     dialog.current!.showModal();
   };
@@ -101,6 +109,16 @@ export function Share() {
             {t("Download a Rust test")}
           </button>
         </div>
+        {needed.value.length > 0 && (
+          <p class="hint">
+            {t("It needs these files beside it, under these names. They are not masked:")}
+            {needed.value.map((file) => (
+              <button class="plain" onClick={() => download(file.name, file.text)}>
+                {file.name}
+              </button>
+            ))}
+          </p>
+        )}
         <p class="hint">
           {t("Whoever runs it gets the same run: seed {0}, fingerprint {1}.", seed, fingerprint)}
         </p>

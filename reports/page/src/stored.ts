@@ -20,7 +20,8 @@ export function stored<T>(
 
 export function download(name: string, content: string | Blob): void {
   const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([content]));
+  // Without a type, a browser adds `.txt` to a name that has no extension.
+  link.href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
   link.download = name;
   link.click();
 }

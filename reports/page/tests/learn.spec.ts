@@ -115,6 +115,17 @@ test("a message is followed, explained and saved as a picture", async ({ page })
   await expect(button(page, /^zk-1:/)).toBeVisible();
 });
 
+test("in a split brain, neither side is behind or has lost anything", async ({ page }) => {
+  await openStep(page, "#lesson/split-in-half/3");
+  await expect(page.locator(".node.is-leads")).toHaveCount(2);
+  await expect(page.locator("figure")).not.toContainText(/behind|entries lost/);
+});
+
+test("a challenge opens on a cluster that works", async ({ page }) => {
+  await page.evaluate(() => (location.hash = "#lesson/fencing/end"));
+  await expect(button(page, /^shop: [1-9]\d* acknowledged/)).toBeVisible();
+});
+
 test("a lesson moves by itself, in slow motion", async ({ page }) => {
   await page.emulateMedia({ reducedMotion: "no-preference" });
   await openStep(page, "#lesson/quorum/1");

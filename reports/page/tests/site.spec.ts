@@ -109,6 +109,35 @@ test("a dropped Strimzi file gets its answer, and is only shared on request", as
   await expect(page.locator(".site > pre")).toHaveCount(0);
 });
 
+test("a scenario is shared without the settings that are not simulated", async ({ page }) => {
+  const text = String.raw`${SCENARIO}cluster.brokers = 1 # LEAK
+[cluster.kafka-config]
+num.partitions = 2
+sasl.oauthbearer.token.endpoint.url = "https://a/?code=LEAK"
+"sasl.jaas.config" = "PlainLoginModule required password=\"LEAK\";"
+"ssl.keystore.key" = """
+LEAK
+"""`;
+  await follow(page, linkOf(runOf({ files: [{ name: "small.toml", text }] })));
+  await button(page, "Share").click();
+  await button(page, "Put my files into a link, without their secrets").click();
+  await expect(page.getByRole("textbox", { name: "Link" })).toBeVisible();
+  await expect(page.locator("dialog pre").first()).toContainText("partitions = 2");
+  await expect(page.locator("dialog pre").first()).not.toContainText("LEAK");
+});
+
+test("a run of a pasted file can be taken to the command line", async ({ page }, info) => {
+  const text = readFileSync(join(import.meta.dirname, "strimzi.yaml"), "utf8");
+  await follow(page, linkOf(runOf({ files: [{ name: "pasted", text }] })));
+  await button(page, "Share").click();
+  for (const name of ["Download the scenario", "pasted"]) {
+    const [file] = await Promise.all([page.waitForEvent("download"), button(page, name).click()]);
+    await file.saveAs(info.outputPath(file.suggestedFilename()));
+  }
+  const run = JSON.parse(rehearsal(["run", info.outputPath("playground.toml"), "--json"]));
+  await expect(page.getByRole("dialog")).toContainText(run.fingerprint);
+});
+
 test("files with equal names are paired in their order", async ({ page }) => {
   const folder = join(root, "scenarios/clusters/ansible-three");
   const paths = readdirSync(folder, { recursive: true, encoding: "utf8" }).sort();
@@ -158,6 +187,11 @@ test("a hostile link runs no script, and does not hang the page", async ({ page 
     await follow(page, "#lessons");
     await expect(page.getByRole("alert")).toHaveCount(0);
   }
+
+  const id = "a".repeat(200_000);
+  const long = `clients = [{ id = "${id}", write = { path = "/a", every = "1s" } }]`;
+  await follow(page, linkOf(runOf({ scenario: SCENARIO + long })));
+  await expect(page.locator(".node.clients .title")).toHaveText(/^a+…$/);
 
   const clients = 'clients = [{ id = "a", write = { path = "/a", every = "1ms" } }]';
   await follow(page, linkOf(runOf({ scenario: SCENARIO.replace("20s", "20h") + clients })));

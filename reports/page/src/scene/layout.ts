@@ -177,12 +177,16 @@ export function layoutOf(story: Story, nodes: Node[], isCut: IsCut, width: numbe
 
   const hasZones = columns.some((column) => column.zone);
   let top = hasZones ? HEADING : 0;
+  // Servers that share no zone with a broker stand beside the brokers, not above them.
+  const isBeside =
+    hasZones && columns.every(({ nodes }) => nodes.every((one) => one.tier === nodes[0]!.tier));
   for (const tier of ["servers", "brokers"]) {
+    const start = isBeside ? HEADING : top;
     const bottoms = columns.map(({ nodes, x, width }) => {
       const all = inTier(nodes, tier);
       const isRound = !hasZones && story.brokers.length === 0 && all.length >= 3 && all.length <= 7;
       const needed = CIRCLE_WIDTH + (all.length > 5 ? 120 : 0);
-      return (isRound && width >= needed ? placeInCircle : placeInRows)(all, x, width, top);
+      return (isRound && width >= needed ? placeInCircle : placeInRows)(all, x, width, start);
     });
     top = Math.max(top, ...bottoms);
   }

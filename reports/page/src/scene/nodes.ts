@@ -226,8 +226,16 @@ function logOf(
   return { cells, watermark: Math.min(committed, end) - first, first, end, lacks };
 }
 
+/** Each leader has a history of its own: none is behind another, and none is lost yet. */
+function isSplitBrain({ servers, events }: Story, time: number): boolean {
+  const leaders = servers.filter((one) => valueAt(one.state, time) === "leading");
+  // Without a failed check, one of them is merely about to resign.
+  return leaders.length > 1 && events.kinds.includes("x");
+}
+
 function serverLog(server: Server, { story, time, sample }: Moment): Log {
-  const longest = Math.max(...story.servers.map((one) => columnAt(one.log_end, sample)));
+  const peers = isSplitBrain(story, time) ? [server] : story.servers;
+  const longest = Math.max(...peers.map((one) => columnAt(one.log_end, sample)));
   const [end, committed] = [columnAt(server.log_end, sample), columnAt(server.committed, sample)];
   const loss = lossOfQuorum(story, time);
   return logOf(end, committed, longest, (offset) => {
@@ -240,6 +248,7 @@ const quorumLosses = new WeakMap<Story, { at: number; from: number; to: number }
 
 /** The committed entries that the latest leader with too short a log has lacked. */
 export function lossOfQuorum(story: Story, time: number) {
+  if (isSplitBrain(story, time)) return undefined;
   if (!quorumLosses.has(story)) {
     const { servers, samples, ensembles, events } = story;
     // Only the checks can tell a loss. Here it merely gets its place in the logs.
