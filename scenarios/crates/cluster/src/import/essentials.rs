@@ -1,7 +1,7 @@
 //! Cuts files down to what a simulation needs, so that they can be passed on.
 //!
-//! Secrets come in too many forms to be found by their looks. But no run depends on one. So whatever
-//! can be erased without changing the simulated cluster is erased.
+//! Secrets come in too many forms to be found by their looks. But no run depends on one. So
+//! whatever can be erased without changing the simulated cluster is erased.
 
 use std::ops::Range;
 
