@@ -36,7 +36,7 @@ pub struct ApplicationReport {
 /// What the requests of a program tell about it.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct ClientProfile {
-    /// `apache-kafka-java 4.4.0`. Older clients do not say it (KIP-511).
+    /// `apache-kafka-java 4.4.0`. Of a client that does not say that (KIP-511), its `client.id`.
     pub library: Option<String>,
     /// Of the producer of its results.
     pub acks: Option<i16>,
@@ -51,6 +51,8 @@ pub struct ClientProfile {
     /// How many Produce requests were for its output.
     pub output_requests: u64,
     pub topics: BTreeSet<String>,
+    /// Whether it has called `REHEARSAL_URL`.
+    pub reports_by_http: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]

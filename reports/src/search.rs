@@ -18,6 +18,8 @@ pub struct Search {
     pub notes: Vec<String>,
     /// The run that has decided the verdict; after a pass, the undisturbed one.
     pub run: Run,
+    /// The title of its point, if it is one.
+    pub point: Option<String>,
     /// The scenario file of that run.
     pub scenario: String,
 }
@@ -40,6 +42,8 @@ pub enum PointOutcome {
     Inconclusive,
     Failed,
     NotTried,
+    /// At the wish of the user.
+    Skipped,
 }
 
 impl PointOutcome {
@@ -51,6 +55,7 @@ impl PointOutcome {
             Self::Inconclusive => "inconclusive",
             Self::Failed => "FAILED",
             Self::NotTried => "not tried",
+            Self::Skipped => "skipped",
         }
     }
 }
@@ -73,11 +78,12 @@ impl Search {
         for violation in run.violations.iter().skip(1) {
             text += &labelled("also", &violation.message, style);
         }
+        text.extend(self.point.iter().map(|title| labelled("point", title, style)));
         for (index, step) in run.steps.iter().enumerate() {
             let line = format!("at {}, {}", format_length(step.at), step.action);
             text += &labelled(if index == 0 { "faults" } else { "" }, &line, style);
         }
-        if run.steps.is_empty() && run.verdict == Verdict::Fail {
+        if run.steps.is_empty() && self.point.is_none() && run.verdict == Verdict::Fail {
             text += &labelled("faults", "none were needed", style);
         }
         text += &application(run, style);
@@ -99,13 +105,14 @@ impl Search {
 
     /// `all 64 points`, with the exceptions.
     fn coverage(&self) -> String {
+        use PointOutcome::*;
         let with = |outcome| self.points.iter().filter(move |point| point.outcome == outcome);
         let all = pluralize(self.points.len() as u64, "point", "points");
-        let mut text = match with(PointOutcome::NotTried).count() {
+        let mut text = match with(NotTried).chain(with(Skipped)).count() {
             0 => format!("all {all}"),
             left => format!("{} of {all}", self.points.len() - left),
         };
-        for outcome in [PointOutcome::PassedAfterCrash, PointOutcome::NotReached] {
+        for outcome in [Skipped, PassedAfterCrash, NotReached] {
             if let Some(first) = with(outcome).next() {
                 text += &format!(
                     "; {} {} (first: {})",

@@ -15,6 +15,11 @@ fn toy(mistake: &str) -> Application {
     application("toy").command([TOY, mistake]).input("orders").output("invoices").records(20)
 }
 
+/// Its effect is elsewhere. `rest` follows the program in a line of the shell.
+fn sink(rest: &str) -> Application {
+    application("toy").command(["sh", "-c", &format!("'{TOY}' {rest}")]).input("orders").records(20)
+}
+
 fn scenario(application: Application) -> Builder {
     let mut cluster = cluster()
         .controllers(1)
@@ -55,6 +60,9 @@ fn each_mistake_is_found_with_its_reason_and_repeats_from_its_file() {
     for (application, check, reason) in [
         (toy("commits-first"), "result-lost", "committed offset"),
         (toy("ignores-errors"), "result-lost", "NOT_LEADER_OR_FOLLOWER"),
+        (toy("skips-seen"), "result-lost", "an earlier process read"),
+        (sink("prints-in-thread"), "result-at-risk", "committed offset"),
+        (sink("posts-in-thread"), "result-at-risk", "committed offset"),
         (toy("gives-up"), "application-recovers", "exited with code 0"),
         (toy("").restart("never"), "application-recovers", "exited with code 1"),
         (toy("reverses").in_order(true), "result-reordered", "after a later one"),
@@ -72,6 +80,14 @@ fn each_mistake_is_found_with_its_reason_and_repeats_from_its_file() {
 fn an_early_commit_is_seen_without_a_crash() {
     assert_eq!(run(&scenario(toy("commits-first"))).violations[0].check, "result-at-risk");
     assert_eq!(run(&scenario(toy("commits-first").allow_at_risk(true))).verdict, Verdict::Pass);
+}
+
+#[test]
+fn a_slow_effect_does_not_blame_a_program_that_waits_for_it() {
+    for rest in ["prints", "posts", "prints | cat"] {
+        let run = run(&scenario(sink(rest).first_effect_takes("12s")));
+        assert_eq!(run.verdict, Verdict::Pass, "{rest}: {}", problems(&run));
+    }
 }
 
 #[test]
@@ -110,6 +126,7 @@ fn what_cannot_be_judged_is_inconclusive() {
         (scenario(toy("").reset("false")), "`reset` has failed"),
         (scenario(toy("").matching("header:order")), "has no id"),
         (scenario(toy("").samples(["9{id}"]).matching("value")), "is `match` right?"),
+        (scenario(toy("").samples(["{id}-1"]).matching("value")), "The last number"),
         (scenario(toy("")).step(isolate("toy").request(request("Produce"))), "had not ended"),
     ] {
         let run = run(&scenario);

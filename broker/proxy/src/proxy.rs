@@ -1,5 +1,7 @@
 //! A machine around a client, through which all its requests and responses pass.
 
+#![expect(clippy::disallowed_types, reason = "one rule counts the requests of several clients")]
+
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -31,12 +33,12 @@ struct Connection {
     requests: FrameDecoder,
     responses: FrameDecoder,
     /// The client gets its responses in this order.
-    calls: VecDeque<Call>,
+    exchanges: VecDeque<Exchange>,
     /// A request was dropped, so the broker gets none of those behind it.
     is_broken: bool,
 }
 
-struct Call {
+struct Exchange {
     /// `None` if it cannot be decoded.
     request: Option<DecodedRequest>,
     fault: Option<RequestFault>,
@@ -57,7 +59,11 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
     /// Whether a fault holds up a request of the client, or would hit the next one.
     pub fn has_active_fault(&self, now: Instant) -> bool {
         self.rules.borrow().has_active_fault(&self.name, now)
-            || self.connections.values().flat_map(|it| &it.calls).any(|call| call.fault.is_some())
+            || self
+                .connections
+                .values()
+                .flat_map(|it| &it.exchanges)
+                .any(|exchange| exchange.fault.is_some())
     }
 
     fn pass_to_client(&mut self, input: Input, cx: &mut Context<'_, M::Event>) {
@@ -71,7 +77,7 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
                         address,
                         requests: FrameDecoder::new(i32::MAX as usize),
                         responses: FrameDecoder::new(i32::MAX as usize),
-                        calls: VecDeque::new(),
+                        exchanges: VecDeque::new(),
                         is_broken: false,
                     };
                     self.connections.insert(conn, connection);
@@ -98,7 +104,11 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
         {
             let Some(request) = frames::decode_request(&frame) else {
                 cx.send(conn, frames::with_length_prefix(&frame));
-                connection.calls.push_back(Call { request: None, fault: None, outcome: None });
+                connection.exchanges.push_back(Exchange {
+                    request: None,
+                    fault: None,
+                    outcome: None,
+                });
                 continue;
             };
             let now = cx.now();
@@ -124,7 +134,7 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
             }
             if answer.is_some() || frames::expects_response(&request.body) {
                 let outcome = answer.map(|input| (now + ROUND_TRIP, input));
-                connection.calls.push_back(Call { request: Some(request), fault, outcome });
+                connection.exchanges.push_back(Exchange { request: Some(request), fault, outcome });
             }
         }
     }
@@ -133,10 +143,12 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
         let Self { name, rules, topics, connections, .. } = self;
         let Some(connection) = connections.get_mut(&conn) else { return };
         connection.responses.push(bytes);
-        for call in connection.calls.iter_mut().filter(|call| call.outcome.is_none()) {
+        for exchange in
+            connection.exchanges.iter_mut().filter(|exchange| exchange.outcome.is_none())
+        {
             let Ok(Some(frame)) = connection.responses.next_frame() else { return };
             let mut due = cx.now();
-            if let Some(request) = &call.request {
+            if let Some(request) = &exchange.request {
                 if request.body.api() == Api::Metadata
                     && let Some(metadata) = frames::decode_response(&frame, request)
                 {
@@ -150,24 +162,24 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
                     due += Duration::from_micros(1);
                 }
             }
-            call.complete(conn, &frame, due);
+            exchange.complete(conn, &frame, due);
         }
     }
 
     fn take_due_outcome(&mut self, now: Instant) -> Option<Input> {
         let mut connections = self.connections.values_mut();
         let connection = connections.find(|it| it.due_at().is_some_and(|at| at <= now))?;
-        connection.calls.pop_front()?.outcome.map(|(_, input)| input)
+        connection.exchanges.pop_front()?.outcome.map(|(_, input)| input)
     }
 }
 
 impl Connection {
     fn due_at(&self) -> Option<Instant> {
-        self.calls.front()?.outcome.as_ref().map(|(at, _)| *at)
+        self.exchanges.front()?.outcome.as_ref().map(|(at, _)| *at)
     }
 }
 
-impl Call {
+impl Exchange {
     fn complete(&mut self, conn: Conn, frame: &Bytes, mut due: Instant) {
         let mut input = Input::Received { conn, bytes: frames::with_length_prefix(frame) };
         match (self.fault, &self.request) {

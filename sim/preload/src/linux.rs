@@ -62,7 +62,7 @@ constants! {
 /// `struct ucontext`: the state of a thread that a signal has interrupted.
 #[derive(Clone, Copy)]
 #[repr(C)]
-pub struct Context {
+pub struct SignalContext {
     pub flags_and_link: [i64; 2],
     pub alternate_stack: [i64; 3],
     pub r8: i64,

@@ -11,6 +11,9 @@ pub const LAST_FD: i64 = 1003;
 
 pub const NEVER: i64 = i64::MAX;
 
+/// With this a program says that it has done a piece of work.
+pub const REPORT_PREFIX: &[u8] = b"rehearsal: done";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
     /// The first request after `fork` or `execve`, even a failed one. Returns a seed.
@@ -31,6 +34,8 @@ pub enum RequestKind {
     /// Translates the process id `value`. An unknown one is returned as it is.
     SimulatedPid,
     RealPid,
+    /// A thread is about to print [`REPORT_PREFIX`]. Returns for how many microseconds it waits.
+    Report,
     /// The text says why the program cannot be simulated.
     Escape,
 }
@@ -52,8 +57,19 @@ impl Request {
     pub fn decode(message: Message) -> Option<Self> {
         use RequestKind::*;
         let [kind, value, text_bytes] = message.map(i64::from_ne_bytes);
-        let kinds =
-            [Start, Wait, WaitAgain, Connect, Fork, Execute, Kill, SimulatedPid, RealPid, Escape];
+        let kinds = [
+            Start,
+            Wait,
+            WaitAgain,
+            Connect,
+            Fork,
+            Execute,
+            Kill,
+            SimulatedPid,
+            RealPid,
+            Report,
+            Escape,
+        ];
         let kind = kinds.into_iter().find(|it| *it as i64 == kind)?;
         Some(Self { kind, value, text_bytes: text_bytes.try_into().ok()? })
     }

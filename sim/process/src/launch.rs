@@ -3,6 +3,8 @@
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 
+use machine::Duration;
+
 const FIRST_SIMULATED_PORT: u16 = 19_092;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,4 +50,6 @@ pub struct Launch {
     pub ports: Ports,
     /// Decides the order of threads, random numbers and the process id on the simulated clock.
     pub seed: u64,
+    /// On the simulated clock: how long the work before its first `rehearsal: done` takes.
+    pub first_report_delay: Option<Duration>,
 }

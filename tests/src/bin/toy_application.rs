@@ -1,5 +1,6 @@
 //! A program for the tests of `[application]` that needs no client library. It copies `orders-0` to
-//! `invoices-0` on a single broker. Its argument names a mistake.
+//! `invoices-0` on a single broker. Its argument names a mistake, or how it reports an effect
+//! instead.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -88,6 +89,27 @@ impl Client {
     }
 }
 
+fn report(records: &[Record], by_http: bool) -> io::Result<()> {
+    for key in records.iter().flat_map(|record| &record.key) {
+        let id = String::from_utf8_lossy(key);
+        if by_http {
+            let url = std::env::var("REHEARSAL_URL").map_err(io::Error::other)?;
+            let mut stream = TcpStream::connect(url.trim_start_matches("http://"))?;
+            write!(stream, "POST /done/{id} HTTP/1.1\r\n\r\n")?;
+            stream.read_exact(&mut [0])?;
+        } else {
+            println!("rehearsal: done {id}");
+        }
+    }
+    Ok(())
+}
+
+fn is_new(record: &Record) -> bool {
+    let id = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default());
+    let folder = std::env::var("REHEARSAL_STATE").unwrap_or_default();
+    std::fs::File::create_new(format!("{folder}/{id}")).is_ok()
+}
+
 fn main() -> io::Result<()> {
     let mistake = std::env::args().nth(1).unwrap_or_default();
     let address = std::env::var("KAFKA_BOOTSTRAP_SERVERS").map_err(io::Error::other)?;
@@ -99,9 +121,18 @@ fn main() -> io::Result<()> {
             _ if records.is_empty() => continue,
             "commits-first" => client.commit(position)?,
             "reverses" => records.reverse(),
+            "skips-seen" => records.retain(is_new),
+            "prints" | "posts" => report(&std::mem::take(&mut records), mistake == "posts")?,
+            "prints-in-thread" | "posts-in-thread" => {
+                let records = std::mem::take(&mut records);
+                let by_http = mistake == "posts-in-thread";
+                std::thread::spawn(move || report(&records, by_http));
+                // A quick effect is over before the commit.
+                client.committed_offset()?;
+            }
             _ => {}
         }
-        if !client.produce(&records)? {
+        if !records.is_empty() && !client.produce(&records)? {
             match mistake.as_str() {
                 "ignores-errors" => {}
                 "gives-up" => return Ok(()),

@@ -77,8 +77,17 @@ pub struct Bridge {
     connections: BTreeMap<Socket, Connection>,
     /// The bytes so far.
     http_requests: BTreeMap<Socket, Vec<u8>>,
+    /// `first-effect-takes`, until a report has come by HTTP.
+    first_report_delay: Option<Duration>,
+    delayed_report: Option<DelayedReport>,
     now: Instant,
     lines_shown_until: Instant,
+}
+
+struct DelayedReport {
+    socket: Socket,
+    path: String,
+    due: Instant,
 }
 
 struct Connection {
@@ -98,6 +107,8 @@ impl Bridge {
         Self {
             process: None,
             reader: WireReader::new(site.application.clone(), index),
+            first_report_delay: site.application.first_effect_takes.filter(|_| index == 0),
+            delayed_report: None,
             site,
             copy,
             index,
@@ -140,7 +151,14 @@ impl Bridge {
         let variables =
             variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         let command = application.command.iter().map(|it| it.replace("{bootstrap}", &bootstrap));
-        Process::spawn(Launch { command: command.collect(), variables, ports, seed }, sandbox)
+        let launch = Launch {
+            command: command.collect(),
+            variables,
+            ports,
+            seed,
+            first_report_delay: self.first_report_delay,
+        };
+        Process::spawn(launch, sandbox)
     }
 
     fn give_up(&self, problem: String, cx: &mut Cx<'_>) {
@@ -181,6 +199,7 @@ impl Bridge {
             },
             Effect::Closed { socket } => {
                 self.http_requests.remove(&socket);
+                self.release_report_if(|it| it.socket == socket);
                 if let Some(connection) = self.connections.remove(&socket) {
                     cx.close(connection.conn);
                 }
@@ -308,7 +327,24 @@ impl Bridge {
             self.http_requests.insert(socket, received);
             return;
         }
-        let mut words = request.path.unwrap_or_default().splitn(3, '/').skip(1);
+        let path = request.path.unwrap_or_default().to_owned();
+        self.site.journal.borrow_mut().client.reports_by_http = true;
+        match self.first_report_delay.take() {
+            Some(delay) => {
+                self.delayed_report = Some(DelayedReport { socket, path, due: self.now + delay })
+            }
+            None => self.answer_http(socket, &path),
+        }
+    }
+
+    fn release_report_if(&mut self, condition: impl FnOnce(&mut DelayedReport) -> bool) {
+        if let Some(report) = self.delayed_report.take_if(condition) {
+            self.answer_http(report.socket, &report.path);
+        }
+    }
+
+    fn answer_http(&mut self, socket: Socket, path: &str) {
+        let mut words = path.splitn(3, '/').skip(1);
         let status =
             if self.report(words.next(), words.next()) { "200 OK" } else { "404 Not Found" };
         let response =
@@ -372,13 +408,15 @@ impl Machine for Bridge {
             }
             _ => {}
         }
+        self.release_report_if(|it| it.due <= cx.now());
         for effect in self.process().run(cx.now(), cx.wall_time()) {
             self.apply(effect, cx);
         }
     }
 
     fn wake_at(&self) -> Option<Instant> {
-        self.process.as_ref()?.wake_at()
+        let report_due = self.delayed_report.as_ref().map(|it| it.due);
+        Instant::earliest([self.process.as_ref()?.wake_at(), report_due])
     }
 
     fn view(&self) {}
@@ -386,6 +424,7 @@ impl Machine for Bridge {
 
 impl Drop for Bridge {
     fn drop(&mut self) {
+        self.release_report_if(|_| true);
         for line in self.process.as_mut().map(Process::kill).unwrap_or_default() {
             self.record_line(&line);
         }

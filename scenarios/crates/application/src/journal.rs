@@ -1,6 +1,6 @@
 //! What the processes of an application have sent, received and printed. It judges nothing.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use kafka_wire::id::Offset;
@@ -32,8 +32,12 @@ pub struct Journal {
     pub(crate) effects: Vec<String>,
     /// Of offsets of its input, outside of transactions.
     pub(crate) commits: Vec<Commit>,
-    /// The input batches that it has received: partition and base offset.
-    pub(crate) fetched_batches: BTreeSet<(i32, Offset)>,
+    /// The same for those that have had no answer, and may have been executed.
+    pub(crate) commits_in_doubt: Vec<Commit>,
+    /// By partition of its input: the last offset that it has put into a transaction.
+    pub(crate) transactional_offsets: BTreeMap<i32, Offset>,
+    /// The process that has first received each input batch, by partition and base offset.
+    pub(crate) first_readers: BTreeMap<(i32, Offset), usize>,
     pub(crate) has_asked_for_log_end: bool,
     /// Whether it has written to a topic that is not judged.
     pub(crate) has_other_output: bool,
@@ -74,11 +78,11 @@ pub(crate) struct Write {
     pub topic: Arc<str>,
     pub partition: i32,
     pub acks: i16,
-    pub outcome: Outcome,
+    pub state: WriteState,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum WriteState {
     Unanswered,
     Refused(i16),
     /// Appended, and the program has not learned how the transaction has ended.
@@ -94,6 +98,7 @@ pub(crate) enum Claim {
     Failed,
 }
 
+#[derive(PartialEq, Eq)]
 pub(crate) struct Commit {
     pub process: usize,
     pub sent_at: Instant,
@@ -114,7 +119,7 @@ impl Journal {
         let Some(result) = self.results.get(id) else { return false };
         let is_in_doubt = |write: &Write| {
             self.processes[write.process].ended_at.is_some()
-                && matches!(write.outcome, Outcome::Unanswered | Outcome::InTransaction)
+                && matches!(write.state, WriteState::Unanswered | WriteState::InTransaction)
         };
         result.completed_at.is_some() || result.writes.last().is_some_and(is_in_doubt)
     }

@@ -5,7 +5,7 @@ use kafka_wire::id::Offset;
 use machine::{Duration, Instant};
 use reports::style::{format_length, pluralize};
 
-use crate::journal::{Commit, Journal, Outcome, ProcessRecord, Write};
+use crate::journal::{Commit, Journal, ProcessRecord, Write, WriteState};
 
 /// Several times `retry.backoff.max.ms`.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
@@ -22,6 +22,12 @@ pub struct InputRecord {
     pub offset: Offset,
     /// The base offset of its batch.
     pub batch: Offset,
+}
+
+impl InputRecord {
+    fn is_before(&self, commit: &Commit) -> bool {
+        commit.partition == self.partition && commit.offset > self.offset
+    }
 }
 
 fn reason(text: String, remedy: &'static str) -> Reason {
@@ -45,18 +51,18 @@ fn its_end(process: &ProcessRecord) -> String {
 }
 
 fn answer_to(write: &Write) -> String {
-    match write.outcome {
-        Outcome::Refused(code) => format!("got {}", error::name(code)),
+    match write.state {
+        WriteState::Refused(code) => format!("got {}", error::name(code)),
         _ => "got no answer".to_owned(),
     }
 }
 
 fn has_failed(write: &Write) -> bool {
-    matches!(write.outcome, Outcome::Unanswered | Outcome::Refused(_))
+    matches!(write.state, WriteState::Unanswered | WriteState::Refused(_))
 }
 
 pub fn first_commit_past<'j>(input: &InputRecord, journal: &'j Journal) -> Option<&'j Commit> {
-    journal.commits.iter().find(|it| it.partition == input.partition && it.offset > input.offset)
+    journal.commits.iter().find(|it| input.is_before(it))
 }
 
 /// What the attempts to write a result say about its loss.
@@ -69,30 +75,30 @@ fn of_writes(id: &str, journal: &Journal) -> Option<Reason> {
         last.partition,
         time(last.at)
     );
-    let had_time_to_retry = last.outcome != Outcome::Unanswered
+    let had_time_to_retry = last.state != WriteState::Unanswered
         && journal.processes[last.process].ended_at > Some(last.at + RETRY_TIME_MAX);
     let has_gone_on = journal.results.values().flat_map(|it| &it.writes).any(|later| {
         later.process == last.process
             && later.partition == last.partition
             && later.at > last.at
-            && (had_time_to_retry || later.outcome == Outcome::Acknowledged)
+            && (had_time_to_retry || later.state == WriteState::Acknowledged)
     });
-    Some(match last.outcome {
-        Outcome::Acknowledged if last.acks == 0 => reason(
+    Some(match last.state {
+        WriteState::Acknowledged if last.acks == 0 => reason(
             format!("{sent} with acks=0, and never learned that it did not arrive"),
             "acks=all",
         ),
-        Outcome::Acknowledged if last.acks == 1 => reason(
+        WriteState::Acknowledged if last.acks == 1 => reason(
             format!(
                 "{sent} with acks=1: its leader acknowledged it, and the next leader lacked it"
             ),
             "acks=all",
         ),
-        Outcome::Acknowledged => Reason {
+        WriteState::Acknowledged => Reason {
             text: format!("{sent} with acks=all, and it was acknowledged: the cluster has lost it"),
             remedy: None,
         },
-        Outcome::Aborted => reason(
+        WriteState::Aborted => reason(
             format!("{sent}, aborted the transaction, and did not send it again"),
             "after an abort, seek back to the committed offsets",
         ),
@@ -110,17 +116,30 @@ pub fn lost_result(lost: &[&InputRecord], topic: &str, journal: &Journal) -> Rea
     if let Some(reason) = of_writes(id, journal) {
         return reason;
     }
-    if !journal.fetched_batches.contains(&(first.partition, first.batch))
-        && journal.has_asked_for_log_end
-    {
+    let first_reader = journal.first_readers.get(&(first.partition, first.batch));
+    if first_reader.is_none() && journal.has_asked_for_log_end {
         let text = format!("no process fetched record {id}: one started at the end of the log");
         return reason(text, "auto.offset.reset=earliest");
     }
-    let Some(commit) = first_commit_past(first, journal) else {
+    let commits = journal.commits.iter().chain(&journal.commits_in_doubt);
+    let Some(commit) = commits.filter(|it| first.is_before(it)).min_by_key(|it| it.sent_at) else {
         let text = format!("it went on after record {id} without a result for it");
         return Reason { text, remedy: None };
     };
     let process = &journal.processes[commit.process];
+    let has_tried = journal.writes_of(id).iter().any(|it| it.process == commit.process);
+    if !has_tried && first_reader.is_some_and(|it| *it != commit.process) {
+        let text = format!(
+            "an earlier process read record {id}, and neither finished nor committed it; {} wrote \
+             no result for it either, and committed past it at {}",
+            process.node,
+            time(commit.sent_at)
+        );
+        return reason(
+            text,
+            "if it remembers what it has seen, let it do so only after the result",
+        );
+    }
     let mut early = early_commit(commit, lost, topic, journal);
     if commit.process + 1 < journal.processes.len() {
         early.text += &its_end(process);
@@ -148,6 +167,12 @@ pub fn early_commit(
         time(sent_at),
         pluralize(covered.count() as u64, "result before it was", "results before it were"),
     );
+    if !journal.effects.is_empty() {
+        return reason(
+            text,
+            "commit only what it has reported as done, with enable.auto.commit=false",
+        );
+    }
     reason(text, "commit only after the results are acknowledged, with enable.auto.commit=false")
 }
 
@@ -180,7 +205,15 @@ fn retry(id: &str, journal: &Journal) -> Option<Reason> {
     (!journal.client.is_idempotent).then(|| reason(text, "enable.idempotence=true"))
 }
 
-pub fn duplicate(id: &str, journal: &Journal) -> Reason {
+/// Whether its transactions have ended at the last record of a partition, instead of behind it.
+fn commits_one_short(inputs: &[InputRecord], journal: &Journal) -> bool {
+    journal.transactional_offsets.iter().any(|(partition, offset)| {
+        let last = inputs.iter().rfind(|it| it.partition == *partition);
+        last.is_some_and(|it| it.offset == *offset && journal.is_completed(&it.id))
+    })
+}
+
+pub fn duplicate(id: &str, inputs: &[InputRecord], journal: &Journal) -> Reason {
     if let Some(reason) = retry(id, journal) {
         return reason;
     }
@@ -205,6 +238,9 @@ pub fn duplicate(id: &str, journal: &Journal) -> Reason {
     if is_transactional && !journal.commits.is_empty() {
         let text = format!("{text}: its offsets are committed outside the transaction");
         reason(text, "sendOffsetsToTransaction, with enable.auto.commit=false")
+    } else if commits_one_short(inputs, journal) {
+        let text = format!("{text}: it commits the offset of the last record that it has handled");
+        reason(text, "commit that offset plus one")
     } else if journal.has_unfenced_commit && node(first) != node(last) {
         let text =
             format!("{text}: its transactions name no generation, so a zombie is not fenced");

@@ -11,7 +11,7 @@ use reports::style::{first_names, group_digits, pluralize};
 use scenario::application::Application;
 
 use crate::ids;
-use crate::journal::{Claim, Journal, Outcome};
+use crate::journal::{Claim, Journal, WriteState};
 use crate::reasons::{self, InputRecord, Reason};
 
 pub const LOST: CheckDescription = CheckDescription {
@@ -52,7 +52,8 @@ pub const RECOVERS: CheckDescription = CheckDescription {
     name: "application-recovers",
     rule: "After the faults, the application gets going again.",
     explanation: "Each partition of its input then gets one more record. Until all have their \
-        results, it must have a new one within `recovers-within`.",
+        results, it must have a new one within `recovers-within`, and five minutes more if its \
+        input has got new partitions.",
     exemptions: &[],
 };
 
@@ -246,9 +247,17 @@ impl Judge<'_> {
                 format!("a result names record {id}, which is not in {topic}: is `match` right?");
             return self.judgement.undecided.push(why);
         }
+        if results.total() == inputs.len() as u64 && results.counts.len() < inputs.len() / 2 {
+            return self.judgement.undecided.push(format!(
+                "there are as many results as inputs, but they name only {} of them: is `match` \
+                 right? The last number in that place counts",
+                results.counts.len()
+            ));
+        }
         self.check_missing(topic, &place, &inputs, results);
         self.check_duplicates(
             inputs.iter().map(|it| it.id.clone()).filter(|id| results.count(id) > 1).collect(),
+            &inputs,
         );
         let places = inputs.iter().map(|it| (it.id.as_str(), (it.partition.into(), it.offset.0)));
         self.check_order(&places.collect(), results);
@@ -318,10 +327,10 @@ impl Judge<'_> {
         }
     }
 
-    fn check_duplicates(&mut self, ids: Vec<String>) {
+    fn check_duplicates(&mut self, ids: Vec<String>, inputs: &[InputRecord]) {
         let Some(first) = ids.first() else { return };
         if self.application.is_exactly_once {
-            let reason = reasons::duplicate(first, self.journal);
+            let reason = reasons::duplicate(first, inputs, self.journal);
             self.fail_records(&DUPLICATED, ids, "had more than one result", reason);
         } else {
             let count = pluralize(ids.len() as u64, "record", "records");
@@ -419,7 +428,7 @@ impl Judge<'_> {
             let ids = lost.into_iter().map(|(id, _)| id).collect();
             self.fail_records(&LOST, ids, &format!("never reached {topic}"), reason);
         }
-        self.check_duplicates(duplicated);
+        self.check_duplicates(duplicated, &[]);
         self.check_order(&places, results);
         if starters.len() > 1 {
             self.note(
@@ -435,7 +444,9 @@ impl Judge<'_> {
         {
             self.stall(format!("it ended after {records} of {expected} records"));
         }
-        if journal.results.values().all(|result| result.claims.is_empty()) {
+        // It has tried all its records, and has taken none as stored because none was.
+        let is_rightly_silent = application.sends.is_some() && journal.last_result_at.is_none();
+        if !is_rightly_silent && journal.results.values().all(|result| result.claims.is_empty()) {
             self.judgement.undecided.push(format!(
                 "{} does not say what it means to send: let it print `rehearsal: sent ID` for each \
                  record that it takes as stored",
@@ -450,7 +461,7 @@ impl Judge<'_> {
         let is_acknowledged = result
             .writes
             .iter()
-            .any(|it| it.process == process && it.outcome == Outcome::Acknowledged);
+            .any(|it| it.process == process && it.state == WriteState::Acknowledged);
         match result.claims.get(&process) {
             Some(Claim::Sent) => true,
             Some(Claim::Accepted) => is_acknowledged || record.got_sigterm || !record.was_killed(),

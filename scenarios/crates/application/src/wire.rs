@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kafka_proxy::frames::TopicNames;
-use kafka_wire::id::Offset;
+use kafka_wire::id::{Offset, Uuid};
 use kafka_wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
 use kafka_wire::{DecodedRequest, Request, Response, error, record_batch};
@@ -11,7 +11,7 @@ use machine::Instant;
 use scenario::application::Application;
 
 use crate::ids;
-use crate::journal::{Commit, Journal, Outcome, Write};
+use crate::journal::{Commit, Journal, Write, WriteState};
 
 /// The timestamp with which ListOffsets asks for the end of a log.
 const LATEST: i64 = -1;
@@ -37,9 +37,9 @@ struct WriteKey {
 }
 
 impl WriteKey {
-    fn set_outcome(&self, outcome: Outcome, journal: &mut Journal, now: Instant) {
-        journal.result_mut(&self.id).writes[self.attempt].outcome = outcome;
-        if outcome == Outcome::Acknowledged {
+    fn set_state(&self, state: WriteState, journal: &mut Journal, now: Instant) {
+        journal.result_mut(&self.id).writes[self.attempt].state = state;
+        if state == WriteState::Acknowledged {
             journal.complete(&self.id, now);
         }
     }
@@ -64,6 +64,9 @@ impl WireReader {
         let client = &mut journal.client;
         *client.requests.entry(request.body.api().name()).or_default() += 1;
         client.topics.extend(self.topics.of_request(&request.body).into_iter().map(str::to_owned));
+        if client.library.is_none() {
+            client.library = request.client_id.as_deref().map(|id| format!("client.id={id}"));
+        }
         let mut writes = Vec::new();
         match &request.body {
             Request::Produce(body) => writes = self.produce(body, journal, now),
@@ -73,8 +76,7 @@ impl WireReader {
             }
             Request::Fetch(body) => {
                 for asked in &body.partitions {
-                    if self.application.is_input(self.topics.resolve(&asked.topic, asked.topic_id))
-                    {
+                    if self.is_input(&asked.topic, asked.topic_id) {
                         client.reads_committed = Some(body.isolation_level == 1);
                         journal.first_fetches.entry(asked.partition).or_insert(now);
                     }
@@ -97,8 +99,14 @@ impl WireReader {
                 self.leave(journal, now)
             }
             Request::LeaveGroup(_) => self.leave(journal, now),
+            Request::OffsetCommit(body) => journal.commits_in_doubt.extend(self.commits(body, now)),
             Request::TxnOffsetCommit(body) => {
                 journal.has_unfenced_commit |= body.generation_id_or_member_epoch < 0;
+                let inputs = body.topics.iter().filter(|it| self.is_input(&it.name, it.topic_id));
+                for partition in inputs.flat_map(|topic| &topic.partitions) {
+                    let offset = Offset(partition.committed_offset);
+                    journal.transactional_offsets.insert(partition.partition_index, offset);
+                }
             }
             Request::InitProducerId(body) => {
                 self.open_transactions.remove(body.transactional_id.as_ref().map_or("", |it| it));
@@ -152,7 +160,7 @@ impl WireReader {
                         topic: topic.into(),
                         partition: data.partition,
                         acks: request.acks,
-                        outcome: Outcome::Unanswered,
+                        state: WriteState::Unanswered,
                     });
                 }
             }
@@ -164,7 +172,7 @@ impl WireReader {
                 request.transactional_id.as_deref().map(str::to_owned);
         }
         if request.acks == 0 {
-            keys.iter().for_each(|key| key.set_outcome(Outcome::Acknowledged, journal, now));
+            keys.iter().for_each(|key| key.set_state(WriteState::Acknowledged, journal, now));
         }
         keys
     }
@@ -188,18 +196,20 @@ impl WireReader {
                 journal.processes[self.process].last_error = Some(("EndTxn", body.error_code));
             }
             (Request::EndTxn(request), _) => {
-                let outcome =
-                    if request.committed { Outcome::Acknowledged } else { Outcome::Aborted };
+                let state =
+                    if request.committed { WriteState::Acknowledged } else { WriteState::Aborted };
                 let writes = self.open_transactions.remove(request.transactional_id.as_str());
-                writes.iter().flatten().for_each(|key| key.set_outcome(outcome, journal, now));
+                writes.iter().flatten().for_each(|key| key.set_state(state, journal, now));
             }
             (_, Response::Fetch(body)) => {
                 for data in &body.partitions {
-                    if self.application.is_input(self.topics.resolve(&data.topic, data.topic_id)) {
+                    if self.is_input(&data.topic, data.topic_id) {
                         let batches =
                             record_batch::split_batches(&data.records).unwrap_or_default();
-                        let bases = batches.iter().map(|(header, _)| header.base_offset);
-                        journal.fetched_batches.extend(bases.map(|base| (data.partition, base)));
+                        for (header, _) in batches {
+                            let batch = (data.partition, header.base_offset);
+                            journal.first_readers.entry(batch).or_insert(self.process);
+                        }
                     }
                 }
             }
@@ -224,12 +234,12 @@ impl WireReader {
             let Some(answer) = answer else { continue };
             if answer.error_code != error::NONE {
                 journal.processes[self.process].last_error = Some(("Produce", answer.error_code));
-                key.set_outcome(Outcome::Refused(answer.error_code), journal, now);
+                key.set_state(WriteState::Refused(answer.error_code), journal, now);
             } else if let Some(id) = &request.transactional_id {
-                key.set_outcome(Outcome::InTransaction, journal, now);
+                key.set_state(WriteState::InTransaction, journal, now);
                 self.open_transactions.entry(id.to_string()).or_default().push(key);
             } else {
-                key.set_outcome(Outcome::Acknowledged, journal, now);
+                key.set_state(WriteState::Acknowledged, journal, now);
             }
         }
     }
@@ -241,20 +251,28 @@ impl WireReader {
         response: &OffsetCommitResponse,
         journal: &mut Journal,
     ) {
+        let commits = self.commits(request, sent_at);
+        journal.commits_in_doubt.retain(|it| !commits.contains(it));
         let mut answers = response.topics.iter().flat_map(|topic| &topic.partitions);
         if let Some(refused) = answers.find(|it| it.error_code != error::NONE) {
             journal.processes[self.process].last_error = Some(("OffsetCommit", refused.error_code));
             return;
         }
-        for topic in &request.topics {
-            if self.application.is_input(self.topics.resolve(&topic.name, topic.topic_id)) {
-                journal.commits.extend(topic.partitions.iter().map(|it| Commit {
-                    process: self.process,
-                    sent_at,
-                    partition: it.partition_index,
-                    offset: Offset(it.committed_offset),
-                }));
-            }
-        }
+        journal.commits.extend(commits);
+    }
+
+    fn commits(&self, request: &OffsetCommitRequest, sent_at: Instant) -> Vec<Commit> {
+        let inputs = request.topics.iter().filter(|it| self.is_input(&it.name, it.topic_id));
+        let commits = inputs.flat_map(|topic| &topic.partitions).map(|it| Commit {
+            process: self.process,
+            sent_at,
+            partition: it.partition_index,
+            offset: Offset(it.committed_offset),
+        });
+        commits.collect()
+    }
+
+    fn is_input(&self, name: &str, id: Uuid) -> bool {
+        self.application.is_input(self.topics.resolve(name, id))
     }
 }

@@ -22,7 +22,7 @@ use crate::terminal::{self, Exit};
 const EXAMPLES: &str = "\
 Examples:
   rehearsal test --input orders --output invoices -- python shop.py
-      every order must get an invoice with the same key
+      it finds the brokers in KAFKA_BOOTSTRAP_SERVERS; order 17 must get an invoice with key 17
   rehearsal test --input orders -- node mailer.js
       it prints `rehearsal: done 17` when it has handled record 17
   rehearsal test --output clicks -- ./tracker {bootstrap}
@@ -49,6 +49,9 @@ pub struct TestArgs {
     /// Stop after so many of them
     #[arg(long, value_name = "N")]
     points: Option<usize>,
+    /// Leave out the points with this text in their title
+    #[arg(long, value_name = "TEXT")]
+    skip: Vec<String>,
     /// Runs in parallel [default: as many as the cores allow]
     #[arg(long, short, value_name = "N")]
     jobs: Option<NonZeroUsize>,
@@ -99,7 +102,7 @@ struct ApplicationArgs {
     /// Values for the input, one in each line, with {id} for the number
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     samples: Option<PathBuf>,
-    /// Input records in each run [default: 240]
+    /// Input records, before a last one for each partition [default: 240]
     #[arg(long, value_name = "N")]
     records: Option<u64>,
     /// Input records in a second [default: 20]
@@ -248,6 +251,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
         seed: args.seed.or(script.seed).unwrap_or(1),
         time_limit: Duration::from_micros(args.time_limit.as_micros()),
         points_max: args.points,
+        skip: &args.skip,
         jobs: args.jobs.map(usize::from),
         on_progress: &|done, all| progress.set_message(format!("{done} of {all} points")),
     };

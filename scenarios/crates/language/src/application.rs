@@ -18,6 +18,7 @@ pub struct Application {
     pub has_real_clock: bool,
     pub restart: RestartPolicy,
     pub session_timeout: Option<Duration>,
+    pub first_effect_takes: Option<Duration>,
 
     pub input: Option<String>,
     /// Values with `{id}` in the place of the record's number.
@@ -89,6 +90,9 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Located<Application>>
         session_timeout: fields
             .duration("session-timeout", "Replaces its session.timeout.ms on the wire")
             .map(|it| it.value),
+        first_effect_takes: fields
+            .duration("first-effect-takes", "Holds up its first `done`")
+            .map(|it| it.value),
         input: topic(fields, "input", "The topic that is fed with numbered records"),
         samples: read_samples(fields),
         records: fields.number("records", "Ends the run after these and all steps", 1..=1_000_000),
@@ -134,6 +138,7 @@ fn check(application: &Application, fields: &TableReader<'_>) {
         }
     }
     fields.not_both("input", "sends");
+    fields.not_both("output", "first-effect-takes");
 }
 
 fn text(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<String> {

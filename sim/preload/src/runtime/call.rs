@@ -4,7 +4,7 @@ use crate::linux::*;
 use crate::syscall::{rehearsal_syscall, syscall};
 
 unsafe extern "C" {
-    /// Continues with the [`Context`] at the stack pointer.
+    /// Continues with the [`SignalContext`] at the stack pointer.
     pub fn rehearsal_sigreturn();
     fn rehearsal_syscalls_end();
 }
@@ -17,12 +17,12 @@ pub fn intercept() -> bool {
 }
 
 #[derive(Clone, Copy)]
-pub struct Call {
+pub struct SystemCall {
     pub number: i64,
     pub arguments: [i64; 6],
 }
 
-impl Call {
+impl SystemCall {
     /// Passes it to the kernel.
     pub fn run(self) -> i64 {
         syscall(self.number, self.arguments)

@@ -1,6 +1,6 @@
 //! The handler of SIGSYS, with the table of the system calls that are emulated.
 
-use super::call::{Call, int, rehearsal_sigreturn};
+use super::call::{SystemCall, int, rehearsal_sigreturn};
 use super::memory::{load, store};
 use super::scheduler::{self, CALL_WORK};
 use super::supervisor::escape;
@@ -13,14 +13,14 @@ use crate::protocol::NEVER;
 const PRINTED_BYTES_PER_WORK: i64 = 16;
 const SYSCALL_INSTRUCTION_BYTES: i64 = 2;
 
-pub extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut Context) {
-    let Context { rax: number, rdi, rsi, rdx, r10, r8, r9, .. } = *context;
+pub extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut SignalContext) {
+    let SignalContext { rax: number, rdi, rsi, rdx, r10, r8, r9, .. } = *context;
     if number == SYS_RT_SIGRETURN {
         // A handler of the program returns. Repeat the call from where it is not intercepted.
         context.rip = rehearsal_sigreturn as *const () as i64;
         return;
     }
-    let call = Call { number, arguments: [rdi, rsi, rdx, r10, r8, r9] };
+    let call = SystemCall { number, arguments: [rdi, rsi, rdx, r10, r8, r9] };
     scheduler::current().mask.set(context.mask);
     let result = emulate(call, context);
     if number != SYS_FUTEX || rsi & FUTEX_PRIVATE_FLAG == 0 {
@@ -37,7 +37,7 @@ pub extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut Context)
     }
 }
 
-fn emulate(call: Call, context: &mut Context) -> i64 {
+fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
     let [a, b, c, d, e, f] = call.arguments;
     match call.number {
         // Time
@@ -134,7 +134,7 @@ fn emulate(call: Call, context: &mut Context) -> i64 {
 
 /// Only the calls of which busy loops consist count. Loading code and allocating memory are free,
 /// since they differ from machine to machine.
-fn work(call: Call, result: i64) -> i64 {
+fn work(call: SystemCall, result: i64) -> i64 {
     let fd = int(call.arguments[0]);
     match call.number {
         SYS_WRITE | SYS_WRITEV if fd <= 2 => CALL_WORK + result.max(0) / PRINTED_BYTES_PER_WORK,
@@ -149,7 +149,7 @@ fn work(call: Call, result: i64) -> i64 {
 }
 
 /// The calls that wait without a timeout, to which `SA_RESTART` applies.
-fn is_restartable(call: Call) -> bool {
+fn is_restartable(call: SystemCall) -> bool {
     match call.number {
         SYS_READ | SYS_READV | SYS_RECVFROM | SYS_RECVMSG | SYS_ACCEPT | SYS_ACCEPT4 => true,
         SYS_WRITE | SYS_WRITEV | SYS_SENDTO | SYS_SENDMSG | SYS_WAIT4 | SYS_WAITID => true,

@@ -1,13 +1,13 @@
 //! Opening and closing files. They are real, except those that describe the machine.
 
-use super::call::{Call, int};
+use super::call::{SystemCall, int};
 use super::memory::{format, string};
 use super::{host, supervisor};
 use crate::linux::*;
 use crate::protocol::{CONTROL_FD, LAST_FD, RequestKind};
 use crate::syscall::{input, syscall};
 
-pub fn open(call: Call, path_index: usize) -> i64 {
+pub fn open(call: SystemCall, path_index: usize) -> i64 {
     let path = string(call.arguments[path_index]);
     if host::is_hidden(path) {
         return -ENOENT;
@@ -32,7 +32,7 @@ pub fn is_reserved(fd: i64) -> bool {
     (CONTROL_FD..=LAST_FD).contains(&int(fd))
 }
 
-pub fn close_range(call: Call) -> i64 {
+pub fn close_range(call: SystemCall) -> i64 {
     let [first, last, ..] = call.arguments.map(|fd| i64::from(fd as u32));
     // An empty part fails, without harm.
     call.with(1, last.min(CONTROL_FD - 1)).run();

@@ -1,6 +1,6 @@
 //! The machine that the program sees: `localhost`, with two idle processors and 8 GiB of memory.
 
-use super::call::Call;
+use super::call::SystemCall;
 use super::memory::store;
 
 const MEMORY_BYTES: i64 = 8 << 30;
@@ -39,7 +39,7 @@ pub fn sysinfo(result: i64) -> i64 {
 }
 
 /// Programs look up their own name, and this one is known without the DNS.
-pub fn uname(call: Call) -> i64 {
+pub fn uname(call: SystemCall) -> i64 {
     const NODENAME_OFFSET: i64 = 65;
     let result = call.run();
     store(call.arguments[0] + NODENAME_OFFSET, *b"localhost\0");

@@ -1,9 +1,9 @@
 //! Reads, writes and polls. The kernel does them, but the scheduler does the waiting.
 
-use super::call::{Call, int};
+use super::call::{SystemCall, int};
 use super::memory::{copy, output};
 use super::supervisor::escape;
-use super::{clock, network, random, scheduler};
+use super::{clock, network, random, reports, scheduler};
 use crate::linux::*;
 use crate::protocol::NEVER;
 use crate::syscall::{input, syscall};
@@ -12,7 +12,7 @@ use crate::syscall::{input, syscall};
 const RANDOM_DEVICES: [u64; 2] = [0x108, 0x109];
 
 /// Any call that reads from the descriptor in its first argument. `flags` are those of `recv`.
-pub fn read(call: Call, flags: i64) -> i64 {
+pub fn read(call: SystemCall, flags: i64) -> i64 {
     let [fd, buffer, length, ..] = call.arguments;
     let status = status(fd);
     match i64::from(status.mode) & S_IFMT {
@@ -23,13 +23,18 @@ pub fn read(call: Call, flags: i64) -> i64 {
         _ if call.number == SYS_RECVFROM && flags & (MSG_WAITALL | MSG_PEEK) == MSG_WAITALL => {
             transfer_all(call, flags, SO_RCVTIMEO)
         }
-        _ => transfer(call, flags, SO_RCVTIMEO),
+        _ => {
+            let result = transfer(call, flags, SO_RCVTIMEO);
+            reports::after_read(call, result);
+            result
+        }
     }
 }
 
 /// Any call that writes to the descriptor in its first argument. `flags` are those of `send`.
-pub fn write(call: Call, flags: i64) -> i64 {
+pub fn write(call: SystemCall, flags: i64) -> i64 {
     network::check_send(call);
+    reports::before_write(call);
     match call.number {
         SYS_WRITE | SYS_SENDTO => transfer_all(call, flags, SO_SNDTIMEO),
         _ => transfer(call, flags, SO_SNDTIMEO),
@@ -46,7 +51,7 @@ fn status(fd: i64) -> FileStatus {
     status
 }
 
-fn transfer_all(call: Call, flags: i64, timeout_option: i64) -> i64 {
+fn transfer_all(call: SystemCall, flags: i64, timeout_option: i64) -> i64 {
     let [_, buffer, length, ..] = call.arguments;
     let mut done = 0;
     loop {
@@ -60,7 +65,7 @@ fn transfer_all(call: Call, flags: i64, timeout_option: i64) -> i64 {
     }
 }
 
-fn transfer(call: Call, flags: i64, timeout_option: i64) -> i64 {
+fn transfer(call: SystemCall, flags: i64, timeout_option: i64) -> i64 {
     let fd = call.arguments[0];
     let mode = syscall(SYS_FCNTL, [fd, F_GETFL]);
     if mode < 0 || mode & O_NONBLOCK != 0 || flags & MSG_DONTWAIT != 0 {
@@ -78,17 +83,17 @@ fn transfer(call: Call, flags: i64, timeout_option: i64) -> i64 {
     scheduler::poll(deadline, attempt).unwrap_or(-EAGAIN)
 }
 
-pub fn poll(call: Call, deadline: i64) -> i64 {
+pub fn poll(call: SystemCall, deadline: i64) -> i64 {
     let [fds, count, ..] = call.arguments;
     until_ready(deadline, || syscall(SYS_POLL, [fds, count, 0]))
 }
 
-pub fn epoll_wait(call: Call, deadline: i64) -> i64 {
+pub fn epoll_wait(call: SystemCall, deadline: i64) -> i64 {
     let [fd, events, count, ..] = call.arguments;
     until_ready(deadline, || syscall(SYS_EPOLL_WAIT, [fd, events, count, 0]))
 }
 
-pub fn select(call: Call, deadline: i64) -> i64 {
+pub fn select(call: SystemCall, deadline: i64) -> i64 {
     let [count, read, write, except, ..] = call.arguments;
     if !(0..=1_024).contains(&int(count)) {
         escape!("calls `select` with more than 1,024 descriptors");

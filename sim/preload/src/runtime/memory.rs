@@ -24,6 +24,14 @@ pub fn copy(from: i64, to: i64, bytes: i64) {
     }
 }
 
+/// Valid during the system call. Empty if the length is an error.
+pub fn bytes<'a>(address: i64, length: i64) -> &'a [u8] {
+    if address == 0 || length <= 0 {
+        return &[];
+    }
+    unsafe { core::slice::from_raw_parts(address as *const u8, length as usize) }
+}
+
 /// A C string, valid during the system call. Empty if it is null or not UTF-8.
 pub fn string<'a>(address: i64) -> &'a str {
     if address == 0 {

@@ -15,6 +15,7 @@ mod memory;
 mod network;
 mod processes;
 mod random;
+mod reports;
 mod scheduler;
 mod signals;
 mod supervisor;

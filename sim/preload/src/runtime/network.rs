@@ -5,7 +5,7 @@
 
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use super::call::{Call, int};
+use super::call::{SystemCall, int};
 use super::memory::{Global, copy, load, output, store, string};
 use super::supervisor::{self, escape};
 use crate::linux::*;
@@ -55,7 +55,7 @@ pub fn option<T: Default>(fd: i64, name: i64) -> T {
     value
 }
 
-pub fn socket(call: Call) -> i64 {
+pub fn socket(call: SystemCall) -> i64 {
     let [family, kind, ..] = call.arguments.map(int);
     if !is_internet(family) || kind & 0xf != SOCK_STREAM {
         return call.run();
@@ -65,7 +65,7 @@ pub fn socket(call: Call) -> i64 {
     fd
 }
 
-pub fn connect(call: Call) -> i64 {
+pub fn connect(call: SystemCall) -> i64 {
     let [fd, address, ..] = call.arguments;
     if i64::from(load::<u16>(address)) == AF_UNIX {
         return connect_unix(call, string(address + 2));
@@ -97,7 +97,7 @@ fn with_own_port(number: i64, fd: i64, family: i64, port: u16) -> i64 {
 }
 
 /// `wait` makes the call once there is a connection.
-pub fn accept(call: Call, wait: impl Fn(Call) -> i64) -> i64 {
+pub fn accept(call: SystemCall, wait: impl Fn(SystemCall) -> i64) -> i64 {
     let [listener, address, length, ..] = call.arguments;
     let Some(listener) = TcpSocket::of(listener) else {
         return wait(call);
@@ -118,7 +118,7 @@ fn ephemeral_port() -> u16 {
     40_000 + PORTS_ASSIGNED.get()
 }
 
-fn connect_unix(call: Call, path: &str) -> i64 {
+fn connect_unix(call: SystemCall, path: &str) -> i64 {
     // libc asks these services for users and hosts, and reads files if they are absent.
     if ["/nscd/", "/run/systemd/", "/sss/"].iter().any(|service| path.contains(service)) {
         return -ENOENT;
@@ -130,7 +130,7 @@ fn connect_unix(call: Call, path: &str) -> i64 {
 }
 
 /// UDP sockets are real, because `getaddrinfo` connects some. They must not send.
-pub fn check_send(call: Call) {
+pub fn check_send(call: SystemCall) {
     let fd = call.arguments[0];
     if !is_internet(option(fd, SO_DOMAIN)) {
         return;
@@ -145,7 +145,7 @@ pub fn check_send(call: Call) {
 }
 
 /// The calls that set or get the addresses and options of a socket.
-pub fn configure(call: Call) -> i64 {
+pub fn configure(call: SystemCall) -> i64 {
     let [fd, b, c, d, e, _] = call.arguments;
     let Some(socket) = TcpSocket::of(fd) else {
         return call.run();

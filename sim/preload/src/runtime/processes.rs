@@ -1,6 +1,6 @@
 //! Child processes. Each has a runtime of its own, and the supervisor lets one run at a time.
 
-use super::call::{self, Call, int};
+use super::call::{self, SystemCall, int};
 use super::memory::{Global, format, load, output, store, string};
 use super::supervisor::{self, escape, request};
 use super::{random, scheduler, signals};
@@ -18,7 +18,7 @@ pub fn id() -> i64 {
 }
 
 /// Translates the id that `call` returns. A process outside the program has the id 1.
-pub fn related_id(call: Call) -> i64 {
+pub fn related_id(call: SystemCall) -> i64 {
     let real = call.run();
     let simulated = request(RequestKind::SimulatedPid, real);
     if simulated == real { 1 } else { simulated }
@@ -35,7 +35,7 @@ pub fn start() {
 }
 
 /// The child always gets a copy of the memory, also after `vfork`: it has its own threads.
-pub fn fork(flags: i64, stack: i64, child_id: i64, context: &mut Context) -> i64 {
+pub fn fork(flags: i64, stack: i64, child_id: i64, context: &mut SignalContext) -> i64 {
     let control = syscall(SYS_SOCKET, [AF_UNIX, SOCK_STREAM]);
     if supervisor::connect(control) < 0 {
         return -EAGAIN;
@@ -62,7 +62,7 @@ pub fn fork(flags: i64, stack: i64, child_id: i64, context: &mut Context) -> i64
 
 /// Not inlined, because the other calls must get by with little stack.
 #[inline(never)]
-pub fn execve(call: Call, context: &Context) -> i64 {
+pub fn execve(call: SystemCall, context: &SignalContext) -> i64 {
     let [path, _, environment, ..] = call.arguments;
     let access = syscall(SYS_ACCESS, [path, X_OK]);
     if access < 0 {
@@ -95,14 +95,14 @@ pub fn execve(call: Call, context: &Context) -> i64 {
     error
 }
 
-pub fn wait4(call: Call) -> i64 {
+pub fn wait4(call: SystemCall) -> i64 {
     let [pid, _, options, usage, ..] = call.arguments;
     store(usage, ResourceUsage::default());
     let call = call.with(0, request(RequestKind::RealPid, int(pid)));
     wait_for_child(options, || call.with(2, options | WNOHANG).with(3, 0).run())
 }
 
-pub fn waitid(call: Call) -> i64 {
+pub fn waitid(call: SystemCall) -> i64 {
     const PID_INDEX: usize = 4;
     let [kind, pid, result, options, ..] = call.arguments;
     let pid = request(RequestKind::RealPid, int(pid));

@@ -1,9 +1,9 @@
 //! Signal handlers and masks. The program can neither handle nor block SIGSYS.
 //!
-//! The mask and the alternate stack of a thread are part of its [`Context`], from which the kernel
+//! The mask and the alternate stack of a thread are part of its [`SignalContext`], from which the kernel
 //! restores them when the thread returns to the program.
 
-use super::call::{Call, int};
+use super::call::{SystemCall, int};
 use super::memory::{load, output, store};
 use crate::linux::*;
 use crate::syscall::{input, syscall};
@@ -17,7 +17,7 @@ pub fn members(set: u64) -> impl Iterator<Item = i64> {
     (1..=highest).filter(move |&signal| set & bit(signal) != 0)
 }
 
-pub fn sigaction(call: Call) -> i64 {
+pub fn sigaction(call: SystemCall) -> i64 {
     let [signal, new, old, ..] = call.arguments;
     if int(signal) == SIGSYS {
         store(old, SignalAction::default());
@@ -31,7 +31,7 @@ pub fn sigaction(call: Call) -> i64 {
     call.with(1, input(&action)).run()
 }
 
-pub fn sigprocmask(call: Call, context: &mut Context) -> i64 {
+pub fn sigprocmask(call: SystemCall, context: &mut SignalContext) -> i64 {
     let [how, new, old, ..] = call.arguments;
     let before = context.mask;
     if new != 0 {
@@ -47,7 +47,7 @@ pub fn sigprocmask(call: Call, context: &mut Context) -> i64 {
     0
 }
 
-pub fn sigaltstack(call: Call, context: &mut Context) -> i64 {
+pub fn sigaltstack(call: SystemCall, context: &mut SignalContext) -> i64 {
     let result = call.run();
     syscall(SYS_SIGALTSTACK, [0, output(&mut context.alternate_stack)]);
     result

@@ -1,6 +1,6 @@
 //! The system calls with which threads start, end, sleep, and wait for each other.
 
-use super::call::{Call, int, rehearsal_sigreturn};
+use super::call::{SystemCall, int, rehearsal_sigreturn};
 use super::memory::{load, store};
 use super::scheduler::{self, Thread, Wait};
 use super::supervisor::{escape, now_us};
@@ -17,11 +17,11 @@ pub fn id(thread: &Thread) -> i64 {
 }
 
 /// The new thread begins as if it returned from the handler, with a copy of the caller's context.
-pub fn clone(call: Call, context: &Context) -> i64 {
+pub fn clone(call: SystemCall, context: &SignalContext) -> i64 {
     let [flags, stack, parent_id, child_id, thread_pointer, _] = call.arguments;
     let alternate_stack = [0, SS_DISABLE, 0];
-    let copy = (stack - 2 * size_of::<Context>() as i64) & !15;
-    store(copy, Context { rax: 0, rsp: stack, float_state: 0, alternate_stack, ..*context });
+    let copy = (stack - 2 * size_of::<SignalContext>() as i64) & !15;
+    store(copy, SignalContext { rax: 0, rsp: stack, float_state: 0, alternate_stack, ..*context });
     let thread = scheduler::spawn(rehearsal_sigreturn as *const () as i64, copy, thread_pointer);
     thread.exit_futex.set(if flags & CLONE_CHILD_CLEARTID != 0 { child_id } else { 0 });
     if flags & CLONE_PARENT_SETTID != 0 {
@@ -30,7 +30,7 @@ pub fn clone(call: Call, context: &Context) -> i64 {
     id(thread)
 }
 
-pub fn exit(call: Call) -> i64 {
+pub fn exit(call: SystemCall) -> i64 {
     if scheduler::threads().count() == 1 {
         return call.run();
     }
@@ -41,7 +41,7 @@ pub fn exit(call: Call) -> i64 {
     scheduler::exit()
 }
 
-pub fn futex(call: Call) -> i64 {
+pub fn futex(call: SystemCall) -> i64 {
     let [address, operation, value, timeout, ..] = call.arguments;
     let is_shared = operation & FUTEX_PRIVATE_FLAG == 0;
     let is_realtime = operation & FUTEX_CLOCK_REALTIME != 0;
@@ -118,7 +118,7 @@ pub fn with_signal_mask(mask: i64, wait: impl FnOnce() -> i64) -> i64 {
     result
 }
 
-pub fn sigtimedwait(call: Call) -> i64 {
+pub fn sigtimedwait(call: SystemCall) -> i64 {
     let [set, _, timeout, ..] = call.arguments;
     let attempt = || {
         raise_signals(!load::<u64>(set));

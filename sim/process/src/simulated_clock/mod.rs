@@ -16,7 +16,7 @@ use std::os::fd::AsRawFd;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 
-use machine::{Instant, Rng, RngKey, WallTime};
+use machine::{Duration, Instant, Rng, RngKey, WallTime};
 use preload::protocol::{NEVER, Reply, RequestKind};
 
 use self::control::Control;
@@ -33,6 +33,8 @@ const PID_STEP: i64 = 1_000;
 const MAX_PROCESSES: usize = 256;
 /// For one `run`. Ends a loop such as a script that executes itself.
 const MAX_REQUESTS: u32 = 50_000;
+/// Lets the other threads finish what they can do at once.
+const REPORT_DELAY: Duration = Duration::from_micros(100);
 
 /// The program, or one of its descendants.
 struct Member {
@@ -60,6 +62,7 @@ struct SimulatedClock {
     ports: Vec<u16>,
     rng: Rng,
     requests: u32,
+    first_report_delay: Option<Duration>,
 }
 
 pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
@@ -89,6 +92,7 @@ pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
         ports: launch.ports.numbers().to_vec(),
         rng,
         requests: 0,
+        first_report_delay: launch.first_report_delay,
     };
     Ok(State::Running(group, Box::new(clock)))
 }
@@ -168,6 +172,9 @@ impl SimulatedClock {
                 RequestKind::Kill => watchdog::wait_until_dead(request.value as u32).map(|()| 0)?,
                 RequestKind::SimulatedPid => self.simulated_pid(request.value),
                 RequestKind::RealPid => self.real_pid(request.value),
+                RequestKind::Report => {
+                    self.first_report_delay.take().unwrap_or(REPORT_DELAY).as_micros().cast_signed()
+                }
                 RequestKind::Escape => return Err(Escape(text)),
             };
             member.control.reply(Reply { value, ..clocks });

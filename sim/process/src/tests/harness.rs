@@ -32,6 +32,7 @@ pub fn launch(clock: Clock, seed: u64, command: &[&str]) -> Launch {
         command: command.iter().map(|&word| word.to_owned()).collect(),
         variables,
         ports,
+        first_report_delay: None,
         seed,
     }
 }

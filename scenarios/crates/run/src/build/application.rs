@@ -29,6 +29,8 @@ keys!(Application {
     restart = "restart",
     /// Replaces its `session.timeout.ms` on the wire: `6s`.
     session_timeout = "session-timeout",
+    /// Without an output: for how long its first `done` is held up.
+    first_effect_takes = "first-effect-takes",
     /// The topic that is fed with numbered records.
     input = "input",
     /// Their values in turn, with `{id}` for the number.

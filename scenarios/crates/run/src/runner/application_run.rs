@@ -30,6 +30,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// On the real clock: how long a missing result is waited for after those of the last records.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(15);
+/// The default of `metadata.max.age.ms`: how long a client may take to notice a new partition.
+const METADATA_AGE_MAX: Duration = Duration::from_secs(300);
 /// From the last SIGTERM to SIGKILL, as with `docker stop`.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -61,6 +63,8 @@ pub(super) struct ApplicationRun {
     in_transaction: Vec<u64>,
     /// Inputs whose results are still to come.
     awaited: Vec<u64>,
+    /// Of the input, when it began to flow.
+    initial_partitions: usize,
     has_stalled: bool,
     obstacle: Option<String>,
     /// Why the run says nothing about the program.
@@ -77,6 +81,7 @@ impl ApplicationRun {
             offered_before_last: 0,
             in_transaction: Vec::new(),
             awaited: Vec::new(),
+            initial_partitions: 0,
             has_stalled: false,
             obstacle: None,
             problem: None,
@@ -149,7 +154,10 @@ impl ApplicationRun {
         self.since = deployment.world.now();
         let copies = deployment.copies.iter().copied();
         match phase {
-            Phase::Working if previous == Phase::Starting => deployment.feed(Feed::Main),
+            Phase::Working if previous == Phase::Starting => {
+                self.initial_partitions = self.input_partitions(deployment);
+                deployment.feed(Feed::Main)
+            }
             Phase::Starting | Phase::Working => Vec::new(),
             Phase::CatchingUp => {
                 self.offered_before_last = self.offered;
@@ -248,6 +256,9 @@ impl ApplicationRun {
         let world = &deployment.world;
         let mut progress_at = self.since;
         let mut patience = application.recovers_within;
+        if self.input_partitions(deployment) > self.initial_partitions {
+            patience = patience + METADATA_AGE_MAX;
+        }
         let has_recovered;
         if let Some(feeder) = deployment.feeder {
             self.awaited.retain(|number| !journal.is_completed(&number.to_string()));

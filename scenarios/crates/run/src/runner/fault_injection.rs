@@ -174,7 +174,11 @@ pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]
         (ActionKind::Cut { one_way: true } | ActionKind::CorruptPacket, false) => {
             format!("{action} {who} to {}", peers.join(", "))
         }
-        (_, false) => format!("{action} {who} and {}", peers.join(", ")),
+        (_, false) => {
+            let mut others = peers.to_vec();
+            others.retain(|peer| peers.len() == 1 || *peer != who);
+            format!("{action} {who} and {}", others.join(", "))
+        }
     }
 }
 

@@ -10,7 +10,8 @@ use scenario::plan::Plan;
 use super::cluster_view::ClusterView;
 
 /// Returns the allowed losses, each with the number of records that were actually lost, and the
-/// losses that the scenario does not allow.
+/// losses that the scenario does not allow. Results of the application are left to its own
+/// verdict, which knows whether it has written them again.
 pub(super) fn judge_losses(
     plan: &Plan,
     checks: &mut CheckSet,
@@ -29,7 +30,7 @@ pub(super) fn judge_losses(
         };
         if let Some(index) = allowed.iter().position(is_allowed) {
             losses[index].records = losses[index].records.max(loss.records);
-        } else {
+        } else if plan.application.as_ref().is_none_or(|it| !it.has_results_in(&loss.topic)) {
             let cause = loss.cause.keyword();
             failure
                 .message

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use application::verdict::AT_RISK;
 use cluster::Cluster;
 use kafka_wire::Api;
-use reports::application::ApplicationReport;
+use reports::application::{ApplicationReport, ClientProfile};
 use reports::run::{Run, Verdict};
 use reports::search::{PointOutcome, Search, TriedPoint};
 use scenario::application::Application;
@@ -42,6 +42,8 @@ pub struct SearchOptions<'a> {
     pub time_limit: Duration,
     /// Leaves out the later points.
     pub points_max: Option<usize>,
+    /// Leaves out the points that have one of these texts in their title. The answer says so.
+    pub skip: &'a [String],
     /// How many runs are made at once; by default as many as the cores allow.
     pub jobs: Option<usize>,
     /// Called with the number of points that are done, and that of all.
@@ -54,6 +56,7 @@ impl Default for SearchOptions<'_> {
             seed: 1,
             time_limit: Duration::from_secs(600),
             points_max: None,
+            skip: &[],
             jobs: None,
             on_progress: &|_, _| {},
         }
@@ -290,19 +293,33 @@ impl Searcher<'_> {
         }
     }
 
-    fn try_points(mut self, first: Trial, has_rebalances: bool) -> Search {
-        let mut points = Points::new(&self.base, &self.application, &first.report().client);
+    /// All points, and how many at their start are the worst crashes.
+    fn list_points(&mut self, client: &ClientProfile, has_rebalances: bool) -> (Vec<Point>, usize) {
+        let application = &self.application;
+        let mut points = Points::new(&self.base, application, client);
         points.add_worst_crashes();
         let worst_crashes = points.all.len();
         points.add_inputs();
+        if application.output.is_some() {
+            points.add_overtaken_batches();
+        } else if !application.has_real_clock || client.reports_by_http {
+            points.add_slow_effect();
+        } else {
+            let note = "a commit that overtakes slow work was not tried: on the real clock, only \
+                reports to REHEARSAL_URL can be held up";
+            self.notes.push(note.to_owned());
+        }
         points.add_lost_leader();
         if has_rebalances {
             points.add_rebalances();
         }
         Api::ALL.iter().for_each(|api| points.add_request_faults(*api));
         points.add_lost_nodes();
-        let points = points.all;
+        (points.all, worst_crashes)
+    }
 
+    fn try_points(mut self, first: Trial, has_rebalances: bool) -> Search {
+        let (points, worst_crashes) = self.list_points(&first.report().client, has_rebalances);
         let deadline = Instant::now() + self.options.time_limit;
         let wanted = self.options.points_max.unwrap_or(usize::MAX).min(points.len());
         // The points from this index on are not needed any more.
@@ -314,6 +331,9 @@ impl Searcher<'_> {
         let done = AtomicUsize::new(0);
         let results = self.for_each(points.len(), |index| {
             (self.options.on_progress)(done.load(Relaxed), wanted);
+            if self.options.skip.iter().any(|text| points[index].title.contains(text)) {
+                return (PointOutcome::Skipped, None);
+            }
             let is_cancelled = || index >= end.load(Relaxed) || Instant::now() > deadline;
             let Some(trial) = self.run_unless(&points[index].scenario, &is_cancelled) else {
                 return (PointOutcome::NotTried, None);
@@ -347,10 +367,7 @@ impl Searcher<'_> {
         if let Some(how) = worst.report().escape.clone() {
             return self.leave_simulated_clock(&how, worst);
         }
-        if worst.run.steps.is_empty() {
-            self.notes.extend(title.map(|title| format!("this run had {title}")));
-        }
-        self.answer(worst, tried)
+        Search { point: title, ..self.answer(worst, tried) }
     }
 
     fn answer(mut self, trial: Trial, points: Vec<TriedPoint>) -> Search {
@@ -366,17 +383,12 @@ impl Searcher<'_> {
         } else {
             let once = if application.is_exactly_once { "exactly once" } else { "at least once" };
             let order = if application.is_in_order { ", in order" } else { "" };
-            format!("{name} kept its promise: {once}{order}")
+            let has_skipped = points.iter().any(|it| it.outcome == PointOutcome::Skipped);
+            let scope = if has_skipped { " at the points that were not skipped" } else { "" };
+            format!("{name} kept its promise{scope}: {once}{order}")
         };
-        let had_aborted_input = application.has_transactional_input
-            || application.is_exactly_once && !points.is_empty();
-        if verdict == Verdict::Pass
-            && trial.report().client.reads_committed == Some(false)
-            && !had_aborted_input
-        {
-            let note = "it would also process aborted records: if its real input has transactions, \
-                test it with `transactional-input`";
-            self.notes.push(note.to_owned());
+        if verdict == Verdict::Pass {
+            self.note_limits_of_pass(&trial.report().client, !points.is_empty());
         }
         if verdict == Verdict::Fail
             && trial.run.is_repeatable()
@@ -388,10 +400,28 @@ impl Searcher<'_> {
         Search {
             verdict,
             headline,
+            point: None,
             points,
             notes: self.notes,
             run: trial.run,
             scenario: trial.file,
+        }
+    }
+
+    /// Settings that were harmless with this input, and may not be with another.
+    fn note_limits_of_pass(&mut self, client: &ClientProfile, has_tried_points: bool) {
+        let application = &self.application;
+        let had_aborted_input =
+            application.has_transactional_input || application.is_exactly_once && has_tried_points;
+        if client.reads_committed == Some(false) && !had_aborted_input {
+            let note = "it would also process aborted records: if its real input has \
+                transactions, test it with `transactional-input`";
+            self.notes.push(note.to_owned());
+        }
+        if application.is_in_order && client.acks.is_some() && !client.is_idempotent {
+            let note = "without idempotence, the order only holds while it never has two batches \
+                of a partition in flight; more load may change that";
+            self.notes.push(note.to_owned());
         }
     }
 

@@ -20,6 +20,8 @@ const ITS_BROKER: &str = "marked(fault)";
 const DELAY: &str = "35s";
 /// Longer than a broker's session on any platform, so that another one takes over.
 const BROKER_AWAY: &str = "25s";
+/// Time for two automatic commits.
+const STALL: &str = "12s";
 /// More than two full polls of Java's consumer.
 const BACKLOG: u32 = 1_200;
 /// `group.consumer.session.timeout.ms`, which is not on the wire.
@@ -44,7 +46,11 @@ impl<'a> Points<'a> {
         Self { base, application, client, all: Vec::new() }
     }
 
-    fn add<const N: usize>(&mut self, title: impl Into<String>, steps: [Step; N]) -> &mut Builder {
+    fn add(
+        &mut self,
+        title: impl Into<String>,
+        steps: impl IntoIterator<Item = Step>,
+    ) -> &mut Builder {
         let title = title.into();
         let mut scenario = self.base.clone().about(&title);
         for (index, step) in steps.into_iter().enumerate() {
@@ -106,7 +112,7 @@ impl<'a> Points<'a> {
             } else {
                 answer_error(produce, "NOT_LEADER_OR_FOLLOWER")
             };
-            let outage = outage.lasting("12s");
+            let outage = outage.lasting(STALL);
             let killed = self.kill_program().at("fault + 11s");
             self.add("its output is unavailable, then it is killed", [outage.clone(), killed]);
             let stopped = stop(&self.first_copy()).at("fault + 8s").lasting("6s");
@@ -132,6 +138,26 @@ impl<'a> Points<'a> {
                 .application
                 .set("transactional-input", true);
         }
+    }
+
+    /// Lets commits and later records overtake work outside Kafka.
+    pub fn add_slow_effect(&mut self) {
+        let point = self.add(format!("an effect that takes {STALL}"), []);
+        point.application.set("first-effect-takes", STALL);
+    }
+
+    /// A batch that is refused is only overtaken if the next of its partition is on the way. Slow
+    /// responses keep many in flight, and growing gaps between the errors meet any rhythm.
+    pub fn add_overtaken_batches(&mut self) {
+        let error = match self.client.acks {
+            Some(-1) => "NOT_ENOUGH_REPLICAS",
+            Some(1) => "NOT_LEADER_OR_FOLLOWER",
+            _ => return,
+        };
+        let produce = self.request(Api::Produce);
+        let refusals = (1..=8_u32).map(|n| answer_error(produce.clone().nth(n * n + 1), error));
+        let slow = delay_response(produce.clone().nth(1), "300ms").lasting(STALL);
+        self.add("its output is slow, and some batches are refused", refusals.chain([slow]));
     }
 
     pub fn add_lost_leader(&mut self) {

@@ -162,7 +162,7 @@ impl Scenario {
     ///
     /// Use the time, tasks and randomness of madsim ([`crate::guest`]). The program must not depend
     /// on anything else, or its runs are not reproducible. See
-    /// `scenarios/examples/consumer-producer` for a complete test.
+    /// `scenarios/examples/health-check` for a complete test.
     #[cfg(feature = "guests")]
     #[must_use]
     pub fn guest<F, L>(mut self, name: &str, program: F) -> Self
