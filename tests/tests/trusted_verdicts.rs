@@ -242,3 +242,28 @@ fn a_member_that_waits_for_its_output_cannot_join_for_new_partitions() {
         ]"#;
     assert_eq!(problems(&run(40, rest, 1)), "");
 }
+
+#[test]
+fn a_consumer_follows_the_lower_epoch_of_a_topic_that_is_created_again() {
+    let rest = r#"
+        brokers = 2
+        topics = [{ name = "t", replicas = [[1, 2]] }]
+        [[clients]]
+        id = "p"
+        produce = { topic = "t", rate = "10/s" }
+        [[clients]]
+        id = "c"
+        consume = { topic = "t" }
+        [timeline]
+        steps = [
+          { at = "10s", do = "stop", nodes = "kafka-1", for = "3s" },
+          { at = "20s", do = "delete-topic", topic = "t" },
+        ]
+        [expect]
+        finally = ["consumed(c) > 400"]
+        outage = [
+          { operation = "consume(*)", may-begin = "0s..end" },
+          { operation = "produce(*)", may-begin = "0s..end" },
+        ]"#;
+    assert_eq!(problems(&run(50, rest, 1)), "");
+}

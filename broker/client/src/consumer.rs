@@ -266,7 +266,8 @@ impl Consumer {
         TopicPartition { topic: Arc::clone(&self.config.topic), partition }
     }
 
-    /// Handles new partitions, new leaders and later epochs.
+    /// Handles new partitions, new leaders and other epochs. Those of a topic that was created
+    /// again can be lower (`SubscriptionState.maybeValidatePosition`).
     fn metadata_updated(&mut self, cx: &mut Cx<'_>) {
         let only = self.config.partitions.as_ref();
         let is_assigned = |partition: &i32| match &self.group {
@@ -284,7 +285,8 @@ impl Consumer {
         for (partition, epoch) in known {
             let assigned = self.assigned.entry(partition).or_insert(AssignedPartition::NEW);
             if let FetchState::Fetching(position) = &mut assigned.fetch_state
-                && position.validated_epoch < epoch
+                && position.validated_epoch != epoch
+                && epoch != LeaderEpoch::UNKNOWN
             {
                 if position.offset_epoch == LeaderEpoch::UNKNOWN {
                     position.validated_epoch = epoch;
