@@ -267,3 +267,37 @@ fn a_consumer_follows_the_lower_epoch_of_a_topic_that_is_created_again() {
         ]"#;
     assert_eq!(problems(&run(50, rest, 1)), "");
 }
+
+#[test]
+fn a_partition_that_has_lost_its_last_marker_still_refuses_those_of_earlier_epochs() {
+    let rest = r#"
+        brokers = 1
+        topics = [
+          { name = "t", replicas = [[1]] },
+          { name = "__transaction_state", replicas = [[1]], min-insync-replicas = 1 },
+        ]
+        kafka-config = { "transaction.state.log.num.partitions" = 1 }
+        [[clients]]
+        id = "p"
+        [clients.produce]
+        topic = "t"
+        transactional = true
+        commit-after = "1s"
+        transaction-timeout = "5s"
+        [timeline]
+        steps = [
+          { id = "dark", at = "17s", do = "power-loss", nodes = "brokers", for = "2s" },
+          { at = "17s", do = "kill", nodes = "p", for = "2s" },
+        ]
+        [expect]
+        known = ["hanging-transaction"]
+        recovers = { within = "60s after dark" }
+        outage = [{ operation = "produce(*)", may-begin = "0s..end" }]
+        allowed-losses = [
+          { records = "acked(__transaction_state)", rule = "E2" },
+          { records = "acked(t)", rule = "E2" },
+        ]"#;
+    let run = run(80, rest, 6);
+    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
+    assert!(run.accepted.iter().any(|it| it.check == "recovery"));
+}

@@ -28,8 +28,8 @@ pub struct ObservedTransactions {
     batches: BTreeMap<BatchKey, Option<i64>>,
     /// By producer id.
     markers: BTreeMap<(i64, BatchKey), TransactionResult>,
-    /// By producer id: the highest epoch of any marker, and the last marker with it.
-    fences: SortedMap<(i64, PartitionKey), (i16, BatchKey)>,
+    /// By producer id: the markers with their epochs. A log may have lost the latest ones.
+    fences: SortedMap<(i64, PartitionKey), BTreeSet<(i16, BatchKey)>>,
     /// Acknowledged batches that wait for a marker, with the indices of their transactions.
     unmarked: SortedMap<(i64, PartitionKey), Vec<(BatchKey, usize)>>,
     /// The input whose output is acknowledged and, with transactions, committed.
@@ -149,8 +149,9 @@ impl ObservedTransactions {
         partition: PartitionKey,
         log: &Batches,
     ) -> Option<Offset> {
-        let (epoch, (_, base, crc)) = *self.fences.get(&(producer.id, partition))?;
-        (epoch > producer.epoch && log.containing(base)?.crc == crc).then_some(base)
+        let markers = self.fences.get(&(producer.id, partition))?.iter().rev();
+        let mut later = markers.take_while(|(epoch, _)| *epoch > producer.epoch);
+        later.find_map(|&(_, (_, base, crc))| (log.containing(base)?.crc == crc).then_some(base))
     }
 
     /// The number of records for which a pipeline has written output although there was some.
@@ -171,8 +172,7 @@ impl ObservedTransactions {
         self.markers.insert((producer, batch), result);
         let key = (producer, batch.0);
         let mut ended = Vec::new();
-        let fence = self.fences.entry(key).or_insert((epoch, batch));
-        *fence = (epoch, batch).max(*fence);
+        self.fences.entry(key).or_default().insert((epoch, batch));
         for (batch, index) in self.unmarked.remove(&key).unwrap_or_default() {
             match self.outcome(batch, partition) {
                 BatchOutcome::Committed => {
