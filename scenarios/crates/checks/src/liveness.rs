@@ -13,6 +13,7 @@ use crate::history::kafka::{
     BrokerKey, ObservedPartition, ObservedReplica, PendingBatch, ReplicaRole,
 };
 use crate::history::{History, ObservedServerState, ObservedZkServer, WorldQuery};
+use crate::kafka::transactions::can_write_markers;
 use crate::stability::ConditionTimers;
 
 declare_check! {
@@ -244,7 +245,8 @@ declare_check! {
     /// replicas, whichever is later.
     ///
     /// A leader adds its partition to a transaction before the first append (KIP-890). The time
-    /// does not count while the coordinator cannot store that, or still ends the one before.
+    /// does not count while the coordinator cannot store that, or still ends the one before in a
+    /// cluster that is not healthy.
     BatchCompletion {
         name: "batch-gets-answer",
         rule: "Producers get an answer for every batch in time.",
@@ -270,6 +272,7 @@ fn is_transaction_blocked(client: usize, cx: &CheckContext<'_>) -> bool {
     let stored = client.transactional_id.as_ref().and_then(|id| kafka.transactions.ids.get(id));
     partition.isr.len() < kafka.effective_min_isr(partition)
         || stored.is_some_and(|it| matches!(it.state, TransactionState::Prepare(_)))
+            && !can_write_markers(cx)
 }
 
 impl Check for BatchCompletion {

@@ -50,6 +50,15 @@ fn all_brokers(kafka: &KafkaState) -> Vec<NodeId> {
     kafka.brokers.iter().map(|broker| broker.node).collect()
 }
 
+/// Whether all brokers are healthy, and all partitions have a leader and enough in-sync replicas.
+pub(crate) fn can_write_markers(cx: &CheckContext<'_>) -> bool {
+    let kafka = &cx.state.kafka;
+    kafka.brokers.iter().all(|broker| cx.stability.stable_for(broker.node, cx.state).is_some())
+        && kafka.active_partitions().all(|(_, it)| {
+            it.confirmed_leader.is_some() && it.isr.len() >= kafka.effective_min_isr(it)
+        })
+}
+
 /// `orders-0:7`
 fn describe(batch: BatchKey, kafka: &KafkaState) -> String {
     let (partition, base, _) = batch;
@@ -271,14 +280,10 @@ impl Check for TransactionCompletion {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         for (index, (id, known)) in kafka.transactions.ids.iter().enumerate() {
-            let mut brokers = kafka.brokers.iter().map(|broker| broker.node);
             let is_stuck =
                 matches!(known.state, TransactionState::Ongoing | TransactionState::Prepare(_))
                     && state.now > known.changed_at + known.timeout
-                    && brokers.all(|node| cx.stability.stable_for(node, state).is_some())
-                    && kafka.active_partitions().all(|(_, it)| {
-                        it.confirmed_leader.is_some() && it.isr.len() >= kafka.effective_min_isr(it)
-                    });
+                    && can_write_markers(cx);
             let limit = kafka.limits.transaction_abort_interval
                 + kafka.limits.socket_timeout
                 + kafka.limits.max_failover_time();
