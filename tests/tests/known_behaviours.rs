@@ -50,6 +50,7 @@ fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
         NewPartitionsUnnoticed => "recovery--consumer-misses-new-partitions",
         AcksZeroMissesNewLeader => "recovery--acks-zero-misses-the-new-leader",
         JoinWaitsForDeadCoordinator => "recovery--join-waits-for-a-dead-coordinator",
+        OldCoordinatorRejectsMember => "healthy-member-stays--old-coordinator-rejects-a-member",
         UnsyncedSnapshotLost => "zookeeper-recovers-history--snapshot-lost-with-the-power",
         EpochEnteredBeforeHistory => "zookeeper-epoch-order--epoch-ahead-of-its-history",
         EpochRenameUndone => "zookeeper-epoch-order--promised-epoch-taken-back",

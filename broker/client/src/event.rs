@@ -109,7 +109,8 @@ pub enum KafkaClientEvent {
     /// A heartbeat was answered without an error. The session lasts for at least this long.
     HeartbeatAccepted { session_left: Duration },
     /// A request for a group was answered with this error code. `is_commit`: it was OffsetCommit.
-    GroupRequestRejected { group: Arc<str>, is_commit: bool, code: ErrorCode },
+    /// `by` is the broker that the member takes for its coordinator.
+    GroupRequestRejected { group: Arc<str>, is_commit: bool, code: ErrorCode, by: Option<BrokerId> },
     /// A fetch of the partition has succeeded without records. Not repeated within 100 ms.
     FetchedNothing { partition: TopicPartition },
     /// The partition could not be fetched, or its offset not be looked up. The consumer will retry.
@@ -250,7 +251,7 @@ impl KafkaClientEvent {
             Self::LeaderHintFollowed { partition, leader } => {
                 write!(f, "is told that broker {leader} leads {partition}")
             }
-            Self::GroupRequestRejected { group, is_commit, code } => {
+            Self::GroupRequestRejected { group, is_commit, code, .. } => {
                 let what =
                     if *is_commit { "cannot commit the offsets of" } else { "gets an error for" };
                 write!(f, "{what} group {group}: {code}")

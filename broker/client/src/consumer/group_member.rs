@@ -208,6 +208,7 @@ impl Membership {
                 group,
                 is_commit,
                 code: error::ErrorCode(code),
+                by: self.coordinator.map(coordinator_connection),
             });
         } else if is_commit {
             cx.emit(KafkaClientEvent::CommitAcknowledged);

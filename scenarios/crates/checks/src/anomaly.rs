@@ -53,6 +53,8 @@ pub enum Anomaly {
     TransactionOpen(i64),
     /// Some records have another outcome than the transaction with this index.
     TransactionSplit(usize),
+    /// A member of this group is turned away before the end of its session.
+    MemberRejected(Arc<str>),
     Interrupted(NodeId),
 
     // -- of a server

@@ -386,7 +386,8 @@ impl Check for HealthyMemberStays {
         }
         let session = self.session_timeouts.get(group).copied().unwrap_or_default();
         if self.misled_at.get(group).is_none_or(|at| *at + session < cx.state.now) {
-            report(finding, None, cx);
+            let is_rejected = finding.contested.is_none();
+            report(finding, is_rejected.then(|| Anomaly::MemberRejected(group.clone())), cx);
         }
     }
 }

@@ -503,7 +503,8 @@ fn a_member_is_only_turned_away_after_its_session() {
         story.now += Duration::from_secs(waits);
         let group = "g".into();
         let code = ErrorCode::UNKNOWN_MEMBER_ID;
-        let rejected = KafkaClientEvent::GroupRequestRejected { group, is_commit: false, code };
+        let rejected =
+            KafkaClientEvent::GroupRequestRejected { group, is_commit: false, code, by: None };
         assert_eq!(
             story.observe(CLIENT, &rejected).contains("before the end of its session"),
             is_found

@@ -474,6 +474,17 @@ known_behaviours! {
         avoided_by: "A max.poll.interval.ms below the default of five minutes shortens the wait.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
+    OldCoordinatorRejectsMember {
+        name: "old-coordinator-rejects-member",
+        what_happens: "A broker that is cut off from the controller does not learn that it is no \
+            longer the coordinator of a group, and lets the sessions of its members expire. If a \
+            healthy member looks for its coordinator there, it gets UNKNOWN_MEMBER_ID, and loses \
+            its partitions without a commit.",
+        affects: "all releases",
+        source: "KafkaApis.getCoordinator, CoordinatorRuntime.CoordinatorWriteEvent",
+        avoided_by: "Stop a broker that clients can reach and the controller cannot.",
+        evidence: Evidence::NotPlayable("its check needs the heartbeats of the members"),
+    }
 
     // -- ZooKeeper
 

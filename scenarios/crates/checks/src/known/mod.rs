@@ -10,6 +10,7 @@
 
 mod connections;
 mod controller;
+mod coordinators;
 mod directories;
 mod eligible_replicas;
 mod producers;
@@ -34,6 +35,7 @@ use crate::history::{History, Service, WorldQuery};
 use crate::node_event::NodeEvent;
 use connections::ConnectionCauses;
 use controller::ControllerCauses;
+use coordinators::CoordinatorCauses;
 use directories::DirectoryCauses;
 use eligible_replicas::EligibleReplicaCauses;
 use producers::ProducerCauses;
@@ -46,6 +48,7 @@ use zookeeper::ZooKeeperCauses;
 pub struct KnownCauses {
     connections: ConnectionCauses,
     controller: ControllerCauses,
+    coordinators: CoordinatorCauses,
     directories: DirectoryCauses,
     eligible_replicas: EligibleReplicaCauses,
     producers: ProducerCauses,
@@ -100,6 +103,14 @@ impl KnownCauses {
             }
             NodeEvent::KafkaClient(KafkaClientEvent::EndTxnSent { producer }) => {
                 self.transactions.end_sent(*producer);
+            }
+            NodeEvent::KafkaClient(KafkaClientEvent::GroupRequestRejected {
+                group,
+                code,
+                by,
+                ..
+            }) => {
+                self.coordinators.request_rejected(group, *code, *by, history);
             }
             NodeEvent::KafkaClient(event) => self.connections.on_event(node, event, history),
             NodeEvent::Broker(BrokerEvent::Controller(event)) => {
@@ -181,6 +192,9 @@ impl Inquiry<'_> {
                 let client = kafka.client(kafka.transactions.transactions[*transaction].client);
                 let producer = *causes.producer_ids.get(&client.node)?;
                 causes.transactions.explain_split(*transaction, producer, kafka)
+            }
+            Anomaly::MemberRejected(group) => {
+                causes.coordinators.explain_rejection(group, history.now)
             }
             Anomaly::LeaderSilent(client, name) => self.silent_leader(*client, name),
             _ => causes
