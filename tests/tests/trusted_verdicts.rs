@@ -242,3 +242,62 @@ fn a_member_that_waits_for_its_output_cannot_join_for_new_partitions() {
         ]"#;
     assert_eq!(problems(&run(40, rest, 1)), "");
 }
+
+#[test]
+fn a_consumer_follows_the_lower_epoch_of_a_topic_that_is_created_again() {
+    let rest = r#"
+        brokers = 2
+        topics = [{ name = "t", replicas = [[1, 2]] }]
+        [[clients]]
+        id = "p"
+        produce = { topic = "t", rate = "10/s" }
+        [[clients]]
+        id = "c"
+        consume = { topic = "t" }
+        [timeline]
+        steps = [
+          { at = "10s", do = "stop", nodes = "kafka-1", for = "3s" },
+          { at = "20s", do = "delete-topic", topic = "t" },
+        ]
+        [expect]
+        finally = ["consumed(c) > 400"]
+        outage = [
+          { operation = "consume(*)", may-begin = "0s..end" },
+          { operation = "produce(*)", may-begin = "0s..end" },
+        ]"#;
+    assert_eq!(problems(&run(50, rest, 1)), "");
+}
+
+#[test]
+fn a_partition_that_has_lost_its_last_marker_still_refuses_those_of_earlier_epochs() {
+    let rest = r#"
+        brokers = 1
+        topics = [
+          { name = "t", replicas = [[1]] },
+          { name = "__transaction_state", replicas = [[1]], min-insync-replicas = 1 },
+        ]
+        kafka-config = { "transaction.state.log.num.partitions" = 1 }
+        [[clients]]
+        id = "p"
+        [clients.produce]
+        topic = "t"
+        transactional = true
+        commit-after = "1s"
+        transaction-timeout = "5s"
+        [timeline]
+        steps = [
+          { id = "dark", at = "17s", do = "power-loss", nodes = "brokers", for = "2s" },
+          { at = "17s", do = "kill", nodes = "p", for = "2s" },
+        ]
+        [expect]
+        known = ["hanging-transaction"]
+        recovers = { within = "60s after dark" }
+        outage = [{ operation = "produce(*)", may-begin = "0s..end" }]
+        allowed-losses = [
+          { records = "acked(__transaction_state)", rule = "E2" },
+          { records = "acked(t)", rule = "E2" },
+        ]"#;
+    let run = run(80, rest, 6);
+    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
+    assert!(run.accepted.iter().any(|it| it.check == "recovery"));
+}
