@@ -23,6 +23,8 @@ pub struct ApplicationReport {
     pub reason: Option<String>,
     /// The setting that has decided, or the habit to change.
     pub remedy: Option<String>,
+    /// Whether a known bug of its client library has kept it from getting going again.
+    pub is_stalled_by_library: bool,
     /// Ids of records, by the name of the check that they fail.
     pub failed_records: BTreeMap<&'static str, Vec<String>>,
     /// How often it has exited with an error without being asked to stop.

@@ -39,6 +39,8 @@ pub enum PointOutcome {
     PassedAfterCrash,
     /// The program has not sent the request this time.
     NotReached,
+    /// A known bug of its client library has stalled it, and nothing else has failed.
+    StalledByLibrary,
     Inconclusive,
     Failed,
     NotTried,
@@ -52,6 +54,7 @@ impl PointOutcome {
             Self::Passed => "passed",
             Self::PassedAfterCrash => "passed after a crash",
             Self::NotReached => "not reached",
+            Self::StalledByLibrary => "met a library bug",
             Self::Inconclusive => "inconclusive",
             Self::Failed => "FAILED",
             Self::NotTried => "not tried",
@@ -112,7 +115,7 @@ impl Search {
             0 => format!("all {all}"),
             left => format!("{} of {all}", self.points.len() - left),
         };
-        for outcome in [Skipped, PassedAfterCrash, NotReached] {
+        for outcome in [StalledByLibrary, Skipped, PassedAfterCrash, NotReached] {
             if let Some(first) = with(outcome).next() {
                 text += &format!(
                     "; {} {} (first: {})",

@@ -6,7 +6,6 @@ orders that another copy has taken over.
 Repair: read the group metadata for each batch (KIP-447).
 """
 
-import faulthandler
 import os
 import sys
 import time
@@ -24,6 +23,7 @@ consumer = Consumer({
 producer = Producer({
     "bootstrap.servers": servers,
     "transactional.id": "cashier-" + os.environ["REHEARSAL_COPY"],
+    "connections.max.idle.ms": 10_000,  # Works around librdkafka #5511.
 })
 
 # An exception ends the program. This call then aborts its transaction at the next start.
@@ -31,8 +31,6 @@ producer.init_transactions()
 group = consumer.consumer_group_metadata()
 consumer.subscribe(["orders"])
 while True:
-    # A watchdog: send_offsets_to_transaction() can hang for good if the coordinator dies.
-    faulthandler.dump_traceback_later(60, exit=True)
     orders = consumer.consume(100, timeout=0.1)
     if not orders:
         continue

@@ -5,7 +5,6 @@ orders are booked again.
 Repair: send the offsets to the transaction.
 """
 
-import faulthandler
 import os
 import sys
 
@@ -22,14 +21,13 @@ consumer = Consumer({
 producer = Producer({
     "bootstrap.servers": servers,
     "transactional.id": "ledger-" + os.environ["REHEARSAL_COPY"],
+    "connections.max.idle.ms": 10_000,  # Works around librdkafka #5511.
 })
 
 # An exception ends the program. This call then aborts its transaction at the next start.
 producer.init_transactions()
 consumer.subscribe(["orders"])
 while True:
-    # A watchdog: send_offsets_to_transaction() can hang for good if the coordinator dies.
-    faulthandler.dump_traceback_later(60, exit=True)
     orders = consumer.consume(100, timeout=0.5)
     if not orders:
         continue

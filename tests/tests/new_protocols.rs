@@ -111,7 +111,9 @@ fn clients_that_would_not_start_are_refused() {
         [("in-flight = 6", ""), ("", r#"group = "g", heartbeat-interval = "45s""#)]
     {
         let script = scenario::parse(&source("", produce, consume, ""), "test");
-        assert!(TargetCluster::FromScenario.resolve(&script.expect("it is valid")).is_err());
+        let errors = script.expect_err("Java refuses it");
+        let text = rehearsal::render_diagnostics(&errors, &Style::default());
+        assert!(text.contains("would not start"), "{text}");
     }
     let consume = r#"group = "g", config = { "partition.assignment.strategy" = "range,nonsense" }"#;
     assert!(scenario::parse(&source("", "", consume, ""), "test").is_err());

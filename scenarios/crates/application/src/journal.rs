@@ -7,6 +7,8 @@ use kafka_wire::id::Offset;
 use machine::Instant;
 use reports::application::{ClientProfile, OutputLine};
 
+use crate::client_bugs::{ClientBug, ClientBugDetector};
+
 /// How many of the last lines are kept.
 const OUTPUT_LINES_MAX: usize = 5_000;
 
@@ -60,6 +62,7 @@ pub struct ProcessRecord {
     pub(crate) left_group_at: Option<Instant>,
     /// The API and the code of the last error in a response to Produce, OffsetCommit or EndTxn.
     pub(crate) last_error: Option<(&'static str, i16)>,
+    pub(crate) client_bugs: ClientBugDetector,
 }
 
 #[derive(Default)]
@@ -126,6 +129,13 @@ impl Journal {
 
     pub fn is_completed(&self, id: &str) -> bool {
         self.results.get(id).is_some_and(|result| result.completed_at.is_some())
+    }
+
+    /// A bug of its library that has held a process until the end of the run.
+    pub(crate) fn client_bug(&self) -> Option<&'static ClientBug> {
+        let last_by_node: BTreeMap<_, _> = self.processes.iter().map(|it| (&it.node, it)).collect();
+        let mut running = last_by_node.into_values().filter(|it| it.got_sigterm);
+        running.find_map(|it| it.client_bugs.cause_of_stall())
     }
 
     pub(crate) fn writes_of(&self, id: &str) -> &[Write] {

@@ -9,6 +9,7 @@
 //! journal tells why, and what the program has promised.
 
 mod bridge;
+mod client_bugs;
 mod ids;
 mod journal;
 mod reasons;

@@ -104,7 +104,7 @@ fn of_writes(id: &str, journal: &Journal) -> Option<Reason> {
         ),
         _ if has_failed(last) && has_gone_on => reason(
             format!("{sent}, {}, and went on without sending it again", answer_to(last)),
-            "allow retries, and do not ignore a delivery error: send again, or stop before the commit",
+            "allow retries, and do not ignore a delivery error: send again, or do not commit",
         ),
         _ => return None,
     })
@@ -283,6 +283,9 @@ pub fn aborted_input(journal: &Journal) -> Reason {
 }
 
 pub fn no_progress(journal: &Journal) -> Reason {
+    if let Some(bug) = journal.client_bug() {
+        return reason(bug.description.to_owned(), bug.remedy);
+    }
     // A program that closes its consumer leaves as well, but exits then.
     let has_stayed = |process: &&ProcessRecord| {
         let Some(left_at) = process.left_group_at else { return false };

@@ -316,6 +316,7 @@ impl Judge<'_> {
     }
 
     fn stall(&mut self, what: String) {
+        self.judgement.report.is_stalled_by_library = self.journal.client_bug().is_some();
         let name = &self.application.name;
         match &self.ending.obstacle {
             Some(obstacle) => self.judgement.undecided.push(format!("{what}, but {obstacle}")),

@@ -61,6 +61,7 @@ impl WireReader {
         journal: &mut Journal,
         now: Instant,
     ) -> InFlightRequest {
+        journal.processes[self.process].client_bugs.on_request(&request.body);
         let client = &mut journal.client;
         *client.requests.entry(request.body.api().name()).or_default() += 1;
         client.topics.extend(self.topics.of_request(&request.body).into_iter().map(str::to_owned));
@@ -185,6 +186,7 @@ impl WireReader {
         now: Instant,
     ) {
         self.topics.learn(response);
+        journal.processes[self.process].client_bugs.on_response(response);
         match (&call.request.body, response) {
             (Request::Produce(request), Response::Produce(body)) => {
                 self.produced(request, call.writes, body, journal, now);

@@ -52,6 +52,9 @@ pub struct TestArgs {
     /// Leave out the points with this text in their title
     #[arg(long, value_name = "TEXT")]
     skip: Vec<String>,
+    /// Also fail a point for a known bug of Kafka or of the client library
+    #[arg(long)]
+    deny_known: bool,
     /// Runs in parallel [default: as many as the cores allow]
     #[arg(long, short, value_name = "N")]
     jobs: Option<NonZeroUsize>,
@@ -252,6 +255,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
         time_limit: Duration::from_micros(args.time_limit.as_micros()),
         points_max: args.points,
         skip: &args.skip,
+        denies_known: args.deny_known,
         jobs: args.jobs.map(usize::from),
         on_progress: &|done, all| progress.set_message(format!("{done} of {all} points")),
     };

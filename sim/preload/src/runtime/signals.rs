@@ -1,7 +1,7 @@
 //! Signal handlers and masks. The program can neither handle nor block SIGSYS.
 //!
-//! The mask and the alternate stack of a thread are part of its [`SignalContext`], from which the kernel
-//! restores them when the thread returns to the program.
+//! The mask and the alternate stack of a thread are part of its [`SignalContext`], from which the
+//! kernel restores them when the thread returns to the program.
 
 use super::call::{SystemCall, int};
 use super::memory::{load, output, store};

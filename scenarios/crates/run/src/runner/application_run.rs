@@ -198,9 +198,7 @@ impl ApplicationRun {
         let calm_since = story.last_step_at.unwrap_or(self.since).max(self.since);
         let has_timed_out = now > calm_since + application.recovers_within;
         let problem = if is_ready && story.is_over {
-            format!(
-                "had not {work} before {now}, when the scenario was over: give it a longer `duration`"
-            )
+            format!("had not {work} before {now}, when the scenario was over: raise its `duration`")
         } else if is_ready {
             return Some(Phase::Working);
         } else if story.has_pending_steps && story.last_step_at.is_some() {

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use application::verdict::AT_RISK;
+use application::verdict::{AT_RISK, RECOVERS};
 use cluster::Cluster;
 use kafka_wire::Api;
 use reports::application::{ApplicationReport, ClientProfile};
@@ -44,6 +44,8 @@ pub struct SearchOptions<'a> {
     pub points_max: Option<usize>,
     /// Leaves out the points that have one of these texts in their title. The answer says so.
     pub skip: &'a [String],
+    /// Known behaviours of Kafka and known bugs of client libraries fail, too.
+    pub denies_known: bool,
     /// How many runs are made at once; by default as many as the cores allow.
     pub jobs: Option<usize>,
     /// Called with the number of points that are done, and that of all.
@@ -57,6 +59,7 @@ impl Default for SearchOptions<'_> {
             time_limit: Duration::from_secs(600),
             points_max: None,
             skip: &[],
+            denies_known: false,
             jobs: None,
             on_progress: &|_, _| {},
         }
@@ -125,7 +128,9 @@ pub fn search(
     if script.steps.is_empty() {
         base = base.duration(DURATION);
         base.expect = Table::default();
-        base.expect.push("known", ALL_KNOWN);
+        if !options.denies_known {
+            base.expect.push("known", ALL_KNOWN);
+        }
         base.application.set("records", application.records.unwrap_or(RECORDS.into()));
     }
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -156,6 +161,14 @@ impl Trial {
     /// A crash at the right moment would make that a loss, which is the better answer.
     fn is_only_at_risk(&self) -> bool {
         matches!(&self.run.violations[..], [only] if only.check == AT_RISK.name)
+    }
+
+    /// The known bug of its library and the remedy, if that is all that has gone wrong.
+    fn library_bug(&self) -> Option<String> {
+        let report = self.report();
+        let has_only_stalled = self.run.violations.iter().all(|it| it.check == RECOVERS.name);
+        let text = format!("{}. To mend: {}", report.reason.as_ref()?, report.remedy.as_ref()?);
+        (report.is_stalled_by_library && has_only_stalled).then_some(text)
     }
 
     fn has_worked(&self) -> bool {
@@ -339,6 +352,9 @@ impl Searcher<'_> {
                 return (PointOutcome::NotTried, None);
             };
             done.fetch_add(1, Relaxed);
+            if !self.options.denies_known && trial.library_bug().is_some() {
+                return (PointOutcome::StalledByLibrary, Some(trial));
+            }
             if trial.is_only_at_risk() {
                 end.fetch_min(index.max(worst_crashes), Relaxed);
             } else if trial.run.verdict == Verdict::Fail {
@@ -352,11 +368,25 @@ impl Searcher<'_> {
                     .then_some(trial),
             )
         });
+        self.conclude(first, points, results)
+    }
 
+    /// Answers with the worst run. `results` has a run for each point that has not passed.
+    fn conclude(
+        mut self,
+        first: Trial,
+        points: Vec<Point>,
+        results: Vec<(PointOutcome, Option<Trial>)>,
+    ) -> Search {
         let mut tried = Vec::new();
         let mut candidates = vec![(first, None)];
         for (Point { title, .. }, (outcome, trial)) in points.into_iter().zip(results) {
-            candidates.extend(trial.map(|trial| (trial, Some(title.clone()))));
+            if outcome == PointOutcome::StalledByLibrary {
+                let bug = trial.and_then(|it| it.library_bug());
+                self.notes.extend(bug.filter(|it| !self.notes.contains(it)));
+            } else {
+                candidates.extend(trial.map(|trial| (trial, Some(title.clone()))));
+            }
             tried.push(TriedPoint { title, outcome });
         }
         let worst = candidates
@@ -383,9 +413,18 @@ impl Searcher<'_> {
         } else {
             let once = if application.is_exactly_once { "exactly once" } else { "at least once" };
             let order = if application.is_in_order { ", in order" } else { "" };
-            let has_skipped = points.iter().any(|it| it.outcome == PointOutcome::Skipped);
-            let scope = if has_skipped { " at the points that were not skipped" } else { "" };
-            format!("{name} kept its promise{scope}: {once}{order}")
+            let has = |outcome| points.iter().any(|it| it.outcome == outcome);
+            let but = if has(PointOutcome::StalledByLibrary) {
+                "; but a known bug of its client library can stall it: see --deny-known"
+            } else {
+                ""
+            };
+            let scope = if has(PointOutcome::Skipped) {
+                " at the points that were not skipped"
+            } else {
+                ""
+            };
+            format!("{name} kept its promise{scope}: {once}{order}{but}")
         };
         if verdict == Verdict::Pass {
             self.note_limits_of_pass(&trial.report().client, !points.is_empty());
