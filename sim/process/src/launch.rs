@@ -50,6 +50,7 @@ pub struct Launch {
     pub ports: Ports,
     /// Decides the order of threads, random numbers and the process id on the simulated clock.
     pub seed: u64,
-    /// On the simulated clock: how long the work before its first `rehearsal: done` takes.
+    /// On the simulated clock: how long the work before its first `rehearsal: done` takes. Later
+    /// work then takes a moment. With `None`, nothing can come between the work and its report.
     pub first_report_delay: Option<Duration>,
 }

@@ -38,8 +38,8 @@ pub struct Journal {
     pub(crate) commits_in_doubt: Vec<Commit>,
     /// By partition of its input: the last offset that it has put into a transaction.
     pub(crate) transactional_offsets: BTreeMap<i32, Offset>,
-    /// The process that has first received each input batch, by partition and base offset.
-    pub(crate) first_readers: BTreeMap<(i32, Offset), usize>,
+    /// The processes that have received each input batch, by partition and base offset.
+    pub(crate) readers: BTreeMap<(i32, Offset), Vec<usize>>,
     pub(crate) has_asked_for_log_end: bool,
     /// Whether it has written to a topic that is not judged.
     pub(crate) has_other_output: bool,

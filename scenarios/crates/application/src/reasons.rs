@@ -104,7 +104,7 @@ fn of_writes(id: &str, journal: &Journal) -> Option<Reason> {
         ),
         _ if has_failed(last) && has_gone_on => reason(
             format!("{sent}, {}, and went on without sending it again", answer_to(last)),
-            "allow retries, and do not ignore a delivery error: send again, or do not commit",
+            "allow retries; after a delivery error or a flush that has timed out, do not go on",
         ),
         _ => return None,
     })
@@ -116,19 +116,22 @@ pub fn lost_result(lost: &[&InputRecord], topic: &str, journal: &Journal) -> Rea
     if let Some(reason) = of_writes(id, journal) {
         return reason;
     }
-    let first_reader = journal.first_readers.get(&(first.partition, first.batch));
-    if first_reader.is_none() && journal.has_asked_for_log_end {
-        let text = format!("no process fetched record {id}: one started at the end of the log");
+    let readers = journal.readers.get(&(first.partition, first.batch)).cloned().unwrap_or_default();
+    let commits = journal.commits.iter().chain(&journal.commits_in_doubt);
+    let commit = commits.filter(|it| first.is_before(it)).min_by_key(|it| it.sent_at);
+    let successor = commit.map_or(journal.processes.len() - 1, |it| it.process);
+    if journal.has_asked_for_log_end && !readers.contains(&successor) {
+        let node = &journal.processes[successor].node;
+        let text = format!("{node} started at the end of the log, behind record {id}");
         return reason(text, "auto.offset.reset=earliest");
     }
-    let commits = journal.commits.iter().chain(&journal.commits_in_doubt);
-    let Some(commit) = commits.filter(|it| first.is_before(it)).min_by_key(|it| it.sent_at) else {
+    let Some(commit) = commit else {
         let text = format!("it went on after record {id} without a result for it");
         return Reason { text, remedy: None };
     };
     let process = &journal.processes[commit.process];
     let has_tried = journal.writes_of(id).iter().any(|it| it.process == commit.process);
-    if !has_tried && first_reader.is_some_and(|it| *it != commit.process) {
+    if !has_tried && readers.first().is_some_and(|it| *it != commit.process) {
         let text = format!(
             "an earlier process read record {id}, and neither finished nor committed it; {} wrote \
              no result for it either, and committed past it at {}",
@@ -168,12 +171,13 @@ pub fn early_commit(
         pluralize(covered.count() as u64, "result before it was", "results before it were"),
     );
     if !journal.effects.is_empty() {
-        return reason(
-            text,
-            "commit only what it has reported as done, with enable.auto.commit=false",
-        );
+        return reason(text, "commit only what it has reported as done, and nothing automatically");
     }
-    reason(text, "commit only after the results are acknowledged, with enable.auto.commit=false")
+    reason(
+        text,
+        "commit only after the results are acknowledged: not automatically (enable.auto.commit), \
+         nor on the way out, nor after a flush that has timed out",
+    )
 }
 
 /// For a record that this process has announced.

@@ -210,7 +210,7 @@ impl WireReader {
                             record_batch::split_batches(&data.records).unwrap_or_default();
                         for (header, _) in batches {
                             let batch = (data.partition, header.base_offset);
-                            journal.first_readers.entry(batch).or_insert(self.process);
+                            journal.readers.entry(batch).or_default().push(self.process);
                         }
                     }
                 }

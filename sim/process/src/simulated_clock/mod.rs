@@ -62,7 +62,8 @@ struct SimulatedClock {
     ports: Vec<u16>,
     rng: Rng,
     requests: u32,
-    first_report_delay: Option<Duration>,
+    /// For the next report.
+    report_delay: Duration,
 }
 
 pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
@@ -92,7 +93,7 @@ pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
         ports: launch.ports.numbers().to_vec(),
         rng,
         requests: 0,
-        first_report_delay: launch.first_report_delay,
+        report_delay: launch.first_report_delay.unwrap_or_default(),
     };
     Ok(State::Running(group, Box::new(clock)))
 }
@@ -172,14 +173,18 @@ impl SimulatedClock {
                 RequestKind::Kill => watchdog::wait_until_dead(request.value as u32).map(|()| 0)?,
                 RequestKind::SimulatedPid => self.simulated_pid(request.value),
                 RequestKind::RealPid => self.real_pid(request.value),
-                RequestKind::Report => {
-                    self.first_report_delay.take().unwrap_or(REPORT_DELAY).as_micros().cast_signed()
-                }
+                RequestKind::Report => self.next_report_delay().as_micros().cast_signed(),
                 RequestKind::Escape => return Err(Escape(text)),
             };
             member.control.reply(Reply { value, ..clocks });
         }
         Ok(Turn::Exited)
+    }
+
+    fn next_report_delay(&mut self) -> Duration {
+        let delay = self.report_delay;
+        self.report_delay = delay.min(REPORT_DELAY);
+        delay
     }
 
     fn connect(&self, port: i64, connections: &mut Connections) -> Result<(), Escape> {

@@ -372,9 +372,9 @@ impl ApplicationRun {
         let mut judgement =
             verdict::judge(&self.site.application, &self.site.journal.borrow(), &ending);
         if self.has_stalled && judgement.violations.is_empty() && judgement.undecided.is_empty() {
-            judgement
-                .undecided
-                .push("the last records had no results until the program was stopped".to_owned());
+            let why = "the last records had no results until the program got SIGTERM. Does it wait \
+                for a full batch or for a lock, or keep its lines in a buffer?";
+            judgement.undecided.push(why.to_owned());
         }
         judgement
     }

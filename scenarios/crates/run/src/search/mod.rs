@@ -326,6 +326,7 @@ impl Searcher<'_> {
         if has_rebalances {
             points.add_rebalances();
         }
+        points.add_interrupted_backlogs(has_rebalances);
         Api::ALL.iter().for_each(|api| points.add_request_faults(*api));
         points.add_lost_nodes();
         (points.all, worst_crashes)
@@ -455,6 +456,10 @@ impl Searcher<'_> {
         if client.reads_committed == Some(false) && !had_aborted_input {
             let note = "it would also process aborted records: if its real input has \
                 transactions, test it with `transactional-input`";
+            self.notes.push(note.to_owned());
+        }
+        if client.acks.is_some_and(|acks| acks != -1) {
+            let note = "without acks=all, the loss of a leader can take acknowledged records";
             self.notes.push(note.to_owned());
         }
         if application.is_in_order && client.acks.is_some() && !client.is_idempotent {

@@ -126,13 +126,34 @@ impl<'a> Points<'a> {
         }
     }
 
+    /// The step comes while it works on batches, which at the usual rate have a single record.
+    fn add_backlog(&mut self, title: &str, step: Option<Step>) -> &mut Builder {
+        let first_fetch = request("Fetch").from(self.first_copy());
+        let point = self.add(title, step.map(|it| it.request(first_fetch).after("1s")));
+        point.application.set("records", BACKLOG);
+        point.application.set("rate", 10_000);
+        point
+    }
+
+    pub fn add_interrupted_backlogs(&mut self, has_rebalances: bool) {
+        if self.application.input.is_none() {
+            return;
+        }
+        let restart = stop(&self.first_copy()).lasting("2s");
+        self.add_backlog("restart it with SIGTERM in a backlog", Some(restart.clone()));
+        self.add_backlog("kill it in a backlog", Some(self.kill_program()));
+        if has_rebalances {
+            let copies = self.application.copies.max(2);
+            let title = format!("one of {copies} copies is restarted in a backlog");
+            self.add_backlog(&title, Some(restart)).application.set("copies", copies);
+        }
+    }
+
     pub fn add_inputs(&mut self) {
         if self.application.input.is_none() {
             return;
         }
-        let backlog = &mut self.add(format!("a backlog of {BACKLOG} records"), []).application;
-        backlog.set("records", BACKLOG);
-        backlog.set("rate", 10_000);
+        self.add_backlog(&format!("a backlog of {BACKLOG} records"), None);
         if self.application.is_exactly_once && !self.application.has_transactional_input {
             self.add("aborted transactions in its input", [])
                 .application
@@ -160,15 +181,19 @@ impl<'a> Points<'a> {
         self.add("its output is slow, and some batches are refused", refusals.chain([slow]));
     }
 
+    /// If that broker also has its offsets, the program may write the lost records again by luck.
+    /// So without acks=all, this is tried at several requests, which go to different brokers.
     pub fn add_lost_leader(&mut self) {
-        if self.application.output.is_some() {
-            let alone =
-                cut(ITS_BROKER, "brokers").request(self.request(Api::Produce)).lasting("5s");
+        let Some(acks) = self.client.acks else { return };
+        let first = self.client.output_requests.div_ceil(3 * u64::from(self.application.copies));
+        let tries = if acks == -1 { 1 } else { 6 };
+        for nth in first..first + tries {
+            let produce = self.request(Api::Produce).nth(nth);
+            let alone = cut(ITS_BROKER, "brokers").request(produce).lasting("5s");
             let killed = kill(ITS_BROKER).at("fault + 3s").lasting(BROKER_AWAY);
-            self.add(
-                "a leader of its output is cut from its followers, then killed",
-                [alone, killed],
-            );
+            let title =
+                format!("the leader for Produce {nth} is cut from its followers, then killed");
+            self.add(title, [alone, killed]);
         }
     }
 
