@@ -26,6 +26,8 @@ pub enum NotSimulated {
     TimestampLimits { settings: Vec<String> },
     /// These producers send records without keys while a broker is slow (KIP-794).
     AdaptivePartitioning { producers: Vec<String> },
+    /// A step upgrades all features of a release.
+    OtherFeatures,
 }
 
 impl fmt::Display for NotSimulated {
@@ -65,6 +67,10 @@ impl fmt::Display for NotSimulated {
                 f,
                 "limits of timestamps ({}): here no record is refused for its time",
                 first_names(settings, 3)
+            ),
+            Self::OtherFeatures => f.write_str(
+                "the upgrade of kraft.version, share.version and streams.version: since Kafka 4.1, \
+                 `--release-version` also makes a static quorum dynamic",
             ),
             Self::AdaptivePartitioning { producers } => write!(
                 f,

@@ -104,6 +104,13 @@ fn a_lost_response_repeats_a_result_on_both_clocks() {
 }
 
 #[test]
+fn a_program_that_outlasts_its_grace_period_is_started_again() {
+    let deaf = toy("").command(["sh", "-c", &format!("trap '' TERM; exec '{TOY}'")]).records(800);
+    let restart = stop("toy").request(request("Produce")).lasting("2s").best_effort(true);
+    assert_eq!(problems(&run(&scenario(deaf).step(restart))), "");
+}
+
+#[test]
 fn a_failure_shrinks_to_its_step() {
     let error = answer_error(request("Produce").nth(3), "KAFKA_STORAGE_ERROR");
     let scenario =

@@ -42,6 +42,7 @@ fn add_fault(plan: &mut Plan, kind: &ActionKind, undo: Option<&ActionKind>, numb
     let nodes: Vec<_> = plan.cluster_nodes().cloned().collect();
     let has_peers = matches!(kind, ActionKind::Latency { .. } | ActionKind::Loss { .. });
     let action = |kind: &ActionKind| Action {
+        change: None,
         kind: kind.clone(),
         targets: Selector::Nodes(vec![nodes[number % nodes.len()].clone()]),
         peers: has_peers.then(|| Selector::Nodes(nodes.clone())),

@@ -11,6 +11,7 @@ mod known_behaviours;
 mod lying_peers;
 mod measured;
 mod new_protocols;
+mod node_changes;
 mod nothing_is_silent;
 mod platforms;
 mod raft_simulation;

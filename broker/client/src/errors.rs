@@ -55,6 +55,9 @@ pub fn exception_class_and_message(code: i16) -> (&'static str, &'static str) {
             "LeaderNotAvailableException",
             "There is no leader for this topic-partition as we are in the middle of a leadership election.",
         ),
+        BROKER_ID_NOT_REGISTERED => {
+            ("BrokerIdNotRegisteredException", "The given broker ID was not registered.")
+        }
         NON_EMPTY_GROUP => ("GroupNotEmptyException", "The group is not empty."),
         GROUP_ID_NOT_FOUND => ("GroupIdNotFoundException", "The group id does not exist."),
         REQUEST_TIMED_OUT => ("TimeoutException", "The request timed out."),

@@ -109,8 +109,13 @@ pub enum KafkaClientEvent {
     /// A heartbeat was answered without an error. The session lasts for at least this long.
     HeartbeatAccepted { session_left: Duration },
     /// A request for a group was answered with this error code. `is_commit`: it was OffsetCommit.
-    /// `by` is the broker that the member takes for its coordinator.
-    GroupRequestRejected { group: Arc<str>, is_commit: bool, code: ErrorCode, by: Option<BrokerId> },
+    GroupRequestRejected {
+        group: Arc<str>,
+        is_commit: bool,
+        code: ErrorCode,
+        /// The broker that the member takes for its coordinator.
+        by: Option<BrokerId>,
+    },
     /// A fetch of the partition has succeeded without records. Not repeated within 100 ms.
     FetchedNothing { partition: TopicPartition },
     /// The partition could not be fetched, or its offset not be looked up. The consumer will retry.

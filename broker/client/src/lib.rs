@@ -238,6 +238,10 @@ pub enum Command {
     AddVoter { id: BrokerId, directory_id: Uuid, address: String },
     /// `kafka-metadata-quorum remove-controller`
     RemoveVoter { id: BrokerId },
+    /// `kafka-features upgrade`, with the new level of each feature.
+    UpgradeFeatures { levels: SortedMap<String, i16> },
+    /// `kafka-cluster unregister`
+    UnregisterBroker { id: BrokerId },
 }
 
 /// A Kafka client.

@@ -94,7 +94,7 @@ impl ChannelManager {
         Self {
             epoch: Some(epoch),
             client_id: config.id.to_string(),
-            versions: ApiVersionRanges::for_release(config.release),
+            versions: ApiVersionRanges::for_release(config.inter_node_release),
             timeout: config.controller_socket_timeout,
             repeats_requests: true,
             channels: SortedMap::new(),
@@ -114,7 +114,7 @@ impl ChannelManager {
     }
 
     pub fn for_controller_registration(config: &KafkaConfig) -> Self {
-        let versions = ApiVersionRanges::for_controller(config.release);
+        let versions = ApiVersionRanges::for_controller(config.inter_node_release);
         Self { epoch: None, versions, ..Self::for_controller(config, ControllerEpoch::default()) }
     }
 

@@ -37,6 +37,9 @@ pub enum Fault {
     Restart { node: NodeId },
     /// Empties a node's disk, as if it had been replaced. The node should be down.
     Wipe { node: NodeId },
+    /// The host has another IP address. For `cached_for`, its names still lead the processes that
+    /// run now to the old one, where nothing answers. Its nodes should be down.
+    NewAddress { host: HostId, cached_for: Duration },
     /// Packets are lost in this direction.
     Cut { from: HostId, to: HostId },
     /// Ends a cut.

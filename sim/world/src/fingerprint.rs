@@ -206,6 +206,9 @@ impl Fingerprint {
                 (18, [node.0.into(), per_input.as_micros(), *per_byte_nanos, 0])
             }
             Fault::CorruptPacket { from, to } => (19, [from.0.into(), to.0.into(), 0, 0]),
+            Fault::NewAddress { host, cached_for } => {
+                (20, [host.0.into(), cached_for.as_micros(), 0, 0])
+            }
         };
         self.numbers(code, values);
     }

@@ -78,6 +78,12 @@ struct Listener {
 pub(crate) struct Host {
     pub(crate) name: Arc<str>,
     pub(crate) powered: bool,
+    /// A connection to it that is begun before this time goes to a former address, µs.
+    pub(crate) address_known_from: u64,
+    /// When it has got its address, µs.
+    pub(crate) address_since: u64,
+    /// When its last process has started, with no names in its cache, µs.
+    pub(crate) cache_emptied_at: u64,
     /// By the other host. A link is created when it is first used: most pairs of clients never
     /// talk.
     links: Vec<Option<Box<Link>>>,
@@ -192,6 +198,9 @@ impl Network {
         self.hosts.push(Host {
             name: spec.name.into(),
             powered: true,
+            address_known_from: 0,
+            address_since: 0,
+            cache_emptied_at: 0,
             links: Vec::new(),
             link_speed: self.link_speed,
             networks,
@@ -270,6 +279,13 @@ impl Network {
         self.can_deliver(from, to)
             && self.used_link(from, to).is_none_or(|link| !link.corrupt_next)
             && self.can_deliver(to, from)
+    }
+
+    /// Whether a connection that `from` begins at this time goes to an address that `to` has left.
+    pub(crate) fn leads_to_old_address(&self, from: u32, to: u32, begun_at: u64) -> bool {
+        let to = &self.hosts[to as usize];
+        begun_at < to.address_known_from
+            && self.hosts[from as usize].cache_emptied_at < to.address_since
     }
 
     pub(crate) fn share_network(&self, a: u32, b: u32) -> bool {

@@ -275,6 +275,17 @@ impl Tcp {
         })
     }
 
+    /// Whether a process still waits for an answer from a former address of a host.
+    pub(crate) fn is_connecting_to_old_address(&self, node: u32, host: u32) -> bool {
+        self.conns[node as usize].iter().filter(|id| **id != NO_SOCKET).any(|id| {
+            let Connection { connect, sockets: [own, peer], .. } =
+                &self.connections.connections[*id as usize / 2];
+            own.state == TcpState::SynSent
+                && peer.host == host
+                && self.network.leads_to_old_address(own.host, host, connect.started_at)
+        })
+    }
+
     /// Removes the connection from those that the machine knows.
     pub(crate) fn take_socket(&mut self, node: u32, conn: Conn) -> Option<SocketId> {
         let id = self.socket_of(node, conn)?;
@@ -472,7 +483,11 @@ impl Tcp {
     /// The SYN reaches the other host, which answers if it is on.
     pub(crate) fn syn_arrived(&mut self, id: SocketId, generation: u32, queue: &mut Queue) {
         let (from, to) = self.hosts_of(id);
-        if self.is_connecting(id, generation) && self.network.can_deliver(from, to) {
+        let begun_at = self.connections.connect(id).started_at;
+        if self.is_connecting(id, generation)
+            && self.network.can_deliver(from, to)
+            && !self.network.leads_to_old_address(from, to, begun_at)
+        {
             let at = self.network.link(to, from).arrival_time(0, queue.now());
             queue.push(at, QueuedEvent::SynAck { socket: id, generation });
         }
@@ -607,6 +622,7 @@ impl Tcp {
         queue: &mut Queue,
     ) -> Option<NodeInput> {
         let TcpSegment { mut bytes, cause, .. } = segment;
+        let begun_at = self.connections.connect(id).started_at;
         let (socket, peer) = self.connections.ends(id);
         match peer.state {
             TcpState::Established => {
@@ -622,7 +638,8 @@ impl Tcp {
             }
             TcpState::FinWait => self.reset(id ^ 1, cause, queue),
             TcpState::Closed | TcpState::SynSent => {
-                if socket.state != TcpState::Closed {
+                let has_moved = begun_at < self.network.hosts[peer.host as usize].address_since;
+                if socket.state != TcpState::Closed && !has_moved {
                     self.send_reset(id ^ 1, cause, queue);
                 }
             }

@@ -280,6 +280,7 @@ impl<M: Machine> World<M> {
             | Fault::Disk { node, .. }
             | Fault::Clock { node, .. }
             | Fault::ServiceTime { node, .. } => self.node(*node).would_change(fault),
+            Fault::NewAddress { .. } => true,
             of_link => network.would_change(of_link),
         }
     }
@@ -342,6 +343,19 @@ impl<M: Machine> World<M> {
     /// packet in a thousand is lost.
     pub fn has_good_link(&self, a: HostId, b: HostId) -> bool {
         self.reachable(a, b) && self.state.tcp.network.is_healthy(a.0, b.0)
+    }
+
+    /// Whether `from` looks for `to` at a former address: the name is still cached, or an attempt
+    /// to connect from that time has not ended.
+    pub fn has_old_address(&self, from: NodeId, to: NodeId) -> bool {
+        let tcp = &self.state.tcp;
+        let host = self.node(to).host;
+        tcp.network.hosts[host as usize].address_known_from > 0
+            && (tcp.network.leads_to_old_address(
+                self.node(from).host,
+                host,
+                self.state.queue.now(),
+            ) || tcp.is_connecting_to_old_address(from.0, host))
     }
 
     /// The node that listens at `address` as `from` understands it, and the name of its listener.

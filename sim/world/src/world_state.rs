@@ -178,7 +178,9 @@ impl WorldState {
     /// Starts a process. The caller creates its machine.
     pub(crate) fn start_process(&mut self, node: u32) -> ProcessStart {
         let node = &mut self.nodes[node as usize];
-        self.tcp.network.hosts[node.host as usize].powered = true;
+        let host = &mut self.tcp.network.hosts[node.host as usize];
+        host.powered = true;
+        host.cache_emptied_at = self.queue.now();
         node.start(&mut self.queue)
     }
 
@@ -214,6 +216,11 @@ impl WorldState {
             | Fault::Clock { node, .. }
             | Fault::ServiceTime { node, .. } => {
                 self.nodes[node.0 as usize].apply(fault, &mut self.queue);
+            }
+            Fault::NewAddress { host, cached_for } => {
+                let host = &mut self.tcp.network.hosts[host.0 as usize];
+                host.address_since = self.queue.now();
+                host.address_known_from = self.queue.now().saturating_add(cached_for.as_micros());
             }
             of_link => self.tcp.network.apply(of_link),
         }

@@ -26,6 +26,7 @@ use kafka_wire::messages::describe_topic_partitions_request::{Cursor, TopicReque
 use kafka_wire::messages::elect_leaders_request::TopicPartitions;
 use kafka_wire::messages::incremental_alter_configs_request as incremental;
 use kafka_wire::messages::metadata_request::MetadataRequestTopic;
+use kafka_wire::messages::update_features_request::FeatureUpdateKey;
 use kafka_wire::release::{ElectionTool, KafkaRelease, ToolWording};
 use kafka_wire::{Request, Response, error};
 use machine::SortedMap;
@@ -116,6 +117,8 @@ impl CommandExecution {
                 "electPreferredLeaders"
             }
             (_, Command::ElectLeaders { .. }) => "electLeaders",
+            (_, Command::UpgradeFeatures { .. }) => "updateFeatures",
+            (_, Command::UnregisterBroker { .. }) => "unregisterBroker",
             _ => unreachable!("the others have tools of their own"),
         }
     }
@@ -170,7 +173,10 @@ impl CommandExecution {
             {
                 Call::DescribeCluster
             }
-            Command::ElectLeaders { .. } | Command::ReassignPartitions { .. } => Call::Execute,
+            Command::ElectLeaders { .. }
+            | Command::ReassignPartitions { .. }
+            | Command::UpgradeFeatures { .. }
+            | Command::UnregisterBroker { .. } => Call::Execute,
             _ => Call::ListTopics,
         })
     }
@@ -302,6 +308,18 @@ impl CommandExecution {
                 let groups = vec![m::GroupId(text(group))];
                 m::DeleteGroupsRequest::default().with_groups_names(groups).into()
             }
+            Command::UpgradeFeatures { levels } => {
+                let updates = levels.iter().map(|(name, level)| {
+                    FeatureUpdateKey::default()
+                        .with_feature(text(name))
+                        .with_max_version_level(*level)
+                });
+                let request = m::UpdateFeaturesRequest::default().with_timeout_ms(timeout_ms);
+                request.with_feature_updates(updates.collect()).into()
+            }
+            Command::UnregisterBroker { id } => {
+                m::UnregisterBrokerRequest::default().with_broker_id(*id).into()
+            }
             Command::DescribeQuorum
             | Command::AddVoter { .. }
             | Command::RemoveVoter { .. }
@@ -357,6 +375,14 @@ impl CommandExecution {
                 return NextAction::Call(Call::Execute);
             }
             (_, Response::FindCoordinator(response)) => Some((response.error_code, None)),
+            (_, Response::UnregisterBroker(response)) => Some((response.error_code, None)),
+            (_, Response::UpdateFeatures(response)) => {
+                let mut results =
+                    response.results.into_iter().map(|one| (one.error_code, one.error_message));
+                results
+                    .find(|(code, _)| *code != error::NONE)
+                    .or(Some((response.error_code, response.error_message)))
+            }
             (_, Response::DeleteGroups(response)) => {
                 response.results.first().map(|one| (one.error_code, None))
             }
@@ -606,6 +632,8 @@ pub fn summary(command: &Command) -> String {
     match command {
         Command::CreateTopic { topic, .. } => format!("create topic {topic}"),
         Command::DeleteGroup { group } => format!("delete group {group}"),
+        Command::UpgradeFeatures { .. } => "upgrade features".into(),
+        Command::UnregisterBroker { id } => format!("unregister broker {id}"),
         Command::ReadBack => "read everything back".into(),
         Command::DescribeQuorum => "describe the quorum".into(),
         Command::AddVoter { id, .. } => format!("add controller {id} to the voters"),

@@ -122,6 +122,11 @@ pub fn success_output(command: &Command, release: &'static KafkaRelease) -> Stri
     match (command, release.tools.wording) {
         (Command::CreateTopic { .. }, ToolWording::Terse) => String::new(),
         (Command::CreateTopic { topic, .. }, _) => format!("Created topic {topic}.\n"),
+        (Command::UnregisterBroker { id }, _) => format!("Broker {id} is no longer registered.\n"),
+        (Command::UpgradeFeatures { levels }, _) => levels
+            .iter()
+            .map(|(name, level)| format!("{name} was upgraded to {level}.\n"))
+            .collect(),
         (Command::DeleteGroup { group }, _) => {
             format!("Deletion of requested consumer groups ('{group}') was successful.\n")
         }
@@ -249,7 +254,14 @@ pub fn failure_output(
             "Error: Deletion of some consumer groups failed:\n\
              * Group '{group}' could not be deleted due to: {thrown}\n"
         ),
-        Command::DescribeQuorum
+        Command::UpgradeFeatures { levels } => {
+            let line =
+                |(name, level)| format!("Could not upgrade {name} to {level}. {}\n", error.message);
+            let lines: String = levels.iter().map(line).collect();
+            format!("{lines}{0} out of {0} operation(s) failed.\n", levels.len())
+        }
+        Command::UnregisterBroker { .. }
+        | Command::DescribeQuorum
         | Command::AddVoter { .. }
         | Command::RemoveVoter { .. }
         | Command::ReadBack => thrown,

@@ -202,6 +202,9 @@ pub struct KafkaConfig {
     pub transaction: TransactionConfig,
     /// `log.segment.bytes`, `min.insync.replicas`, …
     pub topic_defaults: TopicConfig,
+    /// Not a key of Kafka: the release in whose versions it sends requests to other nodes. After an
+    /// upgrade that is still its first one, which stands in for asking them with ApiVersions.
+    pub inter_node_release: &'static KafkaRelease,
     /// Not a key of Kafka: a starting broker replaces a registration of its id. Only for a process
     /// that knows that the registered broker no longer runs.
     pub replaces_registration: bool,

@@ -570,6 +570,7 @@ impl BrokerProperties {
             group: self.group_config(),
             transaction: self.transaction_config(),
             topic_defaults: self.topic_defaults(),
+            inter_node_release: self.release,
             replaces_registration: false,
             applies_record_configs: false,
             sasl: None,

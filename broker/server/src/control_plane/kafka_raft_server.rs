@@ -227,6 +227,11 @@ impl KafkaRaftServer {
             is_busy = true;
             if let Err(reason) = self.handle_raft_output(&output, &mut delta, cx) {
                 self.broker.exit(1, &format!("Error loading metadata log record: {reason}"), cx);
+            } else if delta.has_features
+                && let Some(level) = self.fatal_metadata_version()
+            {
+                let reason = format!("No MetadataVersion with feature level {level}");
+                self.broker.exit(1, &reason, cx);
             } else if let Some(controller) = &mut self.controller {
                 controller.on_raft_output(&output, &self.image, &mut self.raft, cx);
             }
@@ -241,6 +246,14 @@ impl KafkaRaftServer {
             self.publisher.publish(delta, &self.image, &mut self.broker, cx);
         }
         is_busy
+    }
+
+    /// A controller dies of a level that its release does not know. A mere broker only logs that,
+    /// and exits when it has not been registered in time.
+    fn fatal_metadata_version(&self) -> Option<i16> {
+        let (_, latest) = self.broker.config.release.kraft().metadata_versions;
+        let level = *self.image.features.get(kraft::controller::METADATA_VERSION)?;
+        (self.roles.controller && level > latest).then_some(level)
     }
 
     /// `FeaturesPublisher`

@@ -38,7 +38,7 @@ impl NodeToControllerChannelManager {
     pub fn new(config: &KafkaConfig, retry_timeout: Option<Duration>) -> Self {
         let timeout = config.controller_socket_timeout;
         Self {
-            versions: ApiVersionRanges::for_release(config.release),
+            versions: ApiVersionRanges::for_release(config.inter_node_release),
             retry_timeout,
             request_timeout: retry_timeout.map_or(timeout, |retry| retry.min(timeout)),
             queue: VecDeque::new(),

@@ -3,7 +3,8 @@
 use kafka_wire::messages as m;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{Api, ApiError};
-use kraft::controller::{MetadataWriter, feature_level_record};
+use kraft::controller::{MetadataWriter, feature_level_record, write_elr_safety_records};
+use kraft::metadata::{ELR_FEATURE, MetadataRecord};
 use m::update_features_response::UpdatableFeatureResult;
 
 use crate::admin::error_and_message;
@@ -18,8 +19,12 @@ pub fn update_features(
 ) -> Result<m::UpdateFeaturesResponse, ApiError> {
     let mut response = m::UpdateFeaturesResponse::default().with_error_message(None);
     let mut records = Vec::new();
-    for update in &request.feature_updates {
-        let outcome = feature_level_record(metadata, update, kraft_version);
+    // The order of Java's hash map decides which error is told.
+    let mut updates: Vec<_> = request.feature_updates.iter().collect();
+    updates.sort_by_key(|it| it.feature.as_str() == ELR_FEATURE);
+    for update in updates {
+        let outcome =
+            feature_level_record(metadata, update, &request.feature_updates, kraft_version);
         if let Err(ApiError { code, message }) = &outcome
             && release.has_api(Api::UpdateFeatures, 2)
         {
@@ -36,6 +41,9 @@ pub fn update_features(
         records.extend(outcome.ok().flatten());
     }
     if !request.validate_only {
+        if records.contains(&MetadataRecord::feature_level(ELR_FEATURE, 1)) {
+            write_elr_safety_records(metadata);
+        }
         records.into_iter().for_each(|record| metadata.write(record));
     }
     Ok(response)

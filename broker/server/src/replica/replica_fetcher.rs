@@ -146,7 +146,7 @@ enum FetcherRequest {
 
 impl ReplicaFetcher {
     pub fn new(config: Arc<KafkaConfig>) -> Self {
-        let supported = ApiVersionRanges::for_release(config.release);
+        let supported = ApiVersionRanges::for_release(config.inter_node_release);
         let sends_epochs = config.mechanisms.fetch_fencing != FetchFencing::Off;
         let latest = |api, without_epochs| match supported.latest(api) {
             latest if sends_epochs => latest,

@@ -1,6 +1,6 @@
 //! Feature levels (KIP-584, KIP-778): those that a version supports, those with which it begins a
 //! new log (`ActivationRecordsGenerator`), and their changes (`FeatureControlManager`). Only the
-//! levels of the coordinators' features can be changed.
+//! features of the coordinators can be downgraded, and `kraft.version` cannot be changed.
 
 use kafka_wire::messages::update_features_request::FeatureUpdateKey;
 use kafka_wire::release::KafkaRelease;
@@ -13,9 +13,12 @@ use crate::metadata::{
     SupportedFeature, ZkMigrationStateRecord,
 };
 
-pub(super) const METADATA_VERSION: &str = "metadata.version";
+pub const METADATA_VERSION: &str = "metadata.version";
 /// Its level is in the control records of the quorum, not in the image.
 pub const KRAFT_VERSION: &str = "kraft.version";
+
+/// 4.0-IV1, whose records of partitions have the ELR.
+const METADATA_VERSION_WITH_ELR: i16 = 23;
 
 /// `FeatureUpdate.UpgradeType`
 const UPGRADE: i8 = 1;
@@ -40,32 +43,52 @@ pub fn supported_features(release: &'static KafkaRelease) -> Vec<SupportedFeatur
     features
 }
 
+/// The levels that a new cluster of this release has.
+pub fn default_features(release: &'static KafkaRelease, has_elr: bool) -> Vec<(&'static str, i16)> {
+    let kraft = release.kraft();
+    let mut levels = vec![(METADATA_VERSION, kraft.metadata_versions.1)];
+    levels.extend(has_elr.then_some((ELR_FEATURE, 1)));
+    levels.extend(kraft.coordinator_features);
+    levels
+}
+
+/// The ELR is only safe if the controller and all leaders use the same `min.insync.replicas`. It is
+/// that of the controller's file, whatever the brokers have had
+/// (`ConfigurationControlManager.maybeGenerateElrSafetyRecords`).
+pub fn write_elr_safety_records(metadata: &mut MetadataWriter) {
+    let record = |broker: &str, value| {
+        MetadataRecord::config(BROKER_RESOURCE, broker, MIN_INSYNC_REPLICAS, value)
+    };
+    let own = metadata.config.min_insync_replicas.to_string();
+    if !metadata.image().cluster_config.contains_key(MIN_INSYNC_REPLICAS) {
+        metadata.write(record("", Some(&own)));
+    }
+    for (broker, config) in metadata.image().broker_configs.clone() {
+        if config.contains_key(MIN_INSYNC_REPLICAS) {
+            metadata.write(record(&broker.to_string(), None));
+        }
+    }
+}
+
 pub(super) fn write_bootstrap_records(metadata: &mut MetadataWriter) {
     let config = metadata.config.clone();
     let has_elr = config.mechanisms.eligible_leader_replicas == EligibleLeaderReplicas::On;
     let name = Some("Bootstrap records".to_owned());
     metadata.write(MetadataRecord::BeginTransaction(BeginTransactionRecord { name }));
-    let kraft = config.release.kraft();
-    let (_, latest) = kraft.metadata_versions;
-    metadata.write(MetadataRecord::feature_level(METADATA_VERSION, latest));
-    if has_elr {
-        metadata.write(MetadataRecord::feature_level(ELR_FEATURE, 1));
-    }
-    for (name, level) in kraft.coordinator_features {
-        metadata.write(MetadataRecord::feature_level(name, *level));
+    for (name, level) in default_features(config.release, has_elr) {
+        metadata.write(MetadataRecord::feature_level(name, level));
     }
     if config.release.has_zookeeper {
         metadata.write(MetadataRecord::ZkMigrationState(ZkMigrationStateRecord::default()));
     }
-    // The ELR is only safe if the controller and all leaders use the same value.
     if has_elr {
-        let value = Some(&*config.min_insync_replicas.to_string());
-        metadata.write(MetadataRecord::config(BROKER_RESOURCE, "", MIN_INSYNC_REPLICAS, value));
+        write_elr_safety_records(metadata);
     }
     metadata.write(MetadataRecord::EndTransaction(EmptyRecord {}));
 }
 
-/// The record for an update; `None` if the feature has that level already.
+/// The record for an update; `None` if the feature has that level already. `all` are the updates of
+/// its request.
 ///
 /// # Errors
 /// A node does not support the level, the direction is not the one that the update names, or the
@@ -73,6 +96,7 @@ pub(super) fn write_bootstrap_records(metadata: &mut MetadataWriter) {
 pub fn feature_level_record(
     metadata: &MetadataWriter,
     update: &FeatureUpdateKey,
+    all: &[FeatureUpdateKey],
     kraft_version: i16,
 ) -> Result<Option<MetadataRecord>, ApiError> {
     let name = update.feature.as_str();
@@ -85,6 +109,12 @@ pub fn feature_level_record(
     let current = if name == KRAFT_VERSION { kraft_version } else { finalized };
     let is_upgrade = update.upgrade_type == UPGRADE && !update.allow_downgrade;
     let changeable = metadata.config.release.kraft().coordinator_features;
+    let proposed = all.iter().find(|it| it.feature.as_str() == METADATA_VERSION);
+    let metadata_version = proposed.map(|it| it.max_version_level).or(metadata
+        .image()
+        .features
+        .get(METADATA_VERSION)
+        .copied());
     if !(UPGRADE..=UNSAFE_DOWNGRADE).contains(&update.upgrade_type) {
         refuse("The controller does not support the given upgrade type.")
     } else if level < 0 {
@@ -100,7 +130,14 @@ pub fn feature_level_record(
         refuse("Can't downgrade to a newer version.")
     } else if level == current {
         Ok(None)
-    } else if changeable.iter().any(|(feature, _)| *feature == name) {
+    } else if name == ELR_FEATURE && metadata_version < Some(METADATA_VERSION_WITH_ELR) {
+        refuse(&format!(
+            "{name} could not be set to {level} because it depends on {METADATA_VERSION} level \
+             {METADATA_VERSION_WITH_ELR}"
+        ))
+    } else if is_upgrade && name != KRAFT_VERSION
+        || changeable.iter().any(|(feature, _)| *feature == name)
+    {
         Ok(Some(MetadataRecord::feature_level(name, level)))
     } else {
         refuse("Changing this feature is not simulated.")
@@ -113,7 +150,8 @@ fn reason_not_supported(metadata: &MetadataWriter, name: &str, level: i16) -> Op
     let image = metadata.image();
     let mut nodes = vec![("Local controller", metadata.config.node_id, &own)];
     nodes.extend(image.brokers.iter().map(|(id, node)| ("Broker", *id, &node.features)));
-    nodes.extend(image.controllers.iter().map(|(id, node)| ("Controller", *id, &node.features)));
+    let others = image.controllers.iter().filter(|(id, _)| **id != metadata.config.node_id);
+    nodes.extend(others.map(|(id, node)| ("Controller", *id, &node.features)));
     nodes.into_iter().find_map(|(role, id, features)| {
         let Some(feature) = features.iter().find(|feature| feature.name == name) else {
             return (level > 0).then(|| format!("{role} {id} does not support this feature."));

@@ -21,6 +21,9 @@ pub use cluster_control_manager::{
     allocate_producer_ids, register_controller, unregister_controller,
 };
 pub use controller_event::{BrokerIds, ControllerEvent, StateChangeReason};
-pub use feature_control_manager::{KRAFT_VERSION, feature_level_record, supported_features};
+pub use feature_control_manager::{
+    KRAFT_VERSION, METADATA_VERSION, default_features, feature_level_record, supported_features,
+    write_elr_safety_records,
+};
 pub use metadata_writer::{MetadataChange, MetadataWriter, QuorumControllerConfig};
 pub use quorum_controller::QuorumController;

@@ -593,6 +593,11 @@ impl KafkaRaftClient {
             let error_code = error::INCONSISTENT_CLUSTER_ID;
             return Some(VoteResponse { error_code, ..Default::default() });
         }
+        // Kafka's sender learns this from ApiVersions, without sending the request.
+        if body.partition.0.as_ref()?.pre_vote && !self.quorum.has_pre_vote() {
+            let error_code = error::UNSUPPORTED_VERSION;
+            return Some(VoteResponse { error_code, ..Default::default() });
+        }
         let vote = self.vote(body.voter_id, body.partition.0?, cx);
         let error_code = vote.err().unwrap_or(error::NONE);
         let vote_granted = vote == Ok(true);
@@ -663,6 +668,12 @@ impl KafkaRaftClient {
         response: VoteResponse,
         cx: &mut RaftContext<'_>,
     ) -> ResponseResult {
+        if response.error_code == error::UNSUPPORTED_VERSION
+            && let EpochState::Prospective(votes) = &mut self.quorum.state
+        {
+            votes.has_voter_without_pre_vote = true;
+            return Ok(());
+        }
         let VoteResult { error_code, leader_id, leader_epoch, vote_granted } =
             response.partition.0.ok_or(response.error_code)?;
         let current = LeaderIdAndEpoch { leader_id, leader_epoch };

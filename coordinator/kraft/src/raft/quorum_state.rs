@@ -63,11 +63,17 @@ pub struct EpochElection {
     /// The number of elections in a row, with this one.
     retries: u32,
     is_backing_off: bool,
+    /// A voter has an older release, so the election begins at once (KIP-996).
+    pub has_voter_without_pre_vote: bool,
 }
 
 impl EpochElection {
     pub fn is_won(&self, voters: &VoterSet) -> bool {
         voters.has_majority(|id| self.granted.contains(&id))
+    }
+
+    fn may_stand(&self, voters: &VoterSet) -> bool {
+        self.is_won(voters) || self.has_voter_without_pre_vote
     }
 
     pub fn is_lost(&self, voters: &VoterSet) -> bool {
@@ -276,7 +282,7 @@ impl QuorumState {
         });
         match &mut self.state {
             EpochState::Leader(_) => None,
-            EpochState::Prospective(votes) if votes.is_won(voters) => {
+            EpochState::Prospective(votes) if votes.may_stand(voters) => {
                 Some(RaftTransition::Candidate)
             }
             EpochState::Prospective(votes) => {
@@ -441,7 +447,7 @@ impl QuorumState {
                 assert!(self.is_voter(log), "an observer cannot become a candidate");
                 assert!(role != RaftRole::Leader, "a leader cannot become a candidate");
                 let has_pre_votes =
-                    matches!(&self.state, EpochState::Prospective(votes) if votes.is_won(voters));
+                    matches!(&self.state, EpochState::Prospective(it) if it.may_stand(voters));
                 invariant!(
                     self.config.mechanisms,
                     has_pre_votes || !self.has_pre_vote() || voters.is_only_voter(self.local),

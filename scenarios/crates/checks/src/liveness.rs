@@ -4,6 +4,7 @@
 
 use broker::event::TransactionState;
 use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
+use kraft::controller::METADATA_VERSION;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use sim::world::NodeId;
 
@@ -341,7 +342,8 @@ declare_check! {
     /// knows its own registration.
     ///
     /// The limit: the failover of its previous incarnation, one request timeout between brokers,
-    /// and 10 s to load logs.
+    /// and 10 s to load logs. A broker whose release is too old for `metadata.version` is not
+    /// judged.
     BrokerRejoin {
         name: "broker-rejoins",
         rule: "A restarted broker registers and takes part again in time.",
@@ -371,6 +373,10 @@ impl Check for BrokerRejoin {
             }
         }
         for (index, broker) in kafka.brokers.iter().enumerate() {
+            let is_too_old = |max| kafka.metadata.features.get(METADATA_VERSION) > Some(&max);
+            if broker.metadata_version_max.is_some_and(is_too_old) {
+                continue;
+            }
             let name = &broker.name;
             let stable = stability.stable_for(broker.node, state).is_some_and(|one| one >= limit);
             let unregistered = !kafka.is_registered(broker.node);

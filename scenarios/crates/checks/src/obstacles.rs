@@ -52,6 +52,8 @@ pub enum Obstacle {
     ReplicaLag,
     /// The client cannot reach this node, which the cluster counts on.
     Unreachable(NodeId),
+    /// The client or a broker looks for this node at its former address.
+    OldAddress(NodeId),
     /// This node, its disk or its links are slow or broken.
     SlowNode(NodeId),
     /// The cluster is ready, and the client waits for a node that will not answer.
@@ -371,6 +373,11 @@ impl Survey<'_> {
             }));
         }
 
+        let running: Vec<_> = replicas.iter().filter(is_there).map(node).collect();
+        if let Some(moved) = self.sought_at_old_address(partition, client, &running) {
+            return Some(Obstacle::OldAddress(moved));
+        }
+
         let follows = |key: &&BrokerKey| {
             self.is_there(**key) && serving.is_none_or(|it| self.is_connected(node(&it), node(key)))
         };
@@ -432,6 +439,25 @@ impl Survey<'_> {
             involved.extend(partition.isr.iter().map(node));
         }
         self.slow_node(&involved)
+    }
+
+    /// The leader or the active controller, if enough replicas are `running` and its new address is
+    /// what keeps them or the client from it.
+    fn sought_at_old_address(
+        &self,
+        partition: &ObservedPartition,
+        client: NodeId,
+        running: &[NodeId],
+    ) -> Option<NodeId> {
+        let kafka = &self.history.kafka;
+        let needed = kafka.effective_min_isr(partition);
+        let is_sought = |node: &NodeId| {
+            running.iter().chain([&client]).any(|it| self.world.has_old_address(*it, *node))
+        };
+        let leader = partition.confirmed_leader.map(|key| kafka.broker(key).node);
+        let needs_controller = leader.is_none() || partition.isr.len() < needed;
+        let controller = kafka.controller_node().filter(|_| needs_controller);
+        leader.into_iter().chain(controller).find(is_sought).filter(|_| running.len() >= needed)
     }
 
     /// Whether a broker serves and keeps its session. One that is cut off from the quorum goes on
@@ -552,5 +578,8 @@ impl Survey<'_> {
 
 /// Whether peers learn of the fault only by a timeout.
 fn silences(kind: FaultKind) -> bool {
-    matches!(kind, FaultKind::Paused | FaultKind::PowerLoss | FaultKind::Cut(_))
+    matches!(
+        kind,
+        FaultKind::Paused | FaultKind::PowerLoss | FaultKind::Cut(_) | FaultKind::OldAddress
+    )
 }

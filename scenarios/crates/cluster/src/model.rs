@@ -262,6 +262,8 @@ pub struct Hardware {
     pub link_speed: u64,
     /// Bytes per second.
     pub disk_speed: u64,
+    /// For how long the name of a node leads to its old address.
+    pub dns_cache: Duration,
     /// How long a ZooKeeper process takes until it reads its configuration.
     pub zookeeper_start_time: StartTime,
     pub broker_start_time: StartTime,
@@ -288,6 +290,8 @@ impl Default for Hardware {
         Self {
             link_speed: 125_000_000,
             disk_speed: 200_000_000,
+            // `networkaddress.cache.ttl` of the JVM
+            dns_cache: seconds(30),
             zookeeper_start_time: StartTime::Restarts(seconds(1), seconds(2)),
             broker_start_time: StartTime::Restarts(seconds(2), seconds(5)),
             controller_start_time: StartTime::Restarts(seconds(2), seconds(4)),

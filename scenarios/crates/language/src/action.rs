@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `kill` `stop` `restart` `power-on` `pause` `resume` `power-loss` `wipe` | `nodes` or `hosts` |
 //! | `isolate` `rejoin` `force-standalone` | `nodes` or `hosts` |
+//! | `restart` `power-on` | also `kafka-version`, `kafka-config`, `remove-config`, `new-address` |
 //! | `cut` | `from`, `to`, `one-way` |
 //! | `heal` | `from` and `to`, or neither for all |
 //! | `latency` | `from`, `to`, `min`, `max` |
@@ -33,6 +34,7 @@ use serde_json::json;
 use crate::admin::{self, AdminAction};
 use crate::client::MEMBERS_MAX;
 use crate::file_context::ReferenceKind;
+use crate::node_change::{self, NodeChange};
 use crate::selector::{self, NameKind, Selector};
 use crate::table_reader::{TableReader, integer, number};
 use crate::{request, time};
@@ -46,6 +48,9 @@ pub struct Action {
     pub targets: Selector,
     /// The other side (`to`), if the action has two sides.
     pub peers: Option<Selector>,
+    /// Only of a restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<Box<NodeChange>>,
 }
 
 /// Faults, repairs and admin commands.
@@ -114,7 +119,7 @@ pub enum ActionKind {
         /// For how long it also hits those that follow.
         lasts: Duration,
     },
-    /// Runs an admin tool. Only a change of the voters has a target node.
+    /// Runs an admin tool. Few of them have a target node.
     Admin(Box<AdminAction>),
     /// Adds processing time for every input, and for every byte of it.
     ServiceTime {
@@ -166,7 +171,12 @@ impl Action {
     pub fn undo(&self, step: &str) -> Option<Self> {
         let step = || step.to_string();
         let peers = self.peers.as_ref().map(|_| Selector::Peers { step: step() });
-        Some(Self { kind: self.kind.undo()?, targets: Selector::Victims { step: step() }, peers })
+        Some(Self {
+            kind: self.kind.undo()?,
+            targets: Selector::Victims { step: step() },
+            peers,
+            change: None,
+        })
     }
 }
 
@@ -246,6 +256,13 @@ impl ActionKind {
         }
     }
 
+    pub fn has_targets(&self) -> bool {
+        match self {
+            Self::Admin(admin) => admin.command.has_target(),
+            other => *other != Self::HealAll,
+        }
+    }
+
     /// Whether the nodes are out of service until they are restarted, resumed or reconnected.
     pub fn makes_nodes_unavailable(&self) -> bool {
         let wipe_or_isolate = matches!(self, Self::Wipe | Self::Isolate);
@@ -318,7 +335,7 @@ impl fmt::Display for DiskAction {
 }
 
 /// All verbs.
-pub const VERBS: [&str; 48] = [
+pub const VERBS: [&str; 50] = [
     "kill",
     "stop",
     "restart",
@@ -362,6 +379,8 @@ pub const VERBS: [&str; 48] = [
     "describe-quorum",
     "add-voter",
     "remove-voter",
+    "upgrade-features",
+    "unregister-broker",
     "force-standalone",
     "drop-request",
     "drop-response",
@@ -378,7 +397,15 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
         return None;
     };
     fields.name = format!("a step that does `{verb}`");
-    if matches!(verb, "describe-quorum" | "add-voter" | "remove-voter" | "force-standalone") {
+    if matches!(
+        verb,
+        "describe-quorum"
+            | "add-voter"
+            | "remove-voter"
+            | "force-standalone"
+            | "upgrade-features"
+            | "unregister-broker"
+    ) {
         fields.cx.mention(ReferenceKind::KRaftWord, verb, &fields.value_span("do"));
     }
     if admin::VERBS.contains(&verb) {
@@ -387,23 +414,33 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
         if admin.command.changes_voters() {
             fields.require("nodes", "as in `nodes = \"controller-4\"`");
             targets = selector::read(fields, "nodes", "One controller")?;
+        } else if admin.command.has_target() {
+            fields.require("nodes", "as in `nodes = \"kafka-4\"`");
+            targets = selector::read(fields, "nodes", "One broker")?;
         }
-        return Some(Action { kind: ActionKind::Admin(Box::new(admin)), targets, peers: None });
+        return Some(Action {
+            kind: ActionKind::Admin(Box::new(admin)),
+            targets,
+            peers: None,
+            change: None,
+        });
     }
     if request::VERBS.contains(&verb) {
         let (fault, lasts) = request::read_fault(verb, api, fields)?;
         let kind = ActionKind::Request { fault, lasts };
-        return Some(Action { kind, targets: Selector::NOBODY, peers: None });
+        return Some(Action { kind, targets: Selector::NOBODY, peers: None, change: None });
     }
     if verb == "add-members" {
         let count = fields.number("members", "How many: 1 by default", 1..=MEMBERS_MAX);
         let group = fields.required_text("group", "The consumer group")?;
         fields.cx.mention(ReferenceKind::Group, &group, &group.span);
         let kind = ActionKind::AddMembers { group: group.value, count: count.unwrap_or(1) };
-        return Some(Action { kind, targets: Selector::NOBODY, peers: None });
+        return Some(Action { kind, targets: Selector::NOBODY, peers: None, change: None });
     }
     let (targets, peers) = read_targets(verb, fields);
-    Some(Action { kind: read_kind(verb, fields)?, targets, peers })
+    let kind = read_kind(verb, fields)?;
+    let change = if kind == ActionKind::Restart { node_change::read(fields) } else { None };
+    Some(Action { kind, targets, peers, change })
 }
 
 fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {

@@ -14,11 +14,15 @@
 //! | `delete-group` | `group` |
 //! | `list-topics`, `describe-quorum`, `read-back` | |
 //! | `add-voter`, `remove-voter` | `nodes` (one controller) |
+//! | `unregister-broker` | `nodes` (one broker) |
+//! | `upgrade-features` | `release`, `all` |
 //! | each of them | `bootstrap` (addresses), `timeout`, `expect-exit`, `expect-output` (a text or several) |
 use std::fmt;
 
 use kafka_client::Command;
 use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
+use kafka_wire::release::KafkaRelease;
+use kraft::controller::{METADATA_VERSION, default_features};
 use machine::{Duration, SortedMap};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -26,6 +30,7 @@ use toml::de::DeValue;
 
 use crate::client::read_bootstrap;
 use crate::file_context::{Located, ReferenceKind};
+use crate::node_change::read_release;
 use crate::selector::partition_named;
 use crate::table_reader::{TableReader, list, text};
 use crate::topic;
@@ -97,6 +102,10 @@ pub enum AdminToolCommand {
     AddVoter,
     /// `kafka-metadata-quorum remove-controller`, for the target of the step.
     RemoveVoter,
+    /// `kafka-features upgrade --metadata`, or with `all` `--release-version`.
+    UpgradeFeatures { release: String, all: bool },
+    /// `kafka-cluster unregister`, for the target of the step.
+    UnregisterBroker,
 }
 
 impl AdminToolCommand {
@@ -111,6 +120,11 @@ impl AdminToolCommand {
             Self::DescribeTopic { topic } => topic.as_deref(),
             _ => None,
         }
+    }
+
+    /// Whether it is about one node.
+    pub fn has_target(&self) -> bool {
+        self.changes_voters() || *self == Self::UnregisterBroker
     }
 
     pub fn changes_voters(&self) -> bool {
@@ -132,6 +146,14 @@ impl From<&AdminToolCommand> for Command {
                 address: String::new(),
             },
             AdminToolCommand::RemoveVoter => Self::RemoveVoter { id: BrokerId::NONE },
+            AdminToolCommand::UnregisterBroker => Self::UnregisterBroker { id: BrokerId::NONE },
+            AdminToolCommand::UpgradeFeatures { release, all } => {
+                let release = KafkaRelease::named(&release).expect("it was read from their names");
+                let mut levels = default_features(release, release.has_cluster_wide_min_isr());
+                levels.retain(|(name, _)| all || *name == METADATA_VERSION);
+                let levels = levels.into_iter().map(|(name, level)| (name.to_owned(), level));
+                Self::UpgradeFeatures { levels: levels.collect() }
+            }
             AdminToolCommand::CreateTopic(topic) => Self::CreateTopic {
                 topic: topic.name,
                 partitions: topic.partitions,
@@ -170,6 +192,11 @@ impl fmt::Display for AdminToolCommand {
             Self::DescribeQuorum => f.write_str("describe the quorum"),
             Self::AddVoter => f.write_str("add the voter"),
             Self::RemoveVoter => f.write_str("remove the voter"),
+            Self::UnregisterBroker => f.write_str("unregister"),
+            Self::UpgradeFeatures { release, all } => {
+                let what = if *all { "all features" } else { METADATA_VERSION };
+                write!(f, "upgrade {what} to {release}")
+            }
             Self::DeleteTopic { topic } => write!(f, "delete topic {topic}"),
             Self::DescribeTopic { topic: Some(topic) } => write!(f, "describe topic {topic}"),
             Self::DescribeTopic { topic: None } => f.write_str("describe all topics"),
@@ -204,7 +231,7 @@ impl fmt::Display for AdminToolCommand {
 }
 
 /// The verbs of steps that use an admin tool.
-pub const VERBS: [&str; 13] = [
+pub const VERBS: [&str; 15] = [
     "create-topic",
     "delete-topic",
     "describe-topic",
@@ -218,6 +245,8 @@ pub const VERBS: [&str; 13] = [
     "describe-quorum",
     "add-voter",
     "remove-voter",
+    "upgrade-features",
+    "unregister-broker",
 ];
 
 /// Reads the admin command of a step with one of these verbs.
@@ -261,6 +290,13 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
         "describe-quorum" => return Some(AdminToolCommand::DescribeQuorum),
         "add-voter" => return Some(AdminToolCommand::AddVoter),
         "remove-voter" => return Some(AdminToolCommand::RemoveVoter),
+        "unregister-broker" => return Some(AdminToolCommand::UnregisterBroker),
+        "upgrade-features" => {
+            fields.require("release", "as in `release = \"4.0\"`");
+            let all = fields.flag("all", "All its features, not only metadata.version");
+            let release = read_release(fields, "release", "The release whose levels are set")?;
+            return Some(AdminToolCommand::UpgradeFeatures { release, all });
+        }
         _ => {}
     }
     let is_needed = !matches!(verb, "describe-topic" | "elect-leaders");

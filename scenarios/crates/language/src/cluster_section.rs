@@ -5,7 +5,7 @@
 
 use cluster::{Cluster, StartTime, Topic, is_key_of_one_node};
 use kafka_wire::release::KafkaRelease;
-use machine::{SortedMap, WorkTime};
+use machine::{Duration, SortedMap, WorkTime};
 use serde_json::json;
 use zookeeper::release::ZooKeeperRelease;
 
@@ -60,6 +60,7 @@ pub struct ClusterSection {
     /// In bytes per second; `None` for that of an ordinary machine, as below.
     pub link_speed: Option<u64>,
     pub disk_speed: Option<u64>,
+    pub dns_cache: Option<Duration>,
     pub zookeeper_start_time: Option<DurationRange>,
     pub broker_start_time: Option<DurationRange>,
     pub controller_start_time: Option<DurationRange>,
@@ -197,6 +198,7 @@ impl ClusterSection {
         let hardware = &mut cluster.hardware;
         hardware.link_speed = self.link_speed.unwrap_or(hardware.link_speed);
         hardware.disk_speed = self.disk_speed.unwrap_or(hardware.disk_speed);
+        hardware.dns_cache = self.dns_cache.unwrap_or(hardware.dns_cache);
         let bounds = |range: DurationRange| {
             let min = range.min.unwrap_or_default();
             StartTime::Always(min, range.max.unwrap_or(min))
@@ -354,6 +356,8 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let link_speed =
         speed("link-speed", "Bytes per second between two hosts (125000000: 1 Gbit/s)");
     let disk_speed = speed("disk-speed", "Bytes per second of every disk (200000000)");
+    let about = "For how long the name of a node with a `new-address` leads to the old one (30s)";
+    let dns_cache = fields.duration("dns-cache", about).map(|it| it.value);
     let mut time_range = |key, about| Some(fields.time(key, about, time::duration_range)?.value);
     let about = "How long a ZooKeeper process takes to start (`1s..2s` when restarted)";
     let zookeeper_start_time = time_range("zookeeper-start-time", about);
@@ -400,6 +404,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
         best_effort_topics,
         link_speed,
         disk_speed,
+        dns_cache,
         zookeeper_start_time,
         broker_start_time,
     })

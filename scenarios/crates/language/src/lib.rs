@@ -50,6 +50,7 @@ mod lexer;
 mod lint;
 pub mod mechanisms;
 mod names;
+pub mod node_change;
 pub mod plan;
 pub mod platform;
 mod request;

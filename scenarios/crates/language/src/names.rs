@@ -11,7 +11,6 @@ use kafka_wire::topic_names;
 use machine::{SortedMap, SortedSet};
 
 use crate::ScenarioFile;
-use crate::action::ActionKind;
 use crate::admin::{AdminAction, AdminToolCommand};
 use crate::client::{ClientEntry, ClientWorkload};
 use crate::cluster_section::{ServerSource, nodes_matching};
@@ -331,6 +330,7 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
             checker.check_fits_zookeeper(cluster);
         }
         checker.check_cluster(cluster);
+        checker.check_node_changes(cluster);
         for id in clients {
             let what = match &id.value {
                 id if names.servers.contains(id) => "server",
@@ -541,8 +541,7 @@ impl NameChecker<'_> {
             report.also(&step.span, "it has no `on`");
             return;
         }
-        let has_no_nodes = matches!(step.action.kind, ActionKind::HealAll | ActionKind::Admin(_))
-            && !step.action.kind.changes_voters();
+        let has_no_nodes = !step.action.kind.has_targets();
         let what = match reference.kind {
             ReferenceKind::StepWithVictims if has_no_nodes => "victims",
             ReferenceKind::StepWithPeers if step.action.peers.is_none() => "other side",
@@ -700,6 +699,14 @@ impl NameChecker<'_> {
             let message = "the scenario is about `server.N` lines, which KRaft does not have";
             self.cx.error("E0319", &self.script.name.span, message);
         }
+        for (step, admin) in self.script.admin_steps() {
+            let nodes = self.names.static_nodes(&step.action.targets).unwrap_or_default();
+            if admin.command == AdminToolCommand::UnregisterBroker
+                && (nodes.len() > 1 || nodes.iter().any(|it| !self.names.is_broker(it)))
+            {
+                self.cx.error("E0319", &step.span, "this step needs one broker");
+            }
+        }
         for step in self.script.steps.iter().filter(|step| step.action.kind.changes_voters()) {
             let is_wrong =
                 match (&step.action.targets, self.names.static_nodes(&step.action.targets)) {
@@ -712,6 +719,27 @@ impl NameChecker<'_> {
             if is_wrong {
                 let report = self.cx.error("E0319", &step.span, "this step needs one controller");
                 report.help(format!("the controllers are {}", self.names.servers.join(", ")));
+            }
+        }
+    }
+
+    /// A wrong value is no error here: a node that does not come back is worth a rehearsal.
+    fn check_node_changes(&self, cluster: &Cluster) {
+        for step in &self.script.steps {
+            let Some(change) = &step.action.change else { continue };
+            if change.kafka_version.is_some() && !cluster.is_kraft() {
+                let message = "an upgrade of a cluster with ZooKeeper is not simulated";
+                self.cx.error("E0319", &step.span, message).help("leave `kafka-version` out");
+            }
+            let is_kafka = |name: &String| {
+                cluster.brokers.iter().chain(&cluster.controllers).any(|it| it.name == *name)
+            };
+            let targets = self.names.static_nodes(&step.action.targets).unwrap_or_default();
+            if change.needs_kafka()
+                && let Some(other) = targets.iter().find(|it| !is_kafka(it))
+            {
+                let message = format!("`{other}` is neither a broker nor a controller");
+                self.cx.error("E0319", &step.span, message).help("start it in a step of its own");
             }
         }
     }

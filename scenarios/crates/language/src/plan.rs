@@ -427,7 +427,12 @@ impl<'n> Planner<'n> {
         }
         let peers = action.peers.as_ref();
         let peers = peers.map(|peers| self.resolve_names(peers, &format!("{whose}/to")));
-        Action { kind, targets: self.resolve_names(&action.targets, whose), peers }
+        Action {
+            kind,
+            targets: self.resolve_names(&action.targets, whose),
+            peers,
+            change: action.change.clone(),
+        }
     }
 
     /// Fills in the defaults of an admin command: all brokers, and all partitions of its topic.

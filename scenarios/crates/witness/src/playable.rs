@@ -122,7 +122,8 @@ pub fn remove_unplayable(
         let selectors = [Some(&step.action.targets), step.action.peers.as_ref()];
         let of_selectors = selectors.into_iter().flatten().find_map(selector_problem);
         let of_action = action_problem(&step.action.kind, cluster, version);
-        let Some(why) = of_action.or(of_selectors) else { continue };
+        let of_change = step.action.change.as_ref().map(|_| "real nodes come back as they were");
+        let Some(why) = of_action.or(of_selectors).or(of_change) else { continue };
         // It still fires, so that other steps keep their times.
         if !plan.left_out.contains(&step.id) {
             let action = step.action.kind.to_string();
@@ -225,6 +226,7 @@ fn admin_problem(
     use AdminToolCommand::*;
     match admin.command {
         AddVoter | RemoveVoter => Some("the voters of a real quorum stay as they are"),
+        UpgradeFeatures { .. } | UnregisterBroker => Some("upgrades are not played"),
         ReadBack => Some("a real cluster is only read back at the end"),
         ReassignPartitions { is_admin_client: false, .. } if version < REASSIGNMENT_TOOL => {
             Some("the tool of this release writes to ZooKeeper; write `admin-client = true`")

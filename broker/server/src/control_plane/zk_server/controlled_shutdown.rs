@@ -158,7 +158,8 @@ impl ControlledShutdown {
     }
 
     fn version(&self) -> i16 {
-        ApiVersionRanges::for_release(self.config.release).latest(Api::ControlledShutdown)
+        ApiVersionRanges::for_release(self.config.inter_node_release)
+            .latest(Api::ControlledShutdown)
     }
 
     fn deadline(&self, cx: &BrokerContext<'_>) -> Instant {

@@ -13,6 +13,8 @@ pub enum FaultKind {
     Paused,
     /// Its packets to this host are lost.
     Cut(HostId),
+    /// Its name leads the others to its former address.
+    OldAddress,
     /// Its packets to this host take up to this long.
     Latency(HostId, Duration),
     /// Some of its packets to this host are lost, or the link is narrow.
@@ -87,6 +89,12 @@ impl Faults {
             Fault::Pause { node } => self.begin(now, node, Paused),
             Fault::Resume { node } => self.end(now, node, |kind| kind == Paused),
             Fault::Cut { from, to } => self.begin_on(now, from, Cut(to)),
+            Fault::NewAddress { host, cached_for } => {
+                for node in self.nodes_on(host) {
+                    let to = now + cached_for;
+                    self.ended.push(FaultInterval { node, kind: OldAddress, from: now, to });
+                }
+            }
             Fault::Heal { from, to } => self.end_on(now, from, |kind| kind == Cut(to)),
             Fault::HealAll => self.end_all(now, |fault| matches!(fault.kind, Cut(_))),
             Fault::Latency { from, to, high, .. } => {
@@ -182,9 +190,9 @@ impl Faults {
 
     /// Whether a node of the cluster was down, paused or cut off at some time from `from` to `to`.
     pub fn was_cluster_disrupted(&self, from: Instant, to: Instant) -> bool {
-        use FaultKind::{Cut, Down, Paused, PowerLoss};
+        use FaultKind::{Cut, Down, OldAddress, Paused, PowerLoss};
         self.between(from, to).any(|fault| {
-            matches!(fault.kind, Down | PowerLoss | Paused | Cut(_))
+            matches!(fault.kind, Down | PowerLoss | Paused | Cut(_) | OldAddress)
                 && self.cluster_nodes.contains(&fault.node)
         })
     }

@@ -56,6 +56,10 @@ pub trait WorldQuery {
     fn is_retransmitting(&self, _a: NodeId, _b: NodeId) -> bool {
         false
     }
+    /// Whether `from` cannot open a connection to `to`, because it uses a former address of that.
+    fn has_old_address(&self, _from: NodeId, _to: NodeId) -> bool {
+        false
+    }
     /// Whether a step drops, delays or refuses requests of this client now.
     fn has_request_fault(&self, _node: NodeId) -> bool {
         false
@@ -107,6 +111,20 @@ pub struct History {
 }
 
 impl History {
+    /// A Kafka node is about to start with other settings, or another release.
+    pub fn node_reconfigured(&mut self, node: NodeId, config: &broker::config::KafkaConfig) {
+        self.kafka.limits.add_broker_config(config);
+        if let Some(broker) = self.kafka.brokers.iter_mut().find(|it| it.node == node) {
+            broker.metadata_version_max = config.release.kraft.map(|it| it.metadata_versions.1);
+        }
+        if let Some(controller) = self.kafka.controllers.iter_mut().find(|it| it.node == node) {
+            controller.session_timeout = config.broker_session_timeout;
+        }
+        if config.roles.is_some() {
+            self.raft.node_reconfigured(node, config.raft_config());
+        }
+    }
+
     /// Must be called for every event, in order and before the checks.
     pub fn apply_event(&mut self, now: Instant, node: NodeId, event: &NodeEvent) {
         self.now = now;

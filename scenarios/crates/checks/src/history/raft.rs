@@ -100,6 +100,12 @@ pub struct RaftState {
 }
 
 impl RaftState {
+    pub(super) fn node_reconfigured(&mut self, node: NodeId, config: RaftConfig) {
+        if let Some(replica) = self.replicas.get_mut(&node) {
+            replica.config = config.into();
+        }
+    }
+
     pub fn add_node(&mut self, node: NodeId, config: &RaftConfig) {
         let voters = config.quorum.voters.iter();
         let replica = RaftReplica {

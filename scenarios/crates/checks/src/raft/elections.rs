@@ -152,11 +152,14 @@ impl SingleVoterChanges {
     }
 }
 
-/// Whether a replica that uses pre-vote has just begun an election.
-fn stands_after_pre_vote(event: RaftReplicaEvent<'_>) -> bool {
+/// Whether a replica has just begun an election, and all its voters have pre-vote.
+fn stands_after_pre_vote(event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> bool {
+    let raft = &cx.state.raft;
     matches!(event.kind, RaftEvent::Transitioned { role: RaftRole::Candidate, .. })
         && event.before.state.is_some()
         && event.replica.config.mechanisms.pre_vote == PreVote::On
+        && (raft.voters().into_iter().filter_map(|node| raft.replica(node)))
+            .all(|it| it.config.mechanisms.pre_vote == PreVote::On)
 }
 
 declare_check! {
@@ -183,7 +186,7 @@ impl RaftCheck for PreVoteMajority {
         if let RaftEvent::PreVoteGranted { candidate, epoch } = kind {
             self.pre_votes.insert((*epoch, *candidate, replica.id));
         }
-        let is_premature = stands_after_pre_vote(event)
+        let is_premature = stands_after_pre_vote(event, cx)
             && !cx.state.raft.is_majority(&replica.voters, &|_, it| {
                 it.id == replica.id || self.pre_votes.contains(&(before.epoch, replica.id, it.id))
             });
@@ -211,7 +214,7 @@ pub struct StableLeadership;
 impl RaftCheck for StableLeadership {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
         let before = event.before;
-        let is_disruptive = stands_after_pre_vote(event)
+        let is_disruptive = stands_after_pre_vote(event, cx)
             && cx.state.raft.is_majority(&before.voters, &|_, it| {
                 it.appends_since.is_some_and(|since| since < before.state_since)
             });

@@ -34,6 +34,7 @@ pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
         log_append_time(lint),
         timestamp_limits(lint),
         adaptive_partitioning(lint),
+        other_features(lint),
     ];
     found.into_iter().flatten().collect()
 }
@@ -59,6 +60,13 @@ fn unknown_zones(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let nodes: Vec<String> =
         lint.cluster.nodes_without_zone().into_iter().map(Into::into).collect();
     (!nodes.is_empty()).then_some(Located { value: NotSimulated::UnknownZones { nodes }, span })
+}
+
+fn other_features(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let (step, _) = lint.script.admin_steps().find(|(_, admin)| {
+        matches!(admin.command, AdminToolCommand::UpgradeFeatures { all: true, .. })
+    })?;
+    Some(Located { value: NotSimulated::OtherFeatures, span: step.span.clone() })
 }
 
 fn log_dirs(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
@@ -93,6 +101,13 @@ fn find_settings(
             .any(|broker| broker.property(key).is_some_and(|it| matters(&it.value)))
         {
             found.push(((*key).to_owned(), span_of(key, lint)));
+        }
+    }
+    for step in &lint.script.steps {
+        for (key, value) in step.action.change.iter().flat_map(|it| &it.kafka_config) {
+            if broker_keys.contains(&key.as_str()) && value.as_deref().is_some_and(matters) {
+                found.push((key.clone(), step.span.clone()));
+            }
         }
     }
     let mut add_topic = |topic: &str, config: &SortedMap<String, String>, span: &Span| {

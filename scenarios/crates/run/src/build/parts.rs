@@ -38,6 +38,8 @@ keys!(Cluster {
     link_speed = "link-speed",
     /// Bytes per second of every disk.
     disk_speed = "disk-speed",
+    /// For how long the name of a node with a new address leads to the old one.
+    dns_cache = "dns-cache",
     /// How long a server needs for one task: `5ms..70ms`.
     work_time = "work-time",
     /// Files to import the cluster from instead, relative to the folder where the test runs.

@@ -57,6 +57,14 @@ keys!(Step {
     nodes = "nodes",
     /// The hosts, with all nodes on them.
     hosts = "hosts",
+    /// The release with which a restart starts its nodes.
+    kafka_version = "kafka-version",
+    /// The keys of `server.properties` that they no longer have.
+    remove_config = "remove-config",
+    /// Whether they have another IP address.
+    new_address = "new-address",
+    /// Upgrades all features of the release, not only `metadata.version`.
+    all = "all",
     /// One side of the network link.
     from = "from",
     /// The other side of the network link.
@@ -139,6 +147,13 @@ impl Step {
         let is_named = entries.iter().any(|(key, _)| key == "id");
         let this = if is_named { self } else { self.id(name) };
         this.at("0s")
+    }
+
+    /// A key of `server.properties` with which a restart starts its nodes.
+    #[must_use]
+    pub fn kafka_config(mut self, key: &str, value: impl Into<Value>) -> Self {
+        self.table.table("kafka-config").set(key, value);
+        self
     }
 
     /// Sets a topic config in an admin command.
@@ -259,6 +274,10 @@ verbs!(
     add_voter(nodes) = "add-voter",
     /// `kafka-metadata-quorum remove-controller`
     remove_voter(nodes) = "remove-voter",
+    /// `kafka-features upgrade`
+    upgrade_features(release) = "upgrade-features",
+    /// `kafka-cluster unregister`
+    unregister_broker(nodes) = "unregister-broker",
     /// Restarts a KRaft controller as the only voter.
     force_standalone(nodes) = "force-standalone",
     /// Resets the connection before the broker has this request.

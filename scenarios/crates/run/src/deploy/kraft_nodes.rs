@@ -40,6 +40,11 @@ impl KRaftNodes {
             return false;
         }
         known.extend(found);
+        self.add_timeouts(config);
+        true
+    }
+
+    pub(super) fn add_timeouts(&mut self, config: &KafkaConfig) {
         if config.roles.is_some_and(|roles| roles.controller) {
             self.session_timeout = self.session_timeout.max(config.broker_session_timeout);
         }
@@ -48,7 +53,6 @@ impl KRaftNodes {
             self.consumer_session_timeout =
                 Some(timeout.min(self.consumer_session_timeout.unwrap_or(timeout)));
         }
-        true
     }
 
     pub(super) fn add(&mut self, node: NodeId, format: SharedFormat, address: Option<String>) {

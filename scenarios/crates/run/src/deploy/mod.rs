@@ -6,6 +6,8 @@ mod feeder;
 mod generated_ids;
 mod kraft_nodes;
 mod node;
+mod node_changes;
+
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -39,6 +41,7 @@ use generated_ids::GeneratedIds;
 use kraft_nodes::{KRaftNodes, SharedFormat};
 use node::RealExit;
 pub use node::{Node, NodeView};
+use node_changes::{NodeChanges, StartConfig};
 
 /// How long a process takes to open a file that existed when it started.
 const FILE_OPEN_TIME: Duration = Duration::from_micros(200);
@@ -89,6 +92,8 @@ pub struct Deployment {
     /// The client port of each ZooKeeper server.
     client_ports: Vec<(NodeId, u16)>,
     generated_ids: GeneratedIds,
+    changes: NodeChanges,
+    dns_cache: Duration,
     pub(crate) kraft_nodes: KRaftNodes,
     /// The settings for the next process of each Kafka client.
     client_configs: SortedMap<NodeId, Rc<RefCell<ClientConfig>>>,
@@ -157,6 +162,8 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
         client_ports: Vec::new(),
         generated_ids: GeneratedIds::default(),
+        changes: NodeChanges::default(),
+        dns_cache: cluster.hardware.dns_cache,
         kraft_nodes: KRaftNodes::default(),
         client_configs: SortedMap::new(),
         observed_cluster: None,
@@ -382,8 +389,7 @@ impl Deployment {
 
     // -- Kafka
 
-    /// Adds a broker, a dedicated controller, or a node that is both.
-    fn add_kafka_node(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) {
+    fn start_config(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) -> StartConfig {
         let name = &broker.name;
         let release = broker.release;
         let mechanisms = plan.kafka_mechanisms(broker.mechanisms());
@@ -399,6 +405,16 @@ impl Deployment {
             let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
             (config, choice)
         });
+        let missing = release.not_modelled();
+        self.notices
+            .extend(missing.iter().map(|what| format!("Kafka {release}, not modelled: {what}")));
+        config
+    }
+
+    /// Adds a broker, a dedicated controller, or a node that is both.
+    fn add_kafka_node(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) {
+        let name = &broker.name;
+        let config = self.start_config(broker, plan, host);
         let mut is_observed = true;
         if let Ok((config, choice)) = &config {
             if broker.is_kraft() {
@@ -441,11 +457,13 @@ impl Deployment {
             config.as_ref().map_or("", |(config, _)| config.log_dir.trim_end_matches('/'));
         let log_dir = log_dir.to_owned();
         let generated_id = self.generated_ids.add(broker, id);
+        let config = Rc::new(RefCell::new(config));
         let node = self.add_node(name, host, {
             let name = name.clone();
             let generated_id = generated_id.clone();
             let format = format.clone();
-            move |start| match &config {
+            let config = config.clone();
+            move |start| match &*config.borrow() {
                 Ok((config, choice)) => {
                     let mut config = choice.config(config, &name, start.incarnation);
                     config.format = format.borrow().clone();
@@ -483,10 +501,10 @@ impl Deployment {
         if is_startable {
             self.containers.extend(broker.container.map(|it| (node, it)));
         }
+        if is_startable && is_observed {
+            self.changes.add(node, broker, config);
+        }
         self.brokers.extend(broker.is_broker().then_some(node));
-        let missing = release.not_modelled();
-        self.notices
-            .extend(missing.iter().map(|what| format!("Kafka {release}, not modelled: {what}")));
     }
 
     /// Called when the disk of a node was emptied.
@@ -498,18 +516,22 @@ impl Deployment {
         }
     }
 
-    /// Tells the admin tool of a step which voter to add or remove. It must be a controller.
-    pub(crate) fn choose_voter(&self, tool: NodeId, name: &str) -> Option<()> {
+    /// Tells the admin tool of a step which controller or broker it is about. `None` if it is none.
+    pub(crate) fn choose_target(&self, tool: NodeId, name: &str) -> Option<()> {
         let node = *self.nodes.get(name)?;
         let replica = self.history.raft.replica(node)?;
-        let address = self.kraft_nodes.controller_address(node)?.clone();
         if let ClientKind::Admin(admin) = &mut self.client_configs.get(&tool)?.borrow_mut().kind {
             let id = replica.id;
             let directory_id = replica.directory_id;
-            admin.command = match admin.command {
-                Command::AddVoter { .. } => Command::AddVoter { id, directory_id, address },
-                _ => Command::RemoveVoter { id },
-            };
+            admin.command =
+                match (&admin.command, self.kraft_nodes.controller_address(node).cloned()) {
+                    (Command::UnregisterBroker { .. }, _) => Command::UnregisterBroker { id },
+                    (_, None) => return None,
+                    (Command::AddVoter { .. }, Some(address)) => {
+                        Command::AddVoter { id, directory_id, address }
+                    }
+                    _ => Command::RemoveVoter { id },
+                };
         }
         Some(())
     }

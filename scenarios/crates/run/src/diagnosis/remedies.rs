@@ -43,6 +43,7 @@ enum Change {
     },
     RequestTimeout(Duration),
     AcksAll,
+    NoDnsCache,
 }
 
 /// A remedy has to save this part of an interruption: less may be the luck of a timer.
@@ -58,6 +59,9 @@ pub(super) fn find(
     let mut hindrances: Vec<_> = hindrances.iter().collect();
     hindrances.sort_by_key(|hindrance| std::cmp::Reverse(hindrance.lasted));
     let mut changes: Vec<Change> = Vec::new();
+    if reruns.plan.steps.iter().flat_map(|it| &it.action.change).any(|it| it.has_new_address) {
+        changes.push(Change::NoDnsCache);
+    }
     for hindrance in hindrances {
         for change in proposals(hindrance, &steps, reruns.plan, reruns.cluster) {
             if !changes.contains(&change) {
@@ -236,6 +240,7 @@ impl Change {
                     }
                 }
             }
+            Self::NoDnsCache => cluster.hardware.dns_cache = Duration::ZERO,
             Self::AcksAll => {
                 for client in &mut plan.clients {
                     if let ClientWorkload::Produce(producer) = &mut client.work {
@@ -264,6 +269,7 @@ impl Change {
                 "a partition stays offline until an in-sync replica returns"
             }
             Self::RequestTimeout(_) => "slow requests are sent again, which can duplicate records",
+            Self::NoDnsCache => "every connection needs a lookup",
             Self::AcksAll => "writes wait for the followers",
         })
     }
@@ -284,6 +290,7 @@ impl std::fmt::Display for Change {
             Self::RequestTimeout(timeout) => {
                 write!(f, "request.timeout.ms={} for clients", timeout.as_millis())
             }
+            Self::NoDnsCache => f.write_str("dns-cache=0s"),
             Self::AcksAll => f.write_str("acks=all"),
         }
     }

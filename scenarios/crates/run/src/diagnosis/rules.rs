@@ -55,6 +55,7 @@ impl Hindrance {
                 | Rebalance
                 | ReplicaLag
                 | RequestTimeout
+                | Obstacle::OldAddress(_)
         )
     }
 }
@@ -66,9 +67,10 @@ pub fn hindrances(wait: &Wait, deployment: &Deployment, cluster: &Cluster) -> Ve
     let mut intervals: Vec<_> =
         deployment.obstacles.between(wait.client, wait.partition, wait.from, to).collect();
     intervals.sort_by_key(|interval| interval.from);
-    let rules = Rules { deployment, cluster, client: wait.client };
     let mut all: Vec<Hindrance> = Vec::new();
     for interval in intervals {
+        let cluster = &*deployment.cluster_at(interval.to, cluster);
+        let rules = Rules { deployment, cluster, client: wait.client };
         let topic = interval.found_in.map(|it| history.kafka.partitions[it].name.topic.to_string());
         let has_one_replica = |it: usize| history.kafka.partitions[it].assigned_replicas.len() == 1;
         let rule = match interval.obstacle {
@@ -209,6 +211,10 @@ impl Rules<'_> {
                     "it cannot reach {}, and the cluster has no reason to replace that",
                     name(node)
                 ),
+            ),
+            Obstacle::OldAddress(node) => fact(
+                format!("dns-cache={}", cluster.hardware.dns_cache),
+                format!("{} has a new address, and its name leads to the old one", name(node)),
             ),
             Obstacle::SlowNode(node) => fact(
                 format!("the speed of {}", name(node)),

@@ -158,6 +158,7 @@ fn disk_fault(action: &DiskAction) -> DiskFault {
 pub fn with_fixed_targets(action: &Action, targets: &[String], peers: &[String]) -> Action {
     Action {
         kind: action.kind.clone(),
+        change: action.change.clone(),
         targets: Selector::Nodes(targets.to_vec()),
         peers: action.peers.as_ref().map(|_| Selector::Nodes(peers.to_vec())),
     }
@@ -167,9 +168,7 @@ pub fn with_fixed_targets(action: &Action, targets: &[String], peers: &[String])
 pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]) -> String {
     let who = if targets.is_empty() { "no node".to_owned() } else { targets.join(", ") };
     match (action, peers.is_empty()) {
-        (ActionKind::HealAll | ActionKind::Admin(_), _) if !action.changes_voters() => {
-            action.to_string()
-        }
+        _ if !action.has_targets() => action.to_string(),
         (_, true) => format!("{action} {who}"),
         (ActionKind::Cut { one_way: true } | ActionKind::CorruptPacket, false) => {
             format!("{action} {who} to {}", peers.join(", "))

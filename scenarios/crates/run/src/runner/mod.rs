@@ -154,11 +154,20 @@ enum FinalReadBack {
     Skip,
 }
 
-fn server_properties(cluster: &Cluster) -> ServerProperties {
+/// Those of the beginning, and all that steps could make of them.
+fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
     let of_server = |server: &cluster::Broker| {
         server.properties.iter().map(|it| (it.key.clone(), it.value.clone())).collect()
     };
-    ServerProperties(cluster.brokers.iter().chain(&cluster.controllers).map(of_server).collect())
+    let mut all = Vec::new();
+    for mut server in cluster.brokers.iter().chain(&cluster.controllers).cloned() {
+        all.push(of_server(&server));
+        for change in plan.steps.iter().flat_map(|step| &step.action.change) {
+            change.apply_to(&mut server, "");
+            all.push(of_server(&server));
+        }
+    }
+    ServerProperties(all)
 }
 
 /// How often progress is reported, in simulated time.
@@ -249,7 +258,10 @@ impl<'w> Runner<'w> {
             schedule,
             setup: SetupPhase::new(&deployment),
             firings: StepFirings::new(),
-            checks: CheckSet::with_model(checks, KafkaModel::new(server_properties(cluster))),
+            checks: CheckSet::with_model(
+                checks,
+                KafkaModel::new(server_properties(cluster, &plan)),
+            ),
             known: KnownCauses::default(),
             is_cut_short: false,
             late_start: None,
@@ -764,8 +776,8 @@ impl<'w> Runner<'w> {
         let mut admins = self.deployment.step_admins.iter();
         if !is_left_out && let Some((_, node)) = admins.find(|(step, _)| *step == index) {
             let node = *node;
-            if !step.action.kind.changes_voters()
-                || self.deployment.choose_voter(node, &target).is_some()
+            if !step.action.kind.has_targets()
+                || self.deployment.choose_target(node, &target).is_some()
             {
                 self.step_effects.tool_starts(node);
                 self.apply_fault(&Fault::Restart { node });
@@ -779,6 +791,10 @@ impl<'w> Runner<'w> {
         let mut targets = action.targets.resolve(&view);
         if action.kind.changes_voters() {
             targets.retain(|node| self.plan.servers.contains(node));
+            targets.truncate(1);
+        } else if let ActionKind::Admin(_) = action.kind {
+            let Deployment { nodes, brokers, .. } = &self.deployment;
+            targets.retain(|name| nodes.get(name).is_some_and(|it| brokers.contains(it)));
             targets.truncate(1);
         }
         let peers = action.peers.as_ref().map(|peers| peers.resolve(&view)).unwrap_or_default();
@@ -814,11 +830,22 @@ impl<'w> Runner<'w> {
         };
         let Self { step_effects, deployment, restart_manager, .. } = self;
         step_effects.before_faults(&execution, &mut faults, deployment, restart_manager);
+        if let Some(change) = &action.change {
+            for node in targets
+                .iter()
+                .filter_map(|it| deployment.nodes.get(it).copied())
+                .collect::<Vec<_>>()
+            {
+                let is_possible = deployment.change_node(node, change, id);
+                step_effects.node_changed(node, is_possible, deployment);
+            }
+        }
         for fault in &faults {
             self.control_containers(fault, now);
             self.apply_fault(fault);
         }
         let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
+        text.extend(action.change.iter().map(|change| format!(" with {change}")));
         if let (Trigger::OnRequest { pattern, after: Duration::ZERO, .. }, None) =
             (&step.trigger, undo)
         {
@@ -865,6 +892,12 @@ impl<'w> Runner<'w> {
     // -- faults
 
     fn apply_fault(&mut self, fault: &Fault) {
+        if let Fault::Boot { node } | Fault::Restart { node } = *fault
+            && self.deployment.world.would_change(fault)
+            && let Some(new_address) = self.deployment.apply_changes(node, &self.plan)
+        {
+            self.apply_fault(&new_address);
+        }
         let now = self.now();
         if let Some(trace) = &mut self.trace {
             trace.fault(now, fault).expect("writing to memory cannot fail");

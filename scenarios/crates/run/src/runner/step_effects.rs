@@ -36,6 +36,8 @@ pub(super) struct StepEffects {
     waiting_starts: SortedMap<NodeId, usize>,
     /// Admin tools that run, each with the index of its outcome.
     tools: SortedMap<NodeId, usize>,
+    /// The same for the nodes that steps have changed.
+    changed_nodes: SortedMap<NodeId, usize>,
 }
 
 struct Outcome {
@@ -69,9 +71,9 @@ impl StepEffects {
                 .or_else(|| shortfall(action.peers.as_ref()?, peers)),
             corruptions: Vec::new(),
         };
-        let needs_targets = action.kind.changes_voters()
-            || !matches!(action.kind, ActionKind::HealAll | ActionKind::Admin(_));
-        if needs_targets && targets.is_empty() || action.peers.is_some() && peers.is_empty() {
+        if action.kind.has_targets() && targets.is_empty()
+            || action.peers.is_some() && peers.is_empty()
+        {
             let what = if action.kind.changes_voters() { "controller" } else { "node" };
             outcome.effect = StepEffect::None(format!("its selector matches no {what}"));
         } else if let ActionKind::Admin(admin) = &action.kind {
@@ -94,6 +96,7 @@ impl StepEffects {
             outcome.effect = self.effect_on_nodes(execution, faults, deployment, containers);
             // The restart policy has done the work of the step.
             outcome.is_excused |= action.kind == ActionKind::Restart
+                && action.change.is_none()
                 && faults.iter().filter_map(node_of).any(|node| containers.has_restarted(node));
         }
         self.track_processes(faults, is_best_effort, deployment);
@@ -180,7 +183,8 @@ impl StepEffects {
         faults.retain(|fault| {
             match *fault {
                 Fault::Restart { node }
-                    if !is_best_effort && self.is_stopping(node, deployment) =>
+                    if (!is_best_effort || deployment.copies.contains(&node))
+                        && self.is_stopping(node, deployment) =>
                 {
                     self.waiting_starts.entry(node).or_insert(self.outcomes.len());
                     return false;
@@ -213,6 +217,17 @@ impl StepEffects {
         self.waiting_starts.contains_key(&node)
     }
 
+    /// The last step has a change for this node.
+    pub fn node_changed(&mut self, node: NodeId, is_possible: bool, deployment: &Deployment) {
+        let index = self.outcomes.len() - 1;
+        self.changed_nodes.insert(node, index);
+        if !is_possible {
+            let name = deployment.world.name_of(node);
+            self.outcomes[index].shortfall =
+                Some(format!("{name} is no Kafka node that has been in the cluster"));
+        }
+    }
+
     /// The last step is about to start this admin tool.
     pub fn tool_starts(&mut self, tool: NodeId) {
         let index = self.outcomes.len() - 1;
@@ -242,6 +257,13 @@ impl StepEffects {
             let name = deployment.world.name_of(node);
             self.outcomes[index].shortfall = Some(format!("{name} never finished stopping"));
             self.outcomes[index].is_excused = false;
+        }
+        for (node, index) in self.changed_nodes {
+            if deployment.has_pending_change(node) {
+                let name = deployment.world.name_of(node);
+                self.outcomes[index].shortfall =
+                    Some(format!("{name} was not started with the change; `stop` it first"));
+            }
         }
         let mut reasons: Vec<(String, String, usize)> = Vec::new();
         for (step, mut outcome) in steps.iter_mut().zip(self.outcomes) {

@@ -117,7 +117,11 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
             add(&["describe", "--status"]);
             line[0] = "--bootstrap-controller".to_owned();
         }
-        Command::ReadBack | Command::AddVoter { .. } | Command::RemoveVoter { .. } => {
+        Command::ReadBack
+        | Command::AddVoter { .. }
+        | Command::RemoveVoter { .. }
+        | Command::UpgradeFeatures { .. }
+        | Command::UnregisterBroker { .. } => {
             unreachable!("these steps are not played")
         }
     }

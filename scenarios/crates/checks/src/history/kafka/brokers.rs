@@ -46,6 +46,8 @@ pub struct ObservedBroker {
     pub was_shutdown_clean: bool,
     /// `log.dirs`
     pub log_dir: String,
+    /// The highest `metadata.version` of its release, once a step has changed it.
+    pub metadata_version_max: Option<i16>,
     /// What happened to its disk since it last loaded its logs.
     pub disk_damage: DiskDamage,
     /// Whether its present disk has corrupted data, which any later recovery may find.
@@ -77,6 +79,7 @@ impl ObservedBroker {
             metadata_offset: Offset::UNKNOWN,
             was_shutdown_clean: false,
             log_dir: String::new(),
+            metadata_version_max: None,
             disk_damage: DiskDamage::Undamaged,
             was_disk_corrupted: false,
         }

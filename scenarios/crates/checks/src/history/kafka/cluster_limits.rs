@@ -79,6 +79,15 @@ impl ClusterLimits {
         }
     }
 
+    /// After a node has come back changed. Time limits keep the longest value that there has been,
+    /// but what protects records is judged as the nodes have it now.
+    pub fn replace_topic_defaults<'c>(&mut self, configs: impl Iterator<Item = &'c KafkaConfig>) {
+        let mut now = Self::default();
+        configs.for_each(|config| now.add_broker_config(config));
+        self.min_insync_replicas = now.min_insync_replicas;
+        self.unclean_leader_election = now.unclean_leader_election;
+    }
+
     fn add_controller_role(&mut self, config: &KafkaConfig) {
         let (session_timeout, imbalance_percentage) = match config.roles {
             Some(_) => (config.broker_session_timeout, 0),

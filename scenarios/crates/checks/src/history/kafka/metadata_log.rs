@@ -139,9 +139,9 @@ impl KafkaState {
             known.reassignments.clear();
         }
         for id in &delta.brokers {
-            let broker = &self.metadata.brokers[id];
-            self.racks.insert(*id, broker.rack.as_deref().map(Into::into));
-            if broker.fenced {
+            let broker = self.metadata.brokers.get(id);
+            self.racks.extend(broker.map(|it| (*id, it.rack.as_deref().map(Into::into))));
+            if broker.is_none_or(|it| it.fenced) {
                 self.registered_brokers.remove(id)
             } else {
                 self.registered_brokers.insert(*id)

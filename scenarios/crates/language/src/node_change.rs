@@ -1,0 +1,108 @@
+//! What is different about a node when a `restart` starts it: its release, settings or address.
+
+use std::fmt;
+
+use broker::config::{broker_keys_of, is_broker_key};
+use cluster::{Broker, is_key_of_one_node};
+use kafka_wire::release::KafkaRelease;
+use machine::SortedMap;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::generated_nodes::set_property;
+use crate::table_reader::TableReader;
+use crate::topic;
+
+/// They decide to which cluster a node belongs, which the history takes as fixed.
+const KEYS_OF_MEMBERSHIP: [&str; 4] = [
+    "zookeeper.connect",
+    "controller.quorum.voters",
+    "controller.quorum.bootstrap.servers",
+    "controller.listener.names",
+];
+
+/// It lasts for all later processes of the node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct NodeChange {
+    /// The name of a release.
+    pub kafka_version: Option<String>,
+    /// `None` removes the line from `server.properties`.
+    pub kafka_config: SortedMap<String, Option<String>>,
+    pub has_new_address: bool,
+}
+
+impl NodeChange {
+    /// Whether only brokers and controllers can have it.
+    pub fn needs_kafka(&self) -> bool {
+        self.kafka_version.is_some() || !self.kafka_config.is_empty()
+    }
+
+    /// `step` is the id of its step, which reports name as the origin of a setting.
+    pub fn apply_to(&self, node: &mut Broker, step: &str) {
+        let release = self.kafka_version.as_deref().and_then(KafkaRelease::named);
+        node.release = release.unwrap_or(node.release);
+        for (key, value) in &self.kafka_config {
+            match value {
+                Some(value) => {
+                    set_property(&mut node.properties, key, value, &format!("step `{step}`"))
+                }
+                None => node.properties.retain(|it| it.key != *key),
+            }
+        }
+    }
+}
+
+impl fmt::Display for NodeChange {
+    /// `Kafka 4.0, min.insync.replicas=2, a new address`
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut parts = Vec::from_iter(self.kafka_version.iter().map(|it| format!("Kafka {it}")));
+        parts.extend(self.kafka_config.iter().map(|(key, value)| match value {
+            Some(value) => format!("{key}={value}"),
+            None => format!("the default of {key}"),
+        }));
+        parts.extend(self.has_new_address.then(|| "a new address".to_owned()));
+        f.write_str(&parts.join(", "))
+    }
+}
+
+/// Reads the name of a release.
+pub(crate) fn read_release(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Option<String> {
+    let releases = KafkaRelease::all().filter(|it| it.has_kraft());
+    let names: Vec<_> = releases.map(|it| (it.name(), it.name())).collect();
+    fields.one_of(key, about, "E0107", &names).map(str::to_owned)
+}
+
+/// `None` if the step changes nothing.
+pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
+    let cx = fields.cx;
+    let mut change = NodeChange {
+        kafka_version: read_release(fields, "kafka-version", "The release from now on; with KRaft"),
+        kafka_config: SortedMap::new(),
+        has_new_address: fields.flag("new-address", "Another IP address, as a new pod has"),
+    };
+    let removed = fields.texts("remove-config", "Keys of server.properties that are left out");
+    let mut lines: Vec<_> = removed.into_iter().map(|key| (key.value, None, key.span)).collect();
+    let schema = || json!({ "$ref": "#/$defs/broker-settings" });
+    if let Some(value) = fields.value("kafka-config", "Keys of server.properties to set", schema) {
+        let settings = topic::read_settings(value, "`kafka-config`", cx, "brokers", is_broker_key);
+        let known = settings.into_iter().filter(|(key, _)| is_broker_key(key));
+        lines.extend(known.map(|(key, value)| (key, Some(value.value), value.span)));
+    }
+    for (key, value, span) in lines {
+        let message = format!("a change of `{key}` is not simulated");
+        if is_key_of_one_node(&key) || KEYS_OF_MEMBERSHIP.contains(&key.as_str()) {
+            cx.error("E0108", &span, message)
+                .help("a node keeps its id, roles, rack, listeners, folders, protocol and quorum");
+        } else if KafkaRelease::all().flat_map(broker_keys_of).all(|it| it != key) {
+            cx.error("E0108", &span, message)
+                .help("simulated nodes do not read this key; leave it out to rehearse the restart");
+        }
+        change.kafka_config.insert(key, value);
+    }
+    (change != NodeChange::default()).then(|| change.into())
+}
