@@ -77,6 +77,12 @@ fn each_mistake_is_found_with_its_reason_and_repeats_from_its_file() {
 }
 
 #[test]
+fn a_program_without_acks_all_does_not_pass_by_luck() {
+    let found = search(toy("acks-1"));
+    assert_eq!(found.verdict, Verdict::Inconclusive, "{}", found.headline);
+}
+
+#[test]
 fn an_early_commit_is_seen_without_a_crash() {
     assert_eq!(run(&scenario(toy("commits-first"))).violations[0].check, "result-at-risk");
     assert_eq!(run(&scenario(toy("commits-first").allow_at_risk(true))).verdict, Verdict::Pass);

@@ -73,7 +73,7 @@ impl Client {
             ..Default::default()
         };
         let request = ProduceRequest {
-            acks: -1,
+            acks: if std::env::args().any(|it| it == "acks-1") { 1 } else { -1 },
             timeout_ms: 30_000,
             partitions: [data].into(),
             ..Default::default()

@@ -35,7 +35,7 @@ const NOT_PLAINTEXT: &str = "connects with TLS or SASL, which the simulated clus
 type Cx<'a> = Context<'a, NodeEvent>;
 
 /// What all processes of one run share. None of them outlives it.
-pub struct Site {
+pub struct BridgeConfig {
     pub application: Application,
     pub journal: RefCell<Journal>,
     /// Where clients reach the brokers.
@@ -43,7 +43,7 @@ pub struct Site {
     sandbox: io::Result<Sandbox>,
 }
 
-impl Site {
+impl BridgeConfig {
     /// Runs the application's `reset`.
     pub fn new(application: Application, brokers: Vec<String>) -> Self {
         Self { sandbox: prepare(&application), application, journal: RefCell::default(), brokers }
@@ -67,7 +67,7 @@ fn prepare(application: &Application) -> io::Result<Sandbox> {
 pub struct Bridge {
     /// `None` until it has started.
     process: Option<Process>,
-    site: Rc<Site>,
+    site: Rc<BridgeConfig>,
     copy: u32,
     /// In the journal.
     index: usize,
@@ -100,7 +100,7 @@ struct Connection {
 
 impl Bridge {
     /// `copy` counts from 1.
-    pub fn new(site: Rc<Site>, node: &str, copy: u32) -> Self {
+    pub fn new(site: Rc<BridgeConfig>, node: &str, copy: u32) -> Self {
         let index = site.journal.borrow().processes.len();
         let record = ProcessRecord { node: node.to_owned(), ..ProcessRecord::default() };
         site.journal.borrow_mut().processes.push(record);
@@ -131,7 +131,7 @@ impl Bridge {
     }
 
     fn start(&mut self, seed: u64) -> io::Result<Process> {
-        let Site { application, brokers, sandbox, .. } = &*self.site;
+        let BridgeConfig { application, brokers, sandbox, .. } = &*self.site;
         let sandbox = sandbox.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
         let clock = if application.has_real_clock { Clock::Real } else { Clock::Simulated };
         let ports = Ports::open(clock, brokers.len() + 1)?;

@@ -16,5 +16,5 @@ mod reasons;
 pub mod verdict;
 mod wire;
 
-pub use bridge::{Bridge, Site};
+pub use bridge::{Bridge, BridgeConfig};
 pub use journal::Journal;

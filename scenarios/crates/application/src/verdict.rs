@@ -64,7 +64,7 @@ pub const CHECKS: [&CheckDescription; 6] =
 const IDS_MAX: usize = 5;
 
 /// What the runner knows at the end.
-pub struct Ending<'a> {
+pub struct RunEnd<'a> {
     /// All partitions of the application's topics, complete and without open transactions; or else
     /// why the run cannot be judged.
     pub logs: Result<&'a SortedMap<TopicPartition, FetchedLog>, String>,
@@ -81,8 +81,8 @@ pub struct Judgement {
     pub report: ApplicationReport,
 }
 
-pub fn judge(application: &Application, journal: &Journal, ending: &Ending<'_>) -> Judgement {
-    let mut judge = Judge { application, journal, ending, judgement: Judgement::default() };
+pub fn judge(application: &Application, journal: &Journal, ending: &RunEnd<'_>) -> Judgement {
+    let mut judge = ResultChecker { application, journal, ending, judgement: Judgement::default() };
     judge.describe_processes();
     match &ending.logs {
         Err(why) => judge.judgement.undecided.push(why.clone()),
@@ -156,14 +156,14 @@ fn ids_of(inputs: &[&InputRecord]) -> Vec<String> {
     inputs.iter().map(|input| input.id.clone()).collect()
 }
 
-struct Judge<'a> {
+struct ResultChecker<'a> {
     application: &'a Application,
     journal: &'a Journal,
-    ending: &'a Ending<'a>,
+    ending: &'a RunEnd<'a>,
     judgement: Judgement,
 }
 
-impl Judge<'_> {
+impl ResultChecker<'_> {
     fn note(&mut self, text: String) {
         self.judgement.report.notes.push(text);
     }

@@ -12,7 +12,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use application::{Bridge, Site};
+use application::{Bridge, BridgeConfig};
 use broker::defect::InjectedDefect;
 use broker::mechanism::Mechanisms;
 use checks::history::zk_server::EnsembleConfig;
@@ -71,7 +71,7 @@ pub struct Deployment {
     /// The application: its nodes, the producer of its input, and what its processes share.
     pub(crate) copies: Vec<NodeId>,
     pub(crate) feeder: Option<NodeId>,
-    pub(crate) site: Option<Rc<Site>>,
+    pub(crate) site: Option<Rc<BridgeConfig>>,
     request_rules: Rc<RefCell<Rules>>,
     /// Admin tools that create the scenario's topics, in the order of the topics.
     pub topic_creators: Vec<NodeId>,
@@ -668,7 +668,7 @@ impl Deployment {
     // -- the application
 
     fn add_application(&mut self, application: &Application) {
-        let site = Rc::new(Site::new(application.clone(), self.broker_addresses.clone()));
+        let site = Rc::new(BridgeConfig::new(application.clone(), self.broker_addresses.clone()));
         for (copy, name) in (1..).zip(application.nodes()) {
             let host = self.add_external_host(&name);
             let site = site.clone();

@@ -8,8 +8,8 @@
 
 use std::rc::Rc;
 
-use application::Site;
-use application::verdict::{self, Ending, Judgement};
+use application::BridgeConfig;
+use application::verdict::{self, Judgement, RunEnd};
 use checks::history::WorldQuery;
 use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
@@ -53,7 +53,7 @@ pub(super) struct StoryProgress {
 }
 
 pub(super) struct ApplicationRun {
-    site: Rc<Site>,
+    site: Rc<BridgeConfig>,
     phase: Phase,
     /// When the phase began.
     since: Instant,
@@ -72,7 +72,7 @@ pub(super) struct ApplicationRun {
 }
 
 impl ApplicationRun {
-    pub fn new(site: Rc<Site>, now: Instant) -> Self {
+    pub fn new(site: Rc<BridgeConfig>, now: Instant) -> Self {
         Self {
             site,
             phase: Phase::Starting,
@@ -368,7 +368,7 @@ impl ApplicationRun {
     pub fn judge(&self, log: &RunLog, deployment: &Deployment) -> Judgement {
         let logs = self.why_undecided(log, deployment).map_or(Ok(&log.application_logs), Err);
         let ending =
-            Ending { logs, has_stalled: self.has_stalled, obstacle: self.obstacle.clone() };
+            RunEnd { logs, has_stalled: self.has_stalled, obstacle: self.obstacle.clone() };
         let mut judgement =
             verdict::judge(&self.site.application, &self.site.journal.borrow(), &ending);
         if self.has_stalled && judgement.violations.is_empty() && judgement.undecided.is_empty() {

@@ -411,6 +411,9 @@ impl Searcher<'_> {
         } else if left > 0 {
             verdict = Verdict::Inconclusive;
             format!("nothing has failed, but {left} points were not tried within the limit")
+        } else if !points.is_empty() && trial.report().client.acks.is_some_and(|acks| acks != -1) {
+            verdict = Verdict::Inconclusive;
+            "nothing was lost here, but without acks=all a dying leader can take records".to_owned()
         } else {
             let once = if application.is_exactly_once { "exactly once" } else { "at least once" };
             let order = if application.is_in_order { ", in order" } else { "" };
