@@ -12,6 +12,7 @@ pub mod html;
 pub mod inspect;
 pub mod known;
 pub mod not_simulated;
+pub mod operation;
 pub mod origin;
 pub mod platforms;
 pub mod run;

@@ -51,7 +51,7 @@ impl fmt::Display for NotSimulated {
             ),
             Self::ReplicationThrottles { settings } => write!(
                 f,
-                "replication throttles ({}): here replicas always catch up at full speed",
+                "replication throttles ({}): here only a reassignment's `throttle` sets a rate",
                 first_names(settings, 3)
             ),
             Self::ClientQuotas { settings } => {

@@ -78,6 +78,9 @@ pub enum ServerState {
 /// The ZooKeeper servers that know each other.
 #[derive(Clone, Debug, Serialize)]
 pub struct Ensemble {
+    /// A migration has both kinds.
+    #[serde(default)]
+    pub is_kraft: bool,
     /// Indices of servers.
     pub servers: Vec<usize>,
     /// How many of them vote.

@@ -55,6 +55,15 @@ fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
         EpochEnteredBeforeHistory => "zookeeper-epoch-order--epoch-ahead-of-its-history",
         EpochRenameUndone => "zookeeper-epoch-order--promised-epoch-taken-back",
         EmptyLogStopsZookeeper => "recovery--empty-log-after-a-full-disk",
+        RollbackEpochAhead => "partition-gets-leader--epoch-ahead-after-a-rollback",
+        FinalizedByAccident => "finalized-after-brokers--controllers-lose-the-flag",
+        StaleMigrationZnode => "migration-copies-everything--znode-of-an-earlier-attempt",
+        CopyUnrecorded => "dual-write-keeps-up--copy-not-recorded",
+        DualWriteFails => "dual-write-keeps-up--answer-lost",
+        HybridMissesDeletion => "topic-stays-deleted--missed-in-hybrid-mode",
+        RollbackLosesChanges => "rollback-keeps-metadata--controllers-stopped-too-early",
+        RollbackPartitionEpoch => "isr-follows-replicas--partition-epoch-after-a-rollback",
+        RollbackMeetsNewDisk => "recovery--rollback-meets-a-new-disk",
     }
 }
 

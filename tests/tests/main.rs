@@ -3,6 +3,7 @@
 
 mod applications;
 mod check_list;
+mod data_and_limits;
 mod determinism;
 mod failing_scenarios;
 mod foreign_zookeeper_client;

@@ -66,6 +66,11 @@ fn run_on(path: &Path, platform: &str, seed: u64) -> Option<Run> {
     };
     let cluster = scenario.cluster().expect("it defines its own cluster");
     let plan = scenario::plan::make_plan(scenario.script(), &cluster, seed);
+    // From another release, its upgrade would be a downgrade.
+    let mut changes = plan.steps.iter().filter_map(|step| step.action.change.as_ref());
+    if changes.any(|change| change.kafka_version.is_some()) {
+        return None;
+    }
     let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
     Some(Run { platform: Some(platform.to_owned()), ..runner::run(&plan, &cluster, &mut observer) })
 }

@@ -13,11 +13,14 @@ use scenario::known_behaviour::Evidence;
 use scenario::plan::make_plan;
 use tests::{assert_generated, root, scenarios, stem};
 use witness::comparison::{Agreement, Comparison, RESOLUTION_MS, TOLERANCE_PERCENT, compare};
-use witness::observation::Observation;
+use witness::observation::{Fact, Observation};
 use witness::recording::Recording;
 use witness::text::{first_difference, side_by_side, time_cells, verdict};
 
 const SEEDS: u64 = 20;
+/// Known behaviours whose stories are also on the page.
+const MIGRATION_BEHAVIOURS: [&str; 3] =
+    ["finalized-by-accident", "rollback-epoch-ahead", "stale-migration-znode"];
 const PLAIN: Style = Style { colour: false, width: 100 };
 
 fn read(path: &Path) -> String {
@@ -112,7 +115,8 @@ fn explanations() -> BTreeMap<String, String> {
 
 #[test]
 fn the_page_shows_every_story_and_explains_every_difference() {
-    let stories = scenarios("real");
+    let mut stories = scenarios("real");
+    stories.extend(MIGRATION_BEHAVIOURS.map(story_of));
     let explanations = explanations();
     let mut table = String::new();
     let mut details = String::new();
@@ -123,10 +127,14 @@ fn the_page_shows_every_story_and_explains_every_difference() {
     for story in &stories {
         let name = stem(story);
         let rows = rows_of(story);
-        assert_eq!(rows.len(), 2, "{name} is recorded on two releases");
-        let summaries: Vec<_> = rows.iter().map(Row::summary).collect();
+        let mut summaries: Vec<_> = rows.iter().map(Row::summary).collect();
+        if rows[0].real[0].run.facts().contains_key("migration") {
+            summaries.push("cannot migrate".to_owned());
+        }
+        assert_eq!(summaries.len(), 2, "{name} is recorded on two releases");
+        let folder = if MIGRATION_BEHAVIOURS.contains(&name) { "real/known" } else { "real" };
         table += &format!("| [{name}](#{name}) | {} |\n", summaries.join(" | "));
-        details += &format!("\n## {name}\n\n[The story](../../scenarios/real/{name}.toml).\n");
+        details += &format!("\n## {name}\n\n[The story](../../scenarios/{folder}/{name}.toml).\n");
         details.extend(explanations.get(name).map(|why| format!("{why}\n")));
         details.extend(rows.iter().map(Row::details));
         runs += rows.iter().map(|row| row.real.len()).sum::<usize>();
@@ -144,7 +152,7 @@ fn the_page_shows_every_story_and_explains_every_difference() {
     let agreeing = total - differing.len();
     let summary = format!(
         "{total} stories were played on real Apache Kafka, {runs} times in all, and are compared \
-         with {SEEDS} seeds. **{agreeing} agree on both releases**, and {same_order} have the same \
+         with {SEEDS} seeds. **{agreeing} agree on each release**, and {same_order} have the same \
          order of facts. Times agree if their ranges overlap, or miss each other by at most \
          {TOLERANCE_PERCENT} % or {RESOLUTION_MS} ms. Without that allowance in ms, \
          {within_tolerance} agree: what takes a real broker 0.1 s takes ours no time."
@@ -167,6 +175,49 @@ client, each in the same order. Times are counted from the last step.
 `scenarios/real/record` makes the recordings, and
 `INSTA_UPDATE=always cargo test --test main real_kafka` makes this page from them.
 ";
+
+/// A migration of Kafka 3.9.0 with three brokers, made by hand, had these states and znodes too.
+#[test]
+fn a_migration_has_the_recorded_states_znodes_and_epochs() {
+    let states = [
+        "WAIT_FOR_CONTROLLER_QUORUM",
+        "WAIT_FOR_BROKERS",
+        "BECOME_CONTROLLER",
+        "ZK_MIGRATION",
+        "SYNC_KRAFT_TO_ZK",
+        "KRAFT_CONTROLLER_TO_BROKER_COMM",
+        "DUAL_WRITE",
+        // After a failover, the driver neither waits for brokers nor copies.
+        "WAIT_FOR_CONTROLLER_QUORUM",
+        "BECOME_CONTROLLER",
+        "SYNC_KRAFT_TO_ZK",
+        "KRAFT_CONTROLLER_TO_BROKER_COMM",
+        "DUAL_WRITE",
+        "is finalized",
+    ];
+    // The controller that finalizes writes no znode.
+    let claim = "KRaft's leader, persistent, format 2";
+    let controller = ["a broker, ephemeral, format 2", claim, claim];
+    let progress = [
+        "nobody, no offset",
+        "KRaft's leader, no offset",
+        "KRaft's leader, offset of its epoch",
+        "KRaft's leader, offset of another epoch",
+        "KRaft's leader, offset of its epoch",
+    ];
+    let story = root().join("scenarios/real/migration-completed.toml");
+    let recordings = recordings_of(stem(&story));
+    let simulated = simulate(&story, &recordings[0], 5);
+    for run in recordings.iter().map(|it| &it.run).chain(&simulated) {
+        let facts = run.facts();
+        let texts = |subject: &str| Vec::from_iter(facts[subject].iter().map(Fact::to_string));
+        assert_eq!(texts("migration"), states);
+        assert_eq!(texts("/controller"), controller);
+        assert_eq!(texts("/migration"), progress);
+        // Once for each controller, however many KRaft epochs its election has taken.
+        assert_eq!(texts("/controller_epoch"), ["rises by one"; 3]);
+    }
+}
 
 // -- the known behaviours
 

@@ -8,6 +8,8 @@
 mod command;
 pub mod metadata_quorum_command;
 mod output;
+pub mod roll_check;
+mod throttles;
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::release::{AdminTimeout, KafkaRelease};
@@ -155,6 +157,7 @@ impl AdminTool {
                 self.fail_attempt(CommandError::from_broker(code, None), cx);
             }
             NextAction::Done(output) => self.finish(0, &output, cx),
+            NextAction::Refuse(output) => self.finish(1, &output, cx),
             NextAction::Failed(error) => self.fail(&error, cx),
         }
     }
@@ -245,6 +248,9 @@ impl AdminTool {
         // The brokers are unknown until the first metadata response.
         let node = if let Some(coordinator) = self.command.coordinator() {
             Some(coordinator)
+        } else if let Some(broker) = self.command.configured_broker() {
+            // The call times out if that broker is down (KAFKA-13392).
+            self.client.metadata.brokers().contains_key(&broker).then_some(broker)
         } else if self.command.needs_controller(call.call) {
             self.client.metadata.controller()
         } else if self.client.metadata.has_been_updated() {

@@ -32,6 +32,7 @@ pub use crate::batch_generator::Samples;
 use crate::admin::metadata_quorum_command::MetadataQuorumCommand;
 use crate::event::KafkaClientEvent;
 use crate::read_back::ReadBack;
+pub use admin::roll_check::RollCheck;
 
 /// The context of a client.
 type Cx<'a> = Context<'a, KafkaClientEvent>;
@@ -208,13 +209,20 @@ pub enum Command {
         config: SortedMap<String, String>,
     },
     /// `kafka-topics --delete`
-    DeleteTopic { topic: String },
+    DeleteTopic {
+        topic: String,
+    },
     /// `kafka-topics --list`
     ListTopics,
     /// `kafka-topics --describe`, without a topic for all
-    DescribeTopic { topic: Option<String> },
+    DescribeTopic {
+        topic: Option<String>,
+    },
     /// `kafka-topics --alter --partitions`
-    AddPartitions { topic: String, partitions: i32 },
+    AddPartitions {
+        topic: String,
+        partitions: i32,
+    },
     /// `kafka-reassign-partitions --execute --additional`, without replicas `--cancel`. This is the
     /// tool of 2.6, the first that asks brokers (of 2.4 and later) instead of ZooKeeper.
     ReassignPartitions {
@@ -222,26 +230,54 @@ pub enum Command {
         replicas: SortedMap<i32, Option<Vec<i32>>>,
         /// `Admin.alterPartitionReassignments` instead, which accepts brokers that are down.
         is_admin_client: bool,
+        /// `--throttle`, in bytes per second.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        throttle: Option<u64>,
+    },
+    /// `kafka-reassign-partitions --verify`, which removes the throttles if nothing moves any more.
+    VerifyReassignment {
+        topic: String,
     },
     /// `kafka-configs --alter --add-config`
-    AlterConfig { topic: String, config: SortedMap<String, String> },
+    AlterConfig {
+        topic: String,
+        config: SortedMap<String, String>,
+    },
     /// `kafka-leader-election`, `kafka-preferred-replica-election`; without partitions for all.
     /// `unclean` is `--election-type unclean` instead of preferred (2.4 and later).
-    ElectLeaders { partitions: Option<Vec<TopicPartition>>, unclean: bool },
+    ElectLeaders {
+        partitions: Option<Vec<TopicPartition>>,
+        unclean: bool,
+    },
     /// `Admin.deleteConsumerGroups`, with the output of `kafka-consumer-groups --delete`
-    DeleteGroup { group: String },
+    DeleteGroup {
+        group: String,
+    },
     /// Reads all topics, configs, logs and committed offsets: see [`cluster_contents`].
     ReadBack,
     /// `kafka-metadata-quorum describe --status`
     DescribeQuorum,
+    /// They describe all topics, or the quorum, and fail with what stands in the way of a restart.
+    CheckPartitions(RollCheck),
+    CheckQuorum(RollCheck),
     /// `kafka-metadata-quorum add-controller`; `address` is `host:port` of its controller listener.
-    AddVoter { id: BrokerId, directory_id: Uuid, address: String },
+    AddVoter {
+        id: BrokerId,
+        directory_id: Uuid,
+        address: String,
+    },
     /// `kafka-metadata-quorum remove-controller`
-    RemoveVoter { id: BrokerId },
+    RemoveVoter {
+        id: BrokerId,
+    },
     /// `kafka-features upgrade`, with the new level of each feature.
-    UpgradeFeatures { levels: SortedMap<String, i16> },
+    UpgradeFeatures {
+        levels: SortedMap<String, i16>,
+    },
     /// `kafka-cluster unregister`
-    UnregisterBroker { id: BrokerId },
+    UnregisterBroker {
+        id: BrokerId,
+    },
 }
 
 /// A Kafka client.
@@ -310,6 +346,7 @@ impl Client {
             }
             ClientKind::Admin(config) => match config.command {
                 Command::DescribeQuorum
+                | Command::CheckQuorum(_)
                 | Command::AddVoter { .. }
                 | Command::RemoveVoter { .. } => ClientRole::QuorumAdmin(Box::new(
                     MetadataQuorumCommand::new(client, config, cx),

@@ -23,7 +23,7 @@ use kafka_wire::{Request, RequestError, Response, decode_request, encode_respons
 use kraft::controller::{
     ControllerEvent, MetadataChange, QuorumController, QuorumControllerConfig,
 };
-use kraft::metadata::MetadataImage;
+use kraft::metadata::{MetadataImage, MetadataRecord, ZkMigrationState};
 use kraft::raft::{KafkaRaftClient, RaftOutput, is_raft_request};
 use machine::{Countdowns, Input, Instant, ListenError, Peer, defect};
 
@@ -175,6 +175,19 @@ impl ControllerServer {
         self.process_requests(image, raft, cx);
     }
 
+    /// Appends records of the copy from ZooKeeper (`MigrationRecordConsumer`). Returns the last
+    /// offset, or `None` if this controller is not active.
+    pub fn append_copied(
+        &mut self,
+        records: Vec<MetadataRecord>,
+        raft: &mut KafkaRaftClient,
+        cx: &mut BrokerContext<'_>,
+    ) -> Option<Offset> {
+        let metadata = &mut self.leadership.as_mut()?.controller.metadata;
+        records.into_iter().for_each(|record| metadata.write(record));
+        self.append_batch(raft, cx)
+    }
+
     fn claim(
         &mut self,
         epoch: LeaderEpoch,
@@ -200,6 +213,12 @@ impl ControllerServer {
             num_partitions: own.num_partitions,
             replication_factor: own.replication_factor,
             replaces_registration: own.replaces_registration,
+            first_migration_state: match own.migration {
+                None => ZkMigrationState::None,
+                Some(migration) if migration.begins_after_copy => ZkMigrationState::Migration,
+                Some(_) => ZkMigrationState::PreMigration,
+            },
+            inter_broker_listener: own.inter_broker_listener.clone(),
         };
         let controller = QuorumController::activate(config, image.clone(), cx.now());
         let uncommitted = VecDeque::new();
@@ -322,6 +341,16 @@ impl ControllerServer {
         cx: &mut BrokerContext<'_>,
     ) {
         let Some(leadership) = &mut self.leadership else { return self.refuse(&request, cx) };
+        let runs_in_pre_migration = matches!(
+            *request.body,
+            Request::BrokerRegistration(_)
+                | Request::BrokerHeartbeat(_)
+                | Request::ControllerRegistration(_)
+                | Request::UnregisterBroker(_)
+        );
+        if leadership.controller.metadata.is_in_pre_migration() && !runs_in_pre_migration {
+            return self.refuse(&request, cx);
+        }
         let config = &self.config;
         let controller = Some(&mut leadership.controller);
         let apis = ControllerApis {

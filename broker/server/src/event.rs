@@ -14,6 +14,7 @@ use serde::Serialize;
 use zookeeper::event::ClientCnxnEvent;
 
 use crate::config::TopicConfig;
+use crate::migration_event::MigrationEvent;
 
 pub use kraft::controller::StateChangeReason;
 
@@ -86,6 +87,7 @@ pub enum BrokerEvent {
     // -- the controller
     /// An event of a KRaft controller.
     Controller(ControllerEvent),
+    Migration(MigrationEvent),
     ControllerElected {
         epoch: ControllerEpoch,
     },
@@ -274,6 +276,21 @@ pub enum BrokerEvent {
     /// (KAFKA-10706).
     EmptyEpochKept {
         partition: TopicPartition,
+    },
+    /// A slice of the bytes with which the partition has begun was read after an unclean stop.
+    OldBytesRecovered {
+        partition: TopicPartition,
+        remaining: u64,
+    },
+    /// A follower has received some of these bytes.
+    OldBytesCopied {
+        partition: TopicPartition,
+        remaining: u64,
+    },
+    /// A replication throttle of this broker holds back a follower, which may be itself.
+    ReplicationThrottled {
+        partition: TopicPartition,
+        follower: BrokerId,
     },
     /// The response that acknowledges records to a producer is being sent.
     ProduceAcknowledged {
@@ -604,6 +621,9 @@ impl machine::Event for BrokerEvent {
             | Self::FollowerOutsideIsrAwaited { .. }
             | Self::OutdatedFetchAccepted { .. }
             | Self::EmptyEpochKept { .. }
+            | Self::OldBytesRecovered { remaining: 1.., .. }
+            | Self::OldBytesCopied { remaining: 1.., .. }
+            | Self::ReplicationThrottled { .. }
             | Self::ProducerStateLoaded { .. }
             | Self::ProducersForgotten { .. }
             | Self::UnknownProducerAccepted { .. }
@@ -611,6 +631,7 @@ impl machine::Event for BrokerEvent {
             | Self::Checkpointed { .. }
             | Self::SegmentRolled { .. } => Level::Debug,
             Self::Controller(event) => event.level(),
+            Self::Migration(event) => event.level(),
             Self::RegistrationFailed { attempt: 2.., .. }
             | Self::HeartbeatFailed { attempt: 2.., .. } => Level::Debug,
             Self::GroupsLoaded { groups, .. } if groups.is_empty() => Level::Debug,
@@ -637,6 +658,7 @@ impl machine::Event for BrokerEvent {
             Self::Raft(event) => return event.coverage_mark(),
             Self::ControllerElected { .. } => "controller-elected",
             Self::Controller(event) => return event.coverage_mark(),
+            Self::Migration(event) => return event.coverage_mark(),
             Self::ControllerResigned { .. } => "controller-resigned",
             Self::LeaderAndIsrWritten { reason, .. } => match reason {
                 StateChangeReason::Unclean | StateChangeReason::LastKnownLeader => {
@@ -727,6 +749,7 @@ impl fmt::Display for BrokerEvent {
                 write!(f, "disconnects a client at {host}: {reason}")
             }
             Self::Controller(event) => event.fmt(f),
+            Self::Migration(event) => event.fmt(f),
             Self::ControllerElected { epoch } => {
                 write!(f, "becomes the controller (epoch {epoch})")
             }
@@ -781,6 +804,19 @@ impl fmt::Display for BrokerEvent {
             }
             Self::OutdatedFetchAccepted { partition, follower } => {
                 write!(f, "lets broker {follower} fetch {partition} in an earlier epoch")
+            }
+            Self::OldBytesRecovered { partition, remaining: 0 } => {
+                write!(f, "has recovered the old data of {partition}")
+            }
+            Self::OldBytesCopied { partition, remaining: 0 } => {
+                write!(f, "has copied the old data of {partition}")
+            }
+            Self::OldBytesRecovered { partition, remaining }
+            | Self::OldBytesCopied { partition, remaining } => {
+                write!(f, "has {remaining} old bytes of {partition} to go")
+            }
+            Self::ReplicationThrottled { partition, follower } => {
+                write!(f, "throttles the replication of {partition} to broker {follower}")
             }
             Self::EmptyEpochKept { partition } => {
                 write!(f, "keeps an epoch without records in {partition}")

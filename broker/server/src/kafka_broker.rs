@@ -179,6 +179,12 @@ impl KafkaBroker {
         self.replica_manager.set_broker_epoch(epoch);
     }
 
+    /// Clients cannot reach the controller of a quorum, so they are told that some broker is it.
+    pub fn name_any_broker_as_controller(&mut self, cx: &mut BrokerContext<'_>) {
+        let alive: Vec<_> = self.metadata_cache.brokers.keys().copied().collect();
+        self.metadata_cache.controller = cx.rng("controller for clients").choose(&alive).copied();
+    }
+
     pub fn start_serving(&mut self, cx: &mut BrokerContext<'_>) {
         cx.emit(BrokerEvent::Serving);
         self.socket_server.start_processing_requests(cx);

@@ -18,6 +18,7 @@ pub mod kafka_process;
 pub mod log;
 pub mod mechanism;
 pub mod metadata_cache;
+pub mod migration_event;
 pub mod replica;
 pub mod sasl;
 mod socket_server;

@@ -394,6 +394,13 @@ impl SocketServer {
         self.unmute(conn, cx);
     }
 
+    /// Delays the response to a request by the time that this many bytes need on the network.
+    pub fn send_unstored(&self, id: RequestId, count: u64, cx: &mut BrokerContext<'_>) {
+        if let Some(request) = self.active_requests.get(&id) {
+            cx.send_unstored(request.conn, count);
+        }
+    }
+
     /// Takes back the body of a Produce or Fetch request, to decode the next one over it.
     #[inline]
     pub fn recycle(&mut self, body: Box<Request>) {

@@ -39,6 +39,8 @@ machine::declare_defects! {
     DeletesLogWithoutSnapshot,
     /// A node that loads a metadata snapshot drops the configs of its topics.
     LoadsSnapshotWithoutConfigs,
+    /// The copy from ZooKeeper leaves out the configs.
+    CopiesWithoutConfigs,
     /// A new leader becomes the active controller before it has applied the records of earlier
     /// epochs. It decides on outdated metadata.
     ActivatesBeforeReplay,

@@ -112,29 +112,37 @@ export function Figure({ report, hands }: ClusterProps) {
   );
 }
 
+/** The line about ZooKeeper, or about the controllers. */
+function QuorumState({ story, isKRaft }: { story: Story; isKRaft: boolean }) {
+  const time = cursor.value;
+  const [ensemble, another] = story.ensembles.filter((one) => one.is_kraft === isKRaft);
+  if (!ensemble) return null;
+  const quorum = valueAt(ensemble.state, time);
+  const count = [quorum?.up ?? 0, quorum?.voters ?? 0];
+  const leads = (index: number) => valueAt(story.servers[index]!.state, time) === "leading";
+  const leaders = ensemble.servers.filter(leads).length;
+  let text = tOn(ensemble, "ZooKeeper: no leader, {0} of {1} up", ...count);
+  if (another) text = t("ZooKeeper: separate ensembles");
+  else if (quorum?.leader != null)
+    text = tOn(ensemble, "ZooKeeper: quorum, {0} of {1} up", ...count);
+  else if (leaders > 1) text = tOn(ensemble, "ZooKeeper: {0} servers lead at once", leaders);
+  else if (leaders > 0)
+    text = tOn(ensemble, "ZooKeeper: a leader without a quorum, {0} of {1} up", ...count);
+  return <span class={another || quorum?.leader != null ? "" : "wrong"}>{text}</span>;
+}
+
 function Quorum({ story }: { story: Story }) {
   const time = cursor.value;
-  const [ensemble, another] = story.ensembles;
-  const quorum = ensemble && valueAt(ensemble.state, time);
-  const count = [quorum?.up ?? 0, quorum?.voters ?? 0];
-  const leaders = story.servers.filter((one) => valueAt(one.state, time) === "leading").length;
   const losses = story.partitions.flatMap((one) => one.losses.filter((loss) => loss.at <= time));
   const lost = losses.reduce((sum, loss) => sum + loss.records, 0);
-  let text = tOn(story, "ZooKeeper: no leader, {0} of {1} up", ...count);
-  if (another) text = t("ZooKeeper: separate ensembles");
-  else if (quorum?.leader != null) text = tOn(story, "ZooKeeper: quorum, {0} of {1} up", ...count);
-  else if (leaders > 1) text = tOn(story, "ZooKeeper: {0} servers lead at once", leaders);
-  else if (leaders > 0)
-    text = tOn(story, "ZooKeeper: a leader without a quorum, {0} of {1} up", ...count);
   const loss = lossOfQuorum(story, time);
   const [partition, otherPartition] = story.partitions.filter((one) => !one.is_internal);
   const logs = shownPartitions(story);
   const isr = !otherPartition && partition && valueAt(partition.state, time)?.isr;
   return (
     <p>
-      {!(isForLearners.value && hasLoneServer(story)) && (
-        <span class={another || quorum?.leader != null ? "" : "wrong"}>{text}</span>
-      )}
+      {!(isForLearners.value && hasLoneServer(story)) &&
+        [false, true].map((isKRaft) => <QuorumState story={story} isKRaft={isKRaft} />)}
       {isr && <span>ISR: [{isr.toSorted((one, other) => one - other).join(", ")}]</span>}
       {otherPartition && logs.length === 1 && <span>{t("Logs: {0}", logs[0]!.name)}</span>}
       {loss && (

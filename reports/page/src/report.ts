@@ -23,6 +23,8 @@ export interface Server {
 }
 
 export interface Ensemble {
+  /** A migration has both kinds. */
+  is_kraft: boolean;
   servers: number[];
   voters: number;
   state: Track<{ leader: number | null; up: number; voters: number; is_quorum: boolean }>;

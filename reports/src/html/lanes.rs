@@ -75,10 +75,11 @@ impl Bar {
 pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     let mut lanes = steps(story);
     lanes.extend(clients(run, story));
-    let group = if story.is_kraft { "Controllers" } else { "ZooKeeper" };
-    let several = story.ensembles.len() > 1;
+    let several = story.ensembles.iter().filter(|one| !one.is_kraft).count() > 1;
     for (index, ensemble) in story.ensembles.iter().enumerate() {
-        let number = if several { format!(" {}", index + 1) } else { String::new() };
+        let group = if ensemble.is_kraft { "Controllers" } else { "ZooKeeper" };
+        let number =
+            if several && !ensemble.is_kraft { format!(" {}", index + 1) } else { String::new() };
         lanes.push(lane(group, format!("quorum{number}"), quorum(ensemble, story)));
         let servers = ensemble.servers.iter().map(|index| &story.servers[*index]);
         lanes.extend(servers.map(|one| lane(group, &one.name, server(one, story.end))));

@@ -30,6 +30,8 @@ pub trait Environment {
         write(&mut bytes);
         self.send(conn, bytes.into());
     }
+    /// Ignored by default: a real network only carries real bytes.
+    fn send_unstored(&mut self, _conn: Conn, _count: u64) {}
     fn queued_bytes(&self, conn: Conn) -> usize;
     /// Ignored by default: simulated peers limit what they send without a response.
     fn set_reading(&mut self, _conn: Conn, _is_reading: bool) {}
@@ -125,6 +127,12 @@ impl<'a, E> Context<'a, E> {
     /// Sends what `write` puts into an empty buffer. This saves an allocation per message.
     pub fn send_with(&mut self, conn: Conn, write: impl Fn(&mut Vec<u8>)) {
         self.environment.send_with(conn, &write);
+    }
+
+    /// Keeps a simulated network busy with bytes that are only counted. The peer receives none of
+    /// them, and what is sent next waits behind them.
+    pub fn send_unstored(&mut self, conn: Conn, count: u64) {
+        self.environment.send_unstored(conn, count);
     }
 
     /// Bytes sent and not yet received by the peer.

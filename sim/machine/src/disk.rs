@@ -25,6 +25,15 @@ pub enum DiskError {
     NotFound,
 }
 
+/// The direction of a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiskAccess {
+    /// From the disk.
+    Read,
+    /// To the disk.
+    Write,
+}
+
 /// The files and directories of one node, named by absolute paths such as `/data/version-2/log.1`.
 pub trait Disk {
     /// Creates a directory and its parents; succeeds if it exists.
@@ -49,6 +58,11 @@ pub trait Disk {
     fn sync(&mut self, path: &str) -> Ticket;
     /// Makes a directory's names (creations, renames, removals) durable.
     fn sync_dir(&mut self, path: &str) -> Ticket;
+    /// Keeps a simulated disk busy with bytes that are only counted. Returns `WouldBlock` while it
+    /// is busy with earlier ones, so a count of 0 only waits for these.
+    fn transfer_unstored(&mut self, _access: DiskAccess, _count: u64) -> Result<(), DiskError> {
+        Ok(())
+    }
 }
 
 /// The directory that contains `path`.

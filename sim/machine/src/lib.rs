@@ -27,7 +27,7 @@ mod work_time;
 pub use context::{Context, Environment, SocketCall};
 pub use countdown::{Countdowns, Tally, Timeout};
 pub use defect::Defect;
-pub use disk::{AtomicFileWrite, AtomicWriteState, Disk, DiskError, parent_dir};
+pub use disk::{AtomicFileWrite, AtomicWriteState, Disk, DiskAccess, DiskError, parent_dir};
 pub use event::{Event, Level};
 pub use frame_decoder::{FrameDecoder, FrameTooLong};
 pub use input::{CloseReason, Conn, Input, ListenError, Peer, Ticket, as_hex};

@@ -71,6 +71,8 @@ pub enum Fault {
 pub enum DiskFault {
     /// Syncs take between `low` and `high`, uniformly distributed.
     SyncLatency { low: Duration, high: Duration },
+    /// Reads, or writes and syncs, wait this long. The page cache does not help.
+    Slow { reads: bool, writes: bool, latency: Duration },
     /// Calls that need the disk return `WouldBlock`, and syncs do not complete. What is in the page
     /// cache can still be read: everything written or read since power-on.
     Stall,
@@ -84,7 +86,7 @@ pub enum DiskFault {
     FailWrites,
     /// Syncs fail with EIO and make nothing durable.
     FailSyncs,
-    /// Ends [`Self::FailWrites`] and [`Self::FailSyncs`].
+    /// Ends [`Self::Slow`], [`Self::FailWrites`] and [`Self::FailSyncs`].
     Repair,
     /// One bit flips in a file whose path contains this text.
     BitRot { path_contains: String },

@@ -230,6 +230,9 @@ impl Fingerprint {
             DiskFault::LyingSync(on) => (10, [(*on).into(), 0, 0, 0]),
             DiskFault::LoseRenames(on) => (11, [(*on).into(), 0, 0, 0]),
             DiskFault::TornTail(on) => (12, [(*on).into(), 0, 0, 0]),
+            DiskFault::Slow { reads, writes, latency } => {
+                (13, [(*reads).into(), (*writes).into(), latency.as_micros(), 0])
+            }
         };
         self.numbers(code, values);
     }

@@ -7,6 +7,8 @@ use machine::{Duration, WorkTime};
 pub struct Hardware {
     /// Bytes per second from one host to another; 0 for no limit.
     pub link_speed: u64,
+    /// Bytes per second that a host sends to all others, and receives from them; 0 for no limit.
+    pub host_speed: u64,
     /// Bytes per second that a disk reads and writes; 0 for no limit. A process that reads a file
     /// for the first time is also slowed down to this speed if the file is in the page cache,
     /// because it checks and parses the content.

@@ -26,6 +26,7 @@ mod fault;
 mod fingerprint;
 mod hardware;
 mod network;
+mod network_card;
 mod node;
 mod node_context;
 mod panics;

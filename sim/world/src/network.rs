@@ -1,12 +1,14 @@
 //! Hosts, the networks they share, their names there, their listeners, and how each directed link
 //! treats packets. Two hosts reach each other if they share a network.
 
+use std::rc::Rc;
 use std::sync::Arc;
 
 use machine::address::{is_loopback, is_unspecified, split_host_port};
 use machine::{ListenError, Rng, RngKey};
 
 use crate::fault::{Fault, HostId};
+use crate::network_card::NetworkCard;
 
 /// The first retransmission timeout of Linux's TCP, µs; it doubles up to [`RTO_MAX`].
 pub(crate) const RTO_INITIAL: u64 = 200_000;
@@ -89,6 +91,8 @@ pub(crate) struct Host {
     links: Vec<Option<Box<Link>>>,
     /// Bytes per second of its links with earlier hosts; 0 for no limit.
     link_speed: u64,
+    /// `None` without a limit.
+    pub(crate) card: Option<Rc<NetworkCard>>,
     /// The host's networks, with its aliases on each.
     networks: Vec<(u32, Vec<String>)>,
     listeners: Vec<Listener>,
@@ -106,6 +110,8 @@ pub(crate) struct Link {
     loss_per_million: u32,
     bytes_per_second: u64,
     busy_until: u64,
+    /// Of the sender and of the receiver.
+    cards: Option<(Rc<NetworkCard>, Rc<NetworkCard>)>,
     latency_rng: Rng,
     /// Segments until the next one is split.
     until_split: u64,
@@ -115,16 +121,27 @@ pub(crate) struct Link {
 }
 
 impl Link {
+    /// Returns when the link and the cards at its ends have also transferred this many bytes.
+    #[inline(always)]
+    pub(crate) fn transfer(&mut self, bytes: u64, now: u64) -> u64 {
+        let mut at = now;
+        if let Some(sending) = bytes.saturating_mul(1_000_000).checked_div(self.bytes_per_second) {
+            self.busy_until = self.busy_until.max(now).saturating_add(sending);
+            at = self.busy_until;
+        }
+        if let Some((sender, receiver)) = &self.cards
+            && !self.is_cut
+        {
+            at = at.max(sender.send_to(receiver, bytes, now));
+        }
+        at
+    }
+
     /// When a packet of `len` bytes that is sent now arrives. The delay is the queue before it, its
     /// own transmission, the latency, and a retransmission timeout for every loss.
     #[inline(always)]
     pub(crate) fn arrival_time(&mut self, len: usize, now: u64) -> u64 {
-        let mut at = now;
-        let micro_bytes = (len as u64).saturating_mul(1_000_000);
-        if let Some(sending) = micro_bytes.checked_div(self.bytes_per_second) {
-            self.busy_until = self.busy_until.max(now).saturating_add(sending);
-            at = self.busy_until;
-        }
+        let mut at = self.transfer(len as u64, now);
         let jitter = self.latency_rng.below(self.latency_max - self.latency_min + 1);
         at = at.saturating_add(self.latency_min + jitter);
         if self.loss_per_million != 0 {
@@ -175,6 +192,8 @@ pub(crate) struct Network {
     seed: u64,
     /// Bytes per second of the links of hosts that are added later; 0 for no limit.
     pub(crate) link_speed: u64,
+    /// The same for their network cards.
+    pub(crate) host_speed: u64,
     pub(crate) hosts: Vec<Host>,
     network_names: Vec<String>,
     loopback_name: Arc<str>,
@@ -185,6 +204,7 @@ impl Network {
         Self {
             seed,
             link_speed: 0,
+            host_speed: 0,
             hosts: Vec::new(),
             network_names: Vec::new(),
             loopback_name: "127.0.0.1".into(),
@@ -203,6 +223,7 @@ impl Network {
             cache_emptied_at: 0,
             links: Vec::new(),
             link_speed: self.link_speed,
+            card: (self.host_speed != 0).then(|| Rc::new(NetworkCard::new(self.host_speed))),
             networks,
             listeners: Vec::new(),
             port_forwards: Vec::new(),
@@ -229,6 +250,7 @@ impl Network {
         let name = format!("{} > {}", name(from), name(to));
         let rng = |purpose| Rng::for_key(self.seed, &name, 0, RngKey { component: 0, purpose });
         let mut split_rng = rng("splits");
+        let card = |host: u32| self.hosts[host as usize].card.clone();
         Link {
             latency_min,
             latency_max,
@@ -237,6 +259,7 @@ impl Network {
             loss_per_million: 0,
             bytes_per_second: self.initial_speed(from, to),
             busy_until: 0,
+            cards: if from == to { None } else { card(from).zip(card(to)) },
             latency_rng: rng("latency"),
             until_split: split_rng.between(SPLIT_INTERVAL / 4, SPLIT_INTERVAL),
             split_rng,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use machine::{
-    Conn, Disk, DiskError, Environment, Instant, ListenError, Rng, RngKey, Ticket, WallTime,
-    WorkTime,
+    Conn, Disk, DiskAccess, DiskError, Environment, Instant, ListenError, Rng, RngKey, Ticket,
+    WallTime, WorkTime,
 };
 
 use crate::disk::SimDisk;
@@ -128,6 +128,12 @@ impl Environment for NodeContext<'_> {
         self.send(conn, bytes);
     }
 
+    fn send_unstored(&mut self, conn: Conn, count: u64) {
+        let Some(id) = self.state.tcp.socket_of(self.id, conn) else { return };
+        self.state.fingerprint.number(count);
+        self.state.tcp.send_unstored(id, count, self.state.queue.now());
+    }
+
     fn queued_bytes(&self, conn: Conn) -> usize {
         self.state.tcp.queued_bytes(self.id, conn)
     }
@@ -167,6 +173,13 @@ impl NodeContext<'_> {
         let WorldState { nodes, queue, .. } = &mut *self.state;
         let disk = &mut nodes[self.id as usize].disk;
         let result = disk.access(queue).and_then(|()| call(disk));
+        self.record_failure(path, result)
+    }
+
+    #[inline(always)]
+    fn wait_if_slow(&mut self, path: &str, access: DiskAccess) -> Result<(), DiskError> {
+        let WorldState { nodes, queue, .. } = &mut *self.state;
+        let result = nodes[self.id as usize].disk.wait_if_slow(access, queue);
         self.record_failure(path, result)
     }
 
@@ -237,6 +250,7 @@ impl Disk for NodeContext<'_> {
     }
 
     fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
+        self.wait_if_slow(path, DiskAccess::Write)?;
         let offset = self.access(path, |disk| disk.append(path, bytes))?;
         let len = bytes.len() as u64;
         self.record_write(42, path, offset, bytes, |path| Output::Appended { path, offset, len });
@@ -244,6 +258,7 @@ impl Disk for NodeContext<'_> {
     }
 
     fn write(&mut self, path: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
+        self.wait_if_slow(path, DiskAccess::Write)?;
         self.access(path, |disk| disk.write(path, offset, bytes))?;
         let len = bytes.len() as u64;
         self.record_write(43, path, offset, bytes, |path| Output::Wrote { path, offset, len });
@@ -254,6 +269,7 @@ impl Disk for NodeContext<'_> {
         let WorldState { nodes, queue, .. } = &mut *self.state;
         let loaded = nodes[self.id as usize].disk.load(path, offset, length, queue);
         self.record_failure(path, loaded)?;
+        self.wait_if_slow(path, DiskAccess::Read)?;
         self.read_cached(path, |disk| disk.read(path, offset, length))
     }
 
@@ -282,5 +298,11 @@ impl Disk for NodeContext<'_> {
 
     fn sync_dir(&mut self, path: &str) -> Ticket {
         self.request_sync(path, true)
+    }
+
+    fn transfer_unstored(&mut self, access: DiskAccess, count: u64) -> Result<(), DiskError> {
+        let WorldState { nodes, queue, fingerprint, .. } = &mut *self.state;
+        fingerprint.number(count);
+        nodes[self.id as usize].disk.transfer_unstored(access, count, queue)
     }
 }

@@ -360,6 +360,11 @@ impl Tcp {
         }
     }
 
+    pub(crate) fn send_unstored(&mut self, id: SocketId, count: u64, now: u64) {
+        let (from, to) = self.hosts_of(id);
+        self.network.link(from, to).transfer(count, now);
+    }
+
     /// Sends the queue and then a FIN. Sends a RST instead if received bytes are unread, as Linux
     /// does.
     pub(crate) fn close(&mut self, id: SocketId, queue: &mut Queue) {

@@ -56,6 +56,7 @@ impl<M: Machine> World<M> {
     pub fn set_hardware(&mut self, hardware: Hardware) {
         self.state.hardware = hardware;
         self.state.tcp.network.link_speed = hardware.link_speed;
+        self.state.tcp.network.host_speed = hardware.host_speed;
     }
 
     /// Adds a host, powered on.
@@ -375,9 +376,11 @@ impl<M: Machine> World<M> {
         self.state.tcp.is_retransmitting(a.0, b.0)
     }
 
-    /// Whether a node is up, its disk works, and its processor is not slowed down.
+    /// Whether a node is up, its disk works, and neither its processor nor its network card lags.
     pub fn is_healthy(&self, node: NodeId) -> bool {
-        self.node(node).is_healthy()
+        let node = self.node(node);
+        let card = &self.state.tcp.network.hosts[node.host as usize].card;
+        node.is_healthy() && card.as_ref().is_none_or(|it| !it.is_congested(self.state.queue.now()))
     }
 
     /// A node's monotonic clock.

@@ -5,6 +5,8 @@
 //!   describe   list topics ─► configs ─► topics          alter    list topics ─► create partitions
 //!   config     configs ─► alter configs                  elect    elect leaders
 //!   reassign   list brokers ─► alter reassignments       group    find coordinator ─► delete
+//!   throttle   list brokers ─► list reassignments ─► alter configs ─► alter reassignments
+//!   verify     list brokers ─► list reassignments ─► alter configs
 //! ```
 //! The tools of 2.8 and later create without listing, and end a description by asking the
 //! controller for reassignments. So they cannot describe a topic without a controller.
@@ -32,6 +34,7 @@ use kafka_wire::{Request, Response, error};
 use machine::SortedMap;
 
 use super::output::{self, CommandError};
+use super::throttles::ThrottleChanges;
 use crate::Command;
 use crate::describe::{self, PartitionDescription, TopicDescription};
 
@@ -50,6 +53,7 @@ pub enum Call {
     DescribeTopics,
     ListReassignments,
     FindCoordinator,
+    AlterThrottle,
     /// The last call, which executes the command.
     Execute,
 }
@@ -61,6 +65,8 @@ pub enum NextAction {
     RetryCall(i16),
     /// The command has succeeded with this output.
     Done(String),
+    /// The same with the exit code 1.
+    Refuse(String),
     Failed(CommandError),
 }
 
@@ -78,6 +84,7 @@ pub struct CommandExecution {
     cursor: Option<Cursor>,
     /// The coordinator of the group, once it is found.
     coordinator: Option<BrokerId>,
+    throttles: ThrottleChanges,
 }
 
 impl CommandExecution {
@@ -90,6 +97,7 @@ impl CommandExecution {
             described: SortedMap::new(),
             cursor: None,
             coordinator: None,
+            throttles: ThrottleChanges::default(),
         }
     }
 
@@ -100,6 +108,7 @@ impl CommandExecution {
             (Call::DescribeCluster, _) => "listNodes",
             (Call::DescribeConfigs, _) => "describeConfigs",
             (Call::FindCoordinator, _) => "findCoordinator",
+            (Call::AlterThrottle, _) => "incrementalAlterConfigs",
             (_, Command::DeleteGroup { .. }) => "deleteConsumerGroups",
             (Call::ListReassignments, _) => "listPartitionReassignments",
             (Call::DescribeTopics, _) | (_, Command::DescribeTopic { .. }) => "describeTopics",
@@ -129,6 +138,7 @@ impl CommandExecution {
             Call::DescribeCluster
             | Call::ListTopics
             | Call::DescribeConfigs
+            | Call::AlterThrottle
             | Call::FindCoordinator => false,
             Call::DescribeTopics => self.release.clients.describes_topics_at_controller,
             Call::ListReassignments => true,
@@ -139,6 +149,20 @@ impl CommandExecution {
     /// The broker to which the next call must go, if it is about a group.
     pub fn coordinator(&self) -> Option<BrokerId> {
         self.coordinator
+    }
+
+    /// The broker to which the next call must go, if it changes the config of one.
+    pub fn configured_broker(&self) -> Option<BrokerId> {
+        self.throttles.pending.front()?.0
+    }
+
+    /// The topic of a command that sets or removes throttles.
+    fn throttled_topic(&self) -> Option<&str> {
+        match &self.command {
+            Command::ReassignPartitions { topic, throttle: Some(_), .. }
+            | Command::VerifyReassignment { topic } => Some(topic),
+            _ => None,
+        }
     }
 
     /// The call with which to go on after this one has failed: a coordinator may have moved.
@@ -168,6 +192,7 @@ impl CommandExecution {
             Command::CreateTopic { .. } => create,
             Command::AlterConfig { .. } => Call::DescribeConfigs,
             Command::DeleteGroup { .. } => Call::FindCoordinator,
+            Command::VerifyReassignment { .. } => Call::DescribeCluster,
             Command::ReassignPartitions { replicas, is_admin_client: false, .. }
                 if replicas.values().any(Option::is_some) =>
             {
@@ -188,7 +213,16 @@ impl CommandExecution {
                 all.with_allow_auto_topic_creation(false).into()
             }
             Call::DescribeCluster => {
-                m::MetadataRequest::default().with_topics(Some(Vec::new())).into()
+                let request = m::MetadataRequest::default();
+                let Some(topic) = self.throttled_topic() else {
+                    return request.with_topics(Some(Vec::new())).into();
+                };
+                let topic = MetadataRequestTopic::default().with_name(Some(topic_name(topic)));
+                request.with_topics(Some(vec![topic])).with_allow_auto_topic_creation(false).into()
+            }
+            Call::AlterThrottle => {
+                let (_, resource) = self.throttles.pending[0].clone();
+                m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).into()
             }
             Call::ListReassignments => m::ListPartitionReassignmentsRequest::default()
                 .with_topics(None)
@@ -321,6 +355,7 @@ impl CommandExecution {
                 m::UnregisterBrokerRequest::default().with_broker_id(*id).into()
             }
             Command::DescribeQuorum
+            | Command::CheckQuorum(_)
             | Command::AddVoter { .. }
             | Command::RemoveVoter { .. }
             | Command::ReadBack => {
@@ -347,7 +382,10 @@ impl CommandExecution {
                 }
                 request.into()
             }
-            Command::ListTopics | Command::DescribeTopic { .. } => unreachable!("they only read"),
+            Command::ListTopics | Command::CheckPartitions(_) | Command::DescribeTopic { .. } => {
+                unreachable!("they only read")
+            }
+            Command::VerifyReassignment { .. } => unreachable!("it only alters throttles"),
         }
     }
 
@@ -357,6 +395,7 @@ impl CommandExecution {
                 return self.topics_listed(&response);
             }
             (Call::DescribeCluster, Response::Metadata(response)) => {
+                self.throttles.cluster_described(&response);
                 return self.verify_broker_ids(&response);
             }
             (Call::DescribeTopics, Response::Metadata(response)) => {
@@ -414,20 +453,38 @@ impl CommandExecution {
         }
         .unwrap_or((error::UNKNOWN_SERVER_ERROR, None));
         match code {
-            error::NONE => NextAction::Done(output::success_output(&self.command, self.release)),
+            error::NONE if call == Call::AlterThrottle => {
+                self.throttles.pending.pop_front();
+                self.alter_next_throttle()
+            }
+            error::NONE => {
+                let output = output::success_output(&self.command, self.release);
+                NextAction::Done(format!("{}{output}", self.throttles.output))
+            }
             code => error_action(code, message.as_ref()),
+        }
+    }
+
+    fn alter_next_throttle(&self) -> NextAction {
+        if !self.throttles.pending.is_empty() {
+            NextAction::Call(Call::AlterThrottle)
+        } else if let Command::VerifyReassignment { .. } = self.command {
+            NextAction::Done(self.throttles.output.clone())
+        } else {
+            NextAction::Call(Call::Execute)
         }
     }
 
     /// Every broker in the new lists must be alive, also one that has its replica already
     /// (`ReassignPartitionsCommand.verifyBrokerIds`).
     fn verify_broker_ids(&self, response: &m::MetadataResponse) -> NextAction {
-        let Command::ReassignPartitions { replicas, .. } = &self.command else {
-            unreachable!("only this tool asks for the brokers")
+        let Command::ReassignPartitions { replicas, throttle, .. } = &self.command else {
+            return NextAction::Call(Call::ListReassignments);
         };
         let is_unknown = |id: &&i32| response.brokers.iter().all(|it| it.node_id.0 != **id);
         match replicas.values().flatten().flatten().filter(is_unknown).min() {
             Some(id) => NextAction::Failed(CommandError::unknown_broker(*id)),
+            None if throttle.is_some() => NextAction::Call(Call::ListReassignments),
             None => NextAction::Call(Call::Execute),
         }
     }
@@ -451,6 +508,18 @@ impl CommandExecution {
             ),
             Command::ListTopics => {
                 NextAction::Done(names.into_iter().map(|name| name + "\n").collect())
+            }
+            // A broker in ZooKeeper mode may serve before any controller has told it of the topics.
+            Command::CheckPartitions(_) if response.brokers.is_empty() => {
+                NextAction::Refuse("a broker has no metadata yet".to_owned())
+            }
+            Command::CheckPartitions(check) => {
+                self.topics = names;
+                match check.controller_obstacle(response.controller_id) {
+                    Some(obstacle) => NextAction::Refuse(obstacle),
+                    None if self.topics.is_empty() => NextAction::Done(String::new()),
+                    None => NextAction::Call(Call::DescribeConfigs),
+                }
             }
             Command::CreateTopic { .. } => NextAction::Call(Call::Execute),
             Command::DeleteTopic { topic }
@@ -563,6 +632,21 @@ impl CommandExecution {
         if response.error_code != error::NONE {
             return error_action(response.error_code, response.error_message.as_ref());
         }
+        self.throttles.reassignments_listed(response);
+        match &self.command {
+            Command::ReassignPartitions { topic, replicas, throttle: Some(rate), .. } => {
+                self.throttles.set(topic, replicas, *rate);
+            }
+            Command::VerifyReassignment { topic } => self.throttles.verify(topic),
+            _ => return self.describe_reassignments(response),
+        }
+        self.alter_next_throttle()
+    }
+
+    fn describe_reassignments(
+        &mut self,
+        response: &m::ListPartitionReassignmentsResponse,
+    ) -> NextAction {
         for topic in &response.topics {
             let Some(described) = self.described.get_mut(topic.name.as_str()) else { continue };
             for partition in &mut described.partitions {
@@ -576,6 +660,10 @@ impl CommandExecution {
     }
 
     fn print_descriptions(&mut self) -> NextAction {
+        if let Command::CheckPartitions(check) = &self.command {
+            let obstacle = self.described.values().find_map(|topic| check.topic_obstacle(topic));
+            return obstacle.map_or(NextAction::Done(String::new()), NextAction::Refuse);
+        }
         let topics: Vec<_> = std::mem::take(&mut self.described).into_values().collect();
         NextAction::Done(describe::topics(self.release, &topics))
     }
@@ -635,12 +723,14 @@ pub fn summary(command: &Command) -> String {
         Command::UpgradeFeatures { .. } => "upgrade features".into(),
         Command::UnregisterBroker { id } => format!("unregister broker {id}"),
         Command::ReadBack => "read everything back".into(),
-        Command::DescribeQuorum => "describe the quorum".into(),
+        Command::DescribeQuorum | Command::CheckQuorum(_) => "describe the quorum".into(),
+        Command::CheckPartitions(_) => "describe all topics".into(),
         Command::AddVoter { id, .. } => format!("add controller {id} to the voters"),
         Command::RemoveVoter { id } => format!("remove controller {id} from the voters"),
         Command::DeleteTopic { topic } => format!("delete topic {topic}"),
         Command::DescribeTopic { topic: Some(topic) } => format!("describe topic {topic}"),
         Command::ReassignPartitions { topic, .. } => format!("reassign partitions of {topic}"),
+        Command::VerifyReassignment { topic } => format!("verify the reassignment of {topic}"),
         Command::ListTopics => "list topics".into(),
         Command::DescribeTopic { topic: None } => "describe all topics".into(),
         Command::AddPartitions { topic, partitions } => {

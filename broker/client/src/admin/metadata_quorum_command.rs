@@ -143,6 +143,10 @@ impl MetadataQuorumCommand {
                 let (header, _) = self.change.insert((header(QuorumApi::RemoveRaftVoter), output));
                 cx.send(conn, header.request(&self.client_id, &request));
             }
+            Command::CheckQuorum(check) => {
+                let obstacle = check.quorum_obstacle(&quorum);
+                self.exit(obstacle.is_some().into(), obstacle.unwrap_or_default(), cx);
+            }
             _ => self.finish(Ok(status(&quorum, &response.nodes)?), cx),
         }
         Some(())
@@ -150,7 +154,11 @@ impl MetadataQuorumCommand {
 
     fn finish(&mut self, result: Result<String, CommandError>, cx: &mut Cx<'_>) {
         let exit_code = i32::from(result.is_err());
-        let output = result.unwrap_or_else(|error| error.exception() + "\n").into();
+        self.exit(exit_code, result.unwrap_or_else(|error| error.exception() + "\n"), cx);
+    }
+
+    fn exit(&mut self, exit_code: i32, output: String, cx: &mut Cx<'_>) {
+        let output = output.into();
         let id = self.config.step_id.clone();
         let result = AdminCommandResult { exit_code, output };
         cx.emit(KafkaClientEvent::AdminCommandFinished { id, result });

@@ -247,6 +247,7 @@ pub fn failure_output(
         Command::ReassignPartitions { .. } if error.thrown_by == ThrownBy::Tool => {
             format!("Error: {}\n{thrown}\n", error.message)
         }
+        Command::VerifyReassignment { .. } => format!("Error: {}\n{thrown}\n", error.message),
         Command::ReassignPartitions { .. } => {
             format!("Error reassigning partition(s):\n{}\n", error.message)
         }
@@ -262,6 +263,8 @@ pub fn failure_output(
         }
         Command::UnregisterBroker { .. }
         | Command::DescribeQuorum
+        | Command::CheckQuorum(_)
+        | Command::CheckPartitions(_)
         | Command::AddVoter { .. }
         | Command::RemoveVoter { .. }
         | Command::ReadBack => thrown,

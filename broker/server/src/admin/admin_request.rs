@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::messages::StrBytes;
+use kafka_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_wire::{ApiError, Response, error};
+use kafka_wire::{messages as m, topic_names};
 use machine::SortedMap;
 use zookeeper::error_code::{self, NO_NODE, NODE_EXISTS};
 use zookeeper::wire::client::{MAX_REQUEST_FRAME, MultiOp, Response as ZkResponse};
@@ -23,6 +25,8 @@ pub struct AdminDependencies<'a> {
     pub metadata_cache: &'a MetadataCache,
     /// If false, topics are neither created nor deleted (NOT_CONTROLLER).
     pub is_controller: bool,
+    /// In a migration, topics that clients use are created by the controller.
+    pub forwards_creation: bool,
 }
 
 /// What Metadata, FindCoordinator and DescribeConfigs need from the control plane.
@@ -40,6 +44,26 @@ pub struct AutoCreatedTopic {
     pub partitions: i32,
     pub factor: i32,
     pub overrides: TopicConfigOverrides,
+}
+
+impl AutoCreatedTopic {
+    /// Adds it to those for which the controller is asked. The client has to ask again.
+    pub fn forward(self, to_create: &mut Vec<CreatableTopic>) -> Operation {
+        if topic_names::topic_name_error(&self.name).is_some() {
+            return Operation::Done(Err(error::INVALID_TOPIC_EXCEPTION.into()));
+        }
+        let configs = self.overrides.into_iter().map(|(name, value)| {
+            CreatableTopicConfig::default().with_name(name.into()).with_value(Some(value.into()))
+        });
+        to_create.push(
+            CreatableTopic::default()
+                .with_name(m::TopicName(self.name.into()))
+                .with_num_partitions(self.partitions)
+                .with_replication_factor(i16::try_from(self.factor).unwrap_or(i16::MAX))
+                .with_configs(configs.collect()),
+        );
+        Operation::Done(Err(error::UNKNOWN_TOPIC_OR_PARTITION.into()))
+    }
 }
 
 /// What is available to a request when it begins.

@@ -237,7 +237,7 @@ fn change_configs(
         return done(OperationResult::Done);
     }
     let notification = znode::config_change_json(resource);
-    set_or_create_config(znode::resource_config_path(resource), configs, || {
+    let write = set_or_create_config(znode::resource_config_path(resource), configs, || {
         write_znode(create(znode::CONFIG_CHANGES, None), |reply| match reply {
             Ok(()) | Err(ErrorCode(NODE_EXISTS)) => {
                 let notify = create_sequential(znode::config_change_prefix(), notification);
@@ -248,5 +248,13 @@ fn change_configs(
             }
             Err(error) => zk_failed(error),
         })
+    });
+    if broker.migration.is_none() {
+        return write;
+    }
+    // The copy would miss it, if this broker has not yet heard of the takeover (KAFKA-16539).
+    ZkCall::request(get_data(znode::CONTROLLER, false), |reply, _| match data_and_stat(&reply) {
+        Some((json, _)) if znode::is_broker_in_control(json) => write,
+        _ => failed(error::STALE_CONTROLLER_EPOCH, "Cannot set entity configs directly".to_owned()),
     })
 }

@@ -20,6 +20,7 @@ mod topic_metadata;
 use std::sync::Arc;
 
 use kafka_wire::id::BrokerId;
+use kafka_wire::messages::create_topics_request::CreatableTopic;
 use kafka_wire::{ApiError, Request, Response, error};
 use machine::{Duration, Instant, SortedMap};
 use zookeeper::wire::client::Response as ZkResponse;
@@ -44,11 +45,11 @@ pub use describe_configs::ConfigHelper;
 
 /// The outputs of the admin manager, which the broker handles.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(clippy::large_enum_variant, reason = "nearly all are responses")]
 pub enum AdminOutput {
     Response(RequestId, Response),
     /// The request waits for the metadata cache and releases its request handler.
     Delayed(RequestId),
+    CreateTopic(CreatableTopic),
 }
 
 pub struct AdminManager {
@@ -109,8 +110,10 @@ impl AdminManager {
         let AdminDependencies { metadata_cache, is_controller, .. } = *dependencies;
         let config = &self.config;
         let reported_too_few_brokers = &mut self.reported_too_few_brokers;
+        let mut store =
+            ZkTopicStore { config, forwarded: dependencies.forwards_creation.then(Vec::new) };
         let context = &mut RequestContext {
-            store: &mut ZkTopicStore(config),
+            store: &mut store,
             version,
             config,
             metadata_cache,
@@ -120,6 +123,7 @@ impl AdminManager {
         };
         let AdminRequest { operations, timeout_ms, respond } =
             begin_request(request, listener, context);
+        self.outputs.extend(store.forwarded.into_iter().flatten().map(AdminOutput::CreateTopic));
         let current = String::new();
         let operations = operations.into_iter();
         let results = Vec::new();
@@ -252,7 +256,11 @@ pub fn respond_at_once(
     respond(results.collect(), context.config, context.metadata_cache)
 }
 
-struct ZkTopicStore<'a>(&'a Arc<KafkaConfig>);
+struct ZkTopicStore<'a> {
+    config: &'a Arc<KafkaConfig>,
+    /// `None` if this broker creates topics itself.
+    forwarded: Option<Vec<CreatableTopic>>,
+}
 
 impl TopicStore for ZkTopicStore<'_> {
     fn usable_brokers(&self, metadata: &MetadataCache) -> usize {
@@ -260,7 +268,10 @@ impl TopicStore for ZkTopicStore<'_> {
     }
 
     fn create_topic(&mut self, topic: AutoCreatedTopic) -> Operation {
-        create_topics::create_topic(topic, self.0.clone())
+        match &mut self.forwarded {
+            Some(forwarded) => topic.forward(forwarded),
+            None => create_topics::create_topic(topic, self.config.clone()),
+        }
     }
 
     fn read_config(&self, topic: &str) -> Operation {

@@ -1,11 +1,14 @@
 //! The configs of brokers that were set at run time (`DynamicBrokerConfig`, KIP-226). The defaults
-//! of topic configs take effect. A change that would have no effect here is refused.
+//! of topic configs and the rates of replication throttles take effect. A change that would have no
+//! effect here is refused.
 
 use kafka_wire::id::BrokerId;
 use kraft::metadata::MetadataImage;
 use machine::SortedMap;
 
+use super::config_type::ConfigType;
 use super::keys::broker_key;
+use super::throttle::{FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE};
 use super::topic::{TOPIC_KEYS, TopicConfig, UNMODELLED_TOPIC_KEYS};
 use super::{KafkaConfig, has_broker_key, is_record_key};
 
@@ -15,9 +18,9 @@ const OTHER_DYNAMIC_PREFIXES: &[&str] = &[
     "background.threads",
     "config.providers",
     "cordoned.log.dirs",
-    "follower.replication.throttled.rate",
+    FOLLOWER_THROTTLED_RATE,
     "group.consumer.assignment.interval.ms",
-    "leader.replication.throttled.rate",
+    LEADER_THROTTLED_RATE,
     "listener",
     "log.cleaner.backoff.ms",
     "log.cleaner.dedupe.",
@@ -103,6 +106,8 @@ impl DynamicBrokerConfig {
         for (name, value) in values {
             if let Some(key) = broker_key(name) {
                 key.config_type.check(name, value.trim())?;
+            } else if is_throttled_rate(name) {
+                ConfigType::Long(0).check(name, value.trim())?;
             }
         }
         let dynamic = Self { own: values.clone(), cluster: SortedMap::new() };
@@ -118,6 +123,11 @@ pub(crate) fn is_dynamic(name: &str) -> bool {
 fn takes_effect(name: &str) -> bool {
     let is_modelled = broker_key(name).is_some_and(|key| key.is_modelled);
     is_dynamic_topic_default(name) && (is_modelled || is_record_key(name))
+        || is_throttled_rate(name)
+}
+
+fn is_throttled_rate(name: &str) -> bool {
+    matches!(name, LEADER_THROTTLED_RATE | FOLLOWER_THROTTLED_RATE)
 }
 
 fn is_dynamic_topic_default(name: &str) -> bool {

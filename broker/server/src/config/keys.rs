@@ -26,8 +26,14 @@ impl BrokerConfigKey {
 
     /// A key that no release has added has been there from the first one on.
     pub(crate) fn exists_in(&self, release: &KafkaRelease) -> bool {
-        let is_added = |change: &ConfigChange| matches!(change, ConfigChange::Added(names) if names.contains(&self.name));
-        let is_removed = |change: &ConfigChange| matches!(change, ConfigChange::Removed(names) if names.contains(&self.name));
+        let is_added = |change: &ConfigChange| match change {
+            ConfigChange::Added(names) => names.contains(&self.name),
+            _ => false,
+        };
+        let is_removed = |change: &ConfigChange| match change {
+            ConfigChange::Removed(names) => names.contains(&self.name),
+            _ => false,
+        };
         match release.config_changes.newest_first().find(|it| is_added(it) || is_removed(it)) {
             Some(change) => is_added(change),
             None => !KafkaRelease::LATEST.config_changes.newest_first().any(is_added),
@@ -67,6 +73,8 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     with_default("zookeeper.session.timeout.ms", ANY_INT, "6000"),
     without_default("zookeeper.connection.timeout.ms", ANY_INT),
     with_default("zookeeper.max.in.flight.requests", ConfigType::Int(1), "10"),
+    with_default("zookeeper.metadata.migration.enable", ConfigType::Boolean, "false"),
+    with_default("zookeeper.metadata.migration.min.batch.size", ConfigType::Int(1), "200"),
     with_default("broker.id", ANY_INT, "-1"),
     with_default("broker.id.generation.enable", ConfigType::Boolean, "true"),
     with_default("reserved.broker.max.id", ConfigType::Int(0), "1000"),

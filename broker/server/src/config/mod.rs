@@ -7,13 +7,15 @@ mod dynamic_broker_config;
 mod endpoint;
 pub(crate) mod keys;
 mod parse;
+mod protocol_version;
 mod record_config;
+mod throttle;
 mod topic;
 
 use std::fmt;
 use std::sync::Arc;
 
-use kafka_wire::id::BrokerId;
+use kafka_wire::id::{BrokerId, TopicPartition};
 use kafka_wire::release::KafkaRelease;
 use kraft::raft::{QuorumConfig, RaftConfig, StorageFormat};
 use machine::{Duration, SortedMap};
@@ -25,12 +27,15 @@ pub use config_resource::ConfigResource;
 pub use dynamic_broker_config::DynamicBrokerConfig;
 pub(crate) use dynamic_broker_config::is_dynamic;
 pub use endpoint::Endpoint;
+pub use protocol_version::{PROTOCOL_VERSION, ProtocolVersion};
 pub use record_config::{RecordConfig, is_record_key};
+pub use throttle::{FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE, ThrottledReplicas};
 pub use topic::TopicConfig;
 use topic::{TOPIC_KEYS, TopicKey, UNMODELLED_TOPIC_KEYS, topic_key};
 
 /// The maximum number of listeners of a broker here.
 pub const LISTENERS_MAX: usize = 8;
+pub const MIGRATION_ENABLE: &str = "zookeeper.metadata.migration.enable";
 
 /// The broker keys of 2.5 that are modelled or are defaults of topic configs.
 pub fn broker_keys() -> impl Iterator<Item = &'static str> {
@@ -93,6 +98,13 @@ pub struct KafkaConfig {
     pub kraft_mechanisms: kraft::mechanism::Mechanisms,
     /// `process.roles`; `None` with ZooKeeper
     pub roles: Option<ProcessRoles>,
+    /// `None` without `zookeeper.metadata.migration.enable`
+    pub migration: Option<MigrationConfig>,
+    /// Not a key of Kafka: the id that a new cluster on ZooKeeper gets instead of a random one.
+    pub new_cluster_id: Option<String>,
+    /// Not a key of Kafka: for how long after its start its followers are busy with records that
+    /// are not simulated.
+    pub catch_up_time: Duration,
     /// `controller.quorum.*` and `metadata.*`
     pub quorum: QuorumConfig,
     /// Not keys of Kafka: the arguments of `kafka-storage format`
@@ -202,8 +214,9 @@ pub struct KafkaConfig {
     pub transaction: TransactionConfig,
     /// `log.segment.bytes`, `min.insync.replicas`, …
     pub topic_defaults: TopicConfig,
-    /// Not a key of Kafka: the release in whose versions it sends requests to other nodes. After an
-    /// upgrade that is still its first one, which stands in for asking them with ApiVersions.
+    /// Not a key of Kafka: the release in whose versions it sends requests to other nodes. With
+    /// ZooKeeper that of `inter.broker.protocol.version`. With KRaft still its first one after an
+    /// upgrade, which stands in for asking them with ApiVersions.
     pub inter_node_release: &'static KafkaRelease,
     /// Not a key of Kafka: a starting broker replaces a registration of its id. Only for a process
     /// that knows that the registered broker no longer runs.
@@ -211,10 +224,27 @@ pub struct KafkaConfig {
     /// Not a key of Kafka: whether the [`RecordConfig`] of topics has an effect. It has none in
     /// simulated runs, whose checks know each batch by the checksum that its producer gave it.
     pub applies_record_configs: bool,
+    /// Not a key of Kafka: the bytes that partitions have before their first record. They are only
+    /// counted (`log/old_bytes.rs`).
+    pub old_bytes: Arc<SortedMap<TopicPartition, u64>>,
+    /// Not a key of Kafka: the first process of a node finds these bytes in its in-sync replicas.
+    pub is_first_process: bool,
     /// Instead of `sasl.*`: with a provider, external clients of the broker must log in.
     pub sasl: Option<Arc<dyn SaslProvider>>,
     /// The values in `server.properties`
     pub originals: SortedMap<String, String>,
+}
+
+/// The config of a node that takes part in a migration from ZooKeeper (KIP-866).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MigrationConfig {
+    /// The level of `inter.broker.protocol.version`, which is the only one that a broker offers.
+    pub metadata_version: i16,
+    /// `zookeeper.metadata.migration.min.batch.size`
+    pub batch_size_min: usize,
+    /// Not a key of Kafka: an empty cluster counts as copied. So a run can begin with files from
+    /// the middle of a migration.
+    pub begins_after_copy: bool,
 }
 
 /// What a process is in a KRaft cluster. Both are true in combined mode.
@@ -391,6 +421,7 @@ impl KafkaConfig {
             advertised_address: advertised.map(|at| format!("{}:{}", at.host, at.port)),
             quorum: self.quorum.clone(),
             format: self.format.clone(),
+            zk_broker_directory: None,
         }
     }
 

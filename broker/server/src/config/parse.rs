@@ -12,8 +12,9 @@ use super::keys;
 use super::record_config::{TIMESTAMP_AFTER_MAX, TIMESTAMP_BEFORE_MAX};
 use super::topic::{TOPIC_KEYS, TopicConfig, duration_from_millis, unmodelled_topic_key};
 use super::{
-    ConfigError, ConfigWarning, GroupConfig, KafkaConfig, ProcessRoles, TransactionConfig,
-    broker_key_default, has_broker_key, is_modelled_key,
+    ConfigError, ConfigWarning, GroupConfig, KafkaConfig, MIGRATION_ENABLE, MigrationConfig,
+    PROTOCOL_VERSION, ProcessRoles, ProtocolVersion, TransactionConfig, broker_key_default,
+    has_broker_key, is_modelled_key,
 };
 use crate::mechanism::{IsrWrite, Mechanisms, ProducerIdAllocation, Truncation};
 
@@ -77,6 +78,7 @@ impl BrokerProperties {
                         warnings.push(ConfigWarning::NotModelled(name.clone()));
                     }
                 }
+                None if name == PROTOCOL_VERSION && self.protocol_release().is_some() => {}
                 None if self.has_key(name) => {
                     warnings.push(ConfigWarning::NotModelled(name.clone()));
                 }
@@ -154,6 +156,37 @@ impl BrokerProperties {
         self.optional_number("log.retention.ms").or_else(minutes).unwrap_or_else(hours).max(-1)
     }
 
+    fn protocol_version(&self) -> Option<ProtocolVersion> {
+        if self.roles().is_some() {
+            return None;
+        }
+        ProtocolVersion::parse(self.originals.get(PROTOCOL_VERSION)?)
+    }
+
+    fn protocol_release(&self) -> Option<&'static KafkaRelease> {
+        if self.release.broker.has_topic_ids { self.protocol_version()?.release() } else { None }
+    }
+
+    fn migration_config(&self) -> Result<Option<MigrationConfig>, ConfigError> {
+        if !self.boolean(MIGRATION_ENABLE) {
+            return Ok(None);
+        }
+        require(
+            self.value("zookeeper.connect").is_some(),
+            MIGRATION_ENABLE,
+            &format!("If using `{MIGRATION_ENABLE}`, `zookeeper.connect` must also be set."),
+        )?;
+        let latest = Some(self.release.kraft().metadata_versions.1);
+        let level = self.protocol_version().map_or(latest, ProtocolVersion::metadata_version);
+        let too_old = "Cannot enable ZooKeeper migration without setting \
+            'inter.broker.protocol.version' to 3.4 or higher";
+        Ok(Some(MigrationConfig {
+            metadata_version: level.ok_or_else(|| config_error(PROTOCOL_VERSION, too_old))?,
+            batch_size_min: self.int("zookeeper.metadata.migration.min.batch.size") as usize,
+            begins_after_copy: false,
+        }))
+    }
+
     fn check_zookeeper_rules(&self, listeners: &Listeners) -> Result<(), ConfigError> {
         require(
             self.release.has_zookeeper,
@@ -165,11 +198,31 @@ impl BrokerProperties {
             "zookeeper.connect",
             "Missing required configuration \"zookeeper.connect\" which has no default value.",
         )?;
-        require(
-            listeners.controller_names.is_empty(),
-            CONTROLLER_NAMES,
-            "controller.listener.names must be empty when not running in KRaft mode",
-        )?;
+        if self.boolean(MIGRATION_ENABLE) {
+            let QuorumConfig { voters, bootstrap_servers, .. } = self.quorum_config()?;
+            require(
+                !voters.is_empty() || !bootstrap_servers.is_empty(),
+                VOTERS,
+                &format!("If using {MIGRATION_ENABLE}, {VOTERS} must contain a set of voters."),
+            )?;
+            require(
+                !listeners.controller_names.is_empty(),
+                CONTROLLER_NAMES,
+                &format!("{CONTROLLER_NAMES} must not be empty in ZooKeeper migration mode"),
+            )?;
+        } else {
+            require(
+                listeners.controller_names.is_empty(),
+                CONTROLLER_NAMES,
+                "controller.listener.names must be empty when not running in KRaft mode",
+            )?;
+        }
+        let has_its_requests = self.protocol_release().is_none_or(|other| {
+            Api::ALL
+                .iter()
+                .all(|it| other.api_versions.range(*it) <= self.release.api_versions.range(*it))
+        });
+        require(has_its_requests, PROTOCOL_VERSION, "this release does not know that version")?;
         let id = self
             .optional_number("node.id")
             .filter(|id| *id != -1)
@@ -468,6 +521,12 @@ impl BrokerProperties {
         if !id.is_some() {
             return Err(config_error("broker.id", "ids are not generated: set one"));
         }
+        let inter_node_release = self.protocol_release().unwrap_or(self.release);
+        if self.release.has_api(Api::AllocateProducerIds, 0)
+            && !inter_node_release.has_api(Api::AllocateProducerIds, 0)
+        {
+            mechanisms.producer_id_allocation = ProducerIdAllocation::FromZookeeper;
+        }
         let asks_for_ids =
             mechanisms.producer_id_allocation == ProducerIdAllocation::FromController;
         for (name, is_used, api, version) in [
@@ -570,9 +629,14 @@ impl BrokerProperties {
             group: self.group_config(),
             transaction: self.transaction_config(),
             topic_defaults: self.topic_defaults(),
-            inter_node_release: self.release,
+            inter_node_release,
+            migration: self.migration_config()?,
+            new_cluster_id: None,
+            catch_up_time: Duration::ZERO,
             replaces_registration: false,
             applies_record_configs: false,
+            old_bytes: Default::default(),
+            is_first_process: true,
             sasl: None,
             originals: self.originals,
         })

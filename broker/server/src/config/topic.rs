@@ -7,6 +7,7 @@ use super::config_type::ConfigType::{Boolean, Int, IntBetween, Long};
 use super::config_type::{ANY_LONG, ConfigType, parse_boolean};
 use super::keys::{CLEANUP_POLICIES, COMPRESSION_TYPES, TIMESTAMP_TYPES, broker_key};
 use super::record_config::{RecordConfig, is_record_key};
+use super::throttle::{FOLLOWER_THROTTLED_REPLICAS, LEADER_THROTTLED_REPLICAS, ThrottledReplicas};
 
 /// The config of one topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,6 +48,10 @@ pub struct TopicConfig {
     pub compaction_lag_max_ms: i64,
     /// `min.cleanable.dirty.ratio`, in millionths
     pub dirty_ratio_min: u64,
+    /// `leader.replication.throttled.replicas`
+    pub leader_throttled: ThrottledReplicas,
+    /// `follower.replication.throttled.replicas`
+    pub follower_throttled: ThrottledReplicas,
     pub records: RecordConfig,
     /// The policy and the ratio as they were written, and the configs without a field here.
     pub verbatim: SortedMap<String, String>,
@@ -77,9 +82,9 @@ pub(crate) const TOPIC_KEYS: &[TopicKey] = &[
     key("file.delete.delay.ms", ConfigType::Long(0), "log.segment.delete.delay.ms"),
     key("flush.messages", ConfigType::Long(0), "log.flush.interval.messages"),
     key("flush.ms", ConfigType::Long(0), "log.flush.interval.ms"),
-    without_broker_key("follower.replication.throttled.replicas", ConfigType::ReplicaList),
+    without_broker_key(FOLLOWER_THROTTLED_REPLICAS, ConfigType::ReplicaList),
     key("index.interval.bytes", ConfigType::Int(0), "log.index.interval.bytes"),
-    without_broker_key("leader.replication.throttled.replicas", ConfigType::ReplicaList),
+    without_broker_key(LEADER_THROTTLED_REPLICAS, ConfigType::ReplicaList),
     key("max.compaction.lag.ms", ConfigType::Long(1), "log.cleaner.max.compaction.lag.ms"),
     key("max.message.bytes", ConfigType::Int(0), "message.max.bytes"),
     key("message.downconversion.enable", ConfigType::Boolean, "log.message.downconversion.enable"),
@@ -142,7 +147,9 @@ pub(super) fn topic_key(name: &str) -> Option<&'static TopicKey> {
 
 fn has_effect(name: &str) -> bool {
     let default = topic_key(name).and_then(|key| broker_key(key.broker_key?));
-    default.is_some_and(|key| key.is_modelled) || is_record_key(name)
+    default.is_some_and(|key| key.is_modelled)
+        || is_record_key(name)
+        || matches!(name, LEADER_THROTTLED_REPLICAS | FOLLOWER_THROTTLED_REPLICAS)
 }
 
 impl TopicConfig {
@@ -206,6 +213,10 @@ impl TopicConfig {
                     self.compact = super::endpoint::split_list(value).any(|item| item == "compact");
                 } else if name == "min.cleanable.dirty.ratio" {
                     self.dirty_ratio_min = (value.parse().unwrap_or(0.5) * 1e6) as u64;
+                } else if name == LEADER_THROTTLED_REPLICAS {
+                    self.leader_throttled = ThrottledReplicas::parse(value);
+                } else if name == FOLLOWER_THROTTLED_REPLICAS {
+                    self.follower_throttled = ThrottledReplicas::parse(value);
                 }
                 self.verbatim.insert(name.to_owned(), value.to_owned());
             }

@@ -9,7 +9,6 @@
 //! A broker that loses its controllers goes on serving with the metadata that it has.
 
 mod assignments_manager;
-mod broker_lifecycle_manager;
 mod broker_metadata_publisher;
 mod features;
 mod raft_apis;
@@ -18,19 +17,20 @@ use kafka_wire::Malformed;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::{BrokerId, Offset};
 use kraft::mechanism::DirectoryAssignment;
-use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
+use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord, ZkMigrationState};
 use kraft::raft::{KafkaRaftClient, RaftEvent, RaftOutput};
 use machine::{Countdowns, DiskError, Input, Instant, Ticket, defect};
 
 use super::ControlPlane;
 use super::alter_partition_manager::AlterPartitionManager;
+use super::broker_lifecycle_manager::{BrokerLifecycleManager, BrokerState};
 use super::forwarding_manager::ForwardingManager;
+use super::migration::KRaftMigrationDriver;
 use crate::config::{KafkaConfig, ProcessRoles};
 use crate::controller_server::ControllerServer;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::{BrokerOutput, KafkaBroker, bind_failure};
 use assignments_manager::AssignmentsManager;
-use broker_lifecycle_manager::{BrokerLifecycleManager, BrokerState};
 use broker_metadata_publisher::BrokerMetadataPublisher;
 use features::features_response;
 use raft_apis::RaftApis;
@@ -43,6 +43,7 @@ pub struct KafkaRaftServer {
     /// The offset after the last record in the image.
     next_offset: Offset,
     controller: Option<ControllerServer>,
+    migration_driver: Option<Box<KRaftMigrationDriver>>,
     /// Never started on a dedicated controller.
     broker: KafkaBroker,
     /// `None` unless the broker runs.
@@ -76,6 +77,9 @@ impl ControlPlane for KafkaRaftServer {
     }
 
     fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
+        if let Some(driver) = &mut self.migration_driver {
+            driver.handle(input, cx);
+        }
         match (input, &mut self.controller) {
             (Input::Stop, _) => self.shutdown(cx),
             (Input::Woke, _) => self.handle_timeouts(cx),
@@ -121,6 +125,12 @@ impl ControlPlane for KafkaRaftServer {
 
     fn poll(&mut self, cx: &mut BrokerContext<'_>) -> bool {
         let mut is_busy = self.handle_raft_outputs(cx);
+        if let (Some(driver), Some(controller)) = (&mut self.migration_driver, &mut self.controller)
+            && let Err(reason) = driver.poll(controller, &mut self.raft, cx)
+        {
+            self.broker.exit(1, &reason, cx);
+            return true;
+        }
         let Self { raft, broker, lifecycle_manager: Some(manager), .. } = self else {
             return is_busy;
         };
@@ -148,7 +158,8 @@ impl ControlPlane for KafkaRaftServer {
             ])
         });
         let controller = self.controller.as_ref().and_then(ControllerServer::wake_at);
-        Instant::earliest([self.raft.wake_at(), controller, broker])
+        let driver = self.migration_driver.as_ref().and_then(|driver| driver.wake_at());
+        Instant::earliest([self.raft.wake_at(), controller, broker, driver])
     }
 
     fn state_name(&self) -> &'static str {
@@ -194,6 +205,7 @@ impl KafkaRaftServer {
             raft: KafkaRaftClient::new(config.raft_config()),
             image: MetadataImage::default(),
             next_offset: Offset::ZERO,
+            migration_driver: None,
             controller: roles.controller.then(|| ControllerServer::new(config)),
             broker: KafkaBroker::new(config, ApiVersionRanges::for_kraft_broker(config.release)),
             lifecycle_manager: None,
@@ -232,8 +244,18 @@ impl KafkaRaftServer {
             {
                 let reason = format!("No MetadataVersion with feature level {level}");
                 self.broker.exit(1, &reason, cx);
+            } else if self.cannot_migrate(&output) {
+                let reason = "Should not have ZK migrations enabled on a cluster that was created \
+                    in KRaft mode.";
+                self.broker.exit(1, reason, cx);
             } else if let Some(controller) = &mut self.controller {
                 controller.on_raft_output(&output, &self.image, &mut self.raft, cx);
+                if matches!(output, RaftOutput::Initialized) {
+                    self.migration_driver =
+                        KRaftMigrationDriver::start(&self.broker.config, cx).map(Box::new);
+                } else if let Some(driver) = &mut self.migration_driver {
+                    driver.on_raft_output(output);
+                }
             }
         }
         if delta.has_features {
@@ -254,6 +276,15 @@ impl KafkaRaftServer {
         let (_, latest) = self.broker.config.release.kraft().metadata_versions;
         let level = *self.image.features.get(kraft::controller::METADATA_VERSION)?;
         (self.roles.controller && level > latest).then_some(level)
+    }
+
+    /// Whether it becomes active with the flag of the migration, in a log that began without.
+    fn cannot_migrate(&self, output: &RaftOutput) -> bool {
+        let id = self.broker.config.id;
+        self.migration_driver.is_some()
+            && matches!(output, RaftOutput::LeaderChange(it) if it.leader == Some(id))
+            && !self.image.features.is_empty()
+            && self.image.zk_migration_state == ZkMigrationState::None
     }
 
     /// `FeaturesPublisher`
@@ -294,6 +325,7 @@ impl KafkaRaftServer {
                 });
                 self.next_offset = id.offset;
             }
+            RaftOutput::SnapshotDue(_) if self.image.has_open_transaction() => {}
             RaftOutput::SnapshotDue(id) => {
                 self.report_image(cx);
                 cx.with_component("raft", BrokerEvent::Raft, |cx| {

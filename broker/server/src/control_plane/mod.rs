@@ -10,11 +10,15 @@
 //! | changes topics for clients | znodes | forwarded to the controller |
 //! | shuts down | ControlledShutdown | heartbeats |
 //!
+//! In a [`migration`], a KRaft controller also does the work of the one on the left.
+//!
 //! Nothing outside this folder asks which side it has, except for the validation of the config.
 
 mod alter_partition_manager;
+mod broker_lifecycle_manager;
 mod forwarding_manager;
 mod kafka_raft_server;
+mod migration;
 mod node_to_controller_channel_manager;
 mod zk_server;
 

@@ -5,6 +5,7 @@
 mod controlled_shutdown;
 mod dynamic_config_manager;
 mod isr_change_notifier;
+mod quorum_observer;
 mod startup;
 mod startup_znodes;
 mod zk_apis;
@@ -37,6 +38,7 @@ use crate::zk::{
 use crate::zk_controller::{Controller, ElectLeadersOperation, ElectLeadersResults};
 use dynamic_config_manager::{DynamicConfigEvent, DynamicConfigManager};
 use isr_change_notifier::IsrChangeNotifier;
+use quorum_observer::QuorumObserver;
 use startup::BrokerState;
 use startup_znodes::allocate_producer_ids;
 
@@ -46,6 +48,8 @@ pub struct ZkServer {
     state: BrokerState,
     zk_client: KafkaZkClient,
     controller: Controller,
+    /// Only in a migration.
+    quorum_observer: Option<Box<QuorumObserver>>,
     admin_manager: AdminManager,
     config_manager: DynamicConfigManager,
     zk_isr_manager: ZkIsrManager,
@@ -79,6 +83,7 @@ macro_rules! admin_dependencies {
             zk_client: &mut $self.zk_client,
             metadata_cache: &$self.broker.metadata_cache,
             is_controller: $self.controller.is_active(),
+            forwards_creation: $self.broker.replica_manager.has_quorum_controller(),
         }
     };
 }
@@ -94,6 +99,9 @@ impl ControlPlane for ZkServer {
     }
 
     fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
+        if let Some(observer) = &mut self.quorum_observer {
+            observer.handle(input, cx);
+        }
         match input {
             Input::Booted => self.startup(cx),
             Input::Stop => self.shutdown(cx),
@@ -133,15 +141,20 @@ impl ControlPlane for ZkServer {
     }
 
     fn poll(&mut self, cx: &mut BrokerContext<'_>) -> bool {
-        let controller = &|broker: &KafkaBroker| {
-            let metadata = &broker.metadata_cache;
-            metadata.broker_address(metadata.controller?, &broker.config.inter_broker_listener)
-        };
-        self.handle_admin_outputs(cx)
+        let is_busy = self.handle_admin_outputs(cx)
             | self.handle_controller_outputs(cx)
             | self.handle_zk_events(cx)
             | self.handle_config_events(cx)
             | self.resume_metadata_updates(cx)
+            | self.poll_quorum_observer(cx);
+        let controller = &|broker: &KafkaBroker| {
+            if broker.replica_manager.has_quorum_controller() {
+                return self.quorum_observer.as_ref()?.controller_address();
+            }
+            let metadata = &broker.metadata_cache;
+            metadata.broker_address(metadata.controller?, &broker.config.inter_broker_listener)
+        };
+        is_busy
             | self.alter_partition_manager.poll(controller, &mut self.broker, cx)
             | self.forwarding_manager.poll(controller, &mut self.broker, cx)
     }
@@ -157,6 +170,7 @@ impl ControlPlane for ZkServer {
             self.next_delayed_election(),
             self.leader_and_isr_requests.front().map(|(at, ..)| *at),
             self.state.wake_at(),
+            self.quorum_observer.as_ref().and_then(|observer| observer.wake_at()),
         ])
     }
 
@@ -186,6 +200,7 @@ impl ZkServer {
             state: BrokerState::NotRunning,
             zk_client: new_zk_client(config, zk_connect.clone()),
             controller: Controller::new(config),
+            quorum_observer: None,
             admin_manager: AdminManager::new(config),
             config_manager: DynamicConfigManager::new(broker.config.clone()),
             zk_isr_manager: ZkIsrManager::new(broker.config.clone()),

@@ -42,6 +42,7 @@ impl ControllerRegistrationManager {
         });
         let request = ControllerRegistrationRequest::default()
             .with_controller_id(config.id.0)
+            .with_zk_migration_ready(config.migration.is_some())
             .with_incarnation_id(Uuid::random(cx.rng("controller incarnation")))
             .with_listeners(listeners.collect())
             .with_features(features.collect());

@@ -160,6 +160,9 @@ impl KafkaBroker {
                 }
                 self.socket_server.send_response(id, &response, cx);
             }
+            ReplicaEvent::SendOldBytes(id, count) => {
+                self.socket_server.send_unstored(id, count, cx)
+            }
             ReplicaEvent::NoResponse(id) => {
                 self.socket_server.complete_without_response(id, cx);
             }

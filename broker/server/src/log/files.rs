@@ -14,6 +14,8 @@ pub(super) const DELETED_FILE_SUFFIX: &str = ".deleted";
 pub(super) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 /// Holds the id of the topic (KIP-516).
 pub(super) const PARTITION_METADATA: &str = "partition.metadata";
+/// Not a file of Kafka: how many of its partition's old bytes a replica has.
+pub(super) const OLD_BYTES_FILE: &str = "old-bytes";
 /// Exists after a clean shutdown.
 pub(super) const CLEAN_SHUTDOWN_FILE: &str = ".kafka_cleanshutdown";
 /// Marks the directory of a deleted replica until all files have been moved into it. Kafka renames

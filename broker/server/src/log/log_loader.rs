@@ -20,6 +20,7 @@ use super::files::{self, create_empty_file, ignore_not_found, read_whole_file};
 use super::index::{Index, OffsetPosition};
 use super::leader_epoch_cache::LeaderEpochCache;
 use super::log_segment::LogSegment;
+use super::old_bytes::OldBytes;
 use super::producer_state_manager::ProducerStateManager;
 use crate::config::TopicConfig;
 use crate::event::{BrokerContext, RecoveredLog};
@@ -42,6 +43,7 @@ pub(super) struct LogLoader {
     dir: String,
     config: Arc<TopicConfig>,
     checkpoints: LogCheckpoints,
+    old_bytes: Option<Box<OldBytes>>,
     /// Base offsets of all segments; those in `segments` are loaded.
     base_offsets: Vec<Offset>,
     segments: VecDeque<LogSegment>,
@@ -69,6 +71,7 @@ enum LogLoaderState {
     ListFiles,
     DeleteLeftovers(Vec<String>),
     ReadLeaderEpochs,
+    RecoverOldBytes,
     OpenSegment,
     ScanSegment(Box<SegmentScan>),
     RepairSegment(Box<SegmentScan>),
@@ -92,6 +95,7 @@ impl LogLoader {
         dir: String,
         config: Arc<TopicConfig>,
         checkpoints: LogCheckpoints,
+        old_bytes: Option<Box<OldBytes>>,
     ) -> Self {
         let epochs = format!("{dir}/{}", files::LEADER_EPOCH_CHECKPOINT);
         Self {
@@ -99,6 +103,7 @@ impl LogLoader {
             dir,
             config,
             checkpoints,
+            old_bytes,
             topic_id: Uuid::ZERO,
             base_offsets: Vec::new(),
             segments: VecDeque::new(),
@@ -137,6 +142,12 @@ impl LogLoader {
                             String::from_utf8_lossy(&text).rsplit(' ').next().and_then(Uuid::parse);
                         self.topic_id = id.unwrap_or_default();
                     }
+                    if let Some(old_bytes) = &mut self.old_bytes {
+                        // The worst case: the active segment was full.
+                        let is_clean = self.checkpoints.clean_shutdown;
+                        let unflushed = if is_clean { 0 } else { self.config.segment_bytes };
+                        old_bytes.load(unflushed.into(), cx)?;
+                    }
                     self.state = LogLoaderState::DeleteLeftovers(self.classify_files(&names));
                 }
                 LogLoaderState::DeleteLeftovers(names) => {
@@ -151,6 +162,12 @@ impl LogLoader {
                     match read_whole_file(&path, cx)? {
                         Some(text) => self.leader_epoch_cache.load(&text),
                         None => create_empty_file(&path, cx)?,
+                    }
+                    self.state = LogLoaderState::RecoverOldBytes;
+                }
+                LogLoaderState::RecoverOldBytes => {
+                    if let Some(old_bytes) = &mut self.old_bytes {
+                        old_bytes.recover(cx)?;
                     }
                     self.state = LogLoaderState::OpenSegment;
                 }
@@ -201,6 +218,7 @@ impl LogLoader {
                     indexes.push((base, name));
                 }
                 _ if name == files::LEADER_EPOCH_CHECKPOINT
+                    || name == files::OLD_BYTES_FILE
                     || name == files::PARTITION_METADATA => {}
                 _ => leftovers.push(name.clone()),
             }
@@ -361,6 +379,11 @@ impl LogLoader {
         let mut log =
             Log::new(self.partition, self.dir, self.config, self.segments, self.leader_epoch_cache);
         log.topic_id = self.topic_id;
+        log.old_bytes = self.old_bytes;
+        if end > Offset::ZERO || log.latest_epoch().is_some() {
+            // Records come after the old bytes, even if the file that counts these is damaged.
+            log.old_bytes.iter_mut().for_each(|old_bytes| old_bytes.assume_complete());
+        }
         log.log_start_offset = log.log_start_offset.max(checkpoints.log_start_offset);
         log.log_end_offset = end;
         log.recovery_point = if checkpoints.clean_shutdown {

@@ -28,6 +28,7 @@ use super::leader_epoch_cache::LeaderEpochCache;
 use super::log_cleaner::Cleaner;
 use super::log_loader::{LogCheckpoints, LogLoadProgress, LogLoader};
 use super::log_segment::LogSegment;
+use super::old_bytes::OldBytes;
 use super::{Log, meta_properties};
 use crate::config::{KafkaConfig, TopicConfig};
 use crate::event::{BrokerContext, BrokerEvent, CheckpointKind, RecoveredLog};
@@ -69,6 +70,9 @@ pub struct LogId(usize);
 pub struct LogManager {
     /// The last registration of the broker, for the marker of a clean shutdown.
     pub broker_epoch: BrokerEpoch,
+    /// See [`KafkaConfig::catch_up_time`].
+    catch_up_time: Duration,
+    catch_up_began_at: Option<Instant>,
     config: Arc<KafkaConfig>,
     default_topic_config: Arc<TopicConfig>,
     log_dir: String,
@@ -132,6 +136,8 @@ impl LogManager {
         let file = |name: &str| CheckpointFile::new(format!("{log_dir}/{name}"));
         Self {
             broker_epoch: BrokerEpoch::UNKNOWN,
+            catch_up_time: config.catch_up_time,
+            catch_up_began_at: None,
             default_topic_config: Arc::new(config.topic_defaults.clone()),
             state: LogManagerState::NotStarted,
             ids: PartitionMap::default(),
@@ -166,6 +172,12 @@ impl LogManager {
         let topics = topics.iter().map(|(topic, it)| (topic.clone(), Arc::new(it.clone())));
         let loader = LogDirLoader { topic_configs: topics.collect(), ..LogDirLoader::default() };
         self.state = LogManagerState::Loading(Box::new(loader));
+    }
+
+    /// Until when followers fetch nothing new, if that is later. The first one begins that time.
+    pub fn catches_up_until(&mut self, now: Instant) -> Option<Instant> {
+        let until = *self.catch_up_began_at.get_or_insert(now) + self.catch_up_time;
+        (until > now).then_some(until)
     }
 
     /// Starts a clean shutdown: [`LogEvent::Closed`] follows. Writes nothing if the logs are not
@@ -317,8 +329,14 @@ impl LogManager {
             None => self.still_checkpointed.clear(),
         }
         let created = create_log(format!("{}/{partition}", self.log_dir), partition, config, cx);
-        let log = self.check_disk_result(created)?;
+        let mut log = self.check_disk_result(created)?;
+        log.old_bytes = self.new_old_bytes(partition, &log.dir);
         Ok(self.add_log(log, cx))
+    }
+
+    fn new_old_bytes(&self, partition: &TopicPartition, dir: &str) -> Option<Box<OldBytes>> {
+        let size = self.config.old_bytes.get(partition)?;
+        Some(Box::new(OldBytes::new(partition, dir, *size)))
     }
 
     fn add_log(&mut self, mut log: Log, cx: &mut BrokerContext<'_>) -> LogId {
@@ -892,7 +910,8 @@ impl LogManager {
             ..loader.checkpoints.get(&partition).copied().unwrap_or_default()
         };
         let dir = format!("{}/{name}", self.log_dir);
-        Some(LogLoader::new(partition, dir, config, checkpoints))
+        let old_bytes = self.new_old_bytes(&partition, &dir);
+        Some(LogLoader::new(partition, dir, config, checkpoints, old_bytes))
     }
 }
 

@@ -27,6 +27,7 @@ mod log_segment;
 mod log_truncation;
 mod log_validator;
 mod meta_properties;
+mod old_bytes;
 mod producer_state_manager;
 mod record_timestamps;
 mod retention;
@@ -52,6 +53,7 @@ use retention::RetentionRule;
 
 pub use log_manager::{LogEvent, LogId, LogManager};
 pub use log_validator::RejectedRecords;
+pub use old_bytes::OldBytes;
 pub use producer_state_manager::{FirstBatch, ProducerStateManager, VerificationGuard};
 
 /// Why an append or a read has failed.
@@ -112,6 +114,8 @@ pub struct LogAppendInfo {
 
 /// The log of one replica.
 pub struct Log {
+    /// `None` if the partition has begun empty.
+    pub(crate) old_bytes: Option<Box<OldBytes>>,
     partition: TopicPartition,
     /// `ZERO` before Kafka 2.8.
     topic_id: Uuid,
@@ -192,6 +196,7 @@ impl Log {
             config,
             segments,
             applies_record_config: false,
+            old_bytes: None,
             topic_id: Uuid::ZERO,
             log_start_offset: start,
             log_end_offset: start,

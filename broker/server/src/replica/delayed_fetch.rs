@@ -13,7 +13,7 @@ use kafka_wire::fetch::{FetchRequest, FetchResponse, PartitionData};
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 use kafka_wire::messages::StrBytes;
 use kafka_wire::{error, record_batch};
-use machine::{DiskError, Duration, WallTime, defect};
+use machine::{DiskAccess, DiskError, Duration, WallTime, defect};
 
 use super::fetch_session::{CachedPartition, FetchSession};
 use super::hosted_partitions::{HostedPartitions, LocalReplicas, PartitionIndex};
@@ -22,7 +22,7 @@ use super::replica_selector::preferred_read_replica;
 use super::{BlockedOn, RequestError, RequestId, report_rejection};
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::log::Log;
+use crate::log::{Log, LogError, OldBytes};
 use crate::mechanism::{FetchFencing, HighWatermarkPropagation};
 
 #[derive(Debug)]
@@ -64,6 +64,9 @@ pub(super) struct DelayedFetch {
 pub(super) struct LogReadResults {
     pub partitions: Vec<LogReadResult>,
     total_bytes: usize,
+    /// How many of these count for the leader's throttle, and how many are [`OldBytes`].
+    pub throttled_bytes: usize,
+    pub old_bytes: usize,
     /// The request can be completed, however few records there are.
     respond_immediately: bool,
     pub disk_error: Option<DiskError>,
@@ -74,6 +77,8 @@ impl LogReadResults {
     pub fn clear(&mut self) {
         self.partitions.clear();
         self.total_bytes = 0;
+        self.throttled_bytes = 0;
+        self.old_bytes = 0;
         self.respond_immediately = false;
         self.disk_error = None;
     }
@@ -94,6 +99,10 @@ pub(super) struct LogReadResult {
     diverging_epoch: Option<Box<(LeaderEpoch, Offset)>>,
     preferred_read_replica: Option<BrokerId>,
     records: Option<Bytes>,
+    /// For how many [`OldBytes`] the records stand, if any.
+    old_bytes: usize,
+    /// Whether a follower reads a replica in `leader.replication.throttled.replicas`.
+    is_throttled: bool,
     /// The next fetch must read the partition again, because there are more records or an error.
     pub keep_queued: bool,
     /// The follower must receive this high watermark at once.
@@ -115,6 +124,8 @@ impl LogReadResult {
             log_start_offset: Offset::UNKNOWN,
             preferred_read_replica: None,
             records: None,
+            old_bytes: 0,
+            is_throttled: false,
             keep_queued: true,
             has_new_high_watermark: false,
         }
@@ -125,6 +136,23 @@ impl LogReadResult {
         self.high_watermark = log.high_watermark();
         self.last_stable_offset = log.last_stable_offset();
         self.log_start_offset = log.log_start_offset();
+    }
+
+    /// The disk is charged for them when the response is sent, because a read may be repeated.
+    #[cold]
+    fn read_old_bytes(
+        &mut self,
+        from: Offset,
+        max_bytes: usize,
+        cx: &mut BrokerContext<'_>,
+    ) -> Result<(), LogError> {
+        let count = OldBytes::missing_at(from).min(max_bytes as u64);
+        if count > 0 {
+            cx.disk().transfer_unstored(DiskAccess::Read, 0)?;
+            self.old_bytes = count as usize;
+            self.records = Some(OldBytes::encode(count));
+        }
+        Ok(())
     }
 
     /// Whether the leader's log continues the reader's at the fetch offset.
@@ -228,7 +256,14 @@ impl DelayedFetch {
             results.respond_immediately |= !result.is_valid_position()
                 || result.has_new_high_watermark
                 || result.preferred_read_replica.is_some();
-            results.total_bytes += result.records.as_ref().map_or(0, Bytes::len);
+            if let Some(records) = &result.records {
+                let bytes = records.len().max(result.old_bytes);
+                results.total_bytes += bytes;
+                results.old_bytes += result.old_bytes;
+                if result.is_throttled {
+                    results.throttled_bytes += bytes;
+                }
+            }
         }
         Ok(())
     }
@@ -286,7 +321,23 @@ impl DelayedFetch {
             result.diverging_epoch = Some(Box::new(diverging));
             return Ok(());
         }
-        let limit = FetchLimit { max_bytes: limit.max_bytes.min(cached.max_bytes), ..limit };
+        let mut limit = FetchLimit { max_bytes: limit.max_bytes.min(cached.max_bytes), ..limit };
+        result.is_throttled = follower.is_some()
+            && log.config().leader_throttled.contains(cached.partition, partition.leader_id());
+        // `ReplicaManager.shouldLeaderThrottle`
+        if result.is_throttled
+            && cached.fetch_offset < log.log_end_offset()
+            && leader.is_some_and(|leader| !leader.isr.contains(&self.replica_id))
+            && replicas.leader_quota.is_quota_exceeded(&replicas.metadata.broker_config, cx.now())
+        {
+            limit = FetchLimit { max_bytes: 0, min_one_batch: false };
+            let partition = partition.id.clone();
+            cx.emit(BrokerEvent::ReplicationThrottled { partition, follower: self.replica_id });
+        }
+        if log.old_bytes.is_some() && follower.is_some() && cached.fetch_offset < Offset::UNKNOWN {
+            result.set_offsets(log);
+            return Ok(result.read_old_bytes(cached.fetch_offset, limit.max_bytes, cx)?);
+        }
         let records = partition.fetch_records(
             log,
             self.replica_id,

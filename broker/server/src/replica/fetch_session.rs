@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use kafka_wire::error;
 use kafka_wire::fetch::{FetchPartition, FetchRequest, ForgottenPartition};
-use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
 use kafka_wire::messages::StrBytes;
 use kafka_wire::messages::TopicName;
 use machine::{Duration, Instant, SortedMap, WallTime};
@@ -62,6 +62,8 @@ pub(super) struct FetchSession {
     pub epoch: i32,
     /// The follower that owns the session, `NONE` for a consumer.
     pub replica_id: BrokerId,
+    /// In its last request.
+    replica_epoch: BrokerEpoch,
     partitions: Vec<CachedPartition>,
     /// Partitions that may have something to return. Those that last returned records are at the
     /// end.
@@ -92,11 +94,12 @@ impl CachedPartition {
 }
 
 impl FetchSession {
-    fn new(id: i32, replica_id: BrokerId, uses_topic_ids: bool, now: Instant) -> Self {
+    fn new(id: i32, request: &FetchRequest, uses_topic_ids: bool, now: Instant) -> Self {
         Self {
             id,
             epoch: 1,
-            replica_id,
+            replica_id: request.replica_id.max(BrokerId::NONE),
+            replica_epoch: request.replica_epoch,
             partitions: Vec::new(),
             queue: Vec::new(),
             last_fetch_time: WallTime::default(),
@@ -207,6 +210,14 @@ impl FetchSession {
         Some(entry)
     }
 
+    /// In a migration, a follower gets another epoch without a restart. Its idle partitions must
+    /// learn of that, too.
+    fn set_replica_epoch(&mut self, epoch: BrokerEpoch) {
+        if std::mem::replace(&mut self.replica_epoch, epoch) != epoch {
+            (0..).take(self.partitions.len()).for_each(|entry| self.enqueue(entry));
+        }
+    }
+
     /// Finds the names for ids. A partition without one has an error, and so stays in the queue.
     fn resolve_topic_names(&mut self, metadata: &MetadataCache) {
         for &entry in &self.queue {
@@ -313,12 +324,12 @@ impl FetchSessionCache {
                     aborted.extend(evicted.and_then(|key| self.close(key)));
                     self.incremental_count += 1;
                     let id = self.new_session_id(cx);
-                    self.insert(id as u64, FetchSession::new(id, replica, uses_topic_ids, now))
+                    self.insert(id as u64, FetchSession::new(id, request, uses_topic_ids, now))
                 }
                 Some(Err(())) | None => {
                     self.sessionless_count += 1;
                     let key = FIRST_SESSIONLESS_KEY + self.sessionless_count;
-                    self.insert(key, FetchSession::new(0, replica, uses_topic_ids, now))
+                    self.insert(key, FetchSession::new(0, request, uses_topic_ids, now))
                 }
             }
         } else {
@@ -332,6 +343,7 @@ impl FetchSessionCache {
             }
             session.epoch = session.epoch.checked_add(1).unwrap_or(1);
             session.last_used = now;
+            session.set_replica_epoch(request.replica_epoch);
             let delayed = session.delayed_fetch.take();
             aborted.extend(delayed.map(|id| (id, error::INVALID_FETCH_SESSION_EPOCH)));
             id_key

@@ -5,6 +5,7 @@ use kafka_wire::id::TopicPartition;
 use kafka_wire::partition_map::PartitionMap;
 
 use super::partition::Partition;
+use super::replication_quota_manager::ReplicationQuotaManager;
 use crate::log::{Log, LogManager};
 use crate::metadata_cache::MetadataCache;
 
@@ -85,6 +86,7 @@ pub(super) struct LocalReplicas<'a> {
     pub partitions: &'a HostedPartitions,
     pub log_manager: &'a LogManager,
     pub metadata: &'a MetadataCache,
+    pub leader_quota: &'a ReplicationQuotaManager,
     pub log_dir_offline: bool,
 }
 

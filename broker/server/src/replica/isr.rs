@@ -69,7 +69,7 @@ pub(super) struct FollowerState {
     pub id: BrokerId,
     /// The registration in which it has last fetched.
     pub broker_epoch: BrokerEpoch,
-    /// The offset of its last fetch, `UNKNOWN` before the first.
+    /// The offset of its last fetch, `UNKNOWN` before the first, less while it copies old bytes.
     pub log_end_offset: Offset,
     pub log_start_offset: Offset,
     /// When it last had all records of the leader.

@@ -70,20 +70,29 @@ pub(super) struct ControlRequestHeader {
     controller: BrokerId,
     controller_epoch: ControllerEpoch,
     broker_epoch: BrokerEpoch,
+    /// Whether the controller is that of a quorum to which the cluster migrates.
+    is_from_quorum: bool,
 }
 
 impl ControlRequestHeader {
-    pub fn new(api: &'static str, controller: BrokerId, controller_epoch: i32, epoch: i64) -> Self {
+    pub fn new(
+        api: &'static str,
+        controller: BrokerId,
+        controller_epoch: i32,
+        epoch: i64,
+        is_from_quorum: bool,
+    ) -> Self {
         Self {
             api,
             controller,
             controller_epoch: ControllerEpoch(controller_epoch),
             broker_epoch: BrokerEpoch(epoch),
+            is_from_quorum,
         }
     }
 
     pub fn report_applied(&self, cx: &mut BrokerContext<'_>) {
-        let Self { api, controller, controller_epoch, broker_epoch } = *self;
+        let Self { api, controller, controller_epoch, broker_epoch, .. } = *self;
         cx.emit(BrokerEvent::ControlRequestApplied {
             controller,
             controller_epoch,
@@ -136,8 +145,13 @@ impl ControlRequest {
     ) -> Self {
         let controller = request.controller_id;
         let epoch = request.controller_epoch;
-        let header =
-            ControlRequestHeader::new("LeaderAndIsr", controller, epoch, request.broker_epoch);
+        let header = ControlRequestHeader::new(
+            "LeaderAndIsr",
+            controller,
+            epoch,
+            request.broker_epoch,
+            request.is_k_raft_controller,
+        );
         let ids = request.topic_states.iter().map(|it| (it.topic_name.clone(), it.topic_id));
         let ids: SortedMap<_, Uuid> = ids.collect();
         let ungrouped = request.ungrouped_partition_states.into_iter();
@@ -162,8 +176,13 @@ impl ControlRequest {
     pub fn stop_replica(id: RequestId, request: m::StopReplicaRequest) -> Self {
         let controller = request.controller_id;
         let epoch = request.controller_epoch;
-        let header =
-            ControlRequestHeader::new("StopReplica", controller, epoch, request.broker_epoch);
+        let header = ControlRequestHeader::new(
+            "StopReplica",
+            controller,
+            epoch,
+            request.broker_epoch,
+            request.is_k_raft_controller,
+        );
         let delete = request.delete_partitions;
         let ungrouped = request.ungrouped_partitions.into_iter();
         let ungrouped = ungrouped.map(|stop| (stop.topic_name, stop.partition_index, delete));
@@ -193,12 +212,15 @@ impl ControlRequest {
         current_epoch: impl Fn(&str, i32) -> LeaderEpoch,
         matches_topic_id: impl Fn(&str, i32, Uuid) -> bool,
     ) {
+        // A quorum also sends changes of the ISR within an epoch.
+        let accepts_same_epoch = self.sender.is_some_and(|(_, header)| header.is_from_quorum);
         let errors = &mut self.partition_errors;
         self.remaining.retain(|(topic, partition, command)| {
             let PartitionCommand::LeaderAndIsr(decision, _) = command else { return true };
+            let order = decision.leader_epoch.cmp(&current_epoch(topic, *partition));
             let code = if !matches_topic_id(topic, *partition, decision.topic_id) {
                 error::INCONSISTENT_TOPIC_ID
-            } else if decision.leader_epoch <= current_epoch(topic, *partition) {
+            } else if order.is_lt() || order.is_eq() && !accepts_same_epoch {
                 error::STALE_CONTROLLER_EPOCH
             } else if !decision.replicas.contains(&own_id) {
                 error::UNKNOWN_TOPIC_OR_PARTITION
@@ -259,11 +281,24 @@ impl ControlRequest {
 pub(super) struct ControlRequestFence {
     /// The current registration of this broker.
     pub broker_epoch: BrokerEpoch,
+    /// In a migration: its second registration, and whether that one counts now
+    /// (`ZkBrokerEpochManager`).
+    pub migration_epoch: BrokerEpoch,
+    pub has_quorum_controller: bool,
     /// The epoch of the latest controller whose requests were applied.
     pub controller_epoch: ControllerEpoch,
 }
 
 impl ControlRequestFence {
+    /// The epoch by which the present controller knows this broker.
+    pub fn current_epoch(&self) -> BrokerEpoch {
+        self.epoch_for(self.has_quorum_controller)
+    }
+
+    fn epoch_for(&self, is_quorum: bool) -> BrokerEpoch {
+        if is_quorum { self.migration_epoch } else { self.broker_epoch }
+    }
+
     /// Whether a request may be applied: it must be meant for this registration, and come from the
     /// latest controller. Returns the error code otherwise.
     pub fn check(
@@ -272,10 +307,17 @@ impl ControlRequestFence {
         mechanisms: &Mechanisms,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), i16> {
-        let ControlRequestHeader { api, controller, controller_epoch, broker_epoch } = *request;
+        let ControlRequestHeader {
+            api,
+            controller,
+            controller_epoch,
+            broker_epoch,
+            is_from_quorum,
+        } = *request;
+        let own = self.epoch_for(is_from_quorum);
         let is_known = broker_epoch != BrokerEpoch::UNKNOWN;
-        let is_older = is_known && broker_epoch < self.broker_epoch;
-        let is_newer = is_known && broker_epoch > self.broker_epoch;
+        let is_older = is_known && broker_epoch < own;
+        let is_newer = is_known && broker_epoch > own;
         let mut is_deposed = controller_epoch < self.controller_epoch;
         defect!(cx, AcceptsStaleControllerEpoch => is_deposed = false);
         let (reason, code) = match mechanisms.broker_epoch {

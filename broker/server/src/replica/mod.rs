@@ -26,6 +26,7 @@ mod replica_fetcher;
 mod replica_fetcher_manager;
 mod replica_manager;
 mod replica_selector;
+mod replication_quota_manager;
 
 use std::borrow::Cow;
 
@@ -95,6 +96,8 @@ pub enum ReplicaEvent {
     /// client.
     CloseConnection(RequestId),
     Delayed(RequestId),
+    /// The response that follows stands for this many [`crate::log::OldBytes`].
+    SendOldBytes(RequestId, u64),
     /// Answered with [`ReplicaManager::complete_isr_update`].
     ProposeIsr(IsrProposal),
     /// This broker has become the leader of a partition of an internal topic, or no longer is.

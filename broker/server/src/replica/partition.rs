@@ -137,6 +137,10 @@ impl Partition {
         self.config.release
     }
 
+    pub fn partition_epoch(&self) -> i32 {
+        self.partition_epoch
+    }
+
     pub fn leader_epoch(&self) -> LeaderEpoch {
         self.leader_epoch
     }

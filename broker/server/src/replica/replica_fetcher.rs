@@ -25,7 +25,7 @@ use kafka_wire::messages::offset_for_leader_epoch_request::{
 };
 use kafka_wire::{Api, Partitions, Request, Response, error};
 use machine::{
-    Conn, DiskError, FrameDecoder, Input, Instant, SortedMap, SortedSet, Ticket, defect,
+    Conn, DiskError, Duration, FrameDecoder, Input, Instant, SortedMap, SortedSet, Ticket, defect,
 };
 
 use super::ByTopic;
@@ -35,9 +35,10 @@ use super::follower_truncation::{
 };
 use super::hosted_partitions::{HostedPartitions, PartitionIndex};
 use super::offset_lookup::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
-use crate::config::KafkaConfig;
+use super::replication_quota_manager::ReplicationQuotaManager;
+use crate::config::{DynamicBrokerConfig, KafkaConfig};
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::log::{Log, LogError, LogManager};
+use crate::log::{Log, LogError, LogManager, OldBytes};
 use crate::mechanism::{EmptyEpoch, FetchFencing, Truncation};
 
 const MAX_RESPONSE_BYTES: usize = 100 * 1024 * 1024;
@@ -49,6 +50,8 @@ pub(super) struct FetcherContext<'a, 'c> {
     pub log_manager: &'a mut LogManager,
     /// Consumers may wait for the high watermark of a follower.
     pub fetch_sessions: &'a mut FetchSessionCache,
+    pub quota: &'a mut ReplicationQuotaManager,
+    pub dynamic_config: &'a DynamicBrokerConfig,
     pub cx: &'a mut BrokerContext<'c>,
     /// Set when the log directory has failed.
     pub disk_error: Option<DiskError>,
@@ -70,6 +73,8 @@ pub(super) struct ReplicaFetcher {
     truncating: SortedSet<PartitionIndex>,
     out_of_range: SortedSet<PartitionIndex>,
     delayed: SortedSet<(Instant, PartitionIndex)>,
+    /// Those whose last fetch has not reached the high watermark, or that have had none.
+    lagging: SortedSet<PartitionIndex>,
     session: FetchSessionHandler,
     /// The remaining partitions of a response that is being processed.
     unprocessed: VecDeque<(PartitionIndex, PartitionData)>,
@@ -176,6 +181,7 @@ impl ReplicaFetcher {
             truncating: SortedSet::new(),
             out_of_range: SortedSet::new(),
             delayed: SortedSet::new(),
+            lagging: SortedSet::new(),
             session: FetchSessionHandler::default(),
             unprocessed: VecDeque::new(),
             blocked_on: None,
@@ -197,6 +203,7 @@ impl ReplicaFetcher {
             let state = PartitionFetchState { position, phase, delayed_until: None };
             self.partition_states.insert(index, state);
             self.truncating.insert(index);
+            self.lagging.insert(index);
             self.session.changed_partitions.insert(index);
             let log = fx.log_manager.log(partition.log);
             defect!(fx.cx, NeverTruncates => self.truncates_on_fetch = false);
@@ -209,6 +216,9 @@ impl ReplicaFetcher {
                 self.fetch_from_log_end(index, log);
                 self.set_phase(index, FetchPhase::Fetching);
             }
+            if let Some(until) = fx.log_manager.catches_up_until(fx.cx.now()) {
+                self.delay_partition(index, until);
+            }
         }
         self.do_work(fx);
     }
@@ -220,6 +230,7 @@ impl ReplicaFetcher {
             state.delayed_until = None;
         });
         self.partition_states.remove(&index);
+        self.lagging.remove(&index);
     }
 
     pub fn is_idle(&self) -> bool {
@@ -262,7 +273,7 @@ impl ReplicaFetcher {
 
     fn fetch_from_log_end(&mut self, index: PartitionIndex, log: &Log) {
         if let Some(state) = self.partition_states.get_mut(&index) {
-            state.position.fetch_offset = log.log_end_offset();
+            state.position.fetch_offset = next_fetch_offset(log);
             state.position.log_start_offset = log.log_start_offset();
             if self.truncates_on_fetch {
                 state.position.last_fetched_epoch =
@@ -376,6 +387,9 @@ impl ReplicaFetcher {
             self.process_fetched_partitions(fx);
         }
         let latest_epochs = self.maybe_truncate(fx);
+        if !self.lagging.is_empty() && self.blocked_on.is_none() {
+            self.delay_throttled_partitions(fx);
+        }
         let inactive = self.truncating.len() + self.delayed.len();
         let has_request = !latest_epochs.is_empty() || self.partition_states.len() > inactive;
         if self.blocked_on.is_some() || !has_request {
@@ -398,6 +412,28 @@ impl ReplicaFetcher {
             self.build_fetch_request(fx)
         };
         self.send_request(body, request, fx.cx);
+    }
+
+    /// `RemoteLeaderEndPoint.shouldFollowerThrottle`. Kafka asks again for each request, and only
+    /// backs off if nothing else is left to fetch.
+    #[inline(never)]
+    fn delay_throttled_partitions(&mut self, fx: &mut FetcherContext<'_, '_>) {
+        if !fx.quota.is_quota_exceeded(fx.dynamic_config, fx.cx.now()) {
+            return;
+        }
+        let follower = self.config.id;
+        let until = self.backoff(fx).max(fx.cx.now() + Duration::from_millis(1));
+        for index in self.lagging.clone() {
+            let Some(partition) = fx.partitions.get(index) else { continue };
+            let listed = &fx.log_manager.log(partition.log).config().follower_throttled;
+            if listed.contains(partition.id.partition, follower)
+                && self.fetch_position(index).is_some()
+            {
+                self.delay_partition(index, until);
+                let partition = partition.id.clone();
+                fx.cx.emit(BrokerEvent::ReplicationThrottled { partition, follower });
+            }
+        }
     }
 
     fn send_request(
@@ -445,7 +481,8 @@ impl ReplicaFetcher {
             };
             let log = fx.log_manager.log(partition.log);
             let mechanism = self.config.mechanisms.truncation;
-            let high_watermark = self.partition_states[&index].position.fetch_offset;
+            let high_watermark =
+                self.partition_states[&index].position.fetch_offset.max(Offset::ZERO);
             let latest = log.latest_epoch();
             match start_truncation(mechanism, latest, high_watermark, log.log_end_offset()) {
                 TruncationStart::FetchEpochEndOffset(epoch) => {
@@ -693,7 +730,7 @@ impl ReplicaFetcher {
         let (epoch, end) = leaders_end;
         let Some(partition) = fx.partitions.get(index) else { return };
         let log = fx.log_manager.log(partition.log);
-        let high_watermark = self.partition_states[&index].position.fetch_offset;
+        let high_watermark = self.partition_states[&index].position.fetch_offset.max(Offset::ZERO);
         let end_of = |epoch| log.end_offset_for_epoch(epoch);
         let state =
             offset_truncation_state(high_watermark, epoch, end, end_of, log.log_end_offset());
@@ -871,8 +908,21 @@ impl ReplicaFetcher {
         let Some(partition) = fx.partitions.get(index) else { return Ok(()) };
         let log = fx.log_manager.log_mut(partition.log);
         if !data.records.is_empty() {
-            match log.append_as_follower(&data.records, fx.cx) {
-                Ok(_) => {}
+            let appended = match &mut log.old_bytes {
+                Some(old_bytes) if old_bytes.fetch_offset().is_some() => {
+                    let count = OldBytes::decode(&data.records);
+                    old_bytes.append(count, fx.cx).map(|()| count).map_err(LogError::Disk)
+                }
+                _ => {
+                    log.append_as_follower(&data.records, fx.cx).map(|_| data.records.len() as u64)
+                }
+            };
+            match appended {
+                Ok(bytes) => {
+                    if log.config().follower_throttled.contains(data.partition, self.config.id) {
+                        fx.quota.record(bytes, fx.cx.now());
+                    }
+                }
                 Err(LogError::Disk(DiskError::WouldBlock(ticket))) => return Err(ticket),
                 // Corrupted in transit: fetch them again.
                 Err(LogError::Corrupt | LogError::TooLarge | LogError::LargerThanSegment) => {
@@ -900,6 +950,11 @@ impl ReplicaFetcher {
         let leader_start = high_watermark.min(log.log_end_offset()).min(data.log_start_offset);
         log.maybe_increment_log_start_offset(leader_start, fx.cx);
         let end = log.log_end_offset();
+        if next_fetch_offset(log) < high_watermark {
+            self.lagging.insert(index);
+        } else if !self.lagging.is_empty() {
+            self.lagging.remove(&index);
+        }
         // The next fetch tells the leader that these records are replicated. With `flush.messages`,
         // they must be on disk first.
         self.blocked_on = log.pending_flush_ticket(end);
@@ -940,6 +995,11 @@ impl ReplicaFetcher {
             }
         }
     }
+}
+
+#[inline]
+fn next_fetch_offset(log: &Log) -> Offset {
+    log.old_bytes.as_ref().and_then(|it| it.fetch_offset()).unwrap_or(log.log_end_offset())
 }
 
 /// Removes a partition from the pending ones of a request.

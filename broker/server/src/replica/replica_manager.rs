@@ -18,7 +18,9 @@ use kafka_wire::id::{BrokerEpoch, ControllerEpoch, LeaderEpoch, Offset, TopicPar
 use kafka_wire::messages as m;
 use kafka_wire::produce::{CurrentLeader, ProduceRequest};
 use kafka_wire::{Partitions, Response, error};
-use machine::{Conn, Countdowns, DiskError, Duration, Input, Instant, SortedMap, Ticket, defect};
+use machine::{
+    Conn, Countdowns, DiskAccess, DiskError, Duration, Input, Instant, SortedMap, Ticket, defect,
+};
 
 use super::delayed_delete_records::DelayedDeleteRecords;
 use super::delayed_fetch::{DelayedFetch, LogReadResults};
@@ -35,8 +37,9 @@ use super::partition::{IsrUpdateStep, Partition, PartitionView};
 use super::purgatory::{BlockedRequests, Purgatory};
 use super::replica_fetcher::FetcherContext;
 use super::replica_fetcher_manager::ReplicaFetcherManager;
+use super::replication_quota_manager::ReplicationQuotaManager;
 use super::{BlockedOn, InternalSender, ReplicaEvent, RequestError, RequestId, report_rejection};
-use crate::config::{KafkaConfig, TopicConfig};
+use crate::config::{FOLLOWER_THROTTLED_RATE, KafkaConfig, LEADER_THROTTLED_RATE, TopicConfig};
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{AppendOrigin, LogError, LogEvent, LogManager, ProducerStateManager};
 use crate::metadata_cache::MetadataCache;
@@ -51,6 +54,8 @@ pub struct ReplicaManager {
     partitions: HostedPartitions,
     fetcher_manager: ReplicaFetcherManager,
     fetch_sessions: FetchSessionCache,
+    leader_quota: ReplicationQuotaManager,
+    follower_quota: ReplicationQuotaManager,
     read_results: Option<Box<LogReadResults>>,
     delayed_produces: Purgatory<ProduceWatchKey, DelayedProduce>,
     /// Without keys, because the fetch sessions watch the partitions.
@@ -125,12 +130,16 @@ impl ReplicaManager {
             config,
             read_results: None,
             fetch_sessions: FetchSessionCache::default(),
+            leader_quota: ReplicationQuotaManager::new(LEADER_THROTTLED_RATE),
+            follower_quota: ReplicationQuotaManager::new(FOLLOWER_THROTTLED_RATE),
             delayed_produces: Purgatory::default(),
             delayed_fetches: Purgatory::default(),
             delayed_delete_records: Vec::new(),
             blocked_requests: BlockedRequests::default(),
             sessions_awaiting_disk: SortedMap::new(),
             fence: ControlRequestFence {
+                migration_epoch: BrokerEpoch::UNKNOWN,
+                has_quorum_controller: false,
                 broker_epoch: BrokerEpoch::UNKNOWN,
                 controller_epoch: ControllerEpoch(0),
             },
@@ -154,8 +163,23 @@ impl ReplicaManager {
         self.log_manager.broker_epoch = epoch;
     }
 
+    /// Whether this request of a quorum will be rejected.
+    pub fn is_outdated(&self, request: &m::LeaderAndIsrRequest) -> bool {
+        request.controller_epoch < self.fence.controller_epoch.0
+            || request.broker_epoch < self.fence.migration_epoch.0
+    }
+
+    pub fn set_migration_epoch(&mut self, epoch: BrokerEpoch) {
+        self.fence.migration_epoch = epoch;
+    }
+
+    /// Whether the last UpdateMetadata came from the quorum to which the cluster migrates.
+    pub fn has_quorum_controller(&self) -> bool {
+        self.fence.has_quorum_controller
+    }
+
     pub fn broker_epoch(&self) -> BrokerEpoch {
-        self.fence.broker_epoch
+        self.fence.current_epoch()
     }
 
     /// Whether this connection belongs to a fetcher.
@@ -454,9 +478,15 @@ impl ReplicaManager {
     ) -> Result<(), i16> {
         let controller = request.controller_id;
         let epoch = request.controller_epoch;
-        let header =
-            ControlRequestHeader::new("UpdateMetadata", controller, epoch, request.broker_epoch);
+        let header = ControlRequestHeader::new(
+            "UpdateMetadata",
+            controller,
+            epoch,
+            request.broker_epoch,
+            request.is_k_raft_controller,
+        );
         self.fence.check(&header, &self.config.mechanisms, cx)?;
+        self.fence.has_quorum_controller = request.is_k_raft_controller;
         header.report_applied(cx);
         Ok(())
     }
@@ -653,10 +683,12 @@ impl ReplicaManager {
         act: impl FnOnce(&mut ReplicaFetcherManager, &mut FetcherContext<'_, '_>),
     ) {
         let mut fx = FetcherContext {
-            broker_epoch: self.fence.broker_epoch,
+            broker_epoch: self.fence.current_epoch(),
             partitions: &self.partitions,
             log_manager: &mut self.log_manager,
             fetch_sessions: &mut self.fetch_sessions,
+            quota: &mut self.follower_quota,
+            dynamic_config: &ctx.metadata.broker_config,
             cx: ctx.cx,
             disk_error: None,
         };
@@ -723,6 +755,7 @@ impl ReplicaManager {
             partitions: &self.partitions,
             log_manager: &self.log_manager,
             metadata: ctx.metadata,
+            leader_quota: &self.leader_quota,
             log_dir_offline: self.log_dir_offline,
         }
     }
@@ -1078,6 +1111,15 @@ impl ReplicaManager {
         if let Some(error) = results.disk_error {
             self.handle_log_dir_failure(error, ctx);
         }
+        if results.throttled_bytes > 0 {
+            self.leader_quota.record(results.throttled_bytes as u64, ctx.cx.now());
+        }
+        if results.old_bytes > 0 {
+            let count = results.old_bytes as u64;
+            // The read has already waited for the disk.
+            ctx.cx.disk().transfer_unstored(DiskAccess::Read, count).ok();
+            ctx.events.push(ReplicaEvent::SendOldBytes(fetch.id, count));
+        }
         // Watch partitions that did not exist when the session was created.
         for result in &results.partitions {
             if !result.is_watched
@@ -1179,7 +1221,7 @@ impl ReplicaManager {
         match step {
             IsrUpdateStep::Propose => {
                 self.last_isr_proposal += 1;
-                let epoch = self.fence.broker_epoch;
+                let epoch = self.fence.current_epoch();
                 let log = self.log_manager.log(partition.log);
                 let proposal = partition.isr_proposal(self.last_isr_proposal, epoch, log);
                 ctx.events.extend(proposal.map(ReplicaEvent::ProposeIsr));
@@ -1278,6 +1320,7 @@ impl ReplicaManager {
                         config,
                         ctx,
                     )?;
+                    self.adopt_old_bytes(index, decision, ctx)?;
                     self.make_leader_or_follower(index, decision, ctx);
                 }
                 PartitionCommand::StopReplica { delete } => {
@@ -1320,6 +1363,25 @@ impl ReplicaManager {
         Ok(self.partitions.insert(Partition::new(id, log_id, min_insync, config)))
     }
 
+    /// The first replicas of a partition have its old bytes, and so has every leader.
+    fn adopt_old_bytes(
+        &mut self,
+        index: PartitionIndex,
+        decision: &LeaderAndIsrPartition,
+        ctx: &mut RequestContext<'_, '_>,
+    ) -> Result<(), DiskError> {
+        let id = self.config.id;
+        let is_first_replica = self.config.is_first_process && decision.isr.contains(&id);
+        if !self.config.old_bytes.is_empty()
+            && (is_first_replica || decision.leader == id)
+            && let Some(partition) = self.partitions.get(index)
+            && let Some(old_bytes) = &mut self.log_manager.log_mut(partition.log).old_bytes
+        {
+            old_bytes.complete(ctx.cx)?;
+        }
+        Ok(())
+    }
+
     fn make_leader_or_follower(
         &mut self,
         index: PartitionIndex,
@@ -1331,6 +1393,11 @@ impl ReplicaManager {
             if partition.update_assignment_and_isr(decision, ctx.cx) {
                 self.continue_isr_update(index, Some(IsrUpdateStep::Complete), ctx);
             }
+            return;
+        }
+        // Only a rollback can lower it (`Partition.makeLeader`).
+        if self.config.migration.is_some() && decision.partition_epoch < partition.partition_epoch()
+        {
             return;
         }
         let leader = decision.leader;

@@ -7,7 +7,8 @@ pub(crate) mod requests;
 mod zk_call;
 mod zk_isr_manager;
 pub mod znode;
+pub mod zookeeper_shell;
 
 pub use kafka_zk_client::{KafkaZkClient, RequestOwner, ZkClientEvent, ZkError};
-pub(crate) use zk_call::{CallContext, Continuation, ZkCall};
+pub(crate) use zk_call::{CallContext, Continuation, ZkCall, ZkReply};
 pub use zk_isr_manager::ZkIsrManager;

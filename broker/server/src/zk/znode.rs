@@ -19,6 +19,8 @@ pub const TOPICS: &str = "/brokers/topics";
 pub const CONTROLLER: &str = "/controller";
 /// The epoch of the latest controller, as a decimal number.
 pub const CONTROLLER_EPOCH: &str = "/controller_epoch";
+pub const MIGRATION: &str = "/migration";
+pub const BROKER_CONFIGS: &str = "/config/brokers";
 pub const CLUSTER_ID: &str = "/cluster/id";
 pub const DELETE_TOPICS: &str = "/admin/delete_topics";
 pub const PREFERRED_REPLICA_ELECTION: &str = "/admin/preferred_replica_election";
@@ -44,7 +46,7 @@ pub const PERSISTENT_ZK_PATHS: [&str; 13] = [
     TOPIC_CONFIGS,
     "/config/clients",
     "/config/users",
-    "/config/brokers",
+    BROKER_CONFIGS,
 ];
 
 pub fn broker_path(broker: BrokerId) -> Arc<str> {
@@ -289,6 +291,60 @@ pub fn reassignments_from_json(json: &[u8]) -> Reassignments {
 /// `{"version":1,"brokerid":3,"timestamp":"1795210779151"}`
 pub fn controller_json(id: BrokerId, timestamp: i64) -> Vec<u8> {
     format!(r#"{{"version":1,"brokerid":{id},"timestamp":"{timestamp}"}}"#).into()
+}
+
+/// The same for a KRaft controller, with the epoch of its quorum.
+pub fn kraft_controller_json(id: BrokerId, timestamp: i64, epoch: LeaderEpoch) -> Vec<u8> {
+    let epoch = format!(r#""kraftControllerEpoch":{epoch}"#);
+    format!(r#"{{"version":2,"brokerid":{id},"timestamp":"{timestamp}",{epoch}}}"#).into()
+}
+
+/// `None` if `/controller` belongs to a broker.
+pub fn kraft_epoch_from_json(json: &[u8]) -> Option<LeaderEpoch> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct ZnodeJson {
+        kraft_controller_epoch: LeaderEpoch,
+    }
+    parse::<ZnodeJson>(json).map(|it| it.kraft_controller_epoch).filter(|epoch| epoch.0 >= 0)
+}
+
+/// Of the data of `/controller`.
+pub fn is_broker_in_control(json: &[u8]) -> bool {
+    kraft_epoch_from_json(json).is_none()
+}
+
+/// The data of `/migration`: the last record that ZooKeeper has, and who has written that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, serde::Serialize)]
+pub struct MigrationZnode {
+    version: u8,
+    pub kraft_metadata_offset: i64,
+    pub kraft_controller_id: BrokerId,
+    pub kraft_metadata_epoch: LeaderEpoch,
+    pub kraft_controller_epoch: LeaderEpoch,
+}
+
+impl MigrationZnode {
+    pub const EMPTY: Self = Self {
+        version: 0,
+        kraft_metadata_offset: -1,
+        kraft_controller_id: BrokerId::NONE,
+        kraft_metadata_epoch: LeaderEpoch::UNKNOWN,
+        kraft_controller_epoch: LeaderEpoch::UNKNOWN,
+    };
+
+    /// `initialZkMigrationComplete`. Nothing tells which quorum has made the copy.
+    pub fn is_copied(&self) -> bool {
+        self.kraft_metadata_offset > 0
+    }
+
+    pub fn to_json(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("it has only numbers")
+    }
+
+    pub fn from_json(json: &[u8]) -> Option<Self> {
+        parse(json)
+    }
 }
 
 pub fn controller_from_json(json: &[u8]) -> Option<BrokerId> {

@@ -8,7 +8,9 @@ use kafka_wire::messages as m;
 use m::leader_and_isr_request::{
     LeaderAndIsrLiveLeader, LeaderAndIsrPartitionState, LeaderAndIsrTopicState,
 };
-use m::stop_replica_request::StopReplicaTopicV1;
+use m::stop_replica_request::{
+    StopReplicaPartitionState, StopReplicaTopicState, StopReplicaTopicV1,
+};
 use m::update_metadata_request::{
     UpdateMetadataBroker, UpdateMetadataEndpoint, UpdateMetadataPartitionState,
     UpdateMetadataTopicState,
@@ -26,6 +28,8 @@ use crate::wire_lists::group_by_topic;
 /// The requests to be sent, as of when they were added.
 #[derive(Debug, Default)]
 pub struct ControllerBrokerRequestBatch {
+    /// The `type` of the requests, if they are those of a KRaft controller in a migration.
+    migration_type: Option<i8>,
     leader_and_isr: SortedMap<BrokerId, SortedMap<TopicPartition, LeaderAndIsrPartitionState>>,
     update_metadata_brokers: SortedSet<BrokerId>,
     update_metadata_partitions: SortedMap<TopicPartition, UpdateMetadataPartitionState>,
@@ -34,6 +38,10 @@ pub struct ControllerBrokerRequestBatch {
 }
 
 impl ControllerBrokerRequestBatch {
+    pub fn for_migration(request_type: i8) -> Self {
+        Self { migration_type: Some(request_type), ..Self::default() }
+    }
+
     /// Adds a LeaderAndIsr request for the replicas of a partition, and UpdateMetadata for all
     /// brokers.
     pub fn add_leader_and_isr(
@@ -132,7 +140,9 @@ impl ControllerBrokerRequestBatch {
                     .with_partition_states(roles)
             });
             let request = m::LeaderAndIsrRequest::default()
+                .with_type(self.migration_type.unwrap_or_default())
                 .with_controller_id(controller)
+                .with_is_k_raft_controller(self.migration_type.is_some())
                 .with_controller_epoch(epoch)
                 .with_topic_states(topics.collect())
                 .with_live_leaders(live.collect());
@@ -150,7 +160,9 @@ impl ControllerBrokerRequestBatch {
             });
             let live = context.live_brokers.iter().map(|(id, live)| live_broker(*id, live));
             let request = m::UpdateMetadataRequest::default()
+                .with_type(self.migration_type.unwrap_or_default())
                 .with_controller_id(controller)
+                .with_is_k_raft_controller(self.migration_type.is_some())
                 .with_controller_epoch(epoch)
                 .with_topic_states(topics.collect())
                 .with_live_brokers(live.collect());
@@ -172,14 +184,30 @@ impl ControllerBrokerRequestBatch {
                 if !topics.is_empty() {
                     let request = m::StopReplicaRequest::default()
                         .with_controller_id(controller)
+                        .with_is_k_raft_controller(self.migration_type.is_some())
                         .with_controller_epoch(epoch)
                         .with_delete_partitions(delete)
+                        .with_topic_states(
+                            topics.iter().map(|it| stop_replica_state(it, delete)).collect(),
+                        )
                         .with_topics(topics);
                     send(broker, &|epoch| request.clone().with_broker_epoch(epoch).into());
                 }
             }
         }
     }
+}
+
+/// The same topic since version 3.
+fn stop_replica_state(topic: &StopReplicaTopicV1, delete: bool) -> StopReplicaTopicState {
+    let states = topic.partition_indexes.iter().map(|number| {
+        StopReplicaPartitionState::default()
+            .with_partition_index(*number)
+            .with_delete_partition(delete)
+    });
+    StopReplicaTopicState::default()
+        .with_topic_name(topic.name.clone())
+        .with_partition_states(states.collect())
 }
 
 fn live_leader(

@@ -3,7 +3,7 @@
 //! `KafkaZkClient.registerControllerAndIncrementControllerEpoch`). Then it reads the state of the
 //! cluster from ZooKeeper (`onControllerFailover`).
 
-use kafka_wire::id::{BrokerId, ControllerEpoch};
+use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch};
 use machine::{Duration, defect};
 use zookeeper::error_code;
 use zookeeper::wire::client::Request;
@@ -17,6 +17,7 @@ use super::replica_leader_election::process_preferred_replica_election;
 use super::replica_state_machine::{move_replicas_offline, move_replicas_online};
 use super::topic_change::read_topics;
 use super::topic_deletion_manager::{process_topic_deletion, resume_deletions};
+use crate::config::{MIGRATION_ENABLE, has_broker_key};
 use crate::event::BrokerContext;
 use crate::zk::requests::{
     self, children, create, create_ephemeral, data_and_stat, delete, exists, get_children2,
@@ -24,7 +25,8 @@ use crate::zk::requests::{
 };
 use crate::zk::znode::{
     CONTROLLER, CONTROLLER_EPOCH, ISR_CHANGE_NOTIFICATION, LOG_DIR_EVENT_NOTIFICATION,
-    PREFERRED_REPLICA_ELECTION, controller_from_json, controller_json, parse_controller_epoch,
+    PREFERRED_REPLICA_ELECTION, controller_from_json, controller_json, kraft_controller_json,
+    parse_controller_epoch,
 };
 
 /// The time between a failover and the first check of the preferred leaders.
@@ -77,7 +79,13 @@ fn register_controller(
 ) {
     let mut epoch = ControllerEpoch(last.0.saturating_add(1));
     defect!(cx, ReusesControllerEpoch if last.0 > 0 => epoch = last);
-    let json = controller_json(controller.config.id, cx.wall_time().as_millis());
+    let now = cx.wall_time().as_millis();
+    // Releases that can migrate write the format of KIP-866.
+    let json = if has_broker_key(MIGRATION_ENABLE, controller.config.release) {
+        kraft_controller_json(controller.config.id, now, LeaderEpoch::UNKNOWN)
+    } else {
+        controller_json(controller.config.id, now)
+    };
     let register = Request::Multi(vec![
         create_ephemeral(CONTROLLER, Some(json)),
         set_data(CONTROLLER_EPOCH, epoch.to_string().into(), epoch_zk_version),

@@ -9,8 +9,8 @@
 
 mod alter_partition;
 mod broker_change;
-mod controller_broker_request_batch;
-mod controller_context;
+pub mod controller_broker_request_batch;
+pub mod controller_context;
 mod controller_election;
 mod controller_event;
 mod controller_state;

@@ -12,7 +12,7 @@
 //! ```
 //! The result is stored last, so that a new controller can continue after any step.
 //!
-//! Not simulated: `/admin/reassign_partitions`, which is the only way in Kafka 2.3; throttles; and
+//! Not simulated: `/admin/reassign_partitions`, which is the only way in Kafka 2.3; and
 //! KAFKA-9672, because cancelled replicas leave the ISR before they leave the stored assignment.
 
 use std::sync::Arc;

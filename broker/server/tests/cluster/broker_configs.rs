@@ -124,7 +124,7 @@ fn what_kafka_forbids_or_what_would_have_no_effect_is_refused() {
     INVALID_REQUEST: Invalid value soon for configuration log.retention.ms: Not a number of type LONG
     INVALID_REQUEST: Changing these configs at run time is not simulated: [num.io.threads]
     INVALID_REQUEST: Changing these configs at run time is not simulated: [log.preallocate]
-    1 INVALID_REQUEST: Changing these configs at run time is not simulated: [leader.replication.throttled.rate]
+    1 NONE
     1 INVALID_CONFIG: Broker-level min.insync.replicas cannot be altered while ELR is enabled.
     1 NONE
     INVALID_CONFIG: Cluster-level min.insync.replicas cannot be removed while ELR is enabled.

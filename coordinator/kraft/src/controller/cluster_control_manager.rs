@@ -79,6 +79,7 @@ impl ClusterControlManager {
         } else if request.broker_id.0 < 0 {
             return Err(error::INVALID_REQUEST.into());
         }
+        check_migration(metadata, request)?;
         let broker = request.broker_id;
         let incarnation_id = request.incarnation_id;
         let is_taken = self.heartbeats.has_valid_session(broker, now)
@@ -115,6 +116,7 @@ impl ClusterControlManager {
         };
         (record.endpoints, record.features) = endpoints_and_features!(request);
         record.rack = request.rack.as_deref().map(str::to_owned);
+        record.is_migrating_zk_broker = request.is_migrating_zk_broker;
         record.log_dirs = request.log_dirs.to_vec();
         self.has_heard_of_broker = true;
         let epoch = record.broker_epoch;
@@ -215,6 +217,24 @@ impl ClusterControlManager {
                 return Some(broker);
             }
         }
+    }
+}
+
+/// Whether a broker in this mode may register now (KIP-866).
+fn check_migration(
+    metadata: &MetadataWriter,
+    request: &m::BrokerRegistrationRequest,
+) -> Result<(), ApiError> {
+    let is_zk_broker = request.is_migrating_zk_broker;
+    let listener = &metadata.config.inter_broker_listener;
+    if is_zk_broker && !metadata.is_migration_enabled()
+        || !is_zk_broker && metadata.is_in_pre_migration()
+    {
+        Err(error::BROKER_ID_NOT_REGISTERED.into())
+    } else if is_zk_broker && !request.listeners.iter().any(|it| *it.name == **listener) {
+        Err(error::INVALID_REGISTRATION.into())
+    } else {
+        Ok(())
     }
 }
 

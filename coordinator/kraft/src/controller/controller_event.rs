@@ -34,6 +34,7 @@ pub enum ControllerEvent {
         is_expired: bool,
     },
     BrokerUnfenced(BrokerId),
+    MigrationFinalized,
     ControlledShutdownGranted(BrokerId),
     ElrChanged {
         partition: TopicPartition,
@@ -60,9 +61,10 @@ pub enum ControllerEvent {
 impl machine::Event for ControllerEvent {
     fn level(&self) -> Level {
         match self {
-            Self::Activated { .. } | Self::BrokerFenced { .. } | Self::ElrChanged { .. } => {
-                Level::Notice
-            }
+            Self::Activated { .. }
+            | Self::MigrationFinalized
+            | Self::BrokerFenced { .. }
+            | Self::ElrChanged { .. } => Level::Notice,
             Self::SessionRenewed { .. }
             | Self::SessionExpired(_)
             | Self::IsrAccepted { .. }
@@ -100,6 +102,9 @@ impl fmt::Display for ControllerEvent {
                 write!(f, "fences broker {broker}: its session has timed out")
             }
             Self::BrokerFenced { broker, .. } => write!(f, "fences broker {broker} at its request"),
+            Self::MigrationFinalized => {
+                f.write_str("finalizes the migration: there is no way back to ZooKeeper")
+            }
             Self::BrokerUnfenced(broker) => write!(f, "unfences broker {broker}"),
             Self::ControlledShutdownGranted(broker) => {
                 write!(f, "begins the controlled shutdown of broker {broker}")

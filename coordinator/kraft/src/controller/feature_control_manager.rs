@@ -6,11 +6,12 @@ use kafka_wire::messages::update_features_request::FeatureUpdateKey;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{ApiError, error};
 
+use super::controller_event::ControllerEvent;
 use super::metadata_writer::{MIN_INSYNC_REPLICAS, MetadataWriter};
 use crate::mechanism::EligibleLeaderReplicas;
 use crate::metadata::{
     BROKER_RESOURCE, BeginTransactionRecord, ELR_FEATURE, EmptyRecord, MetadataRecord,
-    SupportedFeature, ZkMigrationStateRecord,
+    SupportedFeature, ZkMigrationState,
 };
 
 pub const METADATA_VERSION: &str = "metadata.version";
@@ -79,12 +80,26 @@ pub(super) fn write_bootstrap_records(metadata: &mut MetadataWriter) {
         metadata.write(MetadataRecord::feature_level(name, level));
     }
     if config.release.has_zookeeper {
-        metadata.write(MetadataRecord::ZkMigrationState(ZkMigrationStateRecord::default()));
+        metadata.write(MetadataRecord::zk_migration_state(config.first_migration_state));
     }
     if has_elr {
         write_elr_safety_records(metadata);
     }
     metadata.write(MetadataRecord::EndTransaction(EmptyRecord {}));
+}
+
+/// What a controller writes first into an existing log. Without the flag of the migration it ends
+/// that, whatever the brokers and the other controllers are (KAFKA-20960).
+pub(super) fn write_activation_records(metadata: &mut MetadataWriter) {
+    if metadata.image().has_open_transaction() {
+        metadata.write(MetadataRecord::AbortTransaction(EmptyRecord {}));
+    }
+    if metadata.image().zk_migration_state == ZkMigrationState::Migration
+        && !metadata.is_migration_enabled()
+    {
+        metadata.write(MetadataRecord::zk_migration_state(ZkMigrationState::PostMigration));
+        metadata.report(ControllerEvent::MigrationFinalized);
+    }
 }
 
 /// The record for an update; `None` if the feature has that level already. `all` are the updates of

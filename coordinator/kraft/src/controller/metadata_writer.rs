@@ -11,7 +11,7 @@ use machine::{Duration, invariant};
 
 use super::controller_event::{ControllerEvent, StateChangeReason};
 use crate::mechanism::Mechanisms;
-use crate::metadata::{MetadataDelta, MetadataImage, MetadataRecord, PartitionRegistration};
+use crate::metadata::{MetadataImage, MetadataRecord, PartitionRegistration, ZkMigrationState};
 
 pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
@@ -40,6 +40,10 @@ pub struct QuorumControllerConfig {
     pub replication_factor: i16,
     /// Not a key of Kafka: a new process of a broker need not wait for the end of the old session.
     pub replaces_registration: bool,
+    /// The state with which it begins a log: `None` without `zookeeper.metadata.migration.enable`
+    pub first_migration_state: ZkMigrationState,
+    /// `inter.broker.listener.name`, on which it reaches brokers in ZooKeeper mode
+    pub inter_broker_listener: String,
 }
 
 /// What is to be reported once its records are committed.
@@ -70,9 +74,18 @@ impl MetadataWriter {
         &self.image
     }
 
+    pub(super) fn is_migration_enabled(&self) -> bool {
+        self.config.first_migration_state != ZkMigrationState::None
+    }
+
+    /// Until the copy, only registrations and heartbeats are handled.
+    pub fn is_in_pre_migration(&self) -> bool {
+        self.image.zk_migration_state == ZkMigrationState::PreMigration
+    }
+
     pub fn write(&mut self, record: MetadataRecord) {
         self.records.push(record.encode(self.image.is_elr_enabled()));
-        self.image.replay(&record, &mut MetadataDelta::default());
+        self.image.replay_at_once(&record);
     }
 
     /// Writes a record that creates or changes this partition.

@@ -18,6 +18,9 @@ use super::metadata_writer::MetadataWriter;
 use crate::mechanism::{DirectoryAssignment, ReassignmentCompletion};
 use crate::metadata::{MetadataRecord, PartitionChangeRecord, PartitionRegistration, RECOVERING};
 
+/// `DirectoryId.MIGRATING`: the replica was copied from ZooKeeper, which knows no disks.
+const MIGRATING: Uuid = Uuid::ZERO;
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum LeaderElectionType {
     Preferred,
@@ -210,7 +213,10 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// `LeaderAcceptor` looks at the partition as it is before the change.
     fn has_online_directory(&self, broker: BrokerId) -> bool {
         self.metadata.config.mechanisms.directory_assignment == DirectoryAssignment::Off
-            || self.current.directory(broker).is_none_or(|it| it == self.metadata.directory(broker))
+            || self
+                .current
+                .directory(broker)
+                .is_none_or(|it| it == MIGRATING || it == self.metadata.directory(broker))
     }
 
     fn record(&self) -> PartitionChangeRecord {
@@ -231,7 +237,10 @@ impl<'a> PartitionChangeBuilder<'a> {
         };
         // A smaller ISR needs no new leader epoch (KAFKA-15021), but a removed replica does.
         let loses_replica = !without(&current.replicas, &target.replicas).is_empty();
-        if target.leader != current.leader || loses_replica {
+        // Brokers in ZooKeeper mode need it for both.
+        let shrinks_in_migration =
+            self.metadata.is_migration_enabled() && !without(&current.isr, &target.isr).is_empty();
+        if target.leader != current.leader || loses_replica || shrinks_in_migration {
             record.leader = target.leader;
         }
         if target.leader_recovery_state != current.leader_recovery_state {

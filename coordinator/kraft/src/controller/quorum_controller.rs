@@ -6,7 +6,7 @@ use machine::{Context, Duration, Instant, defect};
 
 use super::cluster_control_manager::ClusterControlManager;
 use super::controller_event::ControllerEvent;
-use super::feature_control_manager::write_bootstrap_records;
+use super::feature_control_manager::{write_activation_records, write_bootstrap_records};
 use super::metadata_writer::{MetadataChange, MetadataWriter, QuorumControllerConfig};
 use super::replication_control_manager::{elect_all_leaders, needs_election};
 use crate::mechanism::ControllerTasks;
@@ -34,6 +34,8 @@ impl QuorumController {
         defect!(metadata.config.mechanisms, RepeatsBootstrapRecords => is_new_log = true);
         if is_new_log {
             write_bootstrap_records(&mut metadata);
+        } else {
+            write_activation_records(&mut metadata);
         }
         Self {
             cluster_control: ClusterControlManager::activate(&metadata, now),
@@ -95,7 +97,9 @@ impl QuorumController {
         let schedule = |at: &mut Option<Instant>, interval: Duration| {
             at.get_or_insert(now + interval.max(TASK_INTERVAL_MIN));
         };
-        if is_periodic {
+        if self.metadata.is_in_pre_migration() {
+            self.fencing_at = None;
+        } else if is_periodic {
             schedule(&mut self.fencing_at, config.session_timeout.divided_by(8));
         } else {
             self.fencing_at = self.cluster_control.next_expiry();
@@ -103,7 +107,7 @@ impl QuorumController {
         if config.idle_interval_max > Duration::ZERO {
             schedule(&mut self.no_op_at, config.idle_interval_max);
         }
-        if !std::mem::take(&mut self.has_partition_changes) {
+        if self.metadata.is_in_pre_migration() || !std::mem::take(&mut self.has_partition_changes) {
             return;
         }
         let is_needed = |is_unclean| {

@@ -10,7 +10,7 @@ use machine::{SortedMap, SortedSet};
 
 use super::records::{
     BrokerRegistration, ConfigRecord, ControllerRegistration, MetadataRecord,
-    PartitionRegistration, ProducerIdsRecord, TopicRecord,
+    PartitionRegistration, ProducerIdsRecord, TopicRecord, ZkMigrationState,
 };
 
 /// `ConfigResource.Type`
@@ -32,6 +32,9 @@ pub struct MetadataImage {
     /// Dynamic values for single nodes, which override those. None of the maps is empty.
     pub broker_configs: SortedMap<BrokerId, SortedMap<String, String>>,
     pub next_producer_id: i64,
+    pub zk_migration_state: ZkMigrationState,
+    /// The records of an open transaction, which take effect at its end (KIP-868).
+    transaction: Option<Vec<MetadataRecord>>,
     topic_names: SortedMap<Uuid, Arc<str>>,
 }
 
@@ -115,7 +118,27 @@ impl MetadataImage {
     /// Applies the next record of the log. One that refers to something unknown is skipped, as
     /// brokers do after logging a fault. That can only happen if committed records were lost.
     pub fn replay(&mut self, record: &MetadataRecord, delta: &mut MetadataDelta) {
-        self.try_replay(record, delta);
+        match (record, &mut self.transaction) {
+            (MetadataRecord::BeginTransaction(_), open) => *open = Some(Vec::new()),
+            (MetadataRecord::EndTransaction(_), open) => {
+                for record in open.take().into_iter().flatten() {
+                    self.try_replay(&record, delta);
+                }
+            }
+            (MetadataRecord::AbortTransaction(_), _) | (_, None) => {
+                _ = self.try_replay(record, delta)
+            }
+            (_, Some(open)) => open.push(record.clone()),
+        }
+    }
+
+    /// The active controller builds on the records of its own transaction.
+    pub fn replay_at_once(&mut self, record: &MetadataRecord) {
+        self.try_replay(record, &mut MetadataDelta::default());
+    }
+
+    pub fn has_open_transaction(&self) -> bool {
+        self.transaction.is_some()
     }
 
     fn try_replay(&mut self, record: &MetadataRecord, delta: &mut MetadataDelta) -> Option<()> {
@@ -202,10 +225,17 @@ impl MetadataImage {
                 delta.has_features = true;
             }
             MetadataRecord::ProducerIds(block) => self.next_producer_id = block.next_producer_id,
-            // The only transaction, that of the bootstrap records, fits into one batch.
+            MetadataRecord::ZkMigrationState(record) => {
+                self.zk_migration_state = match record.zk_migration_state {
+                    1 => ZkMigrationState::Migration,
+                    2 => ZkMigrationState::PreMigration,
+                    3 => ZkMigrationState::PostMigration,
+                    _ => ZkMigrationState::None,
+                };
+            }
+            MetadataRecord::AbortTransaction(_) => self.transaction = None,
             MetadataRecord::BeginTransaction(_)
             | MetadataRecord::EndTransaction(_)
-            | MetadataRecord::ZkMigrationState(_)
             | MetadataRecord::NoOp(_) => {}
         }
         Some(())
@@ -241,6 +271,9 @@ impl MetadataImage {
         let mut write = |record: MetadataRecord| values.push(record.encode(is_elr_enabled));
         for (name, level) in &self.features {
             write(MetadataRecord::feature_level(name, *level));
+        }
+        if self.zk_migration_state != ZkMigrationState::None {
+            write(MetadataRecord::zk_migration_state(self.zk_migration_state));
         }
         for broker in self.brokers.values() {
             write(MetadataRecord::RegisterBroker(broker.clone()));

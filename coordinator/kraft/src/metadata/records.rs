@@ -14,6 +14,18 @@ pub const NO_LEADER_CHANGE: BrokerId = BrokerId(-2);
 pub const RECOVERING: i8 = 1;
 pub const RECOVERED: i8 = 0;
 
+/// How far the metadata has moved from ZooKeeper into the log (KIP-866).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
+pub enum ZkMigrationState {
+    /// This quorum can never take it over.
+    #[default]
+    None = 0,
+    /// It was copied, and is written to both.
+    Migration = 1,
+    PreMigration = 2,
+    PostMigration = 3,
+}
+
 message_structs! {
     struct ListenerEndpoint {
         name: String,
@@ -206,6 +218,7 @@ metadata_records! {
     ZkMigrationState(ZkMigrationStateRecord) = 21,
     BeginTransaction(BeginTransactionRecord) = 23,
     EndTransaction(EmptyRecord) = 24,
+    AbortTransaction(EmptyRecord) = 25,
     RegisterController(ControllerRegistration) = 27,
     ClearElr(ClearElrRecord) = 28,
     UnregisterController(UnregisterControllerRecord) = 29,
@@ -217,6 +230,10 @@ impl MetadataRecord {
         let name = name.to_owned();
         let value = value.map(str::to_owned);
         Self::Config(ConfigRecord { resource_type, resource_name, name, value })
+    }
+
+    pub fn zk_migration_state(state: ZkMigrationState) -> Self {
+        Self::ZkMigrationState(ZkMigrationStateRecord { zk_migration_state: state as i8 })
     }
 
     pub fn feature_level(name: &str, feature_level: i16) -> Self {

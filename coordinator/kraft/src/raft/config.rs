@@ -24,6 +24,9 @@ pub struct RaftConfig {
     pub advertised_address: Option<String>,
     pub quorum: QuorumConfig,
     pub format: StorageFormat,
+    /// The id of the disk, if this is a broker in ZooKeeper mode. That one formats nothing, and
+    /// deletes its metadata log at each start (`KafkaRaftManager.maybeDeleteMetadataLogDir`).
+    pub zk_broker_directory: Option<Uuid>,
 }
 
 /// `QuorumConfig` and `MetadataLogConfig`. Each field names its key.
@@ -98,6 +101,9 @@ pub struct StorageFormat {
     /// Appends a voter set with only this controller to its log, in a new epoch. Apache Kafka has
     /// no tool for this. It is how other tools recover a quorum whose majority is gone for good.
     pub force_standalone: bool,
+    /// Formats as a broker on ZooKeeper does, for a run that begins in the middle of a migration.
+    #[serde(default)]
+    pub is_from_zookeeper: bool,
 }
 
 impl Default for StorageFormat {
@@ -107,6 +113,7 @@ impl Default for StorageFormat {
             cluster_id: "5L6g3nShT-eMCtK--X86sw".into(),
             initial_controllers: InitialControllers::None,
             force_standalone: false,
+            is_from_zookeeper: false,
         }
     }
 }

@@ -36,11 +36,18 @@ fn meta_properties_path(config: &RaftConfig) -> String {
 impl StoredMetadata {
     /// `None` if the directory is not formatted.
     pub fn read(config: &RaftConfig, disk: &mut dyn Disk) -> Result<Option<Self>, DiskError> {
+        let dir = partition_dir(config);
+        if config.zk_broker_directory.is_some() {
+            disk.create_dir(&dir)?;
+            for name in disk.list(&dir)? {
+                disk.remove(&format!("{dir}/{name}"))?;
+            }
+            return Ok(Some(Self::default()));
+        }
         let mut stored = match read_file(&meta_properties_path(config), disk) {
             Err(DiskError::NotFound) => return Ok(None),
             content => Self { meta_properties: content?, ..Self::default() },
         };
-        let dir = partition_dir(config);
         disk.create_dir(&dir)?;
         for name in disk.list(&dir)? {
             let mut content = || read_file(&format!("{dir}/{name}"), disk);
@@ -57,6 +64,9 @@ impl StoredMetadata {
 
     /// Fails if the directory was formatted for another node or cluster.
     pub fn directory_id(&self, config: &RaftConfig) -> Result<Uuid, String> {
+        if let Some(id) = config.zk_broker_directory {
+            return Ok(id);
+        }
         let path = meta_properties_path(config);
         let text = String::from_utf8_lossy(&self.meta_properties);
         let property = |key: &str| {
@@ -64,11 +74,17 @@ impl StoredMetadata {
             value.ok_or_else(|| format!("{path} has no {key}"))
         };
         let node_id = config.node_id.to_string();
-        for (key, expected) in [("node.id", &node_id), ("cluster.id", &config.format.cluster_id)] {
+        let is_from_zookeeper = property("version") == Ok("0");
+        let id_key = if is_from_zookeeper { "broker.id" } else { "node.id" };
+        for (key, expected) in [(id_key, &node_id), ("cluster.id", &config.format.cluster_id)] {
             let found = property(key)?;
             if found != expected {
                 return Err(format!("{path} has the {key} {found}, not {expected}"));
             }
+        }
+        if is_from_zookeeper && property("directory.id").is_err() {
+            // Kafka adds a random one to the file.
+            return Ok(Uuid(u128::MAX / 3 + u128::from(config.node_id.0.unsigned_abs())));
         }
         Uuid::parse(property("directory.id")?).ok_or(format!("{path} has an invalid directory.id"))
     }
@@ -104,8 +120,10 @@ pub fn format(config: &RaftConfig, io: &mut IoQueue, cx: &mut RaftContext<'_>) {
         io.replace(bootstrap.path(&dir), bootstrap.bytes);
     }
     let cluster_id = &config.format.cluster_id;
+    let (key, version) =
+        if config.format.is_from_zookeeper { ("broker.id", 0) } else { ("node.id", 1) };
     let properties = format!(
-        "cluster.id={cluster_id}\ndirectory.id={directory_id}\nnode.id={node_id}\nversion=1\n"
+        "cluster.id={cluster_id}\ndirectory.id={directory_id}\n{key}={node_id}\nversion={version}\n"
     );
     io.replace(meta_properties_path(config), properties.into());
 }

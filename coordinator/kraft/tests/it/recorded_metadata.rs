@@ -36,6 +36,8 @@ fn image_of(values: &[Bytes]) -> MetadataImage {
 
 fn default_config(release: &'static KafkaRelease) -> QuorumControllerConfig {
     QuorumControllerConfig {
+        first_migration_state: Default::default(),
+        inter_broker_listener: String::new(),
         node_id: BrokerId(1),
         release,
         mechanisms: Mechanisms::of(release),

@@ -166,9 +166,19 @@ function serverNode(server: Server, moment: Moment): Node {
   };
 }
 
-function votersOf(server: Server, { story, time }: Moment): number {
+function ensembleOf(server: Server, story: Story) {
   const index = story.servers.indexOf(server);
-  const ensemble = story.ensembles.find((one) => one.servers.includes(index));
+  return story.ensembles.find((one) => one.servers.includes(index));
+}
+
+/** In a migration, the log of ZooKeeper is not that of the controllers. */
+function sameKindAs(server: Server, story: Story): Server[] {
+  const isKRaft = (one: Server) => ensembleOf(one, story)?.is_kraft;
+  return story.servers.filter((one) => isKRaft(one) === isKRaft(server));
+}
+
+function votersOf(server: Server, { story, time }: Moment): number {
+  const ensemble = ensembleOf(server, story);
   return (ensemble && valueAt(ensemble.state, time)?.voters) ?? story.servers.length;
 }
 
@@ -186,7 +196,7 @@ function votesOf(server: Server, moment: Moment): Node["count"] {
   );
   const [votes, voters] = [tally.votes + arriving.length, votersOf(server, moment)];
   const candidate = story.servers.find((one) => one.id === tally.candidate)?.name ?? t("nobody");
-  const text = !story.is_kraft
+  const text = !ensembleOf(server, story)?.is_kraft
     ? t("{0} of {1} for {2}", votes, voters, candidate)
     : t(tally.is_pre_vote ? "{0} of {1} pre-votes" : "{0} of {1} votes", votes, voters);
   return { text, part: votes, whole: voters, isEnough: 2 * votes > voters };
@@ -234,7 +244,7 @@ function isSplitBrain({ servers, events }: Story, time: number): boolean {
 }
 
 function serverLog(server: Server, { story, time, sample }: Moment): Log {
-  const peers = isSplitBrain(story, time) ? [server] : story.servers;
+  const peers = isSplitBrain(story, time) ? [server] : sameKindAs(server, story);
   const longest = Math.max(...peers.map((one) => columnAt(one.log_end, sample)));
   const [end, committed] = [columnAt(server.log_end, sample), columnAt(server.committed, sample)];
   const loss = lossOfQuorum(story, time);

@@ -14,6 +14,11 @@ use crate::history::kafka::{Assignment, ClientBatchId};
 pub enum Anomaly {
     // -- of a topic or a partition
     NoLeader(TopicPartition),
+    DeadInIsr(TopicPartition),
+    /// A controlled shutdown or a preferred election has left it with its leader.
+    NotHandedOver(TopicPartition),
+    /// The broker still has this deleted topic, on its disk or in its metadata.
+    DeletedTopicStays(NodeId, Arc<str>),
     /// A replica with all committed records is no longer eligible.
     EligibilityLost(TopicPartition),
     ReassignmentUnfinished(TopicPartition),
@@ -57,6 +62,14 @@ pub enum Anomaly {
     MemberRejected(Arc<str>),
     Interrupted(NodeId),
 
+    // -- of a migration
+    /// The metadata has not come over from ZooKeeper as it was.
+    CopyDiffers,
+    DualWriteBehind,
+    FinalizedEarly,
+    /// ZooKeeper is in charge again, without all that KRaft had.
+    RollbackDiffers,
+
     // -- of a server
     NotServing(NodeId),
     NotRegistered(NodeId),
@@ -73,6 +86,7 @@ impl Anomaly {
     pub fn partition(&self) -> Option<&TopicPartition> {
         match self {
             Self::NoLeader(name)
+            | Self::DeadInIsr(name)
             | Self::EligibilityLost(name)
             | Self::ReassignmentUnfinished(name)
             | Self::ReplicationFactorDiffers(name)
@@ -95,7 +109,9 @@ impl Anomaly {
     pub fn corrupts_data(&self) -> bool {
         matches!(
             self,
-            Self::HistoryGap(..)
+            Self::CopyDiffers
+                | Self::RollbackDiffers
+                | Self::HistoryGap(..)
                 | Self::EpochWithoutHistory(..)
                 | Self::RecordsDiffer(..)
                 | Self::LeaderLacksRecords(..)

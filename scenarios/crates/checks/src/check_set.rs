@@ -81,6 +81,7 @@ pub struct CheckSet {
     next_tick_at: Instant,
     /// How many replacements of the committed history the checks know of.
     replacements: u64,
+    replaced_quorums: u64,
 }
 
 /// The variant of a change, and whether it is an append or a high watermark of a follower.
@@ -147,6 +148,7 @@ impl CheckSet {
             suspensions: SuspensionLog::default(),
             next_tick_at: Instant::ZERO,
             replacements: 0,
+            replaced_quorums: 0,
         }
     }
 
@@ -209,6 +211,16 @@ impl CheckSet {
         if self.replacements != state.metadata_wipes.replacements() {
             self.replacements = state.metadata_wipes.replacements();
             for one in self.checks.iter_mut().filter(|it| metadata_loss::restarts(it.definition)) {
+                one.check = (one.definition.new)();
+            }
+        }
+        if let Some(migration) = &state.kafka.migration
+            && self.replaced_quorums != migration.replaced_quorums
+        {
+            self.replaced_quorums = migration.replaced_quorums;
+            for one in
+                self.checks.iter_mut().filter(|it| metadata_loss::remembers_quorum(it.definition))
+            {
                 one.check = (one.definition.new)();
             }
         }

@@ -15,6 +15,7 @@ pub enum Exemption {
     /// the stability tracker which these are.
     Disturbed,
     SlowQuorum,
+    CatchingUp,
     /// This one suspends no check for any time: it excuses single deviations that are no larger
     /// than the change of a clock.
     ClockMoved,
@@ -43,6 +44,7 @@ impl Exemption {
         match self {
             Self::Disturbed => "disturbed",
             Self::SlowQuorum => "slow-quorum",
+            Self::CatchingUp => "catching-up",
             Self::ClockMoved => "clock-moved",
             Self::IgnoredSyncs => "ignored-syncs",
             Self::CorruptDisk => "corrupt-disk",
@@ -60,6 +62,7 @@ impl Exemption {
                 "it was down, paused, cut off or very slow, so no time limit applies"
             }
             Self::SlowQuorum => "it was so slow that elections can time out",
+            Self::CatchingUp => "it was copying old data, or a throttle held it back",
             Self::ClockMoved => "its clock had been changed by enough to explain the difference",
             Self::IgnoredSyncs => "its disk ignored syncs",
             Self::CorruptDisk => "a replica was on a disk that has corrupted data",
@@ -83,6 +86,9 @@ impl Exemption {
             }
             (Self::IgnoredSyncs, Scope::Node(node)) => ignores_syncs(node, history),
             (Self::SlowQuorum, Scope::Node(node)) => is_too_slow_to_vote(node, history),
+            (Self::CatchingUp, Scope::Node(node)) => {
+                history.transfers.is_catching_up(node, history.now)
+            }
             (Self::Disturbed, Scope::Node(node)) => is_disturbed(node, history, world),
             _ => panic!("{self:?} never applies to {scope:?}"),
         }
@@ -117,6 +123,9 @@ fn is_disturbed(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool
         others.any(|other| !world.has_healthy_link(node, *other))
     };
     !world.is_healthy(node)
+        || history.kafka.migration.as_ref().is_some_and(|it| it.neglects_zk_brokers(history.now))
+        || history.kafka.broker_on(node).is_some_and(|it| history.now < it.catches_up_until)
+        || history.transfers.is_recovering(node)
         || history.raft.replica(node).is_some_and(|it| it.is_timer_stalled)
         || history.faults.active_on(node).next().is_some() && has_bad_link()
 }
@@ -150,7 +159,7 @@ impl SuspensionLog {
         };
         add(&[LostMetadata, ForeignBrokers, Guests], Scope::Cluster);
         for node in history.faults.cluster_nodes() {
-            add(&[Disturbed, SlowQuorum, IgnoredSyncs], Scope::Node(*node));
+            add(&[Disturbed, SlowQuorum, CatchingUp, IgnoredSyncs], Scope::Node(*node));
         }
         for key in history.kafka.partition_keys() {
             add(&[CorruptDisk, LostRecords], Scope::Partition(key));

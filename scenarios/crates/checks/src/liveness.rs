@@ -10,6 +10,7 @@ use sim::world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
 use crate::history::kafka::{
     BrokerKey, ObservedPartition, ObservedReplica, PendingBatch, ReplicaRole,
 };
@@ -252,7 +253,7 @@ declare_check! {
         name: "batch-gets-answer",
         rule: "Producers get an answer for every batch in time.",
         subscription: Ticks,
-        exemptions: [Disturbed, LostMetadata],
+        exemptions: [Disturbed, CatchingUp, LostMetadata],
     }
 }
 
@@ -264,6 +265,10 @@ pub struct BatchCompletion {
 
 /// The `request.timeout.ms` of a producer, and some time to find the leader.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
+
+fn is_catching_up(broker: NodeId, cx: &CheckContext<'_>) -> bool {
+    cx.is_exempt(Exemption::CatchingUp, Scope::Node(broker))
+}
 
 /// Whether a client has transactions, and their coordinator cannot add a partition.
 fn is_transaction_blocked(client: usize, cx: &CheckContext<'_>) -> bool {
@@ -300,10 +305,14 @@ impl Check for BatchCompletion {
             // Before Kafka 4.0, it does not return to its bootstrap servers (KIP-899).
             let known = kafka.clients[index].known_brokers.as_ref();
             let can_ask = known.is_none_or(|ids| ids.iter().any(|id| is_reached(client, id)));
+            let mut replicas = partition.assigned_replicas.iter().flat_map(|id| kafka.node_of(*id));
+            let awaits_replica = partition.isr.len() < kafka.effective_min_isr(partition)
+                && replicas.any(|node| is_catching_up(node, cx));
             let is_judged = all
                 && partition.state.is_some()
                 && !is_outdated
                 && can_ask
+                && !awaits_replica
                 && !is_transaction_blocked(index, cx);
             is_judged.then_some((index, batch.partition.index(), 0))
         });
@@ -439,7 +448,7 @@ declare_check! {
         name: "isr-follows-replicas",
         rule: "Followers join the ISR when they have caught up, and leave it when dead.",
         subscription: Ticks,
-        exemptions: [Disturbed, LostMetadata],
+        exemptions: [Disturbed, CatchingUp, LostMetadata],
     }
 }
 
@@ -448,6 +457,8 @@ pub struct IsrMembership {
     overdue: ConditionTimers,
     /// The log ends of followers that lack committed records, by partition and broker.
     lagging: SortedMap<(usize, usize), Offset>,
+    /// The controller epoch, and since when it has been seen.
+    tenure: Option<(ControllerEpoch, Instant)>,
 }
 
 const CATCH_UP_SLACK: Duration = Duration::from_secs(10);
@@ -464,8 +475,12 @@ impl Check for IsrMembership {
         let leave_limit = limits.max_failover_time() + limits.socket_timeout;
         let controlled = stability.has_stable_controller(leave_limit, state)
             && stability.cluster_stable_for(state) > leave_limit;
-        let can_write_isr =
-            !limits.does_controller_write_isr || stability.has_stable_controller(join_limit, state);
+        self.tenure.take_if(|(epoch, _)| *epoch != kafka.controller_epoch());
+        let (_, since) = *self.tenure.get_or_insert((kafka.controller_epoch(), state.now));
+        // A leader has one AlterPartition in flight. With the former controller it may time out.
+        let may_wait_for_former = state.now < since + limits.socket_timeout;
+        let can_write_isr = !limits.does_controller_write_isr
+            || stability.has_stable_controller(join_limit, state) && !may_wait_for_former;
         let mut lagging = SortedMap::new();
         for (place, partition) in cx.unsettled.iter(kafka) {
             for (index, replica) in partition.replicas.iter().enumerate() {
@@ -482,6 +497,7 @@ impl Check for IsrMembership {
                     matches!(replica.role, ReplicaRole::Following(_))
                         && replica.epoch == leader.epoch
                         && is_assigned
+                        && !is_catching_up(broker.node, cx)
                 });
                 let has_caught_up = leader.is_some_and(|leader| end >= leader.high_watermark);
                 if leader.is_some() && !has_caught_up {
@@ -517,7 +533,10 @@ impl Check for IsrMembership {
                 if in_sync && !cx.world.is_up(broker.node) && partition.isr.len() > 1 {
                     let condition = (place, 3 * index + 1);
                     if self.overdue.has_exceeded(condition, leave_limit, controlled, state.now) {
-                        cx.fail(format!("{who} is dead but still in the ISR of {name}"));
+                        cx.fail_with(
+                            Anomaly::DeadInIsr(name.clone()),
+                            format!("{who} is dead but still in the ISR of {name}"),
+                        );
                     }
                 }
             }
@@ -548,7 +567,7 @@ declare_check! {
         name: "leader-answers-producer",
         rule: "A leader with enough in-sync replicas answers producers at once.",
         subscription: Ticks,
-        exemptions: [Disturbed, LostMetadata],
+        exemptions: [Disturbed, CatchingUp, LostMetadata],
     }
 }
 
@@ -572,6 +591,7 @@ impl Check for ProduceResponse {
         let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let is_stable = |member: &BrokerKey| {
             stability.broker_stable_for(*member, state).is_some_and(|one| one > failover)
+                && !is_catching_up(kafka.broker(*member).node, cx)
         };
         let mut held_up = producers_behind_backlogs(cx);
         for (index, _, batch) in pending_batches(cx) {
@@ -720,11 +740,13 @@ impl Check for PreferredLeader {
             let prefers =
                 |one: &&ObservedPartition| one.assigned_replicas.first() == Some(&broker.id);
             let preferred = cx.unsettled.iter(kafka).map(|(_, one)| one).filter(prefers);
-            let states = preferred.filter_map(|partition| partition.state.as_deref());
-            let elsewhere: Vec<_> = states.filter(|state| state.leader != broker.id).collect();
-            if !elsewhere.iter().any(|state| state.isr.contains(&broker.id)) {
+            let states = preferred.filter_map(|it| Some((&it.name, it.state.as_deref()?)));
+            let elsewhere: Vec<_> = states.filter(|(_, state)| state.leader != broker.id).collect();
+            let Some((first, _)) =
+                elsewhere.iter().find(|(_, state)| state.isr.contains(&broker.id))
+            else {
                 continue;
-            }
+            };
             let all = kafka.active_partitions().map(|(_, one)| one).filter(prefers).count();
             let unbalanced =
                 elsewhere.len() * 100 > all * kafka.limits.imbalance_percentage as usize;
@@ -733,10 +755,11 @@ impl Check for PreferredLeader {
             if unbalanced && self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
                 let name = &broker.name;
                 let leads = all - elsewhere.len();
-                cx.fail(format!(
+                let message = format!(
                     "{name} is the preferred leader of {all} partitions but leads only {leads} of \
                      them after {limit}"
-                ));
+                );
+                cx.fail_with(Anomaly::NotHandedOver((*first).clone()), message);
             }
         }
         self.overdue.end_tick(state.now);

@@ -2,10 +2,11 @@
 
 use machine::Instant;
 
-use crate::check::{CheckDefinition, CheckDescription};
+use crate::check::{CheckDefinition, CheckDescription, Subscription};
 use crate::history::History;
 use crate::history::metadata_wipes::MetadataStore;
-use crate::raft::replicated_log::QuorumLeaderCompleteness;
+use crate::kafka::quorum_controller::{BootstrapRecords, BrokerEpochs, BrokerSessions};
+use crate::raft::replicated_log::{QuorumLeaderCompleteness, StateMachineSafety};
 use crate::zk::client_replies::{LinearizableWrites, SequentialZnodes};
 use crate::zk::committed_writes::Durability;
 use crate::zk::one_leader_per_epoch::{EpochOrder, OneLeaderEver};
@@ -50,4 +51,16 @@ pub fn explains(check: &CheckDescription, at: Instant, history: &History) -> boo
 
 pub(crate) fn restarts(check: &CheckDefinition) -> bool {
     RESTARTED.contains(&check.description.name)
+}
+
+/// Whether a check has to begin anew with the second quorum of a migration.
+pub(crate) fn remembers_quorum(check: &CheckDefinition) -> bool {
+    let others = [
+        BootstrapRecords::DEFINITION,
+        BrokerEpochs::DEFINITION,
+        BrokerSessions::DEFINITION,
+        StateMachineSafety::DEFINITION,
+    ];
+    matches!(check.subscription, Subscription::Raft)
+        || others.iter().any(|it| it.description.name == check.description.name)
 }

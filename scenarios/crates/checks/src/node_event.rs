@@ -55,6 +55,8 @@ impl NodeEvent {
                 | IsrUpdateRejected { partition, .. }
                 | IsrUpdatePending { partition }
                 | IsrUpdateDone { partition }
+                | OldBytesRecovered { partition, .. }
+                | OldBytesCopied { partition, .. }
                 | RequestRejected { partition, .. }
                 | GroupsLoaded { partition, .. }
                 | LogCleaned { partition, .. }

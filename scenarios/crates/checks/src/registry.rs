@@ -136,6 +136,10 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     liveness::IsrMembership::DEFINITION,
     liveness::ProduceResponse::DEFINITION,
     kafka::metadata::MetadataPropagation::DEFINITION,
+    kafka::migration::MetadataCopy::DEFINITION,
+    kafka::migration::DualWrite::DEFINITION,
+    kafka::migration::Finalization::DEFINITION,
+    kafka::migration::Rollback::DEFINITION,
     liveness::PreferredLeader::DEFINITION,
     liveness::IsolatedServer::DEFINITION,
 ];

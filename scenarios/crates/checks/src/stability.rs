@@ -28,6 +28,7 @@ impl StabilityTracker {
         let leader = state.quorum_leader(world);
         let connected = if let Some(leader) = leader
             && !state.kafka.may_have_lost_metadata
+            && !state.kafka.migration.as_ref().is_some_and(|it| it.neglects_zk_brokers(state.now))
         {
             healthy_connected_nodes(leader, state, world)
         } else {
@@ -104,7 +105,11 @@ fn healthy_connected_nodes(
     let dedicated = controllers.filter(|it| state.kafka.broker_on(it.node).is_none());
     group.extend(dedicated.map(|controller| (controller.node, controller.incarnation)));
     for broker in state.kafka.brokers.iter().filter(|broker| connected(broker.node, leader)) {
-        let stays = broker.is_alive && !broker.is_stopping && world.is_healthy(broker.node);
+        let stays = broker.is_alive
+            && !broker.is_stopping
+            && broker.catches_up_until <= state.now
+            && world.is_healthy(broker.node)
+            && !state.transfers.is_recovering(broker.node);
         // After its clock was set back, a Raft client may do nothing for a long time.
         let is_stalled = state.raft.replica(broker.node).is_some_and(|it| it.is_timer_stalled);
         if stays && !is_stalled && group.iter().all(|(other, _)| connected(broker.node, *other)) {

@@ -16,6 +16,7 @@ mod learn;
 mod library;
 mod load;
 mod manual;
+mod plan;
 mod run;
 mod schema;
 mod shrink;
@@ -61,6 +62,8 @@ struct Cli {
 enum Command {
     /// Tell what clients notice when nodes of your cluster are lost
     WhatIf(Box<what_if::WhatIfArgs>),
+    /// Rehearse a restart, an upgrade or the migration to KRaft, and get its runbook
+    Plan(Box<plan::PlanArgs>),
     /// Read a running cluster into a file, for the other commands
     Snapshot(snapshot::SnapshotArgs),
     /// Find mistakes in the files of a cluster, or in scenarios
@@ -101,7 +104,7 @@ enum Command {
 
 /// The commands under the headings of the help. All others are only named there.
 const HEADINGS: [(&str, &[&str]); 4] = [
-    ("Ask about your cluster", &["what-if", "snapshot", "check"]),
+    ("Ask about your cluster", &["what-if", "plan", "snapshot", "check"]),
     ("Test", &["run", "test", "sweep", "explain", "shrink", "confirm", "accept"]),
     ("Learn", &["learn", "ui", "library"]),
     ("Run a local cluster", &["up", "ctl"]),
@@ -161,6 +164,7 @@ fn main() -> ExitCode {
     terminal::set_colour(color);
     let exit = match &command {
         Command::WhatIf(args) => what_if::what_if(args),
+        Command::Plan(args) => plan::plan(args),
         Command::Snapshot(args) => snapshot::snapshot(args),
         Command::Check(args) => check::check(args),
         Command::Run(args) => run::run(args),

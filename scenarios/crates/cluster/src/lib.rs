@@ -5,6 +5,7 @@
 pub mod diagnostic;
 pub mod import;
 mod keys;
+pub mod migration;
 mod model;
 mod nearest;
 pub mod secrets;

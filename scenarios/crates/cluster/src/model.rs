@@ -42,6 +42,8 @@ pub struct Cluster {
     /// By node: its zone, if that is known from something else than `broker.rack`.
     pub zones: SortedMap<String, String>,
     pub state: ClusterState,
+    /// The nodes that wait for a step to start them.
+    pub new_nodes: SortedSet<String>,
     pub clients: ClientSettings,
     pub hardware: Hardware,
     /// The most severe first.
@@ -58,9 +60,19 @@ impl Cluster {
         self.topics.iter().filter(|topic| !kafka_wire::topic_names::is_internal(&topic.name))
     }
 
-    /// Whether a node has `process.roles`.
+    /// Whether a node has `process.roles`, and ZooKeeper is not needed.
     pub fn is_kraft(&self) -> bool {
-        self.kafka_nodes().any(Broker::is_kraft)
+        self.kafka_nodes().any(Broker::is_kraft) && !self.is_migrating()
+    }
+
+    /// Whether it has both ZooKeeper and a KRaft quorum.
+    pub fn is_migrating(&self) -> bool {
+        self.migration_controller().is_some()
+    }
+
+    pub fn migration_controller(&self) -> Option<&Broker> {
+        self.zookeepers.first()?;
+        self.controllers.iter().find(|node| node.has_migration_flag())
     }
 
     /// All Kafka processes: the dedicated controllers, then the brokers.
@@ -190,6 +202,7 @@ impl Cluster {
             partitions: setting("num.partitions")?.parse().ok()?,
             replication_factor: setting("replication.factor")?.parse().ok()?,
             assignment: SortedMap::new(),
+            sizes: SortedMap::new(),
             config,
         })
     }
@@ -260,16 +273,22 @@ pub struct ClientSettings {
 pub struct Hardware {
     /// Bytes per second from one host to another.
     pub link_speed: u64,
+    /// Bytes per second through the network card of a host, each way; `None` for no limit.
+    pub host_speed: Option<u64>,
     /// Bytes per second.
     pub disk_speed: u64,
     /// For how long the name of a node leads to its old address.
     pub dns_cache: Duration,
+    /// A broker that does not serve this long after its start is killed and started again.
+    pub liveness_probe: Option<Duration>,
     /// How long a ZooKeeper process takes until it reads its configuration.
     pub zookeeper_start_time: StartTime,
     pub broker_start_time: StartTime,
     /// Of a dedicated KRaft controller.
     pub controller_start_time: StartTime,
     pub work_time: WorkTime,
+    /// How long a restarted broker needs until it is in sync, besides its simulated records.
+    pub catch_up_time: Duration,
     /// Nodes that would start at once at the beginning do so within this time.
     pub start_spread: Duration,
 }
@@ -289,13 +308,16 @@ impl Default for Hardware {
         let seconds = Duration::from_secs;
         Self {
             link_speed: 125_000_000,
+            host_speed: None,
             disk_speed: 200_000_000,
             // `networkaddress.cache.ttl` of the JVM
             dns_cache: seconds(30),
+            liveness_probe: None,
             zookeeper_start_time: StartTime::Restarts(seconds(1), seconds(2)),
             broker_start_time: StartTime::Restarts(seconds(2), seconds(5)),
             controller_start_time: StartTime::Restarts(seconds(2), seconds(4)),
             work_time: WorkTime::TYPICAL,
+            catch_up_time: Duration::ZERO,
             start_spread: Duration::ZERO,
         }
     }
@@ -442,6 +464,8 @@ pub struct Broker {
     pub properties: Vec<Property>,
     /// Whether `broker.id` is generated (-1 in the files).
     pub has_generated_id: bool,
+    /// The major and minor version in the files, for which `release` may only stand in.
+    pub stated_version: Option<(u32, u32)>,
     /// The bootstrap address for clients, if it is not the first advertised listener.
     pub bootstrap_address: Option<String>,
     /// Whether it advertises the IP address of its container. Here that is the name of its host.
@@ -468,6 +492,7 @@ impl Broker {
             host: name.to_owned(),
             properties: Vec::new(),
             has_generated_id: false,
+            stated_version: None,
             bootstrap_address: None,
             advertises_container_address: false,
             zookeeper_wait_ms: None,
@@ -581,6 +606,10 @@ impl Broker {
         self.list("process.roles").next().is_some()
     }
 
+    pub fn has_migration_flag(&self) -> bool {
+        self.list(kafka::MIGRATION_ENABLE).any(|value| value.eq_ignore_ascii_case("true"))
+    }
+
     /// Whether it is a KRaft controller, dedicated or combined.
     pub fn is_controller(&self) -> bool {
         self.list("process.roles").any(|role| role == "controller")
@@ -638,6 +667,9 @@ pub struct Topic {
     /// The replicas of each partition; the first one is the preferred leader. Empty if the cluster
     /// assigns them.
     pub assignment: SortedMap<i32, Vec<i32>>,
+    /// The bytes with which partitions begin. The others are empty.
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub sizes: SortedMap<i32, u64>,
     /// The topic configs (`min.insync.replicas`).
     pub config: SortedMap<String, String>,
 }

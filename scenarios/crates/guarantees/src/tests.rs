@@ -224,6 +224,7 @@ fn reassignment(target: Option<Vec<i32>>) -> Command {
         topic: "t".into(),
         replicas: [(0, target)].into(),
         is_admin_client: false,
+        throttle: None,
     }
 }
 

@@ -27,6 +27,8 @@ struct RequestedTopic {
     creations: Register<Option<NewTopic>>,
     /// Whether a client asks for its metadata, which may create it.
     is_used: bool,
+    /// Whether the tool for reassignments has written its own lists of throttled replicas.
+    has_throttles_of_tool: bool,
     partition_counts: Register<usize>,
     /// By partition; `None` for a cancellation.
     reassignments: SortedMap<i32, Register<Option<Vec<BrokerId>>>>,
@@ -97,7 +99,9 @@ impl Topics {
             Command::AddPartitions { topic, partitions } => {
                 self.entry(topic).partition_counts.write(operation, count(*partitions));
             }
-            Command::ReassignPartitions { topic, replicas, .. } => {
+            Command::VerifyReassignment { topic } => self.entry(topic).has_throttles_of_tool = true,
+            Command::ReassignPartitions { topic, replicas, throttle, .. } => {
+                self.entry(topic).has_throttles_of_tool |= throttle.is_some();
                 for (number, target) in replicas {
                     let register = self.entry(topic).reassignments.entry(*number).or_default();
                     register.write(operation, target.as_ref().map(ids));
@@ -467,6 +471,7 @@ impl ExpectedTopic<'_> {
             let initial = self.origins.iter().filter_map(|it| it.configs.get(key).cloned());
             let possible = self.possible(changes, initial);
             if may_be_initial && may_be_default
+                || self.requested.has_throttles_of_tool && key.ends_with(".throttled.replicas")
                 || self.may_be_overwritten(changes)
                 || possible.iter().any(|it| is_same_value(it, value))
             {

@@ -6,12 +6,16 @@
 //! | `kill` `stop` `restart` `power-on` `pause` `resume` `power-loss` `wipe` | `nodes` or `hosts` |
 //! | `isolate` `rejoin` `force-standalone` | `nodes` or `hosts` |
 //! | `restart` `power-on` | also `kafka-version`, `kafka-config`, `remove-config`, `new-address` |
+//! | `roll` | the same, and see [`crate::roll`] |
+//! | `delete-znode` `set-znode` `raise-controller-epoch` | `path`; `data` |
+//! | `nothing` | |
 //! | `cut` | `from`, `to`, `one-way` |
 //! | `heal` | `from` and `to`, or neither for all |
 //! | `latency` | `from`, `to`, `min`, `max` |
 //! | `loss` | `from`, `to`, `percent` or `per-million` |
 //! | `corrupt-packet` | `from`, `to` |
 //! | `slow-fsync` | `nodes`, `latency` or `min` and `max` |
+//! | `slow-disk` | `nodes`, `latency`, `operations` (`reads`, `writes` or `all`) |
 //! | `full-disk` | `nodes`, `free-bytes` |
 //! | `fail-disk` | `nodes`, `operations` (`writes` or `syncs`) |
 //! | `bit-rot` | `nodes`, `path` (a part of it) |
@@ -25,6 +29,7 @@
 
 use std::fmt;
 
+use broker::zk::zookeeper_shell::ShellCommand;
 use kafka_proxy::RequestFault;
 use kafka_wire::Api;
 use machine::Duration;
@@ -35,6 +40,7 @@ use crate::admin::{self, AdminAction};
 use crate::client::MEMBERS_MAX;
 use crate::file_context::ReferenceKind;
 use crate::node_change::{self, NodeChange};
+use crate::roll::{self, Roll};
 use crate::selector::{self, NameKind, Selector};
 use crate::table_reader::{TableReader, integer, number};
 use crate::{request, time};
@@ -64,6 +70,11 @@ pub enum ActionKind {
     /// Restarts dead processes with their disks unchanged, and powers their hosts on if necessary.
     /// Running processes are not affected.
     Restart,
+    /// Stops and starts one node after the other.
+    Roll(Box<Roll>),
+    ZooKeeperShell(ShellCommand),
+    /// Gives a name to the moment at which a condition holds.
+    Nothing,
     /// Suspends the processes (SIGSTOP), like a long garbage collection. Their hosts stay up.
     Pause,
     Resume,
@@ -135,6 +146,12 @@ pub enum DiskAction {
     SyncLatency {
         bounds: Option<(Duration, Duration)>,
     },
+    /// Reads, or writes and fsyncs, wait this long.
+    Slow {
+        reads: bool,
+        writes: bool,
+        latency: Duration,
+    },
     /// Stalls all disk operations until the disk is resumed.
     Stall,
     Resume,
@@ -145,7 +162,7 @@ pub enum DiskAction {
     Freed,
     FailWrites,
     FailSyncs,
-    /// Makes writes and fsyncs succeed again.
+    /// Makes writes and fsyncs succeed again, and a slow disk fast.
     Repair,
     /// Flips a bit in a file whose path contains this string.
     BitRot {
@@ -224,7 +241,9 @@ impl ActionKind {
                 DiskAction::SyncLatency { .. } => DiskAction::SyncLatency { bounds: None },
                 DiskAction::Stall => DiskAction::Resume,
                 DiskAction::Full { .. } => DiskAction::Freed,
-                DiskAction::FailWrites | DiskAction::FailSyncs => DiskAction::Repair,
+                DiskAction::Slow { .. } | DiskAction::FailWrites | DiskAction::FailSyncs => {
+                    DiskAction::Repair
+                }
                 DiskAction::LyingSync { .. } => DiskAction::LyingSync { on: false },
                 DiskAction::LoseRenames { .. } => DiskAction::LoseRenames { on: false },
                 DiskAction::TornTail { .. } => DiskAction::TornTail { on: false },
@@ -244,6 +263,9 @@ impl ActionKind {
             | Self::Rejoin
             | Self::CorruptPacket
             | Self::Request { .. }
+            | Self::Roll(_)
+            | Self::ZooKeeperShell(_)
+            | Self::Nothing
             | Self::Admin(_) => return None,
         })
     }
@@ -259,7 +281,7 @@ impl ActionKind {
     pub fn has_targets(&self) -> bool {
         match self {
             Self::Admin(admin) => admin.command.has_target(),
-            other => *other != Self::HealAll,
+            other => !matches!(other, Self::HealAll | Self::ZooKeeperShell(_) | Self::Nothing),
         }
     }
 
@@ -276,6 +298,17 @@ impl fmt::Display for ActionKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Kill => f.write_str("kill"),
+            Self::Roll(roll) => write!(f, "roll by {}:", roll.tool),
+            Self::Nothing => f.write_str("is reached"),
+            Self::ZooKeeperShell(ShellCommand::Delete { path }) => {
+                write!(f, "delete the znode {path}")
+            }
+            Self::ZooKeeperShell(ShellCommand::Set { path, .. }) => {
+                write!(f, "set the znode {path}")
+            }
+            Self::ZooKeeperShell(ShellCommand::RaiseControllerEpoch) => {
+                f.write_str("raise /controller_epoch above that of KRaft")
+            }
             Self::Request { fault, .. } => write!(f, "{fault} a request of"),
             Self::Admin(admin) => admin.command.fmt(f),
             Self::AddMembers { group, .. } => write!(f, "add to group {group}:"),
@@ -319,6 +352,9 @@ impl fmt::Display for DiskAction {
         match self {
             Self::SyncLatency { bounds: Some((min, max)) } => write!(f, "fsync of {min}..{max} on"),
             Self::SyncLatency { bounds: None } => f.write_str("restore the fsync time of"),
+            Self::Slow { writes: false, latency, .. } => write!(f, "reads take {latency} on"),
+            Self::Slow { reads: false, latency, .. } => write!(f, "writes take {latency} on"),
+            Self::Slow { latency, .. } => write!(f, "reads and writes take {latency} on"),
             Self::Stall => f.write_str("stall the disk of"),
             Self::Resume => f.write_str("resume the disk of"),
             Self::Full { free } => write!(f, "disk full but for {free} bytes on"),
@@ -335,7 +371,7 @@ impl fmt::Display for DiskAction {
 }
 
 /// All verbs.
-pub const VERBS: [&str; 50] = [
+pub const VERBS: [&str; 56] = [
     "kill",
     "stop",
     "restart",
@@ -352,6 +388,7 @@ pub const VERBS: [&str; 50] = [
     "loss",
     "corrupt-packet",
     "slow-fsync",
+    "slow-disk",
     "stall-disk",
     "resume-disk",
     "full-disk",
@@ -386,6 +423,11 @@ pub const VERBS: [&str; 50] = [
     "drop-response",
     "delay-response",
     "answer-error",
+    "roll",
+    "delete-znode",
+    "set-znode",
+    "raise-controller-epoch",
+    "nothing",
 ];
 
 /// Reads the action of a step from its keys. `api` is that of the request that it waits for.
@@ -437,16 +479,44 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
         let kind = ActionKind::AddMembers { group: group.value, count: count.unwrap_or(1) };
         return Some(Action { kind, targets: Selector::NOBODY, peers: None, change: None });
     }
+    if matches!(verb, "delete-znode" | "set-znode" | "raise-controller-epoch" | "nothing") {
+        let kind = if verb == "nothing" {
+            ActionKind::Nothing
+        } else {
+            ActionKind::ZooKeeperShell(read_shell_command(verb, fields)?)
+        };
+        return Some(Action { kind, targets: Selector::NOBODY, peers: None, change: None });
+    }
     let (targets, peers) = read_targets(verb, fields);
     let kind = read_kind(verb, fields)?;
-    let change = if kind == ActionKind::Restart { node_change::read(fields) } else { None };
+    let change = if matches!(kind, ActionKind::Restart | ActionKind::Roll(_)) {
+        node_change::read(fields)
+    } else {
+        None
+    };
     Some(Action { kind, targets, peers, change })
+}
+
+fn read_shell_command(verb: &str, fields: &mut TableReader<'_>) -> Option<ShellCommand> {
+    fields.cx.mention(ReferenceKind::MigrationWord, verb, &fields.value_span("do"));
+    if verb == "raise-controller-epoch" {
+        return Some(ShellCommand::RaiseControllerEpoch);
+    }
+    fields.require("path", "");
+    let paths = ["/controller", "/controller_epoch", "/migration"].map(|it| (it, it.to_owned()));
+    let path = fields.word("path", "Below the chroot of the brokers", &paths);
+    if verb == "delete-znode" {
+        return Some(ShellCommand::Delete { path: path? });
+    }
+    let data = fields.required_text("data", "Its new content")?.value;
+    Some(ShellCommand::Set { path: path?, data })
 }
 
 fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
     Some(match verb {
         "kill" => ActionKind::Kill,
         "stop" => ActionKind::Stop,
+        "roll" => ActionKind::Roll(roll::read(fields).into()),
         "restart" | "power-on" => ActionKind::Restart,
         "pause" => ActionKind::Pause,
         "resume" => ActionKind::Resume,
@@ -477,6 +547,7 @@ fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
         }
         _ => ActionKind::Disk(match verb {
             "slow-fsync" => DiskAction::SyncLatency { bounds: Some(read_latency_bounds(fields)?) },
+            "slow-disk" => read_slow_disk(fields)?,
             "stall-disk" => DiskAction::Stall,
             "resume-disk" => DiskAction::Resume,
             "full-disk" => {
@@ -499,6 +570,17 @@ fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
             other => unreachable!("`{other}` is one of the verbs"),
         }),
     })
+}
+
+fn read_slow_disk(fields: &mut TableReader<'_>) -> Option<DiskAction> {
+    let words = [("reads", (true, false)), ("writes", (false, true)), ("all", (true, true))];
+    let (reads, writes) = fields.word("operations", "What is slow", &words).unwrap_or((true, true));
+    fields.require("latency", "as in `latency = \"2s\"`");
+    let latency = fields.duration("latency", "How long they wait")?;
+    if latency.value == Duration::ZERO {
+        fields.cx.error("E0105", &latency.span, "a slow disk has a latency above zero");
+    }
+    Some(DiskAction::Slow { reads, writes, latency: latency.value })
 }
 
 /// Reads `latency`, or `min` and `max`.

@@ -8,7 +8,7 @@
 //! | `delete-topic` | `topic` |
 //! | `describe-topic` | `topic`; without it all |
 //! | `add-partitions` | `topic`, `partitions` (the new number) |
-//! | `reassign-partitions` | `topic`, `replicas` (broker ids by partition) or `cancel`; `partition` (the first); `admin-client` |
+//! | `reassign-partitions` | `topic`, `replicas` (broker ids by partition) or `cancel`; `partition` (the first); `admin-client` or `throttle`; or only `verify` |
 //! | `alter-config` | `topic`, `config` |
 //! | `elect-leaders` | `topic` or `partitions` (`["orders-0"]`); without either all; `unclean` |
 //! | `delete-group` | `group` |
@@ -78,7 +78,12 @@ pub enum AdminToolCommand {
         /// The request alone, as other tools send it. It may name brokers that are down.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_admin_client: bool,
+        /// `--throttle`, in bytes per second.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        throttle: Option<u64>,
     },
+    /// `kafka-reassign-partitions --verify`
+    VerifyReassignment { topic: String },
     /// `kafka-configs --alter --add-config`
     AlterConfig { topic: String, config: SortedMap<String, String> },
     /// `kafka-leader-election`, before 2.4 `kafka-preferred-replica-election`
@@ -116,6 +121,7 @@ impl AdminToolCommand {
             Self::DeleteTopic { topic }
             | Self::AddPartitions { topic, .. }
             | Self::ReassignPartitions { topic, .. }
+            | Self::VerifyReassignment { topic }
             | Self::AlterConfig { topic, .. } => Some(topic),
             Self::DescribeTopic { topic } => topic.as_deref(),
             _ => None,
@@ -166,9 +172,10 @@ impl From<&AdminToolCommand> for Command {
             AdminToolCommand::AddPartitions { topic, partitions } => {
                 Self::AddPartitions { topic, partitions }
             }
-            AdminToolCommand::ReassignPartitions { topic, replicas, is_admin_client } => {
-                Self::ReassignPartitions { topic, replicas, is_admin_client }
+            AdminToolCommand::ReassignPartitions { topic, replicas, is_admin_client, throttle } => {
+                Self::ReassignPartitions { topic, replicas, is_admin_client, throttle }
             }
+            AdminToolCommand::VerifyReassignment { topic } => Self::VerifyReassignment { topic },
             AdminToolCommand::AlterConfig { topic, config } => Self::AlterConfig { topic, config },
             AdminToolCommand::ElectLeaders { partitions, unclean, .. } => {
                 Self::ElectLeaders { partitions, unclean }
@@ -203,12 +210,14 @@ impl fmt::Display for AdminToolCommand {
             Self::AddPartitions { topic, partitions } => {
                 write!(f, "give topic {topic} {partitions} partitions")
             }
-            Self::ReassignPartitions { topic, replicas, .. } => {
+            Self::VerifyReassignment { topic } => write!(f, "verify the reassignment of {topic}"),
+            Self::ReassignPartitions { topic, replicas, throttle, .. } => {
                 let moves = replicas.iter().map(|(number, ids)| match ids {
                     Some(ids) => format!("{topic}-{number} to {ids:?}"),
                     None => format!("{topic}-{number} back"),
                 });
-                write!(f, "reassign {}", moves.collect::<Vec<_>>().join(", "))
+                write!(f, "reassign {}", moves.collect::<Vec<_>>().join(", "))?;
+                throttle.map_or(Ok(()), |rate| write!(f, " at {rate} bytes/s"))
             }
             Self::AlterConfig { topic, config } => {
                 let settings = config.iter().map(|(key, value)| format!("{key}={value}"));
@@ -294,7 +303,12 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
         "upgrade-features" => {
             fields.require("release", "as in `release = \"4.0\"`");
             let all = fields.flag("all", "All its features, not only metadata.version");
-            let release = read_release(fields, "release", "The release whose levels are set")?;
+            let release = read_release(
+                fields,
+                "release",
+                "The release whose levels are set",
+                KafkaRelease::has_kraft,
+            )?;
             return Some(AdminToolCommand::UpgradeFeatures { release, all });
         }
         _ => {}
@@ -350,6 +364,15 @@ fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<Admi
     let about = "Sends the request of Kafka's admin client, which may name brokers that are down";
     let is_admin_client = fields.flag("admin-client", about);
     let targets = topic::read_replicas(false, fields)?;
+    let throttle = fields.number("throttle", "Bytes per second for each broker", 1..=1 << 40);
+    if fields.flag("verify", "Removes the throttles, if all reassignments are complete") {
+        for key in ["replicas", "partition", "cancel", "admin-client", "throttle"] {
+            fields.not_both("verify", key);
+        }
+        return Some(AdminToolCommand::VerifyReassignment { topic });
+    }
+    fields.not_both("throttle", "cancel");
+    fields.not_both("throttle", "admin-client");
     fields.not_both("replicas", "cancel");
     if !cancels && targets.is_empty() {
         fields
@@ -364,5 +387,5 @@ fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<Admi
     if let Some(last) = replicas.keys().next_back() {
         fields.cx.mention(ReferenceKind::PartitionNumber, &format!("{topic}-{last}"), &fields.span);
     }
-    Some(AdminToolCommand::ReassignPartitions { topic, replicas, is_admin_client })
+    Some(AdminToolCommand::ReassignPartitions { topic, replicas, is_admin_client, throttle })
 }

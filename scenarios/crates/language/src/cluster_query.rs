@@ -122,6 +122,24 @@ pub trait ClusterQuery: KafkaQuery {
         self.leader().is_some()
     }
 
+    /// Differs from [`Self::leader`] in a migration, where that is ZooKeeper's.
+    fn kraft_leader(&self) -> Option<String> {
+        self.leader()
+    }
+
+    /// Whether a step was executed, and its tool has succeeded.
+    fn is_done(&self, _step: &str) -> bool {
+        false
+    }
+
+    fn migration_phase(&self) -> Option<MigrationPhase> {
+        None
+    }
+
+    fn migration_metric(&self, _metric: MigrationMetric) -> Option<u64> {
+        None
+    }
+
     /// The server that leads with a quorum and serves clients. A leader that has lost its quorum
     /// does not count.
     fn leader(&self) -> Option<String>;
@@ -275,4 +293,43 @@ pub trait KafkaQuery {
         };
         self.partitions().iter().filter(|partition| is_short(partition)).count() as u64
     }
+}
+
+/// Who is in charge of a cluster that has both ZooKeeper and KRaft.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MigrationPhase {
+    /// Before the first claim, and after a rollback.
+    ZooKeeper,
+    /// A KRaft controller has taken `/controller`, and does not write its changes yet.
+    Copying,
+    DualWrite,
+    Finalized,
+}
+
+impl MigrationPhase {
+    pub const ALL: [(&str, Self); 4] = [
+        ("on-zookeeper", Self::ZooKeeper),
+        ("copying", Self::Copying),
+        ("dual-write", Self::DualWrite),
+        ("finalized", Self::Finalized),
+    ];
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MigrationMetric {
+    /// `ZkWriteBehindLag`
+    ZkWriteLag,
+    /// `MigratingZkBrokerCount`
+    ZkBrokers,
+    KRaftEpoch,
+}
+
+impl MigrationMetric {
+    pub const ALL: [(&str, Self); 3] = [
+        ("zk-write-lag", Self::ZkWriteLag),
+        ("zk-brokers", Self::ZkBrokers),
+        ("kraft-epoch", Self::KRaftEpoch),
+    ];
 }

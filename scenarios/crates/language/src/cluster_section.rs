@@ -12,7 +12,7 @@ use zookeeper::release::ZooKeeperRelease;
 pub use crate::generated_nodes::{ControllerLayout, ServerLists, add_voters, client_address};
 pub use crate::mechanisms::MechanismOverrides;
 
-use crate::file_context::Located;
+use crate::file_context::{Located, ReferenceKind};
 use crate::generated_nodes::{self, set_property};
 use crate::platform::Platform;
 use crate::selector::matches_pattern;
@@ -59,12 +59,22 @@ pub struct ClusterSection {
     pub best_effort_topics: Vec<String>,
     /// In bytes per second; `None` for that of an ordinary machine, as below.
     pub link_speed: Option<u64>,
+    pub host_speed: Option<u64>,
     pub disk_speed: Option<u64>,
     pub dns_cache: Option<Duration>,
+    /// Its `fails-after`.
+    pub liveness_probe: Option<Duration>,
     pub zookeeper_start_time: Option<DurationRange>,
     pub broker_start_time: Option<DurationRange>,
     pub controller_start_time: Option<DurationRange>,
     pub work_time: Option<DurationRange>,
+    pub catch_up_time: Option<Duration>,
+    /// The number and the kind of the controllers that are added to a cluster on ZooKeeper.
+    pub migrate_to: Option<Located<(u64, ControllerLayout)>>,
+    /// Names or patterns.
+    pub new_nodes: Vec<Located<String>>,
+    /// Whether the topics in the files are left out.
+    pub has_only_own_topics: bool,
 }
 
 /// The source of the ZooKeeper servers or controllers.
@@ -104,6 +114,7 @@ impl ClusterSection {
     pub fn ignored_keys(&self, cluster: &Cluster) -> Vec<&Located<&'static str>> {
         let is_ignored = |key: &&Located<&str>| match key.value {
             "kafka-version" => self.version_on(cluster).is_none(),
+            _ if cluster.is_migrating() => false,
             key => ZOOKEEPER_KEYS.contains(&key) == cluster.is_kraft(),
         };
         self.platform_keys.iter().filter(is_ignored).collect()
@@ -197,8 +208,11 @@ impl ClusterSection {
         }
         let hardware = &mut cluster.hardware;
         hardware.link_speed = self.link_speed.unwrap_or(hardware.link_speed);
+        hardware.host_speed = self.host_speed.or(hardware.host_speed);
+        hardware.liveness_probe = self.liveness_probe.or(hardware.liveness_probe);
         hardware.disk_speed = self.disk_speed.unwrap_or(hardware.disk_speed);
         hardware.dns_cache = self.dns_cache.unwrap_or(hardware.dns_cache);
+        hardware.catch_up_time = self.catch_up_time.unwrap_or(hardware.catch_up_time);
         let bounds = |range: DurationRange| {
             let min = range.min.unwrap_or_default();
             StartTime::Always(min, range.max.unwrap_or(min))
@@ -221,6 +235,16 @@ impl ClusterSection {
         }
         if cluster.brokers.is_empty() && !cluster.is_kraft() {
             generated_nodes::add_brokers(&mut cluster, self.brokers);
+        }
+        if let Some(Located { value: (count, layout), .. }) = self.migrate_to
+            && cluster.all_controllers().next().is_none()
+        {
+            generated_nodes::add_migration_controllers(&mut cluster, count, layout);
+        }
+        let new_nodes = nodes_matching(&cluster, self.new_nodes.iter().map(|it| it.as_str()));
+        cluster.new_nodes.extend(new_nodes);
+        if self.has_only_own_topics {
+            cluster.topics.clear();
         }
         self.configure_kafka(&mut cluster);
         self.place_in_zones(&mut cluster);
@@ -356,6 +380,9 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let link_speed =
         speed("link-speed", "Bytes per second between two hosts (125000000: 1 Gbit/s)");
     let disk_speed = speed("disk-speed", "Bytes per second of every disk (200000000)");
+    let host_speed = speed("host-speed", "Bytes per second of the network card of every node");
+    let about = "Kills and restarts a broker that takes too long to start";
+    let liveness_probe = fields.table("liveness-probe", about, read_liveness_probe);
     let about = "For how long the name of a node with a `new-address` leads to the old one (30s)";
     let dns_cache = fields.duration("dns-cache", about).map(|it| it.value);
     let mut time_range = |key, about| Some(fields.time(key, about, time::duration_range)?.value);
@@ -367,6 +394,13 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let controller_start_time = time_range("controller-start-time", about);
     let about = "How long a server needs for one task, such as a change of its role (`5ms..70ms`)";
     let work_time = time_range("work-time", about);
+    let about = "How long a restarted broker needs to catch up with what is not simulated (0s)";
+    let catch_up_time = fields.duration("catch-up-time", about).map(|it| it.value);
+    let about = "Adds controllers for a migration from ZooKeeper. A step starts them";
+    let migrate_to = fields.table("migrate-to", about, read_migration_target);
+    let new_nodes = fields.texts("new-nodes", "Nodes that do not run until a step starts them");
+    new_nodes.iter().for_each(|node| cx.mention(ReferenceKind::Node, node, &node.span));
+    let has_only_own_topics = fields.flag("only-these-topics", "Leaves out those in the files");
     let kafka_keys: &[&str] = if fields.has("controllers") {
         &["topics"]
     } else {
@@ -392,6 +426,10 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
         kraft_mechanisms,
         controller_start_time,
         work_time,
+        catch_up_time,
+        migrate_to,
+        new_nodes,
+        has_only_own_topics,
         only,
         zookeeper_version,
         zookeeper_config: zookeeper_config.unwrap_or_default(),
@@ -403,11 +441,22 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
         topics,
         best_effort_topics,
         link_speed,
+        host_speed,
+        liveness_probe,
         disk_speed,
         dns_cache,
         zookeeper_start_time,
         broker_start_time,
     })
+}
+
+fn read_liveness_probe(fields: &mut TableReader<'_>) -> Option<Duration> {
+    fields.require("fails-after", "as in `fails-after = \"40s\"`");
+    let limit = fields.duration("fails-after", "The time from its start until it has to serve")?;
+    if limit.value < Duration::from_secs(1) {
+        fields.cx.error("E0105", &limit.span, "a probe fails after 1s at the earliest");
+    }
+    Some(limit.value)
 }
 
 fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
@@ -431,7 +480,7 @@ fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
         return Some(ServerSource::Controllers { voters: voters?, layout });
     }
     let mut keys = LAYOUT_KEYS.to_vec();
-    if !fields.has("from") {
+    if !fields.has("from") && !fields.has("migrate-to") {
         keys.extend(KRAFT_KEYS);
     }
     for key in keys.into_iter().filter(|key| fields.has(key)) {
@@ -450,6 +499,15 @@ fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
             .help("write `zookeeper = 3`, `controllers = 3` or `from = [\"docker-compose.yml\"]`");
     }
     Some(ServerSource::Inline { zookeepers: zookeepers?, lists: lists.unwrap_or_default() })
+}
+
+fn read_migration_target(fields: &mut TableReader<'_>) -> Option<Located<(u64, ControllerLayout)>> {
+    fields.require("controllers", "as in `migrate-to = { controllers = 3 }`");
+    let is_dynamic =
+        fields.word("voters", "`static` by default", &[("static", false), ("dynamic", true)]);
+    let layout = ControllerLayout { is_dynamic: is_dynamic == Some(true), ..Default::default() };
+    let count = fields.number("controllers", "How many: controller-1, controller-2, …", 1..=9)?;
+    Some(Located { value: (count, layout), span: fields.span.clone() })
 }
 
 fn read_layout(fields: &mut TableReader<'_>) -> ControllerLayout {

@@ -5,6 +5,7 @@
 //! one       = zk.quorum | selector "is" [ "not" ] ( state | selector | "nobody" )
 //!           | session(client) "is" [ "not" ] state
 //!           | lock(client) "is" [ "not" ] "held" | topic(name) "exists"
+//!           | done(step) | migration "is" phase
 //!           | number compared number | ( condition )
 //! number    = 42 | zk.epoch [ as seen by server ] | selector.size | count( selector is state )
 //!           | acked(client) | failed(client) | events(client) | expirations(client)
@@ -14,6 +15,7 @@
 //!             [ as seen by broker ]
 //!           | ( metadata.high-watermark | metadata.log-end ) [ as seen by node ]
 //!           | offline-partitions | under-replicated-partitions | reassigning-partitions
+//!           | zk-write-lag | zk-brokers | kraft-epoch
 //!           | ( lag | generation | members | redelivered | skipped | rejected-commits )(group)
 //! ```
 //! `controller.quorum` and `controller.epoch` are other words for `zk.quorum` and `zk.epoch`.
@@ -29,7 +31,9 @@ use kafka_wire::id::TopicPartition;
 use serde::{Deserialize, Serialize};
 use zookeeper::client::SessionState;
 
-use crate::cluster_query::{ClusterQuery, GroupMetric, ProducerMetric};
+use crate::cluster_query::{
+    ClusterQuery, GroupMetric, MigrationMetric, MigrationPhase, ProducerMetric,
+};
 use crate::file_context::{FileContext, Located, ReferenceKind, Span};
 use crate::lexer::{Lexer, Parse, SyntaxError, parse_text};
 use crate::selector::{self, NameKind, NodeState, Selector};
@@ -56,6 +60,9 @@ pub enum Condition {
         predicate: Predicate,
     },
     TopicExists(String),
+    /// The step with this id was executed, and its tool has succeeded.
+    Done(String),
+    Migration(MigrationPhase),
     Compare {
         left: NumericExpr,
         operator: ComparisonOperator,
@@ -99,6 +106,7 @@ pub enum NumericExpr {
     Lost(String),
     GroupMetric(GroupMetric, String),
     ControllerEpoch,
+    Migration(MigrationMetric),
     /// A value of the partition's leader, or the highest value of these brokers.
     PartitionMetric {
         metric: PartitionMetric,
@@ -170,6 +178,8 @@ impl Condition {
                     && nodes.iter().all(|node| predicate.is_true_of(node, cluster) != *negated)
             }
             Self::TopicExists(topic) => cluster.topic_exists(topic),
+            Self::Done(step) => cluster.is_done(step),
+            Self::Migration(phase) => cluster.migration_phase() == Some(*phase),
             Self::Compare { left, operator, right } => {
                 let (Some(left), Some(right)) = (left.value(cluster), right.value(cluster)) else {
                     return false;
@@ -189,7 +199,7 @@ impl Condition {
     /// Calls `visit` with a mutable reference to every selector in the condition.
     pub fn visit_selectors(&mut self, visit: &mut dyn FnMut(&mut Selector)) {
         match self {
-            Self::Quorum | Self::TopicExists(_) => {}
+            Self::Quorum | Self::TopicExists(_) | Self::Done(_) | Self::Migration(_) => {}
             Self::Not(inner) => inner.visit_selectors(visit),
             Self::All(parts) | Self::Any(parts) => {
                 parts.iter_mut().for_each(|part| part.visit_selectors(visit));
@@ -252,6 +262,7 @@ impl NumericExpr {
             }
             Self::Lost(topic) => cluster.lost_records(topic),
             Self::GroupMetric(metric, group) => return cluster.group_metric(group, *metric),
+            Self::Migration(metric) => return cluster.migration_metric(*metric),
             Self::ControllerEpoch => return cluster.controller_epoch(),
             Self::PartitionMetric { metric, partition, seen_by: None } => {
                 return metric.value(partition, None, cluster);
@@ -416,6 +427,20 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Condition> {
 
 /// Parses a condition that contains no other conditions.
 fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
+    if matches!(lexer.peek(), "controller.quorum" | "controller.epoch") {
+        let span = lexer.span_since(lexer.position());
+        lexer.cx.mention(ReferenceKind::QuorumSynonym, lexer.peek(), &span);
+    }
+    if lexer.take_call("done") {
+        let step = lexer.take_word("a step", CODE)?;
+        lexer.cx.mention(ReferenceKind::Step, &step, &step.span);
+        lexer.expect(")", CODE)?;
+        return Ok(Condition::Done(step.to_string()));
+    }
+    if take_migration_word("migration", lexer) {
+        lexer.expect("is", CODE)?;
+        return parse_keyword(&MigrationPhase::ALL, "a phase", lexer).map(Condition::Migration);
+    }
     if lexer.take_if("zk.quorum") || lexer.take_if("controller.quorum") {
         return Ok(Condition::Quorum);
     }
@@ -453,6 +478,15 @@ fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
         return Ok(Condition::Compare { left, operator, right });
     }
     Ok(Condition::Is { selector, negated, predicate: parse_predicate(lexer)? })
+}
+
+fn take_migration_word(word: &str, lexer: &mut Lexer<'_>) -> bool {
+    let first = lexer.position();
+    let is_next = lexer.take_if(word);
+    if is_next {
+        lexer.cx.mention(ReferenceKind::MigrationWord, word, &lexer.span_since(first));
+    }
+    is_next
 }
 
 /// Parses `is` or `is not`. Returns `true` for `is not`.
@@ -556,6 +590,11 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
     if let Some((word, number)) = words.into_iter().find(|(known, _)| *known == word) {
         lexer.take_if(word);
         return Ok(Some(number));
+    }
+    for (word, metric) in MigrationMetric::ALL {
+        if take_migration_word(word, lexer) {
+            return Ok(Some(NumericExpr::Migration(metric)));
+        }
     }
     if lexer.take_call("count") {
         let selector = selector::parse_union(lexer)?;

@@ -156,7 +156,7 @@ impl LossCause {
 
 /// The coverage marks that `sometimes` and the `on` of a step can name. They are derived from the
 /// events of nodes and clients.
-pub const COVERAGE_MARKS: [&str; 56] = [
+pub const COVERAGE_MARKS: [&str; 58] = [
     "elected",
     "leader-established",
     "truncated",
@@ -213,6 +213,8 @@ pub const COVERAGE_MARKS: [&str; 56] = [
     "produce-given-up",
     "position-reset",
     "corrupt-batch-seen",
+    "migration-claimed",
+    "migration-copy-ends",
 ];
 
 /// The end of an outage.

@@ -93,6 +93,10 @@ pub enum ReferenceKind {
     ClientWithSession,
     /// A word that only has a meaning on KRaft.
     KRaftWord,
+    /// A word that needs both ZooKeeper and controllers.
+    MigrationWord,
+    /// Another word for one about ZooKeeper, so it needs a cluster with only one quorum.
+    QuorumSynonym,
     /// One of [`crate::expect::COVERAGE_MARKS`].
     Mark,
     Step,
@@ -200,7 +204,7 @@ impl FileContext {
 }
 
 /// If there are more names, they are not listed in the help.
-const SUGGESTED_NAMES_MAX: usize = 50;
+const SUGGESTED_NAMES_MAX: usize = 60;
 
 /// Adds details to the diagnostic that was just reported.
 pub struct DiagnosticBuilder<'a> {

@@ -1,12 +1,15 @@
 //! Generates nodes with their settings: those that `[cluster]` only counts, and those that replace
 //! the ZooKeeper servers or the controllers of an imported cluster on another platform.
 
+use broker::config::MIGRATION_ENABLE;
+use cluster::migration::is_only_for_zookeeper;
 use cluster::{
     Broker, Cluster, Host, MYID, Network, Origin, Property, ZooKeeper, is_key_of_one_node,
 };
 use kafka_wire::id::{BrokerId, Uuid};
 use kafka_wire::release::KafkaRelease;
 use kraft::raft::InitialControllers;
+use machine::SortedSet;
 
 use zookeeper::release::ZooKeeperRelease;
 
@@ -240,10 +243,34 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
     cluster.kafka_nodes_mut().for_each(|node| node.release = version);
 }
 
-fn is_only_for_zookeeper(key: &str) -> bool {
-    ["zookeeper.", "broker.id", "reserved.broker.", "control.plane."]
+/// Adds the controllers to which a cluster on ZooKeeper can migrate. A step has to start them.
+pub fn add_migration_controllers(cluster: &mut Cluster, count: u64, layout: ControllerLayout) {
+    let brokers = cluster.brokers.clone();
+    let Some(first) = brokers.first() else { return };
+    let places = add_hosts(cluster, "controller", count);
+    // They reach whatever any node reaches, and are reached by all.
+    let networks: SortedSet<_> =
+        cluster.hosts.iter().flat_map(|host| &host.networks).map(|it| it.name.clone()).collect();
+    for host in cluster.hosts.iter_mut().rev().take(places.len()) {
+        host.networks = networks
+            .iter()
+            .map(|name| Network { name: name.clone(), aliases: vec![host.name.clone()] })
+            .collect();
+    }
+    add_controllers(cluster, &places, places.len(), layout);
+    let map = cluster.brokers[0].property("listener.security.protocol.map");
+    let shared = first
+        .properties
         .iter()
-        .any(|start| key.starts_with(start))
+        .filter(|it| it.key.starts_with("zookeeper.") || it.key == "inter.broker.listener.name");
+    for node in &mut cluster.controllers {
+        node.release = first.release;
+        node.properties.extend(shared.clone().chain(map).cloned());
+        node.set(property(MIGRATION_ENABLE, "true", "migrate-to of the scenario"));
+        cluster::migration::adapt_authorizer(node);
+        cluster.new_nodes.insert(node.name.clone());
+    }
+    cluster.brokers = brokers;
 }
 
 fn is_only_for_kraft(key: &str) -> bool {

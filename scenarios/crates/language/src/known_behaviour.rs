@@ -486,6 +486,102 @@ known_behaviours! {
         evidence: Evidence::NotPlayable("its check needs the heartbeats of the members"),
     }
 
+    // -- the migration from ZooKeeper
+    RollbackEpochAhead {
+        name: "rollback-epoch-ahead",
+        what_happens: "In dual write, the state of a partition gets the epoch of the KRaft \
+            quorum, which rises with every attempt at an election. After a rollback, the \
+            controller on ZooKeeper has a lower one, and takes those states for a successor's. \
+            It elects no leader for them.",
+        affects: "Kafka 3.9 in a migration",
+        source: "KAFKA-20488, ZkPartitionStateMachine.doElectLeaderForPartitions",
+        avoided_by: "Before /controller is deleted, set /controller_epoch above \
+            kraft_controller_epoch in /migration.",
+        evidence: Evidence::Seen(&["3.9.2"]),
+    }
+    FinalizedByAccident {
+        name: "finalized-by-accident",
+        what_happens: "A controller without zookeeper.metadata.migration.enable ends the \
+            migration as soon as it becomes active. Brokers that are still in ZooKeeper mode \
+            hear nothing from then on, and there is no way back.",
+        affects: "Kafka 3.9 in a migration",
+        source: "KAFKA-20960, ActivationRecordsGenerator",
+        avoided_by: "Keep the flag in the file of every controller until MigratingZkBrokerCount \
+            is 0.",
+        evidence: Evidence::Seen(&["3.9.2"]),
+    }
+    StaleMigrationZnode {
+        name: "stale-migration-znode",
+        what_happens: "/migration is left from an earlier attempt, so the next one skips the \
+            copy. It then makes ZooKeeper equal to its own metadata, which is empty or outdated: \
+            topics are deleted.",
+        affects: "Kafka 3.9 in a migration",
+        source: "KAFKA-17146, ZkMigrationLeadershipState.initialZkMigrationComplete",
+        avoided_by: "In a rollback, delete /migration and the disks of the controllers.",
+        evidence: Evidence::Seen(&["3.9.2"]),
+    }
+    CopyUnrecorded {
+        name: "copy-unrecorded",
+        what_happens: "The metadata log has the copy, and /migration does not say so: the \
+            controller died between the two, or the znode was deleted. Every later driver gives \
+            up, and brokers in ZooKeeper mode have no controller.",
+        affects: "Kafka 3.9 in a migration",
+        source: "KRaftMigrationDriver.WaitForControllerQuorumEvent",
+        avoided_by: "Roll back, empty the disks of the controllers, and begin again.",
+        evidence: Evidence::NotPlayable("it has no story yet"),
+    }
+    DualWriteFails {
+        name: "dual-write-fails",
+        what_happens: "A change that fails in ZooKeeper is not repeated, and not sent to brokers \
+            in ZooKeeper mode. If the answer to a write of /migration is lost, all later changes \
+            fail, too.",
+        affects: "Kafka 3.9 in a migration",
+        source: "KRaftMigrationDriver.MetadataChangeEvent",
+        avoided_by: "After any trouble with ZooKeeper, restart the active controller, and watch \
+            ZkWriteBehindLag.",
+        evidence: Evidence::NotPlayable("it has no story yet"),
+    }
+    HybridMissesDeletion {
+        name: "hybrid-misses-deletion",
+        what_happens: "A broker in ZooKeeper mode is fenced while a topic is deleted. Nobody \
+            tells it later, so it keeps the logs.",
+        affects: "Kafka 3.9 in a migration",
+        source: "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta",
+        avoided_by: "Delete no topics in hybrid mode, or restart the active controller when all \
+            brokers are back.",
+        evidence: Evidence::NotPlayable("it has no story yet"),
+    }
+    RollbackLosesChanges {
+        name: "rollback-loses-changes",
+        what_happens: "What KRaft has committed and not yet written to ZooKeeper is lost in a \
+            rollback: leaders, ISRs, topics and producer ids go back.",
+        affects: "Kafka 3.9 in a migration",
+        source: "KRaftMigrationDriver, which the controller does not wait for",
+        avoided_by: "Stop the controllers only while ZkWriteBehindLag is 0 and nothing else \
+            happens.",
+        evidence: Evidence::NotPlayable("it has no story yet"),
+    }
+    RollbackPartitionEpoch {
+        name: "rollback-partition-epoch",
+        what_happens: "After a rollback, the epoch of a partition is the version of its znode \
+            again, which differs from what its leader has from KRaft. The leader cannot change \
+            its ISR, or ignores the controller, until it restarts.",
+        affects: "Kafka 3.9 in a migration",
+        source: "KafkaController.tryProcessAlterPartition, Partition.makeLeader",
+        avoided_by: "Restart all brokers soon after a rollback, without waiting for full ISRs \
+            for long.",
+        evidence: Evidence::NotPlayable("it has no story yet"),
+    }
+    RollbackMeetsNewDisk {
+        name: "rollback-meets-new-disk",
+        what_happens: "A disk that was replaced on a KRaft broker has version 1 in \
+            meta.properties. The broker does not start in ZooKeeper mode without the flag.",
+        affects: "Kafka 3.9 in a migration",
+        source: "KAFKA-20762, MetaPropertiesEnsemble.verify",
+        avoided_by: "Write version=0 and broker.id into that file, or empty the disk.",
+        evidence: Evidence::NotPlayable("it has no story yet"),
+    }
+
     // -- ZooKeeper
 
     UnsyncedSnapshotLost {

@@ -54,6 +54,7 @@ pub mod node_change;
 pub mod plan;
 pub mod platform;
 mod request;
+pub mod roll;
 mod scenario_file;
 pub mod schema;
 pub mod selector;

@@ -1,6 +1,7 @@
 //! The names defined by a scenario and its cluster, and the validation of all references to them.
 
 use broker::config;
+use broker::config::PROTOCOL_VERSION;
 use broker::mechanism::Mechanisms;
 use cluster::{Broker, Cluster};
 use kafka_client::GroupProtocol;
@@ -19,12 +20,16 @@ use crate::generated_nodes::ServerLists;
 use crate::selector::{NameKind, NodeState, Selector, is_pattern, matches_pattern};
 use crate::step::StepTime;
 
+const MIGRATE_TO: &str = "write `migrate-to = { controllers = 3 }` in [cluster]";
+
 /// All names that a scenario can use on a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScenarioNames {
     /// The ZooKeeper servers or KRaft controllers, in the order of the cluster. Combined nodes are
     /// also brokers.
     pub servers: Vec<String>,
+    /// Only in a migration, where `servers` are those of ZooKeeper.
+    pub migration_controllers: Vec<String>,
     /// The brokers, in the order of the cluster.
     pub brokers: Vec<String>,
     /// The clients, in the order of the file.
@@ -54,7 +59,17 @@ impl ScenarioNames {
     pub fn of_cluster(cluster: &Cluster) -> Self {
         let servers = cluster.voters().into_iter().map(str::to_owned).collect();
         let brokers = cluster.brokers.iter().map(|broker| broker.name.clone()).collect();
-        Self { servers, brokers, ..Self::default() }
+        let controllers = if cluster.is_migrating() { &cluster.controllers[..] } else { &[] };
+        let migration_controllers = controllers.iter().map(|node| node.name.clone()).collect();
+        Self { servers, migration_controllers, brokers, ..Self::default() }
+    }
+
+    fn controllers(&self) -> &Vec<String> {
+        if self.migration_controllers.is_empty() {
+            &self.servers
+        } else {
+            &self.migration_controllers
+        }
     }
 
     pub fn new(script: &ScenarioFile, cluster: &Cluster) -> Self {
@@ -114,7 +129,11 @@ impl ScenarioNames {
 
     /// Servers and brokers, each once.
     pub fn cluster_nodes(&self) -> impl Iterator<Item = &String> {
-        self.servers.iter().filter(|server| !self.is_broker(server)).chain(&self.brokers)
+        self.servers
+            .iter()
+            .filter(|server| !self.is_broker(server))
+            .chain(&self.migration_controllers)
+            .chain(&self.brokers)
     }
 
     /// The nodes that match a name or pattern. `zk-n` and `controller-n` are aliases of the n-th
@@ -130,7 +149,7 @@ impl ScenarioNames {
             return members.clone();
         }
         let numbered =
-            [("zk", &self.servers), ("controller", &self.servers), ("kafka", &self.brokers)];
+            [("zk", &self.servers), ("controller", self.controllers()), ("kafka", &self.brokers)];
         let numbered = numbered.into_iter().flat_map(|(kind, nodes)| {
             (1..).zip(nodes).map(move |(number, node)| (format!("{kind}-{number}"), node))
         });
@@ -161,6 +180,7 @@ impl ScenarioNames {
             Selector::Named(NameKind::Host, pattern) => self.on_hosts(&self.hosts(pattern)),
             Selector::Nodes(nodes) => nodes.clone(),
             Selector::Servers => self.servers.clone(),
+            Selector::Controllers => self.controllers().clone(),
             Selector::Brokers => self.brokers.clone(),
             Selector::Clients => self.clients.clone(),
             _ => return None,
@@ -331,6 +351,7 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
         }
         checker.check_cluster(cluster);
         checker.check_node_changes(cluster);
+        checker.check_migration(cluster);
         for id in clients {
             let what = match &id.value {
                 id if names.servers.contains(id) => "server",
@@ -727,9 +748,26 @@ impl NameChecker<'_> {
     fn check_node_changes(&self, cluster: &Cluster) {
         for step in &self.script.steps {
             let Some(change) = &step.action.change else { continue };
-            if change.kafka_version.is_some() && !cluster.is_kraft() {
-                let message = "an upgrade of a cluster with ZooKeeper is not simulated";
+            if change.kafka_version.is_some()
+                && cluster.brokers.iter().any(|it| !it.release.broker.has_topic_ids)
+            {
+                let message = "an upgrade from a release before 2.8 is not simulated";
                 self.cx.error("E0319", &step.span, message).help("leave `kafka-version` out");
+            }
+            let is_pinned = change.kafka_config.contains_key(PROTOCOL_VERSION)
+                || cluster.brokers.iter().all(|it| it.property(PROTOCOL_VERSION).is_some());
+            if change.kafka_version.is_some()
+                && cluster.controllers.is_empty()
+                && !cluster.is_kraft()
+                && !is_pinned
+            {
+                let message = format!("an upgrade without {PROTOCOL_VERSION} is not simulated");
+                self.cx
+                    .error("E0319", &step.span, message)
+                    .help("set it in this step: otherwise new brokers cannot follow old ones");
+            }
+            if change.mode.is_some() && !cluster.is_migrating() {
+                self.cx.error("E0319", &step.span, "only a migration has `mode`").help(MIGRATE_TO);
             }
             let is_kafka = |name: &String| {
                 cluster.brokers.iter().chain(&cluster.controllers).any(|it| it.name == *name)
@@ -740,6 +778,25 @@ impl NameChecker<'_> {
             {
                 let message = format!("`{other}` is neither a broker nor a controller");
                 self.cx.error("E0319", &step.span, message).help("start it in a step of its own");
+            }
+        }
+    }
+
+    fn check_migration(&self, cluster: &Cluster) {
+        if let Some(target) = &self.script.cluster_section.migrate_to
+            && (!cluster.is_migrating() || cluster.brokers.iter().any(|it| !it.release.has_kraft()))
+        {
+            let message = "only brokers of Kafka 3.9 with ZooKeeper can migrate";
+            self.cx.error("E0319", &target.span, message).help("write `kafka-version = \"3.9\"`");
+        }
+        for NameReference { kind, name, span } in &self.script.references {
+            if *kind == ReferenceKind::MigrationWord && !cluster.is_migrating() {
+                self.cx
+                    .error("E0319", span, format!("only a migration has `{name}`"))
+                    .help(MIGRATE_TO);
+            } else if *kind == ReferenceKind::QuorumSynonym && cluster.is_migrating() {
+                let report = self.cx.error("E0319", span, format!("a migration has no `{name}`"));
+                report.help("it has `controllers`, `controller.leader` and `kraft-epoch`");
             }
         }
     }
@@ -814,19 +871,16 @@ impl NameChecker<'_> {
                         );
                     }
                 }
-                AdminToolCommand::ReassignPartitions { topic, replicas, .. } => {
-                    if cluster.brokers.iter().any(|broker| !broker.release.has_reassignment_api()) {
-                        let message = "reassignment is not simulated for Kafka 2.3";
-                        let report = self.cx.error("E0109", &step.span, message);
-                        report.help("2.3 reassigns through ZooKeeper; set `kafka-version` to 2.5");
-                    } else if !fails {
-                        self.check_replicas(
-                            topic,
-                            replicas.values().flatten(),
-                            cluster,
-                            &step.span,
-                        );
-                    }
+                AdminToolCommand::ReassignPartitions { .. }
+                | AdminToolCommand::VerifyReassignment { .. }
+                    if cluster.brokers.iter().any(|it| !it.release.has_reassignment_api()) =>
+                {
+                    let message = "reassignment is not simulated for Kafka 2.3";
+                    let report = self.cx.error("E0109", &step.span, message);
+                    report.help("2.3 reassigns through ZooKeeper; set `kafka-version` to 2.5");
+                }
+                AdminToolCommand::ReassignPartitions { topic, replicas, .. } if !fails => {
+                    self.check_replicas(topic, replicas.values().flatten(), cluster, &step.span);
                 }
                 AdminToolCommand::AddPartitions { topic, .. }
                     if topic_names::is_internal(topic) =>

@@ -2,8 +2,9 @@
 
 use std::fmt;
 
-use broker::config::{broker_keys_of, is_broker_key};
-use cluster::{Broker, is_key_of_one_node};
+use broker::config::{PROTOCOL_VERSION, ProtocolVersion, broker_keys_of, is_broker_key};
+use cluster::migration::MetadataMode;
+use cluster::{Broker, Cluster, Origin, is_key_of_one_node};
 use kafka_wire::release::KafkaRelease;
 use machine::SortedMap;
 use serde::{Deserialize, Serialize};
@@ -30,16 +31,21 @@ pub struct NodeChange {
     /// `None` removes the line from `server.properties`.
     pub kafka_config: SortedMap<String, Option<String>>,
     pub has_new_address: bool,
+    /// The edits of a migration. They come before the others.
+    pub mode: Option<MetadataMode>,
 }
 
 impl NodeChange {
     /// Whether only brokers and controllers can have it.
     pub fn needs_kafka(&self) -> bool {
-        self.kafka_version.is_some() || !self.kafka_config.is_empty()
+        self.kafka_version.is_some() || self.mode.is_some() || !self.kafka_config.is_empty()
     }
 
     /// `step` is the id of its step, which reports name as the origin of a setting.
-    pub fn apply_to(&self, node: &mut Broker, step: &str) {
+    pub fn apply_to(&self, node: &mut Broker, cluster: &Cluster, step: &str) {
+        if let Some(mode) = self.mode {
+            mode.apply_to(node, cluster, &Origin::Derived(format!("step `{step}`")));
+        }
         let release = self.kafka_version.as_deref().and_then(KafkaRelease::named);
         node.release = release.unwrap_or(node.release);
         for (key, value) in &self.kafka_config {
@@ -57,6 +63,7 @@ impl fmt::Display for NodeChange {
     /// `Kafka 4.0, min.insync.replicas=2, a new address`
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::from_iter(self.kafka_version.iter().map(|it| format!("Kafka {it}")));
+        parts.extend(self.mode.map(|mode| format!("the mode {}", mode.name())));
         parts.extend(self.kafka_config.iter().map(|(key, value)| match value {
             Some(value) => format!("{key}={value}"),
             None => format!("the default of {key}"),
@@ -71,8 +78,9 @@ pub(crate) fn read_release(
     fields: &mut TableReader<'_>,
     key: &'static str,
     about: &str,
+    is_possible: fn(&KafkaRelease) -> bool,
 ) -> Option<String> {
-    let releases = KafkaRelease::all().filter(|it| it.has_kraft());
+    let releases = KafkaRelease::all().filter(|it| is_possible(it));
     let names: Vec<_> = releases.map(|it| (it.name(), it.name())).collect();
     fields.one_of(key, about, "E0107", &names).map(str::to_owned)
 }
@@ -81,7 +89,14 @@ pub(crate) fn read_release(
 pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
     let cx = fields.cx;
     let mut change = NodeChange {
-        kafka_version: read_release(fields, "kafka-version", "The release from now on; with KRaft"),
+        kafka_version: read_release(fields, "kafka-version", "The release from now on", |it| {
+            it.broker.has_topic_ids
+        }),
+        mode: fields.word(
+            "mode",
+            "Its file in that phase of a migration",
+            &MetadataMode::ALL.map(|it| (it.name(), it)),
+        ),
         kafka_config: SortedMap::new(),
         has_new_address: fields.flag("new-address", "Another IP address, as a new pod has"),
     };
@@ -95,9 +110,15 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
     }
     for (key, value, span) in lines {
         let message = format!("a change of `{key}` is not simulated");
-        if is_key_of_one_node(&key) || KEYS_OF_MEMBERSHIP.contains(&key.as_str()) {
+        if key == PROTOCOL_VERSION {
+            if value.as_deref().is_some_and(|it| {
+                ProtocolVersion::parse(it).and_then(ProtocolVersion::release).is_none()
+            }) {
+                cx.error("E0108", &span, message).help("only versions from 2.8 on are simulated");
+            }
+        } else if is_key_of_one_node(&key) || KEYS_OF_MEMBERSHIP.contains(&key.as_str()) {
             cx.error("E0108", &span, message)
-                .help("a node keeps its id, roles, rack, listeners, folders, protocol and quorum");
+                .help("a node keeps its id, rack, listeners and folders; `mode` migrates it");
         } else if KafkaRelease::all().flat_map(broker_keys_of).all(|it| it != key) {
             cx.error("E0108", &span, message)
                 .help("simulated nodes do not read this key; leave it out to rehearse the restart");

@@ -47,6 +47,8 @@ pub enum Selector {
         pattern: String,
     },
     Servers,
+    /// The same, except in a migration.
+    Controllers,
     Brokers,
     Clients,
     Nodes(Vec<String>),
@@ -107,6 +109,8 @@ pub enum NameKind {
 pub enum Role {
     /// The leader of the ZooKeeper servers or KRaft controllers, if it has a quorum.
     QuorumLeader,
+    /// The same, except in a migration.
+    KRaftLeader,
     Controller,
     PartitionLeader(TopicPartition),
     Isr(TopicPartition),
@@ -124,7 +128,8 @@ impl Role {
     fn nodes(&self, seen_by: Option<&str>, cluster: &dyn ClusterQuery) -> Vec<String> {
         let one = match (self, seen_by) {
             (Self::QuorumLeader, None) => cluster.leader(),
-            (Self::QuorumLeader, Some(node)) => cluster.leader_seen_by(node),
+            (Self::KRaftLeader, None) => cluster.kraft_leader(),
+            (Self::QuorumLeader | Self::KRaftLeader, Some(node)) => cluster.leader_seen_by(node),
             (Self::Controller, None) => cluster.controller(),
             (Self::Controller, Some(node)) => cluster.controller_seen_by(node),
             (Self::PartitionLeader(partition), None) => cluster.partition_leader(partition),
@@ -176,7 +181,7 @@ impl Selector {
                 these
             }
             (Self::Named(..) | Self::AnyHosts { .. }, _)
-            | (Self::Servers | Self::Brokers | Self::Clients, _) => {
+            | (Self::Servers | Self::Controllers | Self::Brokers | Self::Clients, _) => {
                 panic!("only selectors of a plan can be resolved, not {self:?}")
             }
             (_, None) => Vec::new(),
@@ -371,10 +376,14 @@ fn parse_primary(lexer: &mut Lexer<'_>, kind: ReferenceKind) -> Parse<Selector> 
     if lexer.take_if("(") {
         return parse_call(&name, lexer);
     }
+    if CONTROLLER_SELECTORS[1..].contains(&name.value) {
+        lexer.cx.mention(ReferenceKind::QuorumSynonym, &name, &name.span);
+    }
     Ok(match name.value {
-        "zk.servers" | "controllers" => Selector::Servers,
+        "zk.servers" => Selector::Servers,
+        "controllers" => Selector::Controllers,
         "zk.leader" | "controller.leader" => Selector::Role {
-            role: Role::QuorumLeader,
+            role: if name.value == "zk.leader" { Role::QuorumLeader } else { Role::KRaftLeader },
             seen_by: parse_seen_by(lexer, ReferenceKind::Node)?,
         },
         "zk.followers" | "controller.followers" => Selector::InState(NodeState::Following),

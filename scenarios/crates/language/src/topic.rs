@@ -29,8 +29,26 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<TopicEntry> {
     }
     let about = "Its creation may fail; that leaves the run conclusive";
     let is_best_effort = fields.flag("best-effort", about);
-    let topic = read_options(name.as_deref().cloned().unwrap_or_default(), fields)?;
+    let size = read_size(fields);
+    let mut topic = read_options(name.as_deref().cloned().unwrap_or_default(), fields)?;
+    if let Some(size @ 1..) = size {
+        topic.sizes = (0..topic.partitions).map(|number| (number, size)).collect();
+    }
     Some(TopicEntry { topic: Located { value: topic, span: name?.span }, is_best_effort })
+}
+
+/// Reads `size = "500MB"`, in bytes.
+fn read_size(fields: &mut TableReader<'_>) -> Option<u64> {
+    let text = fields.text("size", "The data with which each partition begins: `500MB`, `1GB`")?;
+    let size = (0..).zip(["B", "KB", "MB", "GB", "TB"]).find_map(|(power, unit)| {
+        let number: i64 = text.strip_suffix(unit)?.parse().ok()?;
+        u64::try_from(number.checked_mul(1_000_i64.pow(power))?).ok()
+    });
+    if size.is_none() {
+        let report = fields.cx.error("E0103", &text.span, format!("`{}` is no size", text.value));
+        report.help("write a whole number with `B`, `KB`, `MB`, `GB` or `TB`, as in `500MB`");
+    }
+    size
 }
 
 /// Reads all keys of a topic except its name.
@@ -61,6 +79,7 @@ pub fn read_options(name: String, fields: &mut TableReader<'_>) -> Option<Topic>
         partitions: i32::try_from(partitions).ok()?,
         replication_factor: i16::try_from(factor).ok()?,
         assignment,
+        sizes: SortedMap::new(),
         config,
     })
 }

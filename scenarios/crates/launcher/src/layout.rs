@@ -92,8 +92,21 @@ pub struct Node {
 
 impl Node {
     /// Names in users' files need not be valid host names.
-    fn host(&self) -> String {
+    pub fn host(&self) -> String {
         format!("node-{}", self.number)
+    }
+
+    pub fn ports(&self) -> std::ops::Range<u16> {
+        self.first_port..self.first_port + PORTS_PER_NODE
+    }
+
+    /// Where this node finds a server.
+    pub fn resolve(&self, server: &Self, has_relays: bool) -> Ipv4Addr {
+        if has_relays && server.number != self.number {
+            relay_address(self.number, server.number)
+        } else {
+            Ipv4Addr::LOCALHOST
+        }
     }
 
     pub fn client_port(&self) -> u16 {
@@ -160,6 +173,8 @@ impl SecureListener {
 
 pub struct Layout {
     pub nodes: Vec<Node>,
+    /// With which disks are formatted.
+    pub cluster_id: String,
     /// Keeps other clusters on this machine away from the ports that follow.
     _reservation: TcpListener,
 }
@@ -189,7 +204,11 @@ impl Layout {
             number,
             role,
         };
-        Ok(Self { nodes: (1..).zip(roles).map(node).collect(), _reservation: reservation })
+        Ok(Self {
+            nodes: (1..).zip(roles).map(node).collect(),
+            cluster_id: CLUSTER_ID.to_owned(),
+            _reservation: reservation,
+        })
     }
 
     /// # Panics
@@ -199,7 +218,7 @@ impl Layout {
         node.unwrap_or_else(|| panic!("the cluster has no node `{name}`"))
     }
 
-    fn servers(&self) -> impl Iterator<Item = &Node> {
+    pub fn servers(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter(|node| node.is_server())
     }
 
@@ -218,7 +237,7 @@ impl Layout {
         let mut routes = Vec::new();
         for from in &self.nodes {
             for to in self.servers().filter(|to| to.number != from.number) {
-                let ports = to.first_port..to.first_port + PORTS_PER_NODE;
+                let ports = to.ports();
                 routes.extend(ports.map(|port| Route { from: from.number, to: to.number, port }));
             }
         }
@@ -230,12 +249,7 @@ impl Layout {
         let machine = nix::unistd::gethostname().unwrap_or_default();
         let mut text = format!("127.0.0.1 localhost {}\n", machine.display());
         for server in self.servers() {
-            let is_relayed = has_relays && server.number != of.number;
-            let address = if is_relayed {
-                relay_address(of.number, server.number)
-            } else {
-                Ipv4Addr::LOCALHOST
-            };
+            let address = of.resolve(server, has_relays);
             text += &format!("{address} {}\n", server.host());
         }
         text
@@ -302,14 +316,19 @@ impl Layout {
         set("listeners", listeners.join(","));
         set("log.dirs", node.data_dir().display().to_string());
         let id = kafka.id().unwrap_or_default().to_string();
-        if !kafka.is_kraft() {
+        if !kafka.is_kraft() || kafka.has_migration_flag() {
             let servers: Vec<_> = self.zookeepers().map(|(_, it)| it.client_address()).collect();
             set("zookeeper.connect", servers.join(","));
+        }
+        if kafka.is_kraft() {
+            set("node.id", id);
+        } else {
             set("broker.id.generation.enable", "false".to_owned());
             set("broker.id", id);
-            return settings;
+            if !kafka.has_migration_flag() {
+                return settings;
+            }
         }
-        set("node.id", id);
         set("controller.listener.names", "CONTROLLER".to_owned());
         set(
             "listener.security.protocol.map",
@@ -332,7 +351,9 @@ impl Layout {
     pub fn format_arguments(&self, node: &Node, is_replaced: bool) -> Option<Vec<String>> {
         let kafka = node.kafka().filter(|kafka| kafka.is_kraft())?;
         let file = node.settings_file().display().to_string();
-        let mut arguments = ["format", "-t", CLUSTER_ID, "-c", &file].map(str::to_owned).to_vec();
+        // In one word, since an id may begin with a dash.
+        let id = format!("--cluster-id={}", self.cluster_id);
+        let mut arguments = ["format", &id, "-c", &file].map(str::to_owned).to_vec();
         if has_static_voters(kafka) || !kafka.is_controller() {
             return Some(arguments);
         }

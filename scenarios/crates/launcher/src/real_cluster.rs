@@ -8,7 +8,8 @@ use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
-use cluster::Cluster;
+use broker::migration_event::DriverState;
+use cluster::{Broker, Cluster};
 use nix::sys::signal::Signal;
 use process::Sandbox;
 
@@ -44,6 +45,8 @@ pub struct ClusterEvent {
 pub enum EventKind {
     /// A server has started. A broker serves clients from now on.
     Started,
+    /// The migration driver of a controller has logged a new state.
+    DriverTransitioned(DriverState),
     /// A program has printed a line.
     Printed(String),
     /// It did so before it was killed, but the line has arrived only now.
@@ -61,6 +64,7 @@ pub enum EventKind {
 pub struct RealCluster {
     distribution: Distribution,
     layout: Layout,
+    secure_listener: Option<SecureListener>,
     relays: Option<Relays>,
     /// By node: its process, with the number of that.
     processes: BTreeMap<String, (u64, Process)>,
@@ -75,8 +79,8 @@ pub struct RealCluster {
 }
 
 impl RealCluster {
-    /// Formats the disks and starts all servers. Returns when they have started; their events are
-    /// still to be read.
+    /// Formats the disks and starts all servers but the new nodes. Returns when they have started;
+    /// their events are still to be read.
     ///
     /// # Errors
     /// A server exits or takes too long. The message has the last error in its log.
@@ -101,6 +105,7 @@ impl RealCluster {
         let mut this = Self {
             distribution,
             layout,
+            secure_listener: options.secure_listener.clone(),
             relays,
             processes: BTreeMap::new(),
             next_incarnation: 0,
@@ -111,8 +116,8 @@ impl RealCluster {
             sandbox,
         };
         this.start_program(TOOLS, "Tools")?;
-        let servers: Vec<_> =
-            this.layout.nodes.iter().filter(|it| it.is_server()).cloned().collect();
+        let (new_nodes, servers): (Vec<_>, Vec<_>) =
+            this.layout.servers().cloned().partition(|it| cluster.new_nodes.contains(&it.name));
         for node in &servers {
             this.format(node, false)?;
         }
@@ -125,6 +130,14 @@ impl RealCluster {
             for node in group {
                 this.await_event(&node.name, |kind| *kind == EventKind::Started)?;
             }
+        }
+        if cluster.is_migrating()
+            && let Some(id) = servers.iter().find_map(stored_cluster_id)
+        {
+            this.layout.cluster_id = id;
+        }
+        for node in &new_nodes {
+            this.format(node, false)?;
         }
         this.is_starting = false;
         Ok(this)
@@ -149,6 +162,16 @@ impl RealCluster {
         (Ipv4Addr::LOCALHOST, self.layout.node(name).client_port()).into()
     }
 
+    /// Each host and port of the servers, and where a tool reaches it. Cuts apply there.
+    pub fn addresses_for_tools(&self) -> Vec<(String, SocketAddr)> {
+        let mut addresses = Vec::new();
+        for server in self.layout.servers() {
+            let ip = self.layout.node(TOOLS).resolve(server, self.relays.is_some());
+            addresses.extend(server.ports().map(|port| (server.host(), (ip, port).into())));
+        }
+        addresses
+    }
+
     /// `log.dirs` or `dataDir`
     pub fn data_dir(&self, name: &str) -> PathBuf {
         self.layout.node(name).data_dir()
@@ -170,6 +193,14 @@ impl RealCluster {
 
     // -- processes
 
+    /// Replaces the settings of a broker or a controller, for its next process.
+    pub fn reconfigure(&mut self, kafka: &Broker) -> std::io::Result<()> {
+        let node = self.layout.nodes.iter_mut().find(|node| node.name == kafka.name);
+        node.expect("it is of this cluster").role = Role::Kafka(Box::new(kafka.clone()));
+        let node = self.layout.node(&kafka.name);
+        fs::write(node.settings_file(), self.layout.settings(node, self.secure_listener.as_ref()))
+    }
+
     /// Does nothing if it is running.
     pub fn start_server(&mut self, name: &str) -> Result<(), LaunchError> {
         let node = self.layout.node(name);
@@ -188,6 +219,9 @@ impl RealCluster {
         self.spawn(name, &arguments, move |line| {
             // A full disk will show in other ways.
             let _ = writeln!(log, "{line}");
+            if let Some(state) = parse_driver_state(&line) {
+                return Some((None, EventKind::DriverTransitioned(state)));
+            }
             if has_started || !is_start_message(&line) {
                 return None;
             }
@@ -404,6 +438,19 @@ fn is_start_message(line: &str) -> bool {
     line.ends_with("Kafka Server started")
         || line.contains("[KafkaServer id=") && line.ends_with("] started")
         || line.contains("NIOServerCnxnFactory") && line.contains("binding to port")
+}
+
+/// Reads `… 100 transitioning from ZK_MIGRATION to SYNC_KRAFT_TO_ZK state`.
+fn parse_driver_state(line: &str) -> Option<DriverState> {
+    let (_, message) = line.split_once("[KRaftMigrationDriver id=")?;
+    let (_, name) = message.strip_suffix(" state")?.rsplit_once(" to ")?;
+    DriverState::ALL.into_iter().find(|state| state.name() == name)
+}
+
+/// The id that a broker has got from ZooKeeper.
+fn stored_cluster_id(node: &Node) -> Option<String> {
+    let text = fs::read_to_string(node.data_dir().join("meta.properties")).ok()?;
+    text.lines().find_map(|line| line.strip_prefix("cluster.id=")).map(str::to_owned)
 }
 
 /// Reads a line of `Tools.java`.

@@ -39,6 +39,7 @@
 #![warn(missing_docs)]
 
 pub mod build;
+mod parallel;
 mod scenario_error;
 mod target_cluster;
 
@@ -58,6 +59,8 @@ pub mod diagnosis;
 pub mod inspect;
 #[doc(hidden)]
 pub mod lesson;
+#[doc(hidden)]
+pub mod operation;
 #[doc(hidden)]
 pub mod playground;
 #[doc(hidden)]

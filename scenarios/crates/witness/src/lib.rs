@@ -7,6 +7,7 @@
 //! Only the player needs Java. A recording is data, and can be compared again at any time.
 
 pub mod comparison;
+pub mod migration;
 pub mod observation;
 pub mod playable;
 pub mod player;

@@ -21,6 +21,8 @@ use scenario::plan::Plan;
 use serde::{Deserialize, Serialize};
 use zookeeper::id::Epoch;
 
+use crate::migration::{MigrationFact, MigrationObserver};
+
 /// The default of `broker.heartbeat.interval.ms`, and of ZooKeeper's `tickTime`.
 const HEARTBEAT_INTERVAL: machine::Duration = machine::Duration::from_secs(2);
 
@@ -76,7 +78,8 @@ pub struct ObservedStep {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     pub at: u64,
-    /// A partition, a broker, a step with a tool, `controller` or `ZooKeeper leader`.
+    /// A partition, a broker, a step with a tool, `controller`, `ZooKeeper leader`, or that of a
+    /// [`MigrationFact`].
     pub subject: String,
     pub fact: Fact,
 }
@@ -95,6 +98,7 @@ pub enum Fact {
     /// In a new epoch.
     Elected,
     Exits(i32),
+    Migration(MigrationFact),
     // The others are known of a client at the end, and have no time.
     LosesRecords,
     WritesDuplicates,
@@ -222,6 +226,7 @@ pub struct Observer {
     registered: BTreeSet<BrokerId>,
     controller_epoch: ControllerEpoch,
     zookeeper_epoch: Epoch,
+    migration: MigrationObserver,
     changes: Vec<Change>,
     errors: BTreeMap<String, BTreeSet<String>>,
 }
@@ -250,6 +255,7 @@ impl Observer {
             registered: BTreeSet::new(),
             controller_epoch: ControllerEpoch::default(),
             zookeeper_epoch: Epoch::default(),
+            migration: MigrationObserver::default(),
             changes: Vec::new(),
             errors: BTreeMap::new(),
         }
@@ -273,6 +279,9 @@ impl Observer {
             _ => {
                 self.note_zookeeper_leader(at, history);
                 self.note_metadata(at, &history.kafka);
+                for (subject, fact) in self.migration.on_event(event, &history.kafka) {
+                    self.add(at, subject.to_owned(), Fact::Migration(fact));
+                }
             }
         }
     }
@@ -293,7 +302,8 @@ impl Observer {
     }
 
     fn note_metadata(&mut self, at: u64, kafka: &KafkaState) {
-        if kafka.controller_epoch() > self.controller_epoch {
+        // A migration has two epochs. Its elections are facts of `/controller`.
+        if kafka.migration.is_none() && kafka.controller_epoch() > self.controller_epoch {
             self.controller_epoch = kafka.controller_epoch();
             self.add(at, "controller".to_owned(), Fact::Elected);
         }
@@ -435,6 +445,7 @@ impl fmt::Display for Fact {
             Self::Fenced => f.write_str("is fenced"),
             Self::Elected => f.write_str("is elected"),
             Self::Exits(code) => write!(f, "exits {code}"),
+            Self::Migration(fact) => fact.fmt(f),
             Self::LosesRecords => f.write_str("loses acknowledged records"),
             Self::WritesDuplicates => f.write_str("writes records twice"),
             Self::GetsError(error) => write!(f, "gives up records: {error}"),

@@ -9,6 +9,7 @@ use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::cluster_query::{GroupMetric, NodeState, ProducerMetric};
 use scenario::condition::{ClientMetric, Condition, NumericExpr, PartitionMetric, Predicate};
+use scenario::node_change::NodeChange;
 use scenario::plan::{Plan, PlannedCondition, Step, Trigger};
 use scenario::selector::Selector;
 use serde::{Deserialize, Serialize};
@@ -66,6 +67,11 @@ pub fn obstacles(plan: &Plan, cluster: &Cluster) -> Vec<Unplayable> {
     if voter_count(cluster) < cluster.all_controllers().count() {
         add("controllers that do not vote", "all real controllers are voters");
     }
+    let runs_on_kraft =
+        |node: &cluster::Broker| node.is_kraft() && !cluster.new_nodes.contains(&node.name);
+    if cluster.is_migrating() && cluster.kafka_nodes().any(runs_on_kraft) {
+        add("files from the middle of a migration", "a real one has to begin on ZooKeeper");
+    }
     if plan.application.is_some() {
         add("the application", "it only runs against the simulated cluster");
     }
@@ -103,6 +109,7 @@ pub fn remove_unplayable(
     version: KafkaVersion,
 ) -> Vec<Unplayable> {
     let mut found = withheld_settings(cluster);
+    found.extend(remove_data_and_limits(plan, cluster));
     if version >= LARGE_SEGMENTS {
         found.extend(remove_small_segments(plan, cluster));
     }
@@ -122,7 +129,7 @@ pub fn remove_unplayable(
         let selectors = [Some(&step.action.targets), step.action.peers.as_ref()];
         let of_selectors = selectors.into_iter().flatten().find_map(selector_problem);
         let of_action = action_problem(&step.action.kind, cluster, version);
-        let of_change = step.action.change.as_ref().map(|_| "real nodes come back as they were");
+        let of_change = step.action.change.as_deref().and_then(change_problem);
         let Some(why) = of_action.or(of_selectors).or(of_change) else { continue };
         // It still fires, so that other steps keep their times.
         if !plan.left_out.contains(&step.id) {
@@ -165,6 +172,21 @@ fn withheld_settings(cluster: &Cluster) -> Vec<Unplayable> {
     keys.into_iter().map(|key| Unplayable::new(format!("setting `{key}`"), why)).collect()
 }
 
+fn remove_data_and_limits(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unplayable> {
+    let mut found = Vec::new();
+    if plan.topics.iter().any(|topic| !topic.sizes.is_empty()) {
+        plan.topics.iter_mut().for_each(|topic| topic.sizes.clear());
+        found.push(Unplayable::new("the `size` of topics", "real topics begin empty"));
+    }
+    if cluster.hardware.host_speed.take().is_some() {
+        found.push(Unplayable::new("`host-speed`", "real nodes use this machine's loopback"));
+    }
+    if cluster.hardware.liveness_probe.take().is_some() {
+        found.push(Unplayable::new("`liveness-probe`", "only steps kill real nodes"));
+    }
+    found
+}
+
 /// Simulated brokers of all releases accept small segments, with which short runs roll them.
 fn remove_small_segments(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unplayable> {
     let mut settings = BTreeSet::new();
@@ -203,6 +225,7 @@ fn action_problem(
 ) -> Option<&'static str> {
     use ActionKind::*;
     match kind {
+        Nothing | Roll(_) | ZooKeeperShell(_) => None,
         ActionKind::Request { .. } => Some("the requests of real clients are not read"),
         Kill | Stop | Restart | Pause | Resume | Wipe | AddMembers { .. } => None,
         Cut { .. } | Heal | HealAll | Isolate | Rejoin | Latency { .. } => {
@@ -218,6 +241,13 @@ fn action_problem(
     }
 }
 
+fn change_problem(change: &NodeChange) -> Option<&'static str> {
+    if change.kafka_version.is_some() {
+        return Some("upgrades are not played");
+    }
+    change.has_new_address.then_some("real nodes keep their addresses")
+}
+
 fn admin_problem(
     admin: &AdminAction,
     cluster: &Cluster,
@@ -227,6 +257,9 @@ fn admin_problem(
     match admin.command {
         AddVoter | RemoveVoter => Some("the voters of a real quorum stay as they are"),
         UpgradeFeatures { .. } | UnregisterBroker => Some("upgrades are not played"),
+        ReassignPartitions { throttle: Some(_), .. } | VerifyReassignment { .. } => {
+            Some("throttles are not played")
+        }
         ReadBack => Some("a real cluster is only read back at the end"),
         ReassignPartitions { is_admin_client: false, .. } if version < REASSIGNMENT_TOOL => {
             Some("the tool of this release writes to ZooKeeper; write `admin-client = true`")
@@ -269,7 +302,10 @@ fn predicate_problem(predicate: &Predicate) -> Option<&'static str> {
 /// `is_final`: it is only evaluated at the end, when the logs have been read.
 fn condition_problem(condition: &Condition, is_final: bool) -> Option<&'static str> {
     match condition {
-        Condition::Quorum | Condition::TopicExists(_) => None,
+        Condition::Quorum
+        | Condition::TopicExists(_)
+        | Condition::Done(_)
+        | Condition::Migration(_) => None,
         Condition::Not(inner) => condition_problem(inner, is_final),
         Condition::All(parts) | Condition::Any(parts) => {
             parts.iter().find_map(|part| condition_problem(part, is_final))
@@ -286,7 +322,7 @@ fn condition_problem(condition: &Condition, is_final: bool) -> Option<&'static s
 fn number_problem(number: &NumericExpr, is_final: bool) -> Option<&'static str> {
     use NumericExpr::*;
     match number {
-        Literal(_) | ControllerEpoch => None,
+        Literal(_) | ControllerEpoch | NumericExpr::Migration(_) => None,
         OfflinePartitions | UnderReplicatedPartitions | ReassigningPartitions => None,
         Size(selector) => selector_problem(selector),
         Count(selector, predicate) => selector_problem(selector).or(predicate_problem(predicate)),

@@ -71,7 +71,7 @@ impl Recording {
 fn is_of_step(done: &ObservedStep, step: &Step) -> bool {
     let planned = step.action.kind.to_string();
     let verb = planned.split([' ', ',']).next().expect("there is a first word");
-    let is_tool = matches!(step.action.kind, ActionKind::Admin(_));
+    let is_tool = matches!(step.action.kind, ActionKind::Admin(_) | ActionKind::Roll(_));
     done.id == step.id && (is_tool || done.action.starts_with(verb))
         || done.id == format!("{} ends", step.id)
 }

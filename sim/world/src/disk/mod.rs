@@ -17,6 +17,7 @@ mod chunked_bytes;
 mod compression;
 mod directory;
 mod file;
+mod slow_disk;
 mod write_back;
 
 use std::cell::RefCell;
@@ -24,11 +25,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{DiskError, Input, Rng, RngKey, SortedMap, Ticket, parent_dir};
+use machine::{DiskAccess, DiskError, Input, Rng, RngKey, SortedMap, Ticket, parent_dir};
 
 pub(crate) use self::chunked_bytes::RecentChunks;
 use self::directory::{Directory, DirectoryOp};
 use self::file::File;
+use self::slow_disk::SlowDisk;
 use self::write_back::WriteBack;
 use crate::event_queue::{Cause, Queue, QueuedEvent};
 use crate::fault::DiskFault;
@@ -40,6 +42,8 @@ type FileId = u64;
 /// A read returns `WouldBlock` if the disk is busy for longer than this, µs. So a process that
 /// reads a large file in small parts does not wait for each of them.
 const READ_AHEAD_MICROS: u64 = 1_000;
+/// The same for bytes that are only counted, so that the disk and the network work side by side.
+const UNSTORED_BACKLOG_MICROS: u64 = 50_000;
 
 /// The disk of one node. It outlives the node's processes.
 pub(crate) struct SimDisk {
@@ -65,6 +69,7 @@ pub(crate) struct SimDisk {
     /// The files that existed when the process started, and how far it has read each of them;
     /// `None` if it has not opened the file yet.
     unread: BTreeMap<FileId, Option<u64>>,
+    slow: Option<SlowDisk>,
     is_stalled: bool,
     free_bytes: Option<u64>,
     fail_writes: bool,
@@ -98,7 +103,7 @@ enum SyncTarget {
     File(FileId),
     Directory(Arc<str>),
     Missing,
-    /// Not a sync: the process waits for a read.
+    /// Not a sync: the process waits to repeat a call, usually a read.
     Read,
 }
 
@@ -132,6 +137,7 @@ impl SimDisk {
             hardware: Hardware::default(),
             busy_until: 0,
             unread: BTreeMap::new(),
+            slow: None,
             is_stalled: false,
             free_bytes: None,
             fail_writes: false,
@@ -172,10 +178,10 @@ impl SimDisk {
         self.blocked.clear();
     }
 
-    /// Whether the disk accepts writes and completes syncs within a second.
+    /// Whether the disk is not slow, accepts writes and completes syncs within a second.
     pub(crate) fn is_healthy(&self) -> bool {
         let has_space = self.free_bytes.is_none_or(|free| free >= 1 << 20);
-        self.works() && self.sync_latency_max <= 1_000_000 && has_space
+        self.works() && self.sync_latency_max <= 1_000_000 && has_space && self.slow.is_none()
     }
 
     fn works(&self) -> bool {
@@ -310,6 +316,39 @@ impl SimDisk {
         if ready_at <= queue.now() + READ_AHEAD_MICROS {
             return Ok(());
         }
+        self.block_until(ready_at, queue)
+    }
+
+    /// Returns `WouldBlock` with a new ticket until a slow disk answers.
+    #[inline(always)]
+    pub(crate) fn wait_if_slow(
+        &mut self,
+        access: DiskAccess,
+        queue: &mut Queue,
+    ) -> Result<(), DiskError> {
+        match self.slow.as_mut().and_then(|slow| slow.blocked_until(access, queue.now())) {
+            Some(ready_at) => self.block_until(ready_at, queue),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn transfer_unstored(
+        &mut self,
+        access: DiskAccess,
+        count: u64,
+        queue: &mut Queue,
+    ) -> Result<(), DiskError> {
+        self.access(queue)?;
+        if self.busy_until > queue.now() + UNSTORED_BACKLOG_MICROS {
+            return self.block_until(self.busy_until, queue);
+        }
+        self.wait_if_slow(access, queue)?;
+        self.transfer(count, queue.now());
+        Ok(())
+    }
+
+    #[cold]
+    fn block_until(&mut self, ready_at: u64, queue: &mut Queue) -> Result<(), DiskError> {
         let ticket = self.next_ticket();
         let request = self.add_request(ticket, SyncTarget::Read, queue);
         queue.push(ready_at, QueuedEvent::SyncDone { node: self.node, request });
@@ -478,7 +517,9 @@ impl SimDisk {
             }
             _ => queue.now(),
         };
-        queue.push(written_at + latency, QueuedEvent::SyncDone { node: self.node, request });
+        let delay = self.slow.as_ref().map_or(0, |slow| slow.latency_of(DiskAccess::Write));
+        queue
+            .push(written_at + latency + delay, QueuedEvent::SyncDone { node: self.node, request });
     }
 
     /// Completes a sync, unless the disk is stalled. Returns the input for the process that
@@ -535,6 +576,9 @@ impl SimDisk {
                 self.sync_latency_min = low.as_micros();
                 self.sync_latency_max = high.as_micros().max(self.sync_latency_min);
             }
+            DiskFault::Slow { reads, writes, latency } => {
+                self.slow = Some(SlowDisk::new(*reads, *writes, *latency));
+            }
             DiskFault::Stall => self.is_stalled = true,
             DiskFault::Resume => {
                 self.is_stalled = false;
@@ -552,6 +596,12 @@ impl SimDisk {
             DiskFault::Repair => {
                 self.fail_writes = false;
                 self.fail_syncs = false;
+                if self.slow.take().is_some() {
+                    // What waits ends now. The events at the former times find no request.
+                    for &request in self.sync_requests.keys() {
+                        queue.push(queue.now(), QueuedEvent::SyncDone { node: self.node, request });
+                    }
+                }
             }
             DiskFault::BitRot { path_contains } => self.flip_random_bit(path_contains),
             DiskFault::LyingSync(on) => self.lying_sync = *on,
@@ -610,13 +660,16 @@ impl SimDisk {
                 (self.sync_latency_min, self.sync_latency_max)
                     != (low.as_micros(), high.as_micros())
             }
+            DiskFault::Slow { reads, writes, latency } => {
+                self.slow.as_ref().is_none_or(|slow| slow.settings() != (*reads, *writes, *latency))
+            }
             DiskFault::Stall => !self.is_stalled,
             DiskFault::Resume => self.is_stalled,
             DiskFault::Full { free_bytes } => self.free_bytes != Some(*free_bytes),
             DiskFault::FreeSpace => self.free_bytes.is_some(),
             DiskFault::FailWrites => !self.fail_writes,
             DiskFault::FailSyncs => !self.fail_syncs,
-            DiskFault::Repair => self.fail_writes || self.fail_syncs,
+            DiskFault::Repair => self.fail_writes || self.fail_syncs || self.slow.is_some(),
             DiskFault::BitRot { path_contains } => {
                 self.files().any(|(path, len)| len > 0 && path.contains(path_contains))
             }

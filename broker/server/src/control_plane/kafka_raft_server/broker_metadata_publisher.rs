@@ -8,8 +8,8 @@ use kraft::metadata::{MetadataDelta, MetadataImage, PartitionRegistration};
 use machine::{Instant, SortedMap, SortedSet};
 
 use super::assignments_manager::AssignmentsManager;
-use super::broker_lifecycle_manager::BrokerState;
 use crate::config::{DynamicBrokerConfig, Endpoint};
+use crate::control_plane::broker_lifecycle_manager::BrokerState;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::KafkaBroker;
 use crate::metadata_cache::{MetadataCache, PartitionMetadata};

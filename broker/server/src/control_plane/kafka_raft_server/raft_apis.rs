@@ -4,7 +4,7 @@
 use kafka_wire::messages as m;
 use kafka_wire::{Request, error, topic_names};
 use kraft::metadata::MetadataImage;
-use m::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use m::create_topics_request::CreatableTopic;
 use m::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
@@ -45,9 +45,7 @@ impl RaftApis {
             broker.socket_server.release_handler(id);
             return self.forwarding_manager.forward_request(id, body, version, cx);
         }
-        // Clients cannot reach the controller, so they are told that some broker is it.
-        let alive: Vec<_> = broker.metadata_cache.brokers.keys().copied().collect();
-        broker.metadata_cache.controller = cx.rng("controller for clients").choose(&alive).copied();
+        broker.name_any_broker_as_controller(cx);
         let mut store = ImageTopicStore { image, to_create: Vec::new() };
         let response = match *body {
             Request::DescribeTopicPartitions(body) => {
@@ -85,20 +83,7 @@ impl TopicStore for ImageTopicStore<'_> {
     }
 
     fn create_topic(&mut self, topic: AutoCreatedTopic) -> Operation {
-        if topic_names::topic_name_error(&topic.name).is_some() {
-            return Operation::Done(Err(error::INVALID_TOPIC_EXCEPTION.into()));
-        }
-        let configs = topic.overrides.into_iter().map(|(name, value)| {
-            CreatableTopicConfig::default().with_name(name.into()).with_value(Some(value.into()))
-        });
-        self.to_create.push(
-            CreatableTopic::default()
-                .with_name(m::TopicName(topic.name.into()))
-                .with_num_partitions(topic.partitions)
-                .with_replication_factor(i16::try_from(topic.factor).unwrap_or(i16::MAX))
-                .with_configs(configs.collect()),
-        );
-        Operation::Done(Err(error::UNKNOWN_TOPIC_OR_PARTITION.into()))
+        topic.forward(&mut self.to_create)
     }
 
     fn read_config(&self, topic: &str) -> Operation {

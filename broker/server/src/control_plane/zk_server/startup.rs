@@ -10,11 +10,12 @@
 //! As in Kafka, any failure during startup ends the process with exit code 1. The session may
 //! expire at any time: this is a failure only if a startup request is in progress.
 
-use kafka_wire::id::BrokerEpoch;
+use kafka_wire::id::{BrokerEpoch, Uuid};
 use machine::{Input, Instant, SortedMap, WorkTime, defect};
 use zookeeper::id::SessionId;
 
 use super::controlled_shutdown::{ControlledShutdown, NextStep};
+use super::quorum_observer::QuorumObserver;
 use super::startup_znodes::{
     allocate_producer_ids, check_endpoints, create_recursive, create_top_level_paths,
     find_controller, generate_cluster_id, get_or_generate_cluster_id, register_broker,
@@ -49,6 +50,8 @@ pub(super) enum BrokerState {
     Serving,
     /// Requests are still answered while the controller moves leadership to other brokers.
     PendingControlledShutdown(Box<ControlledShutdown>),
+    /// The same under a KRaft controller, which is asked with heartbeats.
+    PendingShutdownByHeartbeats,
     ClosingLogs(ShutdownReason),
     ClosingSession(ShutdownReason),
     Exited,
@@ -83,7 +86,9 @@ impl BrokerState {
                 "starting coordinators"
             }
             Self::Serving => "serving",
-            Self::PendingControlledShutdown(_) => "shutting down",
+            Self::PendingControlledShutdown(_) | Self::PendingShutdownByHeartbeats => {
+                "shutting down"
+            }
             Self::ClosingLogs(_) => "closing logs",
             Self::ClosingSession(_) => "closing its session",
             Self::Exited => "dead",
@@ -141,6 +146,7 @@ impl ZkServer {
             | BrokerState::ProcessingConfigChanges
             | BrokerState::Serving
             | BrokerState::PendingControlledShutdown(_)
+            | BrokerState::PendingShutdownByHeartbeats
                 if new_session =>
             {
                 let now = cx.wall_time().as_millis();
@@ -163,7 +169,8 @@ impl ZkServer {
 
     fn get_cluster_id(&mut self, cx: &mut BrokerContext<'_>) {
         self.state = BrokerState::GettingClusterId;
-        let new_id = generate_cluster_id(cx.rng("cluster-id"));
+        let given = self.broker.config.new_cluster_id.clone();
+        let new_id = given.unwrap_or_else(|| generate_cluster_id(cx.rng("cluster-id")));
         self.startup_call(get_or_generate_cluster_id(new_id), cx, |server, id, cx| {
             server.broker.metadata_cache.cluster_id = id;
             server.state = BrokerState::LoadingConfigs;
@@ -243,6 +250,12 @@ impl ZkServer {
     /// another cluster.
     fn meta_properties_mismatch(&self) -> Option<String> {
         let meta = self.broker.replica_manager.log_manager.meta_properties();
+        if is_formatted_for_kraft(meta) && self.broker.config.migration.is_none() {
+            // KAFKA-20762
+            let reason = "Found unexpected version in meta.properties. ZK-based brokers that are \
+                not migrating only support version 0";
+            return Some(reason.to_owned());
+        }
         if self.broker.config.release.broker.checks_cluster_id
             && let Some(stored) = meta.get("cluster.id")
             && *stored != self.broker.metadata_cache.cluster_id
@@ -261,23 +274,35 @@ impl ZkServer {
         ))
     }
 
-    fn write_meta_properties(&mut self, cx: &mut BrokerContext<'_>) {
+    /// Returns the id of the disk, which it only needs in a migration.
+    fn write_meta_properties(&mut self, cx: &mut BrokerContext<'_>) -> Option<Uuid> {
         let id = self.broker.config.id.to_string();
         let mut meta = SortedMap::from([("version".into(), "0".into()), ("broker.id".into(), id)]);
         if self.broker.config.release.broker.checks_cluster_id {
             meta.insert("cluster.id".into(), self.broker.metadata_cache.cluster_id.clone());
         }
         let known = self.broker.replica_manager.log_manager.meta_properties();
-        if meta.iter().any(|(key, value)| known.get(key) != Some(value)) {
+        let directory = self.broker.config.migration.map(|_| {
+            let stored = known.get("directory.id").and_then(|id| Uuid::parse(id));
+            stored.unwrap_or_else(|| Uuid::random(cx.rng("directory id")))
+        });
+        meta.extend(directory.map(|id| ("directory.id".into(), id.to_string())));
+        if !is_formatted_for_kraft(known)
+            && meta.iter().any(|(key, value)| known.get(key) != Some(value))
+        {
             self.broker.replica_manager.log_manager.write_meta_properties(&meta, cx);
         }
+        directory
     }
 
     fn handle_registered(&mut self, epoch: BrokerEpoch, cx: &mut BrokerContext<'_>) {
         self.registration_session = self.zk_client.session();
         self.broker.set_registered(epoch, cx);
         if matches!(self.state, BrokerState::Registering) {
-            self.write_meta_properties(cx);
+            if let Some(directory) = self.write_meta_properties(cx) {
+                self.quorum_observer =
+                    Some(QuorumObserver::start(&self.broker, directory, cx).into());
+            }
             let until = cx.now() + cx.work_time(WorkTime::SERVICE);
             self.state = BrokerState::StartingCoordinators { until };
         }
@@ -297,22 +322,49 @@ impl ZkServer {
             BrokerState::Serving => {
                 let controlled = self.broker.config.controlled_shutdown;
                 cx.emit(BrokerEvent::ShuttingDown { controlled });
-                if controlled {
+                if let Some(observer) = &mut self.quorum_observer
+                    && controlled
+                    && self.broker.replica_manager.has_quorum_controller()
+                {
+                    observer.begin_controlled_shutdown(cx.now());
                     self.broker.replica_manager.begin_controlled_shutdown();
-                    let shutdown =
-                        ControlledShutdown::new(&self.broker.config, self.broker.epoch());
-                    self.state = BrokerState::PendingControlledShutdown(Box::new(shutdown));
-                    self.advance_controlled_shutdown(cx, |_, _| {});
+                    self.state = BrokerState::PendingShutdownByHeartbeats;
+                } else if controlled {
+                    self.ask_zk_controller_for_shutdown(cx);
                 } else {
                     self.shutdown_logs(ShutdownReason::StopRequested, cx);
                 }
             }
             BrokerState::PendingControlledShutdown(_)
+            | BrokerState::PendingShutdownByHeartbeats
             | BrokerState::ClosingLogs(_)
             | BrokerState::ClosingSession(_)
             | BrokerState::Exited => {}
             _ => self.broker.exit(1, "Kafka server is still starting up, cannot shut down!", cx),
         }
+    }
+
+    fn ask_zk_controller_for_shutdown(&mut self, cx: &mut BrokerContext<'_>) {
+        self.broker.replica_manager.begin_controlled_shutdown();
+        let shutdown = ControlledShutdown::new(&self.broker.config, self.broker.epoch());
+        self.state = BrokerState::PendingControlledShutdown(Box::new(shutdown));
+        self.advance_controlled_shutdown(cx, |_, _| {});
+    }
+
+    /// Returns whether it has to be called again.
+    pub(super) fn poll_quorum_observer(&mut self, cx: &mut BrokerContext<'_>) -> bool {
+        let Some(observer) = &mut self.quorum_observer else { return false };
+        let is_busy = observer.poll(&mut self.broker, cx);
+        if !observer.may_shut_down() {
+            return is_busy;
+        }
+        self.quorum_observer = None;
+        if self.broker.replica_manager.has_quorum_controller() {
+            self.shutdown_logs(ShutdownReason::StopRequested, cx);
+        } else {
+            self.ask_zk_controller_for_shutdown(cx);
+        }
+        true
     }
 
     /// Continues the controlled shutdown, if there is one.
@@ -351,6 +403,7 @@ impl ZkServer {
 
     fn shutdown_logs(&mut self, reason: ShutdownReason, cx: &mut BrokerContext<'_>) {
         self.state = BrokerState::ClosingLogs(reason);
+        self.quorum_observer = None;
         self.leader_and_isr_requests.clear();
         self.broker.shutdown(cx);
     }
@@ -403,4 +456,9 @@ impl ZkServer {
             _ => self.shutdown_logs(ShutdownReason::StartupFailed(reason), cx),
         }
     }
+}
+
+/// A start never changes the version of `meta.properties`.
+fn is_formatted_for_kraft(meta: &SortedMap<String, String>) -> bool {
+    meta.get("version").is_some_and(|version| version == "1")
 }

@@ -6,14 +6,16 @@ use std::mem::take;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kafka_wire::messages as m;
 use kafka_wire::{Request, error};
-use machine::{Instant, SortedMap};
+use machine::{Instant, SortedMap, SortedSet};
 
 use super::dynamic_config_manager::DynamicConfigEvent;
 use super::startup_znodes::allocate_producer_ids;
 use super::{ZkServer, admin_dependencies};
 use crate::admin::{AdminDependencies, AdminOutput};
+use crate::control_plane::migration::FULL_REQUEST;
 use crate::event::{BrokerContext, BrokerEvent};
-use crate::replica::RequestId;
+use crate::migration_event::MigrationEvent;
+use crate::replica::{PartitionCommand, RequestId};
 use crate::socket_server::IncomingRequest;
 use crate::zk_controller::{
     ControllerEvent, ControllerOutput, ElectLeadersOperation, ElectLeadersResults,
@@ -23,6 +25,22 @@ use crate::zk_controller::{
 impl ZkServer {
     pub(super) fn handle_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
         let IncomingRequest { id, version, listener, body, .. } = request;
+        if self.broker.replica_manager.has_quorum_controller() {
+            if body.api().is_forwarded() {
+                self.broker.socket_server.release_handler(id);
+                return self.forwarding_manager.forward_request(id, body, version, cx);
+            }
+            self.broker.name_any_broker_as_controller(cx);
+        }
+        let is_from_kraft = match &*body {
+            Request::LeaderAndIsr(body) => body.is_k_raft_controller,
+            Request::UpdateMetadata(body) => body.is_k_raft_controller,
+            Request::StopReplica(body) => body.is_k_raft_controller,
+            _ => false,
+        };
+        if is_from_kraft && self.broker.config.migration.is_none() {
+            return self.broker.socket_server.close_connection(id, cx);
+        }
         match *body {
             Request::StopReplica(body) => {
                 let replicas = &mut self.broker.replica_manager;
@@ -134,12 +152,41 @@ impl ZkServer {
         let now = cx.now();
         let is_due = |(at, ..): &mut (Instant, _, _, _)| *at <= now;
         while let Some((_, id, body, version)) = self.leader_and_isr_requests.pop_front_if(is_due) {
+            if body.is_k_raft_controller && body.r#type == FULL_REQUEST {
+                self.remove_stray_logs(&body, cx);
+            }
             let config = |topic: &str| self.config_manager.topic_config(topic);
             let metadata = &self.broker.metadata_cache;
             let replicas = &mut self.broker.replica_manager;
             let events = &mut self.broker.replica_events;
             replicas.leader_and_isr(id, body, version, &config, metadata, cx, events);
         }
+    }
+
+    /// `LogManager.findStrayReplicas`. Kafka keeps their files in folders that end with `-stray`.
+    fn remove_stray_logs(&mut self, full: &m::LeaderAndIsrRequest, cx: &mut BrokerContext<'_>) {
+        let replicas = &mut self.broker.replica_manager;
+        if replicas.is_outdated(full) {
+            return;
+        }
+        let listed = full.topic_states.iter().flat_map(|topic| {
+            topic.partition_states.iter().map(|state| (topic.topic_id, state.partition_index))
+        });
+        let listed: SortedSet<_> = listed.collect();
+        let mut commands = Vec::new();
+        for name in replicas.log_manager.log_sizes().into_keys() {
+            let id = replicas.log_manager.get(&name).expect("it has a size").topic_id();
+            if !id.is_nil() && !listed.contains(&(id, name.partition)) {
+                cx.emit(BrokerEvent::Migration(MigrationEvent::StrayLog(name.clone())));
+                commands.push((name, PartitionCommand::StopReplica { delete: true }));
+            }
+        }
+        replicas.apply_delta(
+            commands,
+            &self.broker.metadata_cache,
+            cx,
+            &mut self.broker.replica_events,
+        );
     }
 
     /// Retries the requests that were waiting for configs.
@@ -178,7 +225,22 @@ impl ZkServer {
         match self.broker.replica_manager.validate_update_metadata(body, cx) {
             Err(error) => response.error_code = error,
             Ok(()) => {
-                for topic in self.broker.metadata_cache.update(body) {
+                let cache = &mut self.broker.metadata_cache;
+                let mut gone = Vec::new();
+                if body.is_k_raft_controller && body.r#type == FULL_REQUEST {
+                    let listed: SortedSet<_> =
+                        body.topic_states.iter().map(|it| it.topic_id).collect();
+                    gone.extend(
+                        cache
+                            .topics
+                            .keys()
+                            .filter(|it| !listed.contains(&cache.topic_id(it)))
+                            .cloned(),
+                    );
+                    gone.iter().for_each(|topic| cache.remove_topic(topic));
+                }
+                gone.extend(cache.update(body));
+                for topic in gone {
                     self.config_manager.remove_topic(&topic);
                     self.broker.group_coordinator.topic_deleted(&topic, cx);
                     cx.emit(BrokerEvent::TopicUnlisted(topic));
@@ -244,6 +306,9 @@ impl ZkServer {
             match output {
                 AdminOutput::Response(id, response) => {
                     self.broker.socket_server.send_response(id, &response, cx);
+                }
+                AdminOutput::CreateTopic(topic) => {
+                    self.forwarding_manager.create_topic(topic, &self.broker.config, cx)
                 }
                 AdminOutput::Delayed(id) => self.broker.socket_server.release_handler(id),
             }

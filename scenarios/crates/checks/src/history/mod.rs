@@ -5,6 +5,7 @@
 //! diagnoses and reports ask it. It does not judge.
 
 pub mod committed_state;
+pub mod data_transfers;
 pub mod faults;
 pub mod kafka;
 pub mod metadata_wipes;
@@ -97,6 +98,7 @@ pub struct History {
     /// The number of the last step of the simulated world that had events.
     pub step: u32,
     pub faults: Faults,
+    pub transfers: data_transfers::DataTransfers,
     pub servers: SortedMap<NodeId, ObservedZkServer>,
     /// ZooKeeper's clients.
     pub clients: SortedMap<NodeId, ObservedZkClient>,
@@ -120,9 +122,47 @@ impl History {
         if let Some(controller) = self.kafka.controllers.iter_mut().find(|it| it.node == node) {
             controller.session_timeout = config.broker_session_timeout;
         }
+        let has_metadata_log = config.roles.is_some() || config.migration.is_some();
+        self.raft.node_reconfigured(node, has_metadata_log.then(|| config.raft_config()));
+    }
+
+    /// A process of a broker is about to start with this config.
+    pub fn broker_starts(&mut self, node: NodeId, config: &broker::config::KafkaConfig) {
+        let Some(broker) = self.kafka.brokers.iter_mut().find(|it| it.node == node) else { return };
+        broker.catch_up_time = config.catch_up_time;
+        let Some(migration) = &mut self.kafka.migration else { return };
+        migration.brokers_of_rollback.remove(&node);
         if config.roles.is_some() {
-            self.raft.node_reconfigured(node, config.raft_config());
+            migration.zk_brokers.remove(&node);
+            if broker.disk_damage == DiskDamage::Wiped {
+                migration.formatted_brokers.insert(node);
+            }
+        } else {
+            migration.zk_brokers.insert(node);
+            // It deletes its metadata log.
+            if config.migration.is_some() {
+                self.raft.add_node(node, &config.raft_config());
+            }
         }
+    }
+
+    /// Controllers that lose all their disks while ZooKeeper is in charge begin a new history.
+    fn maybe_replace_quorum(&mut self) {
+        let kafka = &mut self.kafka;
+        if let Some(migration) = kafka.migration.as_mut().filter(|it| !it.is_claimed)
+            && kafka.controllers.iter().all(|it| self.metadata_wipes.has_empty_disk(it.node))
+        {
+            migration.replaced_quorums += 1;
+            migration.unwritten = None;
+            kafka.metadata = Default::default();
+            self.raft.begin_anew();
+        }
+    }
+
+    /// Only counts once KRaft is in charge.
+    fn note_lost_metadata_log(&mut self) {
+        self.kafka.may_have_lost_metadata |=
+            self.raft.has_lost_metadata() && self.kafka.metadata_owner() == MetadataOwner::KRaft;
     }
 
     /// Must be called for every event, in order and before the checks.
@@ -140,7 +180,15 @@ impl History {
             NodeEvent::Broker(BrokerEvent::Controller(event)) => {
                 self.kafka.on_controller_event(node, event);
             }
-            NodeEvent::Broker(event) => self.kafka.on_broker_event(node, event),
+            NodeEvent::Broker(BrokerEvent::Migration(event)) => {
+                if let Some(migration) = &mut self.kafka.migration {
+                    migration.on_event(event);
+                }
+            }
+            NodeEvent::Broker(event) => {
+                self.transfers.apply(now, node, event, &self.kafka);
+                self.kafka.on_broker_event(node, event);
+            }
             NodeEvent::KafkaClient(event) => self.kafka.on_client_event(node, event),
             NodeEvent::Guest(_) | NodeEvent::Proxy(_) => {}
             NodeEvent::Real(event) => self.apply_real_event(node, event),
@@ -166,7 +214,7 @@ impl History {
         if let RaftEvent::ImageUsed { end, checksum } = *event {
             self.kafka.changes.push(kafka::StateChange::ImageUsed { node, end, checksum });
         }
-        self.kafka.may_have_lost_metadata |= self.raft.has_lost_metadata();
+        self.note_lost_metadata_log();
     }
 
     #[inline(never)]
@@ -247,7 +295,9 @@ impl History {
             if self.voters(ensemble).is_quorum(empty.map(|(_, server)| server.sid)) {
                 self.metadata_wipes.begin(MetadataStore::Ensemble(ensemble), self.now);
             }
-        } else if self.raft.is_majority(self.raft.voter_keys(), &|node, _| is_empty(node)) {
+        } else if self.kafka.metadata_owner() == MetadataOwner::KRaft
+            && self.raft.is_majority(self.raft.voter_keys(), &|node, _| is_empty(node))
+        {
             self.metadata_wipes.begin(MetadataStore::KRaft, self.now);
         }
     }
@@ -339,6 +389,7 @@ impl History {
         let now = self.moment();
         self.kafka.begin_event(now);
         self.faults.process_exited(now.at, node);
+        self.transfers.process_exited(node);
         if let Some(server) = self.servers.get_mut(&node) {
             // What a power loss has taken is found by the first recovery that succeeds.
             server.has_lost_power &= server.state == ObservedServerState::Recovering
@@ -384,7 +435,8 @@ impl History {
 
         if how >= DiskDamage::Corrupted {
             self.raft.disk_damaged(node, how);
-            self.kafka.may_have_lost_metadata |= self.raft.has_lost_metadata();
+            self.maybe_replace_quorum();
+            self.note_lost_metadata_log();
         }
         self.kafka.disk_damaged(node, how, path);
     }

@@ -100,9 +100,17 @@ pub struct RaftState {
 }
 
 impl RaftState {
-    pub(super) fn node_reconfigured(&mut self, node: NodeId, config: RaftConfig) {
-        if let Some(replica) = self.replicas.get_mut(&node) {
-            replica.config = config.into();
+    pub(super) fn begin_anew(&mut self) {
+        for (node, replica) in std::mem::take(self).replicas {
+            self.add_node(node, &replica.config);
+        }
+    }
+
+    pub(super) fn node_reconfigured(&mut self, node: NodeId, config: Option<RaftConfig>) {
+        match (self.replicas.get_mut(&node), config) {
+            (Some(replica), Some(config)) => replica.config = config.into(),
+            (None, Some(config)) => self.add_node(node, &config),
+            (_, None) => _ = self.replicas.remove(&node),
         }
     }
 

@@ -374,10 +374,15 @@ impl Check for BrokerCleanup {
                 return true;
             }
             let who = &broker.name;
-            cx.fail(match it.partition {
-                Some(number) => format!("{who} still has {topic}-{number}, which was moved away"),
-                None => format!("{who} still tells clients of {topic}, which was deleted"),
-            });
+            match it.partition {
+                Some(number) => {
+                    cx.fail(format!("{who} still has {topic}-{number}, which was moved away"))
+                }
+                None => cx.fail_with(
+                    Anomaly::DeletedTopicStays(broker.node, topic.clone()),
+                    format!("{who} still tells clients of {topic}, which was deleted"),
+                ),
+            }
             false
         });
     }
@@ -514,9 +519,12 @@ impl Check for LeadershipHandover {
                     {
                         let who = &kafka.broker(from).name;
                         let other = &successor.name;
-                        cx.fail(format!(
-                            "{who} stops as the leader of {name}, although {other} is in sync"
-                        ));
+                        cx.fail_with(
+                            Anomaly::NotHandedOver(name.clone()),
+                            format!(
+                                "{who} stops as the leader of {name}, although {other} is in sync"
+                            ),
+                        );
                     }
                 }
             }

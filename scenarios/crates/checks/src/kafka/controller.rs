@@ -112,6 +112,9 @@ impl Check for ControllerEpochs {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         match change {
             StateChange::ControllerChanged(ControllerChange { elected, epoch }) => match epoch {
+                // The operator raises it in a rollback.
+                Some((Some(was), now))
+                    if was < now && elected.is_none() && cx.state.kafka.migration.is_some() => {}
                 Some((Some(was), now)) if *now != ControllerEpoch(was.0.saturating_add(1)) => {
                     cx.fail(format!("/controller_epoch goes from {was} to {now}"));
                 }
@@ -328,7 +331,9 @@ impl Check for TopicDeletion {
             {
                 let who = &kafka.broker(*broker).name;
                 let name = &kafka.partition(*partition).name;
-                cx.fail(format!("{who} still has {name}, which was deleted"));
+                let anomaly =
+                    Anomaly::DeletedTopicStays(kafka.broker(*broker).node, name.topic.clone());
+                cx.fail_with(anomaly, format!("{who} still has {name}, which was deleted"));
             }
         }
         self.overdue.end_tick(state.now);
@@ -350,7 +355,11 @@ impl Check for TopicDeletion {
                         kafka,
                     ) =>
             {
-                cx.fail(reappears(*at, "still has", kafka));
+                let name = kafka.partition(at.partition).name.topic.clone();
+                let anomaly = Anomaly::DeletedTopicStays(kafka.broker(at.broker).node, name);
+                if let Some(message) = reappears(*at, "still has", kafka) {
+                    cx.fail_with(anomaly, message);
+                }
             }
             _ => {}
         }

@@ -135,7 +135,9 @@ impl Check for GroupProgress {
                         }
                         // A new process is a new member. It gets the epoch of the last assignment
                         // until `group.consumer.assignment.interval.ms` has passed.
-                        (true, false) if !member.is_static && *started_at != member.started_at => {}
+                        (true, false)
+                            if (member.has_consumer_protocol || !member.is_static)
+                                && *started_at != member.started_at => {}
                         (true, false) => cx.fail(format!("{one} loses {name} to nobody {when}")),
                         _ => {}
                     }

@@ -7,6 +7,7 @@ pub mod committed_records;
 pub mod controller;
 pub mod groups;
 pub mod metadata;
+pub mod migration;
 pub mod one_leader_per_epoch;
 pub mod quorum_controller;
 pub mod replica_lag;

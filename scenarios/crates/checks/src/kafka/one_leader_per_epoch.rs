@@ -156,7 +156,8 @@ impl Check for EpochFencing {
                 }
                 let old = was.controller_epoch;
                 let new = now.controller_epoch;
-                if new < old {
+                // In a migration, it is that of either quorum.
+                if new < old && kafka.migration.is_none() {
                     cx.fail(format!("{name} goes back from controller epoch {old} to {new}"));
                 }
             }

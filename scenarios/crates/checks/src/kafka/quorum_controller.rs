@@ -11,7 +11,7 @@ use machine::{Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::history::kafka::{KafkaState, StateChange};
+use crate::history::kafka::{KafkaState, MetadataOwner, StateChange};
 
 /// The partitions that a change may have made wrong, each with its topic.
 fn affected_partitions<'a>(
@@ -47,14 +47,25 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct ActiveIsrMembers;
+pub struct ActiveIsrMembers {
+    /// Brokers that have been fenced since before the copy of a migration, which takes every ISR
+    /// as it is.
+    fenced_in_copy: Vec<BrokerId>,
+}
 
 impl Check for ActiveIsrMembers {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
+        if kafka.migration.is_some() && kafka.metadata_owner() != MetadataOwner::KRaft {
+            self.fenced_in_copy = kafka.metadata.brokers.keys().copied().collect();
+            return;
+        }
+        self.fenced_in_copy.retain(|id| !kafka.metadata.is_active(*id));
         for (topic, partition) in affected_partitions(change, kafka) {
             let PartitionRegistration { partition_id, isr, leader, .. } = partition;
-            if let Some(id) = isr.iter().find(|id| !kafka.metadata.is_active(**id))
+            if let Some(id) = isr
+                .iter()
+                .find(|id| !kafka.metadata.is_active(**id) && !self.fenced_in_copy.contains(id))
                 && (leader.is_some() || isr.len() > 1)
             {
                 cx.fail(format!(
@@ -171,7 +182,10 @@ impl Check for BrokerEpochs {
             StateChange::BeganServing(by) => {
                 let broker = kafka.broker(*by);
                 let unfenced = self.unfenced_at.get(&broker.id).zip(broker.broker_epoch);
-                if self.incarnations.contains_key(&broker.id)
+                let is_zk_broker =
+                    kafka.migration.as_ref().is_some_and(|it| it.zk_brokers.contains(&broker.node));
+                if !is_zk_broker
+                    && self.incarnations.contains_key(&broker.id)
                     && unfenced.is_none_or(|(offset, epoch)| offset.0 < epoch.0)
                 {
                     cx.fail(format!("{} serves clients before it is unfenced", broker.name));
@@ -282,7 +296,11 @@ impl Check for BootstrapRecords {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::RecordCommitted(offset, record) = change else { return };
         let is_first = !std::mem::replace(&mut self.has_records, true);
-        match (is_first, matches!(**record, MetadataRecord::BeginTransaction(_))) {
+        let begins = match &**record {
+            MetadataRecord::BeginTransaction(it) => it.name.as_deref() != Some("ZK Migration"),
+            _ => false,
+        };
+        match (is_first, begins) {
             _ if cx.is_metadata_lost() => {}
             (true, false) => cx.fail("the metadata log has no bootstrap records".to_owned()),
             (false, true) => {

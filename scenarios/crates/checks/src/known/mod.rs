@@ -13,6 +13,7 @@ mod controller;
 mod coordinators;
 mod directories;
 mod eligible_replicas;
+mod migration;
 mod producers;
 mod quorum;
 mod replicas;
@@ -200,6 +201,7 @@ impl Inquiry<'_> {
             _ => causes
                 .eligible_replicas
                 .explain(anomaly, kafka)
+                .or_else(|| migration::explain(anomaly, kafka))
                 .or_else(|| causes.controller.explain(anomaly, kafka))
                 .or_else(|| causes.directories.explain(anomaly, kafka))
                 .or_else(|| causes.replicas.explain(anomaly, kafka))
@@ -351,7 +353,10 @@ impl Inquiry<'_> {
     fn uncommitted(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
         let causes = self.causes;
         let kafka = &self.history.kafka;
-        let of_controller = causes.controller.explain_uncommitted(name, kafka);
+        let of_controller = causes
+            .controller
+            .explain_uncommitted(name, kafka)
+            .or_else(|| migration::stuck_partition(name, kafka.migration.as_deref()?, kafka));
         of_controller.or_else(|| causes.replicas.explain_uncommitted(name, kafka))
     }
 }

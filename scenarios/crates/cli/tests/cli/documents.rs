@@ -144,10 +144,14 @@ fn other_commands_and_their_options_exist() {
             if name == "help" || !name.starts_with(char::is_lowercase) {
                 continue;
             }
+            // The options of `plan` are those of its operations.
+            let operation = words.clone().next().filter(|_| name == "plan");
+            let of_operation = operation.map(|it| rehearsal(&[name, it, "--help"]).out);
+            let help = of_operation.as_ref().or(helps.get(name));
             let mut options =
                 words.take_while(|word| *word != "--").filter(|word| word.starts_with("--"));
             let has = |help: &String, option: &str| help.split([' ', '\n']).any(|it| it == option);
-            if !helps.get(name).is_some_and(|help| options.all(|option| has(help, option))) {
+            if !help.is_some_and(|help| options.all(|option| has(help, option))) {
                 wrong.push(format!("{}: {line}", document.path.display()));
             }
         }

@@ -7,7 +7,7 @@ use super::{Finished, assert_has, rehearsal, root, scenario};
 fn the_runs_give_the_answers_that_all_lessons_expect() {
     let output = rehearsal(&["learn", "--check"]);
     assert_eq!(output.code, Some(0), "{}{}", output.out, output.err);
-    assert_eq!(output.out.matches("PASS").count(), 20);
+    assert_eq!(output.out.matches("PASS").count(), 21);
 }
 
 /// A lesson is refused unless all of its texts have the languages of its title.

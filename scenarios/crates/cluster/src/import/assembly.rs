@@ -1,5 +1,6 @@
 //! The last step of an import: checks all nodes together and builds the cluster.
 
+use broker::config::MIGRATION_ENABLE;
 use machine::SortedSet;
 use reports::inspect::Severity::Warning;
 
@@ -11,6 +12,7 @@ use super::ensembles::{check_ensembles, connect_string_of_all};
 use super::imported::{ImportedBroker, ImportedZooKeeper};
 use super::importer::Importer;
 use super::name_resolution::NameResolver;
+use crate::migration::FilesPhase;
 use crate::model::{Broker, Cluster, DOCKER_HOST, Host, PublishedPort};
 
 /// The nodes described by the files.
@@ -34,9 +36,19 @@ pub(super) fn build_cluster(
     if importer.selection.is_some() {
         nodes.retain(&|name| importer.is_selected(name));
     }
-    leave_out_migration(importer, &mut nodes);
+    let migrates = |one: &&ImportedBroker| {
+        one.broker.has_migration_flag()
+            && !one.broker.is_broker()
+            && one.broker.release.has_zookeeper
+            && !nodes.zookeepers.is_empty()
+    };
+    let migration =
+        nodes.brokers.iter().find(migrates).map(|one| one.location_of(&[MIGRATION_ENABLE]).clone());
+    if migration.is_none() {
+        leave_out_migration(importer, &mut nodes);
+    }
     let has_zookeeper_brokers = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
-    if nodes.has_kraft() && !has_zookeeper_brokers {
+    if nodes.has_kraft() && !has_zookeeper_brokers && migration.is_none() {
         let unused = nodes.zookeepers.iter().map(|one| one.zookeeper.name.clone()).collect();
         nodes.leave_out(unused, "KRaft nodes keep their metadata without it");
     }
@@ -57,15 +69,16 @@ pub(super) fn build_cluster(
             check_connect_string(importer, &endpoints, &names, &connect)
         }
     };
-    if has_zookeeper_brokers && !nodes.zookeepers.is_empty() {
+    if has_zookeeper_brokers && !nodes.zookeepers.is_empty() && migration.is_none() {
         nodes.leave_out(nodes.kraft_names(), "part of another cluster, which `--only` chooses");
     }
-    let all = nodes
-        .brokers
-        .into_iter()
-        .map(|one| Broker { given_cluster_id: one.format.cluster_id_setting(), ..one.broker });
+    let all = nodes.brokers.into_iter().map(|one| Broker {
+        given_cluster_id: one.format.cluster_id_setting(),
+        stated_version: one.version.stated(),
+        ..one.broker
+    });
     let (brokers, controllers) = all.partition(|one| one.is_broker());
-    Cluster {
+    let cluster = Cluster {
         hosts: nodes.hosts,
         published_ports: nodes.published_ports,
         zookeepers: nodes.zookeepers.into_iter().map(|server| server.zookeeper).collect(),
@@ -76,21 +89,29 @@ pub(super) fn build_cluster(
         kafka_clusters: clusters,
         not_deployed: nodes.not_deployed,
         ..Cluster::default()
+    };
+    if let Some((location, phase)) = migration.zip(FilesPhase::of(&cluster)) {
+        let message = format!("the migration to KRaft is {}", phase.describe());
+        let help = "`rehearsal plan migrate` plays the rest; ACLs, quotas and SCRAM are left out";
+        importer.report(Warning, "F04", &location, "", message, help);
     }
+    cluster
 }
 
-/// F04: a migration (KIP-866) is simulated as before its beginning if a broker still uses
-/// ZooKeeper, and otherwise as after its end.
+/// F04: without a dedicated controller and ZooKeeper in the files, a migration (KIP-866) is
+/// simulated as before its beginning if a broker still uses ZooKeeper, and else as after its end.
 fn leave_out_migration(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
-    const KEY: &str = "zookeeper.metadata.migration.enable";
-    let migrates =
-        |one: &&ImportedBroker| one.setting(KEY).is_some_and(|on| on.eq_ignore_ascii_case("true"));
-    let Some(first) = nodes.brokers.iter().find(migrates) else { return };
+    let Some(first) = nodes.brokers.iter().find(|one| one.broker.has_migration_flag()) else {
+        return;
+    };
     let is_before = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
     let what = if is_before { "the brokers that still use ZooKeeper" } else { "its KRaft nodes" };
     let message = format!("the migration to KRaft is not simulated, only {what}");
-    let help = "no answer holds for the time of the migration";
-    importer.report(Warning, "F04", first.location_of(&[KEY]), "", message, help);
+    let help = "for that, give the files of ZooKeeper, the dedicated controllers and the brokers";
+    importer.report(Warning, "F04", first.location_of(&[MIGRATION_ENABLE]), "", message, help);
+    for one in &mut nodes.brokers {
+        one.broker.properties.retain(|line| line.key != MIGRATION_ENABLE);
+    }
     if is_before {
         nodes.leave_out(nodes.kraft_names(), "a KRaft node in a migration");
         for one in &mut nodes.brokers {

@@ -346,6 +346,11 @@ impl Version {
         })
     }
 
+    /// Major and minor, unless they are assumed.
+    pub fn stated(&self) -> Option<(u32, u32)> {
+        (self.precision != Precision::Assumed).then_some((self.numbers[0], self.numbers[1]))
+    }
+
     pub fn is_at_least(&self, major: u32, minor: u32) -> bool {
         self.numbers >= [major, minor, 0]
     }

@@ -140,6 +140,9 @@ fn read_topic(importer: &mut Importer<'_>, topic: &YamlNode) -> Option<TopicDraf
         };
         let leader = read_number(importer, partition, "leader");
         draft.add_partition(number, replicas, PartitionState { leader, isr });
+        if let Some(bytes @ 1..) = read_number::<i64>(importer, partition, "bytes") {
+            draft.sizes.insert(number, bytes.cast_unsigned());
+        }
     }
     Some(draft)
 }

@@ -58,6 +58,7 @@ pub(super) struct TopicDraft {
     pub factor: Option<i16>,
     assignment: SortedMap<i32, Vec<i32>>,
     states: SortedMap<i32, PartitionState>,
+    pub sizes: SortedMap<i32, u64>,
     pub config: SortedMap<String, String>,
     span: Range<usize>,
 }
@@ -70,6 +71,7 @@ impl TopicDraft {
             factor: None,
             assignment: SortedMap::new(),
             states: SortedMap::new(),
+            sizes: SortedMap::new(),
             config: SortedMap::new(),
             span,
         }
@@ -313,7 +315,7 @@ fn finish_topic(
     draft: TopicDraft,
     brokers: &[Broker],
 ) -> Option<Topic> {
-    let TopicDraft { name, partitions, factor, mut assignment, config, span, .. } = draft;
+    let TopicDraft { name, partitions, factor, mut assignment, sizes, config, span, .. } = draft;
     let described = i32::try_from(assignment.len()).unwrap_or(i32::MAX);
     let highest = assignment.keys().max().map_or(0, |number| number.saturating_add(1));
     let partitions = partitions.unwrap_or_default().max(highest);
@@ -343,7 +345,7 @@ fn finish_topic(
             assignment.entry(number).or_insert_with(|| first.clone());
         }
     }
-    let topic = Topic { name, partitions, replication_factor: factor, assignment, config };
+    let topic = Topic { name, partitions, replication_factor: factor, assignment, sizes, config };
     check_replicas(importer, &topic, &span, brokers);
     Some(topic)
 }

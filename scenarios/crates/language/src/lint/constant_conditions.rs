@@ -105,7 +105,10 @@ fn analyze(condition: &Condition, next: &mut usize, lint: &LintContext<'_>) -> S
                 .map(|why| (StaticTruth::AlwaysFalse, why.to_string()))
         }
         Condition::Compare { left, operator, right } => compare(left, *operator, right, lint),
-        Condition::Quorum | Condition::TopicExists(_) => None,
+        Condition::Quorum
+        | Condition::TopicExists(_)
+        | Condition::Done(_)
+        | Condition::Migration(_) => None,
     };
     *next += 1;
     known.map_or(UNKNOWN, |(truth, why)| StaticResult { truth, reasons: vec![(index, why)] })

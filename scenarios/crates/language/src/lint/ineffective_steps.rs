@@ -43,9 +43,9 @@ fn action_undone_by(kind: &ActionKind) -> Option<UndoneAction> {
         ActionKind::Disk(DiskAction::Freed) => {
             ("filled", |other| matches!(other, ActionKind::Disk(DiskAction::Full { .. })))
         }
-        ActionKind::Disk(DiskAction::Repair) => ("broken", |other| {
-            matches!(other, ActionKind::Disk(DiskAction::FailWrites | DiskAction::FailSyncs))
-        }),
+        ActionKind::Disk(DiskAction::Repair) => {
+            ("broken", |other| other.undo() == Some(ActionKind::Disk(DiskAction::Repair)))
+        }
         _ => return None,
     })
 }
@@ -93,7 +93,8 @@ impl LintContext<'_> {
         let Some((what, does)) = action_undone_by(&step.action.kind) else { return };
         let mut mine = self.all_targets(step);
         if step.action.kind == ActionKind::Restart {
-            if self.may_exit_by_itself(&mine) {
+            let has_new_node = mine.iter().any(|node| self.cluster.new_nodes.contains(node));
+            if has_new_node || self.may_exit_by_itself(&mine) {
                 return;
             }
             if self.cluster.is_kraft() || mine.iter().any(|node| self.names.brokers.contains(node))

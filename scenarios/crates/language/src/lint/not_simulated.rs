@@ -138,6 +138,7 @@ fn find_settings(
     Some(Located { value: found.into_iter().map(|(setting, _)| setting).collect(), span })
 }
 
+/// Rates are dynamic configs, which neither files nor snapshots give to simulated brokers.
 fn throttles(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let is_given = |value: &str| !value.trim().is_empty();
     let Located { value: settings, span } =
@@ -203,7 +204,9 @@ fn slows_broker(step: &StepEntry, lint: &LintContext<'_>) -> bool {
         ActionKind::ServiceTime { .. }
             | ActionKind::Latency { .. }
             | ActionKind::Loss { .. }
-            | ActionKind::Disk(DiskAction::SyncLatency { .. } | DiskAction::Stall)
+            | ActionKind::Disk(
+                DiskAction::Slow { .. } | DiskAction::SyncLatency { .. } | DiskAction::Stall
+            )
     );
     slows && lint.all_targets(step).iter().any(|node| lint.names.brokers.contains(node))
 }

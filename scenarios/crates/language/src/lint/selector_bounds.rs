@@ -25,7 +25,12 @@ impl LintContext<'_> {
         }
         let Some(depth) = depth.checked_sub(1) else { return all(&self.names.all()) };
         match who {
-            Selector::Role { role: Role::QuorumLeader, .. }
+            Selector::Role { role: Role::KRaftLeader | Role::Controller, .. }
+                if self.cluster.is_migrating() =>
+            {
+                self.names.cluster_nodes().cloned().collect()
+            }
+            Selector::Role { role: Role::QuorumLeader | Role::KRaftLeader, .. }
             | Selector::InState(_)
             | Selector::ServerOf(_) => all(&self.names.servers),
             Selector::Role {

@@ -36,10 +36,20 @@ keys!(Cluster {
     server_entries = "server-entries",
     /// Bytes per second between two hosts.
     link_speed = "link-speed",
+    /// Bytes per second of the network card of every node.
+    host_speed = "host-speed",
     /// Bytes per second of every disk.
     disk_speed = "disk-speed",
     /// For how long the name of a node with a new address leads to the old one.
     dns_cache = "dns-cache",
+    /// How long a restarted broker needs until it is in sync.
+    catch_up_time = "catch-up-time",
+    /// The controllers of a migration from ZooKeeper.
+    migrate_to = "migrate-to",
+    /// Nodes that wait for a step to start them.
+    new_nodes = "new-nodes",
+    /// Leaves out the topics in the files.
+    only_these_topics = "only-these-topics",
     /// How long a server needs for one task: `5ms..70ms`.
     work_time = "work-time",
     /// Files to import the cluster from instead, relative to the folder where the test runs.
@@ -53,6 +63,13 @@ impl Cluster {
     #[must_use]
     pub fn topic(mut self, topic: Topic) -> Self {
         self.table.push("topics", topic.table);
+        self
+    }
+
+    /// Kills and restarts a broker that does not serve this long after its start.
+    #[must_use]
+    pub fn liveness_probe(mut self, fails_after: impl Into<Value>) -> Self {
+        self.table.table("liveness-probe").set("fails-after", fails_after);
         self
     }
 
@@ -123,7 +140,7 @@ impl Cluster {
 /// One of `topics`; see [`topic`].
 #[derive(Clone, Debug, Default)]
 pub struct Topic {
-    table: Table,
+    pub(crate) table: Table,
 }
 
 /// A topic with this name.
@@ -140,6 +157,8 @@ keys!(Topic {
     min_insync_replicas = "min-insync-replicas",
     /// Broker ids by partition, the preferred leader first: `[[1, 2, 3], [2, 3, 1]]`.
     replicas = "replicas",
+    /// The data with which each partition begins: `1GB`.
+    size = "size",
     /// Its creation may fail.
     best_effort = "best-effort",
 });

@@ -6,7 +6,7 @@ use super::value::{Table, Value, keys};
 /// An entry of `steps`. It needs a time: [`Step::at`], [`Step::every`] or [`Step::when`].
 #[derive(Clone, Debug, Default)]
 pub struct Step {
-    pub(super) table: Table,
+    pub(crate) table: Table,
 }
 
 impl From<Step> for Value {
@@ -63,6 +63,26 @@ keys!(Step {
     remove_config = "remove-config",
     /// Whether they have another IP address.
     new_address = "new-address",
+    /// The file of a node in a migration: `zookeeper`, `migration` or `kraft`.
+    mode = "mode",
+    /// The order of the nodes in a roll.
+    order = "order",
+    /// What must hold before each stop of a roll.
+    gate = "gate",
+    /// From SIGTERM to SIGKILL.
+    grace_period = "grace-period",
+    /// The pause of a roll after each start.
+    sleep = "sleep",
+    /// What must hold after each start of a roll.
+    wait_for = "wait-for",
+    /// Between two looks at a gate.
+    interval = "interval",
+    /// Each node of a roll comes back with an empty disk.
+    wipe = "wipe",
+    /// A roll goes on after its timeout.
+    ignore_errors = "ignore-errors",
+    /// The content of a znode.
+    data = "data",
     /// Upgrades all features of the release, not only `metadata.version`.
     all = "all",
     /// One side of the network link.
@@ -75,7 +95,7 @@ keys!(Step {
     min = "min",
     /// The maximum latency.
     max = "max",
-    /// The latency of every fsync.
+    /// The latency of every fsync, or of a slow disk.
     latency = "latency",
     /// Packet loss in percent.
     percent = "percent",
@@ -83,7 +103,7 @@ keys!(Step {
     per_million = "per-million",
     /// The number of bytes that are still free on a full disk.
     free_bytes = "free-bytes",
-    /// The disk operations that fail: `writes` or `syncs`.
+    /// The disk operations that fail (`writes`, `syncs`) or are slow (`reads`, `writes`, `all`).
     operations = "operations",
     /// A part of the path of the file in which a bit is flipped.
     path = "path",
@@ -111,6 +131,10 @@ keys!(Step {
     partition = "partition",
     /// Cancels a reassignment.
     cancel = "cancel",
+    /// Limits a reassignment to this many bytes per second for each broker.
+    throttle = "throttle",
+    /// Removes the throttles, if all reassignments are complete.
+    verify = "verify",
     /// Reassigns with the request of the admin client, which may name brokers that are down.
     admin_client = "admin-client",
     /// Whether out-of-sync replicas may be elected.
@@ -220,6 +244,8 @@ verbs!(
     corrupt_packet(from, to) = "corrupt-packet",
     /// Slows fsync down.
     slow_fsync(nodes) = "slow-fsync",
+    /// Slows reads or writes down.
+    slow_disk(nodes) = "slow-disk",
     /// Stalls disks: no operation completes.
     stall_disk(nodes) = "stall-disk",
     /// Resumes stalled disks.
@@ -288,4 +314,14 @@ verbs!(
     delay_response(request: Request, by) = "delay-response",
     /// Answers this request with an error that a broker could give there.
     answer_error(request: Request, error) = "answer-error",
+    /// Restarts one node after the other, as a tool does.
+    roll(nodes) = "roll",
+    /// `delete` in `zookeeper-shell`
+    delete_znode(path) = "delete-znode",
+    /// `set` or `create` in `zookeeper-shell`
+    set_znode(path, data) = "set-znode",
+    /// Sets `/controller_epoch` above the epoch of KRaft, for a rollback.
+    raise_controller_epoch() = "raise-controller-epoch",
+    /// Gives a name to a moment.
+    nothing() = "nothing",
 );

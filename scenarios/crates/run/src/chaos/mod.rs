@@ -14,6 +14,7 @@
 
 mod aimed;
 mod faults;
+mod migration;
 mod workload;
 
 use cluster::Cluster;
@@ -25,6 +26,7 @@ use scenario::expect::ALL_KNOWN;
 use scenario::{ScenarioFile, ScenarioNames};
 
 use crate::build::{self, Builder, Table, restart};
+use crate::operation::runbook::FINISHED;
 use crate::{Platform, ScenarioError, TargetCluster};
 use faults::{COORDINATOR_FAULTS, FaultGenerator, MAINTENANCE_FAULTS};
 use workload::default_scenario;
@@ -37,7 +39,10 @@ const RECOVERY_TIME: Duration = Duration::from_secs(90);
 const RESTART_INTERVAL: Duration = Duration::from_secs(5);
 /// How often that is tried.
 const RESTARTS: u32 = 14;
+const RESTARTS_BEFORE_ROLLBACK: u32 = 5;
 
+/// For a migration and its rollback, per broker.
+const MIGRATION_TIME: Duration = Duration::from_secs(200);
 /// The step after which no more faults are injected.
 const HEALED: &str = "healed";
 /// How the names of the steps begin that take a node away for good.
@@ -113,9 +118,12 @@ fn draw_text(
         ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
         _ => names.servers.len(),
     };
-    // An application can only be judged on a cluster that comes back.
-    let lost =
-        if base.application.is_some() { Vec::new() } else { swarm.draw_lost_nodes(&names, voters) };
+    // An application can only be judged on a cluster that comes back, and only that can migrate.
+    let lost = if base.application.is_some() || cluster.is_migrating() {
+        Vec::new()
+    } else {
+        swarm.draw_lost_nodes(&names, voters)
+    };
     let generator = FaultGenerator::new(&swarm, &names, cluster, healed_at);
     let faults = generator.draw(&lost);
     let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
@@ -125,6 +133,11 @@ fn draw_text(
         .about(&format!("Random faults, drawn by seed {seed}: {kinds}."))
         .with("seed", build::Value::Scalar(seed.to_string()))
         .duration((healed_at + RECOVERY_TIME + RESTART_INTERVAL).to_string());
+    let replaced_disk = faults.iter().find(|fault| {
+        fault.kind == ChaosFault::ReplaceDisk.keyword()
+            && fault.step.table.text("do") == Some("wipe")
+    });
+    let formatted = replaced_disk.and_then(|it| it.step.table.text("nodes")).map(str::to_owned);
     // Faults are drawn without knowing the state that they will meet.
     for fault in faults {
         scenario = scenario.step(fault.step.best_effort(true));
@@ -133,10 +146,20 @@ fn draw_text(
     let nodes = nodes.cloned().collect::<Vec<_>>().join(", ");
     let restart_dead = restart(&nodes).best_effort(true);
     let restarted = restart_dead.clone().id("restarted").every(RESTART_INTERVAL.to_string());
-    scenario = scenario
-        .step(restart_dead.id(HEALED).at(healed_at.to_string()))
-        .step(restarted.starting(format!("{HEALED} + {RESTART_INTERVAL}")).times(RESTARTS));
-    add_expectations(scenario, base, &swarm, &nodes).to_toml()
+    scenario = scenario.step(restart_dead.id(HEALED).at(healed_at.to_string())).step(
+        restarted
+            .starting(format!("{HEALED} + {RESTART_INTERVAL}"))
+            .times(if cluster.is_migrating() { RESTARTS_BEFORE_ROLLBACK } else { RESTARTS }),
+    );
+    if !cluster.is_migrating() {
+        return add_expectations(scenario, base, &swarm, &nodes, HEALED).to_toml();
+    }
+    let duration =
+        healed_at + MIGRATION_TIME.saturating_mul(names.brokers.len() as u64) + RECOVERY_TIME;
+    let steps =
+        migration::steps(cluster, HEALED, formatted.as_deref(), &mut stream(seed, "migration"));
+    scenario = steps.into_iter().fold(scenario, Builder::step).duration(duration.to_string());
+    add_expectations(scenario, base, &swarm, "zk.servers, brokers", FINISHED).to_toml()
 }
 
 /// Clients may be interrupted at any time, and may lose what Kafka's rules allow after these
@@ -146,6 +169,7 @@ fn add_expectations(
     base: &ScenarioFile,
     swarm: &Swarm,
     nodes: &str,
+    last_step: &str,
 ) -> Builder {
     let mut operations: SortedSet<String> = SortedSet::new();
     let mut losses: SortedSet<(String, &str)> = SortedSet::new();
@@ -173,7 +197,7 @@ fn add_expectations(
         scenario = scenario.expect(build::allowed_loss("metadata", "E5"));
     }
     let mut recovery = Table::default();
-    recovery.set("within", format!("{RECOVERY_TIME} after {HEALED}"));
+    recovery.set("within", format!("{RECOVERY_TIME} after {last_step}"));
     recovery.set("nodes", nodes);
     recovery.set("ends-run", !swarm.goes_on);
     scenario.expect.set("recovers", recovery);

@@ -15,13 +15,15 @@ use std::sync::Arc;
 use application::{Bridge, BridgeConfig};
 use broker::defect::InjectedDefect;
 use broker::mechanism::Mechanisms;
+use broker::zk::zookeeper_shell::ZooKeeperShell;
 use checks::history::zk_server::EnsembleConfig;
 use checks::history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
 use checks::obstacles::ObstacleLog;
+use cluster::migration::FilesPhase;
 use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command, ConsumerConfig, GroupProtocol};
 use kafka_proxy::{Proxy, Rule, Rules};
-use kafka_wire::id::BrokerId;
+use kafka_wire::id::{BrokerId, TopicPartition};
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, SortedSet};
 use scenario::action::ActionKind;
@@ -93,6 +95,12 @@ pub struct Deployment {
     client_ports: Vec<(NodeId, u16)>,
     generated_ids: GeneratedIds,
     changes: NodeChanges,
+    /// The nodes that wait for a step to start them.
+    pub(crate) new_nodes: SortedSet<NodeId>,
+    /// Whether the files are those of a migration in which KRaft has taken over.
+    pub(crate) begins_after_copy: bool,
+    /// By step: what its tool is waiting for, or why it has given up.
+    pub(crate) unfinished_rolls: SortedMap<String, String>,
     dns_cache: Duration,
     pub(crate) kraft_nodes: KRaftNodes,
     /// The settings for the next process of each Kafka client.
@@ -120,6 +128,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     let mut world = World::new(plan.seed);
     world.set_hardware(Hardware {
         link_speed: cluster.hardware.link_speed,
+        host_speed: cluster.hardware.host_speed.unwrap_or(0),
         disk_speed: cluster.hardware.disk_speed,
         file_open_time: FILE_OPEN_TIME,
         work_time: cluster.hardware.work_time,
@@ -162,7 +171,10 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
         broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
         client_ports: Vec::new(),
         generated_ids: GeneratedIds::default(),
-        changes: NodeChanges::default(),
+        changes: NodeChanges::new(cluster),
+        new_nodes: SortedSet::new(),
+        unfinished_rolls: SortedMap::new(),
+        begins_after_copy: FilesPhase::of(cluster) > Some(FilesPhase::BeforeCopy),
         dns_cache: cluster.hardware.dns_cache,
         kraft_nodes: KRaftNodes::default(),
         client_configs: SortedMap::new(),
@@ -182,6 +194,8 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     if cluster.is_kraft() {
         deployment.history.kafka.hand_metadata_to(MetadataOwner::KRaft);
     }
+    deployment.history.kafka.migration = cluster.is_migrating().then(Box::default);
+    deployment.new_nodes = cluster.new_nodes.iter().map(|name| deployment.nodes[name]).collect();
     let cluster_nodes = [&deployment.servers[..], &deployment.controllers, &deployment.brokers];
     deployment.history.faults.set_cluster_nodes(cluster_nodes.concat());
     let Deployment { world, servers, controllers, brokers, .. } = &mut deployment;
@@ -218,6 +232,17 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     let mut seen = SortedSet::new();
     deployment.notices.retain(|notice| seen.insert(notice.clone()));
     deployment
+}
+
+/// The partitions that do not begin empty, with their sizes.
+fn old_bytes(plan: &Plan) -> SortedMap<TopicPartition, u64> {
+    let mut sizes = SortedMap::new();
+    for topic in &plan.topics {
+        for (number, size) in &topic.sizes {
+            sizes.insert(TopicPartition::new(&*topic.name, *number), *size);
+        }
+    }
+    sizes
 }
 
 fn request_rules(plan: &Plan) -> Rules {
@@ -400,6 +425,14 @@ impl Deployment {
         let config = self.note_warnings(name, config).map(|mut config| {
             config.kraft_mechanisms =
                 plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));
+            // Controllers are formatted with the id that ZooKeeper has.
+            config.new_cluster_id =
+                self.changes.first.migration_controller().map(|it| it.format.cluster_id.clone());
+            config
+                .migration
+                .iter_mut()
+                .for_each(|it| it.begins_after_copy = self.begins_after_copy);
+            config.old_bytes = Arc::new(old_bytes(plan));
             let found = self.servers_at(host, &config.zookeeper_connect);
             let servers = &self.history.servers;
             let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
@@ -418,6 +451,11 @@ impl Deployment {
         let mut is_observed = true;
         if let Ok((config, choice)) = &config {
             if broker.is_kraft() {
+                if config.migration.is_some()
+                    && let Some((root, _)) = choice.draw(name, 1)
+                {
+                    self.is_observed_cluster(root);
+                }
                 is_observed =
                     self.kraft_nodes.observe(config, &|address| self.world.resolve(host, address));
                 if !is_observed {
@@ -452,6 +490,7 @@ impl Deployment {
         let kraft_config =
             if broker.is_kraft() { config.as_ref().ok().map(|it| it.0.clone()) } else { None };
         let format = SharedFormat::new(broker.format.clone().into());
+        format.borrow_mut().is_from_zookeeper = self.begins_after_copy && broker.is_broker();
         let is_startable = config.is_ok();
         let log_dir =
             config.as_ref().map_or("", |(config, _)| config.log_dir.trim_end_matches('/'));
@@ -467,7 +506,12 @@ impl Deployment {
                 Ok((config, choice)) => {
                     let mut config = choice.config(config, &name, start.incarnation);
                     config.format = format.borrow().clone();
+                    if let Some(id) = &config.new_cluster_id {
+                        config.format.cluster_id.clone_from(id);
+                    }
+                    config.is_first_process = start.incarnation == 1;
                     format.borrow_mut().force_standalone = false;
+                    format.borrow_mut().is_from_zookeeper = false;
                     if let Some(id) = &generated_id {
                         config.id = id.get();
                         config.originals.insert("broker.id".to_owned(), config.id.to_string());
@@ -622,14 +666,50 @@ impl Deployment {
 
     /// Adds the admin tool of a step, if the step uses one.
     pub fn add_step_admin(&mut self, index: usize, step: &plan::Step) {
-        if let ActionKind::Admin(admin) = &step.action.kind {
-            let name = match step.repetition {
-                1 => step.id.clone(),
-                repetition => format!("{}-{repetition}", step.id),
-            };
-            let node = self.add_admin(name, admin);
-            self.step_admins.push((index, node));
+        let name = match step.repetition {
+            1 => step.id.clone(),
+            repetition => format!("{}-{repetition}", step.id),
+        };
+        let node = match &step.action.kind {
+            ActionKind::Admin(admin) => self.add_admin(name, admin),
+            // It gets its commands from `start_check`.
+            ActionKind::Roll(_) => self.add_own_admin(name, AdminToolCommand::ListTopics),
+            ActionKind::ZooKeeperShell(command) => {
+                let host = self.add_external_host(&name);
+                let controller = self.changes.first.migration_controller();
+                let connect = controller.and_then(|it| {
+                    it.property("zookeeper.connect")?.value.parse::<ConnectString>().ok()
+                });
+                let command = command.clone();
+                self.add_node(&name, host, move |_| match connect.clone() {
+                    Some(connect) => {
+                        Node::ZooKeeperShell(ZooKeeperShell::new(connect, command.clone()).into())
+                    }
+                    None => Node::FailsToStart("there is no zookeeper.connect".to_owned()),
+                })
+            }
+            _ => return,
+        };
+        self.step_admins.push((index, node));
+    }
+
+    /// Gives the tool of a roll its next command, and returns the fault that starts it.
+    pub(crate) fn start_check(&self, tool: NodeId, command: Command) -> Fault {
+        let mut config = self.client_configs[&tool].borrow_mut();
+        config.bootstrap = match command {
+            Command::CheckQuorum(_) => self
+                .history
+                .kafka
+                .controllers
+                .iter()
+                .filter_map(|it| self.files_of(it.node)?.controller_address())
+                .collect(),
+            _ => self.broker_addresses.clone(),
+        };
+        if let ClientKind::Admin(admin) = &mut config.kind {
+            admin.command = command;
         }
+        Fault::Restart { node: tool }
     }
 
     /// The settings of a producer, a consumer or an admin tool.
@@ -639,7 +719,14 @@ impl Deployment {
 
     /// The error of an admin tool that has exited; `None` if it has succeeded.
     pub(crate) fn admin_error(&self, tool: NodeId) -> Option<String> {
-        let results = &self.history.kafka.client_on(tool)?.admin_results;
+        let Some(client) = self.history.kafka.client_on(tool) else {
+            return self
+                .world
+                .exit_of(tool)
+                .filter(|(code, _)| *code != 0)
+                .map(|(_, why)| why.to_owned());
+        };
+        let results = &client.admin_results;
         let result = results.get(self.world.name_of(tool)).filter(|it| it.exit_code != 0)?;
         let mut lines = result.output.lines();
         let mut error = lines.next().unwrap_or("no output").to_owned();

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use application::Bridge;
 use broker::kafka_process::{BrokerView, KafkaProcess};
+use broker::zk::zookeeper_shell::ZooKeeperShell;
 use checks::NodeEvent;
 use kafka_client::KafkaClientView;
 use kafka_proxy::Proxy;
@@ -25,6 +26,8 @@ pub enum Node {
     ZooKeeperClient(Box<WorkloadClient>),
     /// A Kafka broker.
     Broker(Box<KafkaProcess>),
+    /// The tool of a step that edits a znode.
+    ZooKeeperShell(Box<ZooKeeperShell>),
     /// A producer, a consumer or an admin tool.
     KafkaClient(Box<kafka_client::Client>),
     /// A process of the user's application.
@@ -90,6 +93,9 @@ impl Machine for Node {
             }
             #[cfg(feature = "guests")]
             Self::Guest(guest) => guest.handle(input, cx, NodeEvent::Guest),
+            Self::ZooKeeperShell(shell) => {
+                cx.with_component("shell", NodeEvent::Broker, |cx| shell.handle(input, cx))
+            }
             Self::Application(bridge) => bridge.handle(input, cx),
             Self::Proxied(proxy) => proxy.handle(input, cx),
             Self::Real(exit) => {
@@ -117,6 +123,7 @@ impl Machine for Node {
             Self::KafkaClient(client) => client.wake_at(),
             #[cfg(feature = "guests")]
             Self::Guest(_) => None,
+            Self::ZooKeeperShell(shell) => shell.wake_at(),
             Self::Application(bridge) => bridge.wake_at(),
             Self::Proxied(proxy) => proxy.wake_at(),
             Self::FailsToStart(_) | Self::Real(_) => None,
@@ -132,7 +139,10 @@ impl Machine for Node {
             #[cfg(feature = "guests")]
             Self::Guest(_) => NodeView::Empty,
             Self::Proxied(proxy) => proxy.view(),
-            Self::Application(_) | Self::FailsToStart(_) | Self::Real(_) => NodeView::Empty,
+            Self::ZooKeeperShell(_)
+            | Self::Application(_)
+            | Self::FailsToStart(_)
+            | Self::Real(_) => NodeView::Empty,
         }
     }
 }

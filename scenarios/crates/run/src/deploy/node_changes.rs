@@ -20,6 +20,8 @@ pub(super) type StartConfig = Result<(KafkaConfig, EnsembleChoice), String>;
 
 #[derive(Default)]
 pub(super) struct NodeChanges {
+    /// The hardware, and in a migration the nodes as they were at first.
+    pub first: Cluster,
     /// The Kafka nodes that could start at first.
     nodes: SortedMap<NodeId, KafkaNode>,
     /// Their next process has a new address.
@@ -38,6 +40,16 @@ struct KafkaNode {
 }
 
 impl NodeChanges {
+    pub fn new(cluster: &Cluster) -> Self {
+        let mut first = Cluster { hardware: cluster.hardware, ..Cluster::default() };
+        if cluster.is_migrating() {
+            first.zookeepers.clone_from(&cluster.zookeepers);
+            first.controllers.clone_from(&cluster.controllers);
+            first.brokers.clone_from(&cluster.brokers);
+        }
+        Self { first, ..Self::default() }
+    }
+
     pub fn add(&mut self, node: NodeId, broker: &Broker, config: Rc<RefCell<StartConfig>>) {
         let first_release = broker.release;
         self.nodes.insert(
@@ -52,9 +64,14 @@ impl Deployment {
     pub(crate) fn change_node(&mut self, node: NodeId, change: &NodeChange, step: &str) -> bool {
         self.changes.moving.extend(change.has_new_address.then_some(node));
         let Some(known) = self.changes.nodes.get_mut(&node) else { return !change.needs_kafka() };
-        change.apply_to(&mut known.current, step);
+        change.apply_to(&mut known.current, &self.changes.first, step);
         known.is_applied &= !change.needs_kafka();
         true
+    }
+
+    /// The files of a Kafka node now.
+    pub fn files_of(&self, node: NodeId) -> Option<&Broker> {
+        Some(&self.changes.nodes.get(&node)?.current)
     }
 
     /// Whether a change still waits for the next process of the node.
@@ -69,6 +86,15 @@ impl Deployment {
             known.is_applied = true;
             self.reconfigure(node, plan);
         }
+        if let Some(known) = self.changes.nodes.get(&node)
+            && let Ok((config, _)) = &mut *known.config.borrow_mut()
+        {
+            if self.world.now() > Instant::ZERO {
+                config.catch_up_time = self.changes.first.hardware.catch_up_time;
+                config.migration.iter_mut().for_each(|it| it.begins_after_copy = false);
+            }
+            self.history.broker_starts(node, config);
+        }
         let fault =
             Fault::NewAddress { host: self.world.host_of(node), cached_for: self.dns_cache };
         self.changes.moving.remove(&node).then_some(fault)
@@ -79,7 +105,9 @@ impl Deployment {
         let mut config = self.start_config(&broker, plan, self.world.host_of(node));
         let known = &self.changes.nodes[&node];
         if let Ok((config, _)) = &mut config {
-            config.inter_node_release = known.first_release;
+            if config.roles.is_some() {
+                config.inter_node_release = known.first_release;
+            }
             self.history.node_reconfigured(node, config);
             self.kraft_nodes.add_timeouts(config);
         }

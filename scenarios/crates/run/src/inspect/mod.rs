@@ -38,7 +38,9 @@ pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
         inspection.summary = describe_kraft(&inspection);
     } else {
         inspection.summary.push(describe_zookeeper(&inspection.ensembles));
-        if !inspection.brokers.is_empty() {
+        if let Some(leader) = migration_leader(&inspection) {
+            inspection.summary.push(describe_migration(leader, &inspection));
+        } else if !inspection.brokers.is_empty() {
             inspection.summary.push(describe_kafka(&inspection));
         }
     }
@@ -96,6 +98,25 @@ fn describe_kraft(inspection: &Inspection) -> Vec<String> {
         several => format!("Kafka is {} separate clusters: {members}.{missing}", several.len()),
     };
     vec![quorum, kafka]
+}
+
+/// The KRaft controller that is in `/controller`.
+fn migration_leader(inspection: &Inspection) -> Option<&KRaftController> {
+    let clusters = || inspection.ensembles.iter().flat_map(|ensemble| &ensemble.clusters);
+    let mut controllers = inspection.controllers.iter();
+    controllers
+        .find(|one| one.id.is_some() && clusters().any(|cluster| cluster.controller == one.id))
+}
+
+fn describe_migration(leader: &KRaftController, inspection: &Inspection) -> String {
+    let serving = inspection.brokers.iter().filter(|one| one.session.is_some());
+    let names: Vec<_> = serving.map(|one| &*one.name).collect();
+    format!(
+        "Kafka is one cluster of {}: {}. The controller is {}, with KRaft; no broker is.",
+        count(names.len(), "broker"),
+        join_names(&names),
+        leader.name
+    )
 }
 
 fn describe_zookeeper(ensembles: &[Ensemble]) -> String {

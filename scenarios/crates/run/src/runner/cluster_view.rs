@@ -12,7 +12,10 @@ use checks::history::{
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use kraft::raft::RaftRole;
 use machine::{Instant, SortedMap, WallTime};
-use scenario::cluster_query::{ClusterQuery, GroupMetric, KafkaQuery, ProducerMetric};
+use scenario::action::ActionKind;
+use scenario::cluster_query::{
+    ClusterQuery, GroupMetric, KafkaQuery, MigrationMetric, MigrationPhase, ProducerMetric,
+};
 use scenario::plan::Plan;
 use scenario::selector::NodeState;
 use sim::world::{NodeId, World};
@@ -209,7 +212,8 @@ impl ClusterQuery for ClusterView<'_> {
         let server = self.server(name);
         let state = server.map(|server| server.state);
         let raft = self.raft_replica(name).and_then(|replica| replica.state);
-        let is_controller = server.is_none() && self.plan.servers.iter().any(|one| one == name);
+        let is_controller = server.is_none() && self.plan.servers.iter().any(|one| one == name)
+            || self.deployment.controllers.contains(&node);
         let has_leader = matches!(raft, Some(RaftRole::Leader | RaftRole::Follower));
         match role {
             NodeState::Up => up,
@@ -257,19 +261,54 @@ impl ClusterQuery for ClusterView<'_> {
 
     fn leader(&self) -> Option<String> {
         let world = SimWorldQuery(&self.deployment.world);
-        let leader = match self.metadata_owner() {
-            MetadataOwner::KRaft => self.state().raft.leader(&world),
-            MetadataOwner::ZooKeeper => self.state().leader(self.main_ensemble(), &world),
+        let leader = if self.plan.is_kraft {
+            self.state().raft.leader(&world)
+        } else {
+            self.state().leader(self.main_ensemble(), &world)
         };
         leader.map(|node| self.name(node))
     }
 
+    fn kraft_leader(&self) -> Option<String> {
+        if self.kafka().migration.is_none() {
+            return self.leader();
+        }
+        self.state().raft.leader(&SimWorldQuery(&self.deployment.world)).map(|node| self.name(node))
+    }
+
+    fn is_done(&self, step: &str) -> bool {
+        let Deployment { step_admins, world, unfinished_rolls, .. } = self.deployment;
+        let has_succeeded = |(index, tool): &(usize, NodeId)| {
+            let own = &self.plan.steps[*index];
+            own.id != step
+                || matches!(own.action.kind, ActionKind::Roll(_))
+                || self.plan.left_out.contains(&own.id)
+                || world.exit_of(*tool).is_some_and(|(code, _)| code == 0 || own.is_best_effort)
+        };
+        self.firings.contains_key(step)
+            && !unfinished_rolls.contains_key(step)
+            && step_admins.iter().all(has_succeeded)
+    }
+
+    fn migration_phase(&self) -> Option<MigrationPhase> {
+        Some(self.kafka().migration.as_ref()?.phase(&self.kafka().metadata))
+    }
+
+    fn migration_metric(&self, metric: MigrationMetric) -> Option<u64> {
+        let brokers = self.kafka().metadata.brokers.values();
+        match metric {
+            MigrationMetric::ZkWriteLag => self.kafka().migration.as_ref()?.write_lag(),
+            MigrationMetric::ZkBrokers => {
+                Some(brokers.filter(|it| it.is_migrating_zk_broker).count() as u64)
+            }
+            MigrationMetric::KRaftEpoch => u64::try_from(self.state().raft.epoch().0).ok(),
+        }
+    }
+
     fn leader_seen_by(&self, name: &str) -> Option<String> {
         if let Some(replica) = self.raft_replica(name) {
-            let is_leader = |name: &&String| {
-                self.raft_replica(name).is_some_and(|other| Some(other.id) == replica.leader)
-            };
-            return self.plan.servers.iter().find(is_leader).cloned();
+            let mut controllers = self.kafka().controllers.iter();
+            return controllers.find(|it| Some(it.id) == replica.leader).map(|it| it.name.clone());
         }
         let server = self.server(name)?;
         match server.state {
@@ -285,7 +324,7 @@ impl ClusterQuery for ClusterView<'_> {
     }
 
     fn epoch(&self) -> u64 {
-        if self.metadata_owner() == MetadataOwner::KRaft {
+        if self.plan.is_kraft {
             return u64::try_from(self.state().raft.epoch().0).unwrap_or(0);
         }
         let committed = &self.state().ensembles[self.main_ensemble()];

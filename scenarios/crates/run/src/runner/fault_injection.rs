@@ -72,7 +72,11 @@ pub fn faults_of(
         }
         ActionKind::Heal => links(&nodes, &others, true, &|from, to| Fault::Heal { from, to }),
         ActionKind::HealAll => vec![Fault::HealAll],
-        ActionKind::Admin(_) | ActionKind::Request { .. } => Vec::new(),
+        ActionKind::Admin(_)
+        | ActionKind::Roll(_)
+        | ActionKind::ZooKeeperShell(_)
+        | ActionKind::Nothing
+        | ActionKind::Request { .. } => Vec::new(),
         ActionKind::Isolate => links(&nodes, &rest(), true, &|from, to| Fault::Cut { from, to }),
         ActionKind::Rejoin => links(&nodes, &rest(), true, &|from, to| Fault::Heal { from, to }),
         ActionKind::Latency { bounds } => {
@@ -140,6 +144,7 @@ fn disk_fault(action: &DiskAction) -> DiskFault {
             let (low, high) = bounds.unwrap_or(DEFAULT_SYNC_LATENCY);
             DiskFault::SyncLatency { low, high }
         }
+        &DiskAction::Slow { reads, writes, latency } => DiskFault::Slow { reads, writes, latency },
         DiskAction::Stall => DiskFault::Stall,
         DiskAction::Resume => DiskFault::Resume,
         DiskAction::Full { free } => DiskFault::Full { free_bytes: *free },

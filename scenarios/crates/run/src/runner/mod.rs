@@ -14,12 +14,14 @@ mod declared_topics;
 mod expectations;
 mod fault_injection;
 pub(crate) mod interactive;
+mod liveness_probe;
 mod metadata_loss;
 pub(crate) mod outages;
 mod read_back;
 pub mod real_run;
 mod recovery;
 mod restart_manager;
+mod roller;
 mod run_log;
 mod schedule;
 mod setup;
@@ -46,6 +48,7 @@ use reports::run::{ExecutedStep, Run, StepEffect, Verdict};
 use reports::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Client, Plan, Step, Trigger};
+use scenario::selector::Selector;
 use sim::Trace;
 use sim::world::{Fault, NodeId, Output};
 
@@ -62,6 +65,7 @@ use metadata_loss::MetadataLoss;
 use outages::JudgedOutages;
 use recovery::RecoveryTracker;
 use restart_manager::RestartManager;
+use roller::{RollAction, Roller};
 use run_log::RunLog;
 use schedule::{Schedule, ScheduledAction};
 use setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
@@ -163,13 +167,14 @@ fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
     for mut server in cluster.brokers.iter().chain(&cluster.controllers).cloned() {
         all.push(of_server(&server));
         for change in plan.steps.iter().flat_map(|step| &step.action.change) {
-            change.apply_to(&mut server, "");
+            change.apply_to(&mut server, cluster, "");
             all.push(of_server(&server));
         }
     }
     ServerProperties(all)
 }
 
+const IN_PROGRESS: &str = "is in progress";
 /// How often progress is reported, in simulated time.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Clients may start this much later than a step without missing anything of note.
@@ -197,6 +202,7 @@ pub(crate) struct Runner<'w> {
 
     recovery: RecoveryTracker,
     restart_manager: RestartManager,
+    liveness_probe: Option<Duration>,
     step_effects: StepEffects,
     declared_topics: DeclaredTopics,
     metadata_loss: MetadataLoss,
@@ -212,6 +218,8 @@ pub(crate) struct Runner<'w> {
     /// By step: the client whose request has triggered it.
     senders: SortedMap<String, String>,
     isolations: Isolations,
+    /// By the index of their step.
+    rollers: SortedMap<usize, Roller>,
     /// Why a KRaft cluster last had no active controller; `None` before it had one.
     controller_problem: Option<Option<String>>,
     /// In a real run: the faults that are still to be applied to the real processes.
@@ -269,6 +277,7 @@ impl<'w> Runner<'w> {
 
             recovery: RecoveryTracker::new(&plan),
             restart_manager: RestartManager::new(&deployment.containers),
+            liveness_probe: cluster.hardware.liveness_probe,
             step_effects: StepEffects::default(),
             declared_topics: DeclaredTopics::default(),
             metadata_loss: MetadataLoss::new(&plan),
@@ -281,6 +290,7 @@ impl<'w> Runner<'w> {
             application: None,
             senders: SortedMap::new(),
             isolations: Isolations::default(),
+            rollers: SortedMap::new(),
             controller_problem: None,
             real_faults: is_real.then(Vec::new),
             observer,
@@ -293,6 +303,9 @@ impl<'w> Runner<'w> {
     fn boot_servers(&mut self) {
         let Deployment { servers, controllers, brokers, .. } = &self.deployment;
         for node in [&servers[..], controllers, brokers].concat() {
+            if self.deployment.new_nodes.contains(&node) {
+                continue;
+            }
             self.restart_manager.started(node, Instant::ZERO);
             self.apply_fault(&Fault::Boot { node });
         }
@@ -372,6 +385,7 @@ impl<'w> Runner<'w> {
             self.deployment.history.now = at;
             if exited {
                 self.process_exited(node, at);
+                self.evaluate(at);
             }
             self.on_time_advanced(at);
             return true;
@@ -424,6 +438,8 @@ impl<'w> Runner<'w> {
         }
         let kind = match event.level() {
             Level::Debug => None,
+            // A roll tells the results of its checks itself.
+            _ if self.rollers.values().any(|roller| roller.tool == node) => None,
             Level::Info => Some(TimelineKind::Event),
             Level::Notice | Level::Warning => Some(TimelineKind::KeyEvent),
         };
@@ -619,7 +635,8 @@ impl<'w> Runner<'w> {
             story.on_fault(now, None, history, world);
         }
         // The events of Kafka clients already report how they ended.
-        let is_client = matches!(world.machine(node), Some(Node::KafkaClient(_)));
+        let is_client = matches!(world.machine(node), Some(Node::KafkaClient(_)))
+            || self.rollers.values().any(|roller| roller.tool == node);
         if let Some((code, why)) = world.exit_of(node)
             && !is_client
         {
@@ -718,12 +735,14 @@ impl<'w> Runner<'w> {
                     self.start_after_exit(node, now);
                 }
             }
+            ScheduledAction::ProbeLiveness(node, process) => self.probe_liveness(node, process),
             ScheduledAction::StartAfterExit(node) => self.start_after_exit(node, now),
             ScheduledAction::RunStep(index) => self.run_step(index, now),
             ScheduledAction::UndoStep(index, undo) => {
                 self.execute(&self.plan.clone().steps[index], Some(&undo), now);
             }
             ScheduledAction::Evaluate | ScheduledAction::RequestFaultEnds => {}
+            ScheduledAction::PollRoll(index) => self.poll_roll(index, now),
             ScheduledAction::PollApplication => self.poll_application(now),
         }
         self.evaluate(now);
@@ -754,6 +773,11 @@ impl<'w> Runner<'w> {
             let undo = fault_injection::with_fixed_targets(undo, &firing.targets, &firing.peers);
             self.schedule(now + *after, ScheduledAction::UndoStep(index, Box::new(undo)));
         }
+        let nodes: Vec<_> = firing
+            .targets
+            .iter()
+            .filter_map(|name| self.deployment.nodes.get(name).copied())
+            .collect();
         let target = firing.targets.first().cloned().unwrap_or_default();
         let firings = self.firings.entry(step.id.clone()).or_default();
         firings.push(firing);
@@ -776,11 +800,55 @@ impl<'w> Runner<'w> {
         let mut admins = self.deployment.step_admins.iter();
         if !is_left_out && let Some((_, node)) = admins.find(|(step, _)| *step == index) {
             let node = *node;
-            if !step.action.kind.has_targets()
+            if let ActionKind::Roll(roll) = &step.action.kind {
+                // A roll of the same nodes is abandoned, as in a rollback.
+                self.rollers.retain(|_, earlier| !earlier.has_any_of(&nodes));
+                self.rollers
+                    .insert(index, Roller::new((**roll).clone(), node, nodes, &self.deployment));
+                self.deployment.unfinished_rolls.insert(step.id.clone(), IN_PROGRESS.to_owned());
+                self.schedule(now, ScheduledAction::PollRoll(index));
+            } else if !step.action.kind.has_targets()
                 || self.deployment.choose_target(node, &target).is_some()
             {
                 self.step_effects.tool_starts(node);
                 self.apply_fault(&Fault::Restart { node });
+            }
+        }
+    }
+
+    fn poll_roll(&mut self, index: usize, now: Instant) {
+        let plan = self.plan.clone();
+        let step = &plan.steps[index];
+        let Some(roller) = self.rollers.get_mut(&index) else { return };
+        let tool = roller.tool;
+        let action = roller.poll(now, &self.deployment);
+        if matches!(action, Some(RollAction::Done | RollAction::GivenUp(_))) {
+            self.rollers.remove(&index);
+        }
+        self.schedule(now + roller::POLL_INTERVAL, ScheduledAction::PollRoll(index));
+        let unfinished = &mut self.deployment.unfinished_rolls;
+        match action {
+            None => {}
+            Some(RollAction::Apply(kind, node)) => {
+                unfinished.insert(step.id.clone(), IN_PROGRESS.to_owned());
+                let targets = Selector::Nodes(vec![self.deployment.world.name_of(node).to_owned()]);
+                let change =
+                    if kind == ActionKind::Restart { step.action.change.clone() } else { None };
+                let action = Action { kind, targets, peers: None, change };
+                self.execute(&Step { action, is_best_effort: true, ..step.clone() }, None, now);
+            }
+            Some(RollAction::Ask(command)) => {
+                self.apply_fault(&self.deployment.start_check(tool, command))
+            }
+            Some(RollAction::Blocked(text) | RollAction::GivenUp(text)) => {
+                let previous = unfinished.insert(step.id.clone(), text.clone());
+                if previous.as_ref() != Some(&text) {
+                    self.log.add_line(now, TimelineKind::Event, &step.id, text);
+                }
+            }
+            Some(RollAction::Done) => {
+                unfinished.remove(&step.id);
+                self.log.add_line(now, TimelineKind::KeyEvent, &step.id, "has ended".to_owned());
             }
         }
     }
@@ -830,7 +898,9 @@ impl<'w> Runner<'w> {
         };
         let Self { step_effects, deployment, restart_manager, .. } = self;
         step_effects.before_faults(&execution, &mut faults, deployment, restart_manager);
-        if let Some(change) = &action.change {
+        if let Some(change) = &action.change
+            && action.kind == ActionKind::Restart
+        {
             for node in targets
                 .iter()
                 .filter_map(|it| deployment.nodes.get(it).copied())
@@ -876,7 +946,9 @@ impl<'w> Runner<'w> {
             Fault::Kill { node } => self.restart_manager.stopped(*node),
             Fault::Stop { node } => {
                 self.restart_manager.stopped(*node);
-                if let Some(container) = containers.get(node) {
+                if let Some(container) = containers.get(node)
+                    && !self.rollers.values().any(|roller| roller.is_stopping(*node))
+                {
                     let kill = ScheduledAction::KillContainer(*node, world.incarnation(*node));
                     self.schedule(now + container.stop_grace_period, kill);
                 }
@@ -946,6 +1018,7 @@ impl<'w> Runner<'w> {
             for (_, Client { work, .. }) in clients.filter(|(it, _)| **it == node) {
                 self.checks.kafka_client_started(node, work.written_topics().chain(work.topic()));
             }
+            self.schedule_liveness_probe(node);
         }
         let Deployment { world, history, .. } = &self.deployment;
         if let Some(story) = &mut self.story {
@@ -1015,14 +1088,36 @@ impl<'w> Runner<'w> {
         self.deployment.notices.extend(step_effects::partial_effects(&self.log.steps));
         self.log.mark_idle_steps();
         for step in &self.plan.steps {
+            if let Some(status) = self.deployment.unfinished_rolls.get(&step.id) {
+                let remarks = if step.is_best_effort || self.is_cut_short {
+                    &mut self.deployment.notices
+                } else {
+                    &mut undecided
+                };
+                remarks.push(format!("the roll `{}` has not ended: it {status}", step.id));
+            }
             let may_miss = step.is_best_effort
-                && matches!(step.trigger, Trigger::OnMark { .. } | Trigger::OnRequest { .. });
+                && matches!(
+                    step.trigger,
+                    Trigger::OnMark { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
+                );
             if !self.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
                 undecided.push(format!(
                     "step `{}` was never executed: its trigger did not fire",
                     step.id
                 ));
             }
+        }
+        if self.recovery.is_undecided()
+            && !self.is_cut_short
+            && self.log.accepted.is_empty()
+            && undecided.is_empty()
+            && self.application.is_none()
+        {
+            let mut rolls = self.deployment.unfinished_rolls.iter();
+            let why =
+                rolls.next().map(|(id, status)| format!(": `{id}` {status}")).unwrap_or_default();
+            undecided.push(format!("the time for `recovers` has never begun{why}"));
         }
         undecided.extend(self.late_start.take());
         if !has_ended_early {

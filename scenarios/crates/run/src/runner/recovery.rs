@@ -39,6 +39,7 @@ pub(super) struct RecoveryTracker {
     next_check_at: Instant,
     works_since: Option<Instant>,
     recovered: bool,
+    has_begun: bool,
     last: RecoveryStatus,
 }
 
@@ -55,7 +56,13 @@ impl RecoveryTracker {
     pub fn new(plan: &Plan) -> Self {
         let is_expected = plan.expectations.recovery.is_some();
         let next_check_at = if is_expected { Instant::ZERO } else { Instant::NEVER };
-        Self { next_check_at, works_since: None, recovered: false, last: RecoveryStatus::default() }
+        Self {
+            next_check_at,
+            works_since: None,
+            recovered: false,
+            has_begun: false,
+            last: RecoveryStatus::default(),
+        }
     }
 
     #[inline]
@@ -98,6 +105,7 @@ impl RecoveryTracker {
         if now < from {
             return None;
         }
+        self.has_begun = true;
         self.last = RecoveryStatus::new(view);
         if self.last.broken.is_empty() {
             let since = *self.works_since.get_or_insert(now);
@@ -118,6 +126,11 @@ impl RecoveryTracker {
     /// Whether everything works again, so that the run can end.
     pub fn ends_run(&self, plan: &Plan) -> bool {
         self.recovered && plan.expectations.recovery.as_ref().is_some_and(|one| one.ends_run)
+    }
+
+    /// Whether it still waits for its step.
+    pub fn is_undecided(&self) -> bool {
+        self.next_check_at != Instant::NEVER && !self.has_begun
     }
 
     /// What could not recover, by which rule.

@@ -15,6 +15,8 @@ pub(super) enum ScheduledAction {
     RestartContainer(NodeId),
     /// Docker kills a process that `docker stop` has not ended: the one with this number.
     KillContainer(NodeId, u64),
+    /// The process of a broker with this number has to serve by now.
+    ProbeLiveness(NodeId, u64),
     /// The step with this index in the plan.
     RunStep(usize),
     /// Undoes the step with this index.
@@ -24,6 +26,8 @@ pub(super) enum ScheduledAction {
     /// The window of an expectation begins or ends.
     Evaluate,
     PollApplication,
+    /// Continues the `roll` of the step with this index.
+    PollRoll(usize),
     /// A fault of requests with `for` is over.
     RequestFaultEnds,
 }
@@ -104,6 +108,7 @@ impl Schedule {
                 ScheduledAction::RunStep(_)
                     | ScheduledAction::UndoStep(..)
                     | ScheduledAction::RequestFaultEnds
+                    | ScheduledAction::PollRoll(_)
             )
         })
     }

@@ -53,10 +53,15 @@ impl SetupPhase {
                     // A KRaft broker opens its ports only after it has been unfenced.
                     let listens = deployment.history.raft.replica(*node).is_none()
                         || kafka.broker_on(*node).is_some_and(|broker| broker.is_serving);
-                    !is_observed || kafka.is_registered(*node) && listens || has_exited(*node)
+                    !is_observed
+                        || deployment.new_nodes.contains(node)
+                        || kafka.is_registered(*node) && listens
+                        || has_exited(*node)
                 };
                 let timeout = Instant::ZERO + BROKER_START_TIMEOUT;
-                if now < timeout && !deployment.brokers.iter().all(is_settled) {
+                let awaits_kraft = deployment.begins_after_copy
+                    && kafka.migration.as_ref().is_some_and(|it| !it.is_dual_writing);
+                if now < timeout && (awaits_kraft || !deployment.brokers.iter().all(is_settled)) {
                     return None;
                 }
                 0

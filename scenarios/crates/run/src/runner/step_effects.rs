@@ -83,8 +83,14 @@ impl StepEffects {
                 outcome.is_excused |= !admin.expected_output.is_empty()
                     || admin.expect_exit.is_some_and(|code| code != 0);
             }
-        } else if matches!(action.kind, ActionKind::Request { .. }) {
-            // The proxy has carried it out.
+        } else if matches!(
+            action.kind,
+            ActionKind::Request { .. }
+                | ActionKind::Roll(_)
+                | ActionKind::ZooKeeperShell(_)
+                | ActionKind::Nothing
+        ) {
+            // A proxy or a tool carries it out.
         } else if faults.is_empty() || faults.iter().any(|fault| node_of(fault).is_none()) {
             if !faults.iter().any(|fault| world.would_change(fault)) {
                 let why = why_links_stay(&action.kind, !faults.is_empty());

@@ -80,17 +80,18 @@ impl StoryRecorder {
         let controllers: Vec<NodeId> = if is_kraft {
             plan.servers.iter().map(|name| deployment.nodes[name]).collect()
         } else {
-            Vec::new()
+            deployment.controllers.clone()
         };
-        for node in &controllers {
-            let id = history.raft.replica(*node).map_or(0, |it| it.id.0.unsigned_abs());
-            servers.push(server(*node, id.into()));
-        }
         if !is_kraft {
             for (node, observed) in history.servers.iter() {
                 roles[node.0 as usize] = NodeRole::Server(servers.len());
                 servers.push(server(*node, observed.sid.0));
             }
+        }
+        let first_controller = servers.len();
+        for node in &controllers {
+            let id = history.raft.replica(*node).map_or(0, |it| it.id.0.unsigned_abs());
+            servers.push(server(*node, id.into()));
         }
         let ensemble = |index: usize| {
             let members = history.servers.values().enumerate();
@@ -100,15 +101,23 @@ impl StoryRecorder {
                     .map(|(at, _)| at)
                     .collect(),
                 voters: history.voters(index).len(),
+                is_kraft: false,
                 state: Default::default(),
             }
         };
-        let ensembles = match (is_kraft, controllers.len()) {
-            (true, voters) => {
-                vec![Ensemble { servers: (0..voters).collect(), voters, state: Track::default() }]
-            }
-            (false, _) => (0..history.ensembles.len()).map(ensemble).collect(),
+        let mut ensembles: Vec<_> = if is_kraft {
+            Vec::new()
+        } else {
+            (0..history.ensembles.len()).map(ensemble).collect()
         };
+        if is_kraft || !controllers.is_empty() {
+            ensembles.push(Ensemble {
+                servers: (first_controller..servers.len()).collect(),
+                voters: controllers.len(),
+                is_kraft: true,
+                state: Track::default(),
+            });
+        }
         let mut brokers = Vec::new();
         for broker in &history.kafka.brokers {
             roles[broker.node.0 as usize] = NodeRole::Broker(brokers.len());
@@ -274,13 +283,14 @@ impl StoryRecorder {
             }
             _ => {}
         }
-        if self.story.is_kraft {
+        if self.story.is_kraft || !self.controllers.is_empty() {
             self.record_controllers(now, state, world);
-        } else {
+        }
+        if !self.story.is_kraft {
             for (index, (node, server)) in state.servers.iter().enumerate() {
                 self.record_server(now, index, *node, server, state, world);
             }
-            for index in 0..self.story.ensembles.len() {
+            for index in 0..state.ensembles.len() {
                 self.record_ensemble(now, index, state, world);
             }
         }
@@ -448,7 +458,8 @@ impl StoryRecorder {
         let at = now.as_micros();
         let raft = &state.raft;
         let voters = raft.voters();
-        for (known, node) in self.story.servers.iter_mut().zip(&self.controllers) {
+        for (known, node) in self.story.servers.iter_mut().rev().zip(self.controllers.iter().rev())
+        {
             let replica = raft.replica(*node);
             let now_in = match replica.and_then(|replica| replica.state) {
                 _ if world.machine(*node).is_none() => ServerState::Down,
@@ -464,10 +475,15 @@ impl StoryRecorder {
         }
         let leader = raft.leader(&SimWorldQuery(world));
         let leader = self.controllers.iter().position(|node| Some(*node) == leader);
+        let ensemble = self.story.ensembles.last_mut().expect("the controllers come last");
+        let leader = leader.map(|index| ensemble.servers[index]);
         let up = voters.iter().filter(|node| world.is_up(**node)).count();
         let voters = voters.len();
         let quorum = EnsembleState { leader, up, voters, is_quorum: 2 * up > voters };
-        self.story.ensembles[0].state.set(at, quorum);
+        ensemble.state.set(at, quorum);
+        if state.kafka.metadata_owner() != MetadataOwner::KRaft {
+            return;
+        }
         let controller = active_controller(state, world).and(state.kafka.controller());
         self.record_registrations(now, controller, state);
     }
@@ -664,7 +680,8 @@ impl StoryRecorder {
             known.log_end.set(sample, count(server.last_zxid()));
             known.committed.set(sample, count(server.last_processed));
         }
-        for (known, node) in self.story.servers.iter_mut().zip(&self.controllers) {
+        for (known, node) in self.story.servers.iter_mut().rev().zip(self.controllers.iter().rev())
+        {
             let replica = state.raft.replica(*node);
             let end = replica.map_or(0, |replica| replica.log_end.0);
             known.zxid.set(sample, end);
@@ -752,7 +769,11 @@ fn step_kind(action: &ActionKind) -> StepKind {
         | ActionKind::Wipe => StepKind::Process,
         ActionKind::Cut { .. } | ActionKind::Isolate => StepKind::Network,
         _ if action.is_repair() => StepKind::Repair,
-        ActionKind::ForceStandalone | ActionKind::Admin(_) => StepKind::Command,
+        ActionKind::ForceStandalone
+        | ActionKind::Admin(_)
+        | ActionKind::Roll(_)
+        | ActionKind::ZooKeeperShell(_)
+        | ActionKind::Nothing => StepKind::Command,
         _ => StepKind::Condition,
     }
 }

@@ -399,6 +399,7 @@ pub fn choose_topics(
         partitions: spec.partitions.unwrap_or(partitions.min(PARTITIONS_MAX)),
         replication_factor,
         assignment: SortedMap::new(),
+        sizes: SortedMap::new(),
         config: min_in_sync
             .map(|min| (MIN_IN_SYNC.to_owned(), min.to_string()))
             .into_iter()

@@ -163,7 +163,8 @@ impl QuestionRunner<'_> {
             choices.clone_from(&only.matches);
         }
         choices.retain(|nodes| !nodes.is_empty());
-        if choices.is_empty() || self.source.cluster.brokers.is_empty() {
+        let cluster = &self.source.cluster;
+        if choices.is_empty() || cluster.brokers.is_empty() || cluster.is_migrating() {
             return Ok(());
         }
         let topics = vec![CONSUMER_OFFSETS.to_owned(), TRANSACTION_STATE.to_owned()];

@@ -25,13 +25,13 @@ pub struct SourceCluster {
     /// The cluster to simulate.
     pub cluster: Cluster,
     /// The cluster as imported, without the changes of the `[cluster]` table.
-    pub(super) imported: Option<Cluster>,
+    pub(crate) imported: Option<Cluster>,
     /// The files from which the cluster was imported.
     files: Vec<PathBuf>,
     /// The `[cluster]` table without the file names.
     section: Table,
     /// The `[hosts]` table.
-    pub(super) hosts: Table,
+    pub(crate) hosts: Table,
 }
 
 /// Reads the files of a question: a TOML file with a `[cluster]` table, or files that are imported
@@ -201,7 +201,7 @@ impl SourceCluster {
     }
 
     /// The `[cluster]` table of a scenario in `folder` that runs on this cluster.
-    pub(super) fn section(&self, folder: &Path) -> Table {
+    pub(crate) fn section(&self, folder: &Path) -> Table {
         let files = self.files.iter().map(|file| relative_path(folder, file));
         let files: Vec<String> = files.collect();
         let mut section = Table::default();

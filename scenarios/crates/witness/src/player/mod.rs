@@ -9,6 +9,7 @@
 
 mod clients;
 mod log_tail;
+mod own_tool;
 mod read_back;
 mod server_files;
 mod tools;
@@ -18,6 +19,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use broker::event::BrokerEvent;
+use broker::migration_event::MigrationEvent;
+use broker::zk::zookeeper_shell::{ShellCommand, ZooKeeperShell};
 use checks::history::History;
 use checks::{NodeEvent, RealEvent};
 use cluster::Cluster;
@@ -35,9 +39,11 @@ use reports::run::{Run, Verdict};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 use sim::world::{Fault, HostId, NodeId};
+use zookeeper::client::ConnectString;
 
 use crate::observation::{Observation, Observer};
 use crate::playable;
+use own_tool::OwnTool;
 use server_files::ServerFiles;
 use zk_modes::ZkModes;
 
@@ -101,6 +107,7 @@ pub fn play(
         files: ServerFiles::new(cluster, &real),
         zk_modes: ZkModes::start(zookeepers),
         real,
+        own_tools: BTreeMap::new(),
         has_relays: options.has_relays,
         latencies: BTreeMap::new(),
         sent: BTreeMap::new(),
@@ -157,6 +164,7 @@ struct Player<'a> {
     cluster: &'a Cluster,
     run: RealRun<'a>,
     real: RealCluster,
+    own_tools: BTreeMap<NodeId, OwnTool>,
     files: ServerFiles,
     zk_modes: ZkModes,
     has_relays: bool,
@@ -184,6 +192,7 @@ impl Player<'_> {
             if Instant::now() >= poll_at && !self.run.is_over() {
                 self.advance_to(Instant::now())?;
                 self.poll_servers();
+                self.poll_own_tools();
                 poll_at = Instant::now() + POLL_INTERVAL;
                 self.load = self.load.max(load_per_core());
                 on_progress(Progress::Playing(self.started_at.elapsed()));
@@ -251,11 +260,25 @@ impl Player<'_> {
 
     fn start(&mut self, node: NodeId) -> Result<(), LaunchError> {
         let name = self.name(node);
-        let Some(client) = self.run.deployment().client_config(node) else {
+        let deployment = self.run.deployment();
+        let step = deployment.step_admins.iter().find(|(_, tool)| *tool == node);
+        let action = step.map(|(index, _)| &self.plan.steps[*index].action.kind);
+        if let Some(ActionKind::ZooKeeperShell(command)) = action {
+            return self.start_zookeeper_shell(node, command.clone());
+        }
+        let Some(mut client) = deployment.client_config(node) else {
+            if let Some(files) = deployment.files_of(node) {
+                self.real.reconfigure(files)?;
+            }
             return self.real.start_server(&name);
         };
         let bootstrap = self.real_addresses(&client.bootstrap);
-        if let ClientKind::Admin(admin) = &client.kind {
+        if let Some(ActionKind::Roll(_)) = action {
+            client.bootstrap = bootstrap.split(',').map(str::to_owned).collect();
+            let addresses = self.real.addresses_for_tools();
+            let tool = OwnTool::client(client, &addresses, self.real.scratch_dir())?;
+            self.own_tools.insert(node, tool);
+        } else if let ClientKind::Admin(admin) = &client.kind {
             let files = self.real.scratch_dir().join(format!("tool-{}", node.0));
             let arguments = tools::arguments(admin, &bootstrap, &files)?;
             self.real.run_tool(&name, tools::main_classes(&admin.command), &arguments);
@@ -266,6 +289,33 @@ impl Player<'_> {
             self.real.send_line(&name, &clients::start_line(&client, &bootstrap));
         }
         Ok(())
+    }
+
+    fn start_zookeeper_shell(
+        &mut self,
+        node: NodeId,
+        command: ShellCommand,
+    ) -> Result<(), LaunchError> {
+        let servers = self.cluster.zookeepers.iter().map(|it| self.real.client_address(&it.name));
+        let Ok(connect) = Vec::from_iter(servers).join(",").parse::<ConnectString>() else {
+            return Err(LaunchError::new("a step edits a znode, but there is no ZooKeeper", ""));
+        };
+        let make = move |_| ZooKeeperShell::new(connect.clone(), command.clone());
+        let tool = OwnTool::start(make, &self.real.addresses_for_tools(), self.real.scratch_dir())?;
+        self.own_tools.insert(node, tool);
+        Ok(())
+    }
+
+    fn poll_own_tools(&mut self) {
+        self.own_tools.retain(|node, tool| {
+            let exit = tool.wait(Duration::ZERO);
+            for event in tool.events() {
+                self.run.report(*node, &NodeEvent::KafkaClient(event));
+            }
+            let Some((code, reason)) = exit else { return true };
+            self.run.process_exited(*node, code, reason);
+            false
+        });
     }
 
     /// The list for `bootstrap.servers` that stands for these addresses of the scenario.
@@ -318,6 +368,10 @@ impl Player<'_> {
             EventKind::PrintedBeforeKill(line) => self.handle_line(node, &line, true),
             _ if is_late => {}
             EventKind::Started => self.run.report(node, &NodeEvent::Real(RealEvent::Serving)),
+            EventKind::DriverTransitioned(state) => {
+                let event = BrokerEvent::Migration(MigrationEvent::Transitioned(state));
+                self.run.report(node, &NodeEvent::Broker(event));
+            }
             EventKind::Exited { code: TERMINATED } => {
                 self.run.process_exited(node, 0, "stopped".into())
             }

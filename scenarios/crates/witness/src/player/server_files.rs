@@ -131,6 +131,9 @@ impl ServerFiles {
                 }
             }
         }
+        if self.committed > Offset::ZERO && self.voters.iter().all(|it| it.log.end().is_none()) {
+            self.problems.insert("a metadata log that begins again cannot be followed".to_owned());
+        }
         loop {
             let next = self.voters.iter().map(|it| (&it.name, it.uncommitted.get(&self.committed)));
             let Some((name, batch)) = majority(&next.collect::<Vec<_>>()) else { break };

@@ -84,7 +84,7 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
             add(&["--alter", "--entity-type", "topics", "--entity-name", topic]);
             add(&["--add-config", &joined(entries, ",")]);
         }
-        Command::ReassignPartitions { topic, replicas, is_admin_client: true } => {
+        Command::ReassignPartitions { topic, replicas, is_admin_client: true, .. } => {
             add(&[topic]);
             for (number, ids) in replicas {
                 add(&[&number.to_string(), &joined(ids.iter().flatten(), ",")]);
@@ -117,7 +117,11 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
             add(&["describe", "--status"]);
             line[0] = "--bootstrap-controller".to_owned();
         }
+        Command::CheckPartitions(_) | Command::CheckQuorum(_) => {
+            unreachable!("our own client asks")
+        }
         Command::ReadBack
+        | Command::VerifyReassignment { .. }
         | Command::AddVoter { .. }
         | Command::RemoveVoter { .. }
         | Command::UpgradeFeatures { .. }

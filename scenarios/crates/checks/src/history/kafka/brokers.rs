@@ -17,6 +17,9 @@ pub struct ObservedBroker {
     /// Whether the process is running and has not refused to start.
     pub is_alive: bool,
     pub is_serving: bool,
+    /// `catch-up-time` of its present process, and the end of that.
+    pub catch_up_time: machine::Duration,
+    pub catches_up_until: Instant,
     /// Whether all request handlers are blocked.
     pub has_no_free_handler: bool,
     pub is_stopping: bool,
@@ -63,6 +66,8 @@ impl ObservedBroker {
             incarnation: 0,
             is_alive: false,
             is_serving: false,
+            catch_up_time: machine::Duration::ZERO,
+            catches_up_until: Instant::ZERO,
             has_no_free_handler: false,
             is_stopping: false,
             startup_failure: None,

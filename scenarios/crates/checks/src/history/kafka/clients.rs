@@ -51,6 +51,8 @@ pub struct ObservedKafkaClient {
     pub metadata_age_max: Duration,
     /// Whether it has a `group.instance.id`.
     pub is_static: bool,
+    /// KIP-848
+    pub has_consumer_protocol: bool,
     /// The brokers in its last metadata.
     pub known_brokers: Option<Arc<[BrokerId]>>,
     /// The generation of its last assignment.
@@ -215,6 +217,9 @@ impl ObservedKafkaClient {
             group: group.map(|it| it.id.clone()),
             session_timeout: group.map(|it| it.session_timeout).unwrap_or_default(),
             is_static: group.is_some_and(|it| it.instance_id.is_some()),
+            has_consumer_protocol: group.is_some_and(|it| {
+                matches!(it.protocol, kafka_client::GroupProtocol::Consumer { .. })
+            }),
             protocol: group.map(|it| it.protocol.clone()).unwrap_or_default(),
             poll_interval_max: group.map(|it| it.poll_interval_max).unwrap_or_default(),
             poll_timer_expired_at: None,

@@ -55,6 +55,17 @@ impl KafkaState {
         }
     }
 
+    pub(super) fn keep_only_losses(&mut self) {
+        self.changes.retain(|change| {
+            matches!(
+                change,
+                StateChange::RecordsLost { .. }
+                    | StateChange::TopicRemoved(_)
+                    | StateChange::RecordCommitted(..)
+            )
+        });
+    }
+
     pub(super) fn registrations_changed(&mut self) {
         let rack = |id: &BrokerId| self.racks.get(id).cloned().flatten();
         let now = self.registered_brokers.iter().map(|id| (*id, rack(id))).collect();
@@ -101,6 +112,12 @@ impl KafkaState {
         known.exists = false;
         known.deletions += 1;
         known.deleted_at = Some(self.now);
+        if let Some(migration) = &mut self.migration
+            && migration.is_claimed
+            && !migration.zk_brokers.is_empty()
+        {
+            migration.hybrid_deletions.insert(topic.into());
+        }
         known.deleted_assignment = known.assignment.clone();
         for number in std::mem::take(&mut known.assignment).keys() {
             let key = self.key_or_insert(&TopicPartition::new(topic, *number));

@@ -8,7 +8,7 @@ use broker::event::{Reassignment, RecoveredLog};
 use broker::zk::znode::TopicPartitionState;
 use kafka_wire::id::{BrokerId, ControllerEpoch, Offset, TopicPartition, Uuid};
 use kraft::controller::ControllerEvent;
-use kraft::metadata::{MetadataDelta, MetadataRecord, PartitionRegistration};
+use kraft::metadata::{MetadataDelta, MetadataRecord, PartitionRegistration, ZkMigrationState};
 use kraft::raft::Batch;
 use sim::world::NodeId;
 
@@ -74,7 +74,12 @@ impl KafkaState {
     /// Applies batches of the metadata log at the moment in which they are committed.
     pub(in crate::history) fn metadata_committed(&mut self, batches: &[Batch]) {
         for batch in batches {
-            self.controller_epoch = Some(ControllerEpoch(batch.epoch.0));
+            if self.metadata_owner() == MetadataOwner::KRaft {
+                self.controller_epoch = Some(ControllerEpoch(batch.epoch.0));
+            }
+            if let Some(migration) = &mut self.migration {
+                migration.batch_committed(batch.last_offset, self.now);
+            }
             let mut delta = MetadataDelta::default();
             for (offset, value) in (batch.base_offset.0..).zip(&batch.records) {
                 match MetadataRecord::decode(value) {
@@ -85,13 +90,58 @@ impl KafkaState {
                             self.apply_delta(&std::mem::take(&mut delta), Offset(offset));
                         }
                         self.metadata.replay(&record, &mut delta);
+                        if let Some(migration) = &mut self.migration {
+                            migration.last_change = Offset(offset);
+                        }
+                        let ends_transaction = matches!(record, MetadataRecord::EndTransaction(_));
                         self.changes
                             .push(StateChange::RecordCommitted(Offset(offset), record.into()));
+                        // The first decisions after a copy can be in its last batch.
+                        if ends_transaction && self.migration.is_some() {
+                            self.apply_delta(&std::mem::take(&mut delta), Offset(offset));
+                            self.maybe_hand_to_kraft();
+                        }
                     }
                 }
             }
             self.apply_delta(&delta, batch.last_offset);
+            self.maybe_hand_to_kraft();
         }
+    }
+
+    /// The change of the source is no decision of a controller, so checks see only what it costs.
+    pub(super) fn maybe_hand_to_kraft(&mut self) {
+        let has_copy = matches!(
+            self.metadata.zk_migration_state,
+            ZkMigrationState::Migration | ZkMigrationState::PostMigration
+        );
+        if !has_copy
+            || !self.migration.as_ref().is_some_and(|it| it.is_claimed)
+            || self.metadata_owner() == MetadataOwner::KRaft
+        {
+            return;
+        }
+        if let Some(migration) = &mut self.migration {
+            migration.copy_difference = migration.difference(&self.metadata);
+        }
+        self.hand_metadata_to(MetadataOwner::KRaft);
+        self.topics_to_be_deleted.clear();
+        self.registered_brokers.clear();
+        let image = &self.metadata;
+        let gone =
+            self.topics.iter().filter(|(name, it)| it.exists && !image.topics.contains_key(*name));
+        let delta = MetadataDelta {
+            deleted_topics: gone.map(|(name, _)| (name.clone(), Default::default())).collect(),
+            partitions: image
+                .partitions()
+                .map(|(topic, it)| TopicPartition::new(topic.clone(), it.partition_id))
+                .collect(),
+            brokers: image.brokers.keys().copied().collect(),
+            ..MetadataDelta::default()
+        };
+        self.apply_delta(&delta, Offset::ZERO);
+        self.keep_only_losses();
+        self.changes.push(StateChange::OwnerChanged);
     }
 
     fn changes_again(&self, record: &MetadataRecord, delta: &MetadataDelta) -> bool {
@@ -111,16 +161,15 @@ impl KafkaState {
     /// Committed records were lost, and these batches are now the whole log. The step back is not
     /// a decision of a controller, so checks only see the records and topics that it costs.
     pub(in crate::history) fn metadata_rewritten(&mut self, batches: &[Batch]) {
-        self.may_have_lost_metadata = true;
+        let is_owner = self.metadata_owner() == MetadataOwner::KRaft;
+        self.may_have_lost_metadata |= is_owner;
         let values: Vec<_> = batches.iter().flat_map(|batch| &batch.records).cloned().collect();
         let mut delta = MetadataDelta::default();
-        if self.metadata.load_snapshot(&values, &mut delta).is_ok() {
+        if self.metadata.load_snapshot(&values, &mut delta).is_ok() && is_owner {
             self.controller_epoch = batches.last().map(|last| ControllerEpoch(last.epoch.0));
             self.registered_brokers.clear();
             self.apply_delta(&delta, Offset::ZERO);
-            self.changes.retain(|change| {
-                matches!(change, StateChange::RecordsLost { .. } | StateChange::TopicRemoved(_))
-            });
+            self.keep_only_losses();
         }
     }
 

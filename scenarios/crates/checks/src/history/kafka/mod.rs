@@ -19,6 +19,7 @@ mod cluster_limits;
 mod groups;
 mod metadata;
 mod metadata_log;
+mod migration;
 mod partition;
 mod queries;
 mod readers;
@@ -33,7 +34,9 @@ use broker::event::{BrokerEvent, RecoveredLog};
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_client::{ClientConfig, ClientKind, Command};
 
-use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid};
+use kafka_wire::id::{
+    BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid,
+};
 use kafka_wire::partition_map::PartitionMap;
 use kraft::metadata::MetadataImage;
 use machine::{Instant, SortedMap, SortedSet};
@@ -49,6 +52,7 @@ pub use clients::{ClientRecordCounts, ObservedKafkaClient, PendingBatch};
 pub use cluster_limits::ClusterLimits;
 pub use metadata::{MetadataOwner, ObservedTopic};
 pub use metadata_log::ObservedController;
+pub use migration::ObservedMigration;
 use partition::LostBatch;
 pub use partition::{ObservedPartition, ObservedReplica, ReplicaRole};
 pub use queries::{PartitionSummary, TopicSummary};
@@ -108,6 +112,8 @@ pub struct KafkaState {
     pub controllers: Vec<ObservedController>,
     /// The result of all committed metadata records.
     pub metadata: MetadataImage,
+    /// `None` unless the cluster has both ZooKeeper and controllers.
+    pub migration: Option<Box<ObservedMigration>>,
     /// Replicas of topics that were deleted on KRaft, each with the partition that has taken it.
     pub retired_replicas: SortedMap<(BrokerKey, PartitionKey), PartitionKey>,
     /// The partitions of those topics, by topic id and number.
@@ -266,6 +272,11 @@ impl KafkaState {
     pub(super) fn disk_damaged(&mut self, node: NodeId, how: DiskDamage, path: &str) {
         let NodeRole::Broker(key) = self.role_of(node) else { return };
         self.brokers[key.index()].disk_damaged(how);
+        if let Some(migration) = &mut self.migration
+            && how == DiskDamage::Wiped
+        {
+            migration.formatted_brokers.remove(&node);
+        }
         if self.real_logs.is_some() {
             self.real_disk_wiped(key);
         }
@@ -435,6 +446,7 @@ impl KafkaState {
             }
             BrokerEvent::Serving => {
                 broker.is_serving = true;
+                broker.catches_up_until = now + broker.catch_up_time;
                 broker.startup_failure = None;
                 broker.has_met_former_session = false;
                 self.changes.push(StateChange::BeganServing(by));
@@ -474,7 +486,12 @@ impl KafkaState {
                     from: *controller,
                     epoch: *controller_epoch,
                     previous_epoch: broker.last_controller_epoch,
-                    broker_epoch: *broker_epoch,
+                    // That of a KRaft controller is of a second registration.
+                    broker_epoch: if self.controllers.iter().any(|it| it.id == *controller) {
+                        BrokerEpoch::UNKNOWN
+                    } else {
+                        *broker_epoch
+                    },
                     api,
                 };
                 if request.epoch > broker.last_controller_epoch {

@@ -125,7 +125,10 @@ impl KafkaState {
     }
 
     pub fn controller_node(&self) -> Option<NodeId> {
-        self.active_controller().map(|it| it.node).or_else(|| self.node_of(self.controller()?))
+        match self.metadata_owner() {
+            MetadataOwner::ZooKeeper => self.node_of(self.controller()?),
+            MetadataOwner::KRaft => Some(self.active_controller()?.node),
+        }
     }
 
     /// The KRaft controller of the latest epoch that has committed records, while it is active.

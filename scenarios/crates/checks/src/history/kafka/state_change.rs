@@ -264,6 +264,8 @@ pub enum StateChange {
     // `/admin/delete_topics/T` was deleted.
     TopicDeletionCompleted(Arc<str>),
     ControllerChanged(ControllerChange),
+    // The other of the two owns the metadata now.
+    OwnerChanged,
 }
 
 pub type PartitionOffsets = Arc<[(TopicPartition, Offset)]>;

@@ -8,7 +8,7 @@ use broker::zk::znode::{self, BrokerInfo, TopicPartitionState};
 use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
 use machine::SortedMap;
 use zookeeper::id::SessionId;
-use zookeeper::txn::{Txn, TxnLogEntry};
+use zookeeper::txn::{EphemeralType, Txn, TxnLogEntry};
 
 use super::{ControllerChange, KafkaState, MetadataOwner, ObservedTopic, StateChange};
 
@@ -23,6 +23,13 @@ pub(super) struct EphemeralZnodes {
 
 impl KafkaState {
     pub(in crate::history) fn apply_committed(&mut self, record: &TxnLogEntry) {
+        if self.migration.is_some() {
+            self.mirror_txn(record.header.session, &record.txn);
+            self.maybe_hand_to_kraft();
+            if self.maybe_hand_to_zookeeper() {
+                return;
+            }
+        }
         if self.metadata_owner() != MetadataOwner::ZooKeeper {
             return;
         }
@@ -31,6 +38,89 @@ impl KafkaState {
         if controller.elected.is_some() || controller.epoch.is_some() {
             self.changes.push(StateChange::ControllerChanged(controller));
         }
+    }
+
+    /// In a migration, the znodes are also followed while KRaft owns the metadata.
+    fn mirror_txn(&mut self, session: SessionId, txn: &Txn) {
+        let is_behind_kraft = self.metadata_owner() == MetadataOwner::KRaft;
+        let Some(migration) = &mut self.migration else { return };
+        match txn {
+            Txn::Create { path, data, .. } | Txn::SetData { path, data, .. } => {
+                let Some(path) = path.strip_prefix(&self.chroot) else { return };
+                let data = data.clone().unwrap_or_default();
+                match KafkaZnode::from_path(path, "") {
+                    Some(KafkaZnode::Broker(id)) => _ = self.ephemerals.brokers.insert(id, session),
+                    Some(KafkaZnode::Controller) => {
+                        if let Txn::Create { ephemeral, .. } = txn {
+                            migration.is_controller_ephemeral = *ephemeral != EphemeralType::Void;
+                        }
+                        self.ephemerals.controller =
+                            znode::controller_from_json(&data).map(|id| (id, session))
+                    }
+                    _ => {}
+                }
+                migration.znode_written(path, data);
+            }
+            Txn::Delete { path } => {
+                _ = migration.znodes.remove(path.strip_prefix(&self.chroot).unwrap_or_default())
+            }
+            Txn::CloseSession if is_behind_kraft => {
+                self.ephemerals.brokers.retain(|_, owner| *owner != session)
+            }
+            Txn::Multi(parts) if !parts.iter().any(|part| matches!(part, Txn::Error { .. })) => {
+                parts.iter().for_each(|part| self.mirror_txn(session, part))
+            }
+            _ => {}
+        }
+    }
+
+    /// A rollback: a broker has taken `/controller` from KRaft. Returns whether it is one.
+    fn maybe_hand_to_zookeeper(&mut self) -> bool {
+        let is_behind_kraft = self.metadata_owner() == MetadataOwner::KRaft;
+        let Some(migration) =
+            self.migration.as_mut().filter(|it| is_behind_kraft && !it.is_claimed)
+        else {
+            return false;
+        };
+        migration.brokers_of_rollback = migration.zk_brokers.clone();
+        let znodes = migration.znodes.clone();
+        self.controller_epoch = migration.zk_epoch();
+        for (topic, partition) in self.metadata.partitions() {
+            let name = TopicPartition::new(topic.clone(), partition.partition_id);
+            if znodes
+                .get(&znode::state_path(&name))
+                .is_some_and(|(_, version)| *version != partition.partition_epoch)
+            {
+                migration.jumped_partitions.insert(name);
+            }
+        }
+        self.hand_metadata_to(MetadataOwner::ZooKeeper);
+        self.registered_brokers = self.ephemerals.brokers.keys().copied().collect();
+        self.registrations_changed();
+        for name in self.metadata.topics.keys().cloned().collect::<Vec<_>>() {
+            if !znodes.contains_key(&znode::topic_path(&name)) {
+                self.topic_removed(&name);
+            }
+        }
+        for (path, (data, _)) in &znodes {
+            if let Some(
+                znode @ (KafkaZnode::Topic(_)
+                | KafkaZnode::PartitionState(..)
+                | KafkaZnode::Config(_)),
+            ) = KafkaZnode::from_path(path, "")
+            {
+                self.znode_written(
+                    znode,
+                    data,
+                    SessionId::NONE,
+                    false,
+                    &mut ControllerChange::default(),
+                );
+            }
+        }
+        self.keep_only_losses();
+        self.changes.push(StateChange::OwnerChanged);
+        true
     }
 
     /// ZooKeeper has lost its data, and has now only these transactions. The step back is not a
@@ -52,9 +142,7 @@ impl KafkaState {
             self.topics.insert(name, ObservedTopic::default());
         }
         records.for_each(|record| self.apply_committed(record));
-        self.changes.retain(|change| {
-            matches!(change, StateChange::RecordsLost { .. } | StateChange::TopicRemoved(_))
-        });
+        self.keep_only_losses();
     }
 
     fn apply_txn(&mut self, record: &TxnLogEntry, txn: &Txn, controller: &mut ControllerChange) {

@@ -51,11 +51,17 @@ pub(super) fn find_namespaces(
     names: &NameResolver<'_>,
 ) -> (Vec<Namespace>, Vec<Vec<String>>) {
     let mut namespaces = Vec::new();
-    for (broker, quorum) in brokers.iter().zip(find_quorums(brokers, names)) {
-        if quorum.is_some() {
+    let quorums = find_quorums(brokers, names);
+    for (broker, &quorum) in brokers.iter().zip(&quorums) {
+        // The quorum of a migration belongs to the cluster in its ZooKeeper.
+        let migrating = brokers.iter().zip(&quorums).find(|(one, number)| {
+            **number == quorum && one.broker.is_controller() && one.broker.has_migration_flag()
+        });
+        if quorum.is_some() && migrating.is_none() {
             namespaces.push(Namespace { quorum, ..Namespace::default() });
             continue;
         }
+        let broker = migrating.map_or(broker, |(controller, _)| controller);
         let (list, chroot) = split_chroot(broker.setting("zookeeper.connect").unwrap_or_default());
         let endpoint = |(name, port): (&str, &str)| {
             let place = names.destination_from(&broker.broker.host, name, port.parse().ok()?);
@@ -63,7 +69,7 @@ pub(super) fn find_namespaces(
         };
         let ensembles = server_addresses(list).filter_map(endpoint).map(|one| one.ensemble);
         let chroot = chroot.trim_end_matches('/').to_owned();
-        namespaces.push(Namespace { chroot, ensembles: ensembles.collect(), quorum });
+        namespaces.push(Namespace { chroot, ensembles: ensembles.collect(), quorum: None });
     }
     let clusters = check_one_cluster(importer, brokers, &namespaces, endpoints);
     for (broker, namespace) in brokers.iter().zip(&namespaces) {

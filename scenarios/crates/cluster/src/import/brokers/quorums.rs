@@ -37,7 +37,8 @@ pub(super) fn check_quorums(
         if formats.iter().any(|(name, _)| name == first.name()) {
             continue;
         }
-        let nodes = all.nodes().filter(|one| one.namespace == first.namespace).collect();
+        let nodes =
+            all.nodes().filter(|one| one.is_kraft() && one.namespace == first.namespace).collect();
         let cluster = KRaftCluster { nodes, all, imported };
         cluster.check_cluster_ids(importer);
         cluster.check_voters(importer);

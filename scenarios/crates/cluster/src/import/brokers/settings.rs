@@ -57,7 +57,11 @@ fn check_keys(importer: &mut Importer<'_>, one: &ImportedBroker) {
             let message = format!("duplicate key `{key}`: the last one counts");
             importer.report(Warning, "Y04", location, one.name(), message, "keep one of them");
         }
-        if key == "zookeeper.connect" && one.broker.is_kraft() && !property.value.is_empty() {
+        if key == "zookeeper.connect"
+            && one.broker.is_kraft()
+            && !one.broker.has_migration_flag()
+            && !property.value.is_empty()
+        {
             let message = "with `process.roles`, its metadata is not in ZooKeeper";
             importer.remark(Information, "F04", location, one.name(), message);
         }

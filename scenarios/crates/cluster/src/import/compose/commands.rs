@@ -350,6 +350,7 @@ fn read_created_topic(
     let config = options.map(|words| (words[1].clone(), words[2].clone())).collect();
     let name = name.clone();
     let assignment = SortedMap::new();
-    let topic = Topic { name, partitions, replication_factor, assignment, config };
+    let sizes = SortedMap::new();
+    let topic = Topic { name, partitions, replication_factor, assignment, sizes, config };
     importer.created_topics.push(Located { value: topic, span: span.clone() });
 }

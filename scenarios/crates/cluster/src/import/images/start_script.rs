@@ -345,7 +345,8 @@ impl<'r, 'a> StartScript<'r, 'a> {
             let policy = policy.map(|policy| ("cleanup.policy".to_owned(), policy.to_owned()));
             let assignment = SortedMap::new();
             let config = policy.into_iter().collect();
-            let topic = Topic { name, partitions, replication_factor, assignment, config };
+            let sizes = SortedMap::new();
+            let topic = Topic { name, partitions, replication_factor, assignment, sizes, config };
             let span = variable.span.clone();
             let required_port = port.to_owned();
             let needs_zookeeper = self.service.image.vendor == Vendor::Wurstmeister;

@@ -14,8 +14,6 @@ mod tally;
 mod tests;
 
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
 
 use cluster::{Cluster, PartitionState, Topic};
 use kafka_wire::id::TopicPartition;
@@ -33,6 +31,7 @@ use super::experiment::{choose_topics, is_state_reproducible};
 use super::question::{COPYING_TIME, FailureMode, Question, acks_name};
 use super::source::SourceCluster;
 use crate::ScenarioError;
+use crate::parallel::in_parallel;
 use kinds::{LossKind, NodeKinds, PartitionKind, Partitions};
 use losses::{Loss, LossSet, Units};
 use reduced::{ChosenNodes, Outcome, Outcomes, ReducedRun};
@@ -247,6 +246,12 @@ impl<'a> Surveyor<'a> {
         mut sets: Vec<LossSet>,
     ) -> Result<Survey, ScenarioError> {
         let cluster = &source.cluster;
+        if cluster.is_migrating() {
+            let message = "there is no table of losses for a cluster in the middle of a migration";
+            let help =
+                "`plan migrate` has one for each step; or name nodes with --lose, and a --topic";
+            return Err(ScenarioError::new("", message, help));
+        }
         let (topics, assumed) = self.topics(cluster)?;
         let nodes = NodeKinds::new(cluster);
         if self.nodes.replace(nodes.clone()).as_ref() != Some(&nodes) {
@@ -534,35 +539,6 @@ fn batches(kinds: SortedSet<&PartitionKind>) -> Vec<Vec<PartitionKind>> {
         }
     }
     batches
-}
-
-/// The results of all jobs, in their order.
-fn in_parallel<J: Sync, T: Send>(
-    jobs: &[J],
-    on_progress: Progress<'_>,
-    run: impl Fn(&J) -> T + Sync,
-) -> Vec<T> {
-    let next = AtomicUsize::new(0);
-    let done = AtomicUsize::new(0);
-    let work = || {
-        let mut results = Vec::new();
-        loop {
-            let index = next.fetch_add(1, Ordering::Relaxed);
-            let Some(job) = jobs.get(index) else { return results };
-            results.push((index, run(job)));
-            on_progress(done.fetch_add(1, Ordering::Relaxed) + 1, jobs.len());
-        }
-    };
-    let cores = thread::available_parallelism().map_or(1, usize::from);
-    // This thread works too: a browser has no others.
-    let mut results: Vec<(usize, T)> = thread::scope(|scope| {
-        let others: Vec<_> = (1..cores).map(|_| scope.spawn(work)).collect();
-        let own = work();
-        let others = others.into_iter().flat_map(|it| it.join().expect("a run does not panic"));
-        others.chain(own).collect()
-    });
-    results.sort_by_key(|(index, _)| *index);
-    results.into_iter().map(|(_, result)| result).collect()
 }
 
 fn survey_nodes(cluster: &Cluster) -> Vec<SurveyNode> {

@@ -432,6 +432,7 @@ fn add_partition(
             partitions: 0,
             replication_factor: replicas.len() as i16,
             assignment: SortedMap::new(),
+            sizes: SortedMap::new(),
             config: config.iter().cloned().collect(),
         });
     }

@@ -9,16 +9,18 @@
 use kafka_wire::id::{BrokerEpoch, Offset, Uuid};
 use kafka_wire::messages as m;
 use kafka_wire::{Request, Response, error};
+use kraft::controller::METADATA_VERSION;
 use m::broker_registration_request::{Feature, Listener};
 use machine::{Duration, Instant};
 
-use crate::config::KafkaConfig;
-use crate::control_plane::node_to_controller_channel_manager::{
+use super::node_to_controller_channel_manager::{
     ControllerNodeProvider, NodeToControllerChannelManager,
 };
+use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
 use crate::kafka_broker::KafkaBroker;
 use crate::mechanism::HeartbeatRetry;
+use crate::migration_event::MigrationEvent;
 
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
 /// The pause after the first response in a controlled shutdown.
@@ -38,6 +40,7 @@ pub enum BrokerState {
 pub struct BrokerLifecycleManager {
     pub channel: NodeToControllerChannelManager,
     state: BrokerState,
+    epoch: BrokerEpoch,
     /// `None` once it is accepted.
     registration: Option<m::BrokerRegistrationRequest>,
     is_ready_to_unfence: bool,
@@ -64,15 +67,25 @@ impl BrokerLifecycleManager {
                 .with_host(at.host.clone().into())
                 .with_port(at.port)
         });
-        let features =
-            kraft::controller::supported_features(config.release).into_iter().map(|it| {
-                Feature::default()
-                    .with_name(it.name.into())
-                    .with_min_supported_version(it.min_supported_version)
-                    .with_max_supported_version(it.max_supported_version)
-            });
+        let is_zk_broker = config.roles.is_none();
+        let mut features = kraft::controller::supported_features(config.release);
+        if let Some(migration) = config.migration
+            && is_zk_broker
+        {
+            for feature in features.iter_mut().filter(|it| it.name == METADATA_VERSION) {
+                feature.min_supported_version = migration.metadata_version;
+                feature.max_supported_version = migration.metadata_version;
+            }
+        }
+        let features = features.into_iter().map(|it| {
+            Feature::default()
+                .with_name(it.name.into())
+                .with_min_supported_version(it.min_supported_version)
+                .with_max_supported_version(it.max_supported_version)
+        });
         let registration = m::BrokerRegistrationRequest::default()
             .with_broker_id(config.id)
+            .with_is_migrating_zk_broker(is_zk_broker)
             .with_cluster_id(broker.metadata_cache.cluster_id.clone().into())
             .with_incarnation_id(Uuid::random(cx.rng("incarnation")))
             .with_listeners(listeners.collect())
@@ -87,12 +100,13 @@ impl BrokerLifecycleManager {
         Self {
             channel: NodeToControllerChannelManager::new(config, Some(timeout)),
             state: BrokerState::Starting,
+            epoch: BrokerEpoch::UNKNOWN,
             registration: Some(registration),
             is_ready_to_unfence: false,
             has_shutdown_response: false,
             failed_attempts: 0,
             next_communication: Some(cx.now()),
-            deadline: Some(cx.now() + config.initial_registration_timeout),
+            deadline: (!is_zk_broker).then(|| cx.now() + config.initial_registration_timeout),
         }
     }
 
@@ -141,7 +155,13 @@ impl BrokerLifecycleManager {
             Some(Response::BrokerRegistration(body)) if body.error_code == error::NONE => {
                 self.registration = None;
                 self.deadline = None;
-                broker.set_registered(BrokerEpoch(body.broker_epoch), cx);
+                self.epoch = BrokerEpoch(body.broker_epoch);
+                if broker.config.roles.is_some() {
+                    broker.set_registered(self.epoch, cx);
+                } else {
+                    broker.replica_manager.set_migration_epoch(self.epoch);
+                    cx.emit(BrokerEvent::Migration(MigrationEvent::Registered(self.epoch)));
+                }
                 Ok(Duration::ZERO)
             }
             Some(Response::BrokerHeartbeat(body)) if body.error_code == error::NONE => Ok(self
@@ -170,7 +190,7 @@ impl BrokerLifecycleManager {
         }
         m::BrokerHeartbeatRequest::default()
             .with_broker_id(broker.config.id)
-            .with_broker_epoch(broker.epoch().0)
+            .with_broker_epoch(self.epoch.0)
             .with_current_metadata_offset(applied.0)
             .with_want_fence(!self.is_ready_to_unfence)
             .with_want_shut_down(self.state == BrokerState::PendingControlledShutdown)

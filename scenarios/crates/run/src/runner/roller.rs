@@ -1,0 +1,252 @@
+//! Carries out a `roll`. Like a real tool it only knows whether a process runs and answers its
+//! probe, and what an admin client is told.
+//!
+//! ```text
+//! ┌► AtGate ─► Stopping ─► Waiting ─┬─► done
+//! └────────── next node ────────────┴─► given up
+//! ```
+
+use std::collections::VecDeque;
+
+use kafka_client::{Command, RollCheck};
+use kafka_wire::id::BrokerId;
+use machine::{Duration, Instant};
+use scenario::action::ActionKind;
+use scenario::roll::{Gate, Roll, RollOrder};
+use sim::world::{Fault, NodeId};
+
+use crate::deploy::Deployment;
+
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The first back-off of Kubernetes.
+const CRASH_BACKOFF: Duration = Duration::from_secs(10);
+
+pub(super) enum RollAction {
+    Apply(ActionKind, NodeId),
+    Ask(Command),
+    /// What it is waiting for.
+    Blocked(String),
+    GivenUp(String),
+    Done,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RollerState {
+    AtGate,
+    Stopping { kill_at: Instant },
+    Wiped,
+    Waiting { deadline: Instant, last_alive: Instant },
+}
+
+enum GateStatus {
+    Open,
+    Closed(String),
+    Asks(Command),
+}
+
+pub(super) struct Roller {
+    roll: Roll,
+    /// The node of its admin client.
+    pub tool: NodeId,
+    all: Vec<NodeId>,
+    /// The first one is being restarted.
+    remaining: VecDeque<NodeId>,
+    state: RollerState,
+    next_look_at: Instant,
+    /// How many commands it has started in this look at a gate.
+    asked: usize,
+}
+
+impl Roller {
+    pub fn new(roll: Roll, tool: NodeId, mut all: Vec<NodeId>, deployment: &Deployment) -> Self {
+        match roll.order {
+            RollOrder::Listed => {}
+            RollOrder::Reverse => all.reverse(),
+            RollOrder::ControllerLast => all.sort_by_key(|node| {
+                (!is_voter(*node, deployment), passes_probe(*node, Gate::Ready, deployment))
+            }),
+        }
+        Self {
+            roll,
+            tool,
+            remaining: all.clone().into(),
+            all,
+            state: RollerState::AtGate,
+            next_look_at: Instant::ZERO,
+            asked: 0,
+        }
+    }
+
+    pub fn has_any_of(&self, nodes: &[NodeId]) -> bool {
+        self.all.iter().any(|node| nodes.contains(node))
+    }
+
+    pub fn is_stopping(&self, node: NodeId) -> bool {
+        self.remaining.front() == Some(&node) && matches!(self.state, RollerState::Stopping { .. })
+    }
+
+    pub fn poll(&mut self, now: Instant, deployment: &Deployment) -> Option<RollAction> {
+        let Some(&node) = self.remaining.front() else { return Some(RollAction::Done) };
+        let is_down = |node| deployment.world.would_change(&Fault::Restart { node });
+        let kind = match &mut self.state {
+            RollerState::Stopping { kill_at } if !is_down(node) => {
+                (*kill_at <= now).then_some(ActionKind::Kill)?
+            }
+            RollerState::Stopping { .. } if self.roll.wipes => {
+                self.state = RollerState::Wiped;
+                ActionKind::Wipe
+            }
+            RollerState::Stopping { .. } | RollerState::Wiped => {
+                self.next_look_at = now + self.roll.sleep;
+                let deadline =
+                    self.roll.timeout.map_or(Instant::NEVER, |it| self.next_look_at + it);
+                self.state = RollerState::Waiting { deadline, last_alive: now };
+                ActionKind::Restart
+            }
+            RollerState::Waiting { last_alive, .. }
+                if is_down(node)
+                    && self.roll.restarts_crashed
+                    && *last_alive + CRASH_BACKOFF <= now =>
+            {
+                *last_alive = now;
+                ActionKind::Restart
+            }
+            state => {
+                if let RollerState::Waiting { last_alive, .. } = state
+                    && !is_down(node)
+                {
+                    *last_alive = now;
+                }
+                let is_busy = now < self.next_look_at || !is_down(self.tool);
+                return if is_busy { None } else { self.look(node, now, deployment) };
+            }
+        };
+        Some(RollAction::Apply(kind, node))
+    }
+
+    fn look(&mut self, node: NodeId, now: Instant, deployment: &Deployment) -> Option<RollAction> {
+        let name = deployment.world.name_of(node);
+        let obstacle = match self.gate_status(node, deployment) {
+            GateStatus::Open => None,
+            GateStatus::Closed(obstacle) => Some(obstacle),
+            GateStatus::Asks(command) => {
+                self.asked += 1;
+                return Some(RollAction::Ask(command));
+            }
+        };
+        self.asked = 0;
+        if obstacle.is_some() {
+            self.next_look_at = now + self.roll.interval;
+        }
+        match (self.state, obstacle) {
+            (RollerState::AtGate, None) => {
+                let of_container = deployment.containers.get(&node).map(|it| it.stop_grace_period);
+                let grace_period = self
+                    .roll
+                    .grace_period
+                    .or(of_container)
+                    .unwrap_or(self.roll.default_grace_period);
+                self.state = RollerState::Stopping { kill_at: now + grace_period };
+                Some(RollAction::Apply(ActionKind::Stop, node))
+            }
+            (RollerState::AtGate, Some(why)) => {
+                let round = self.round_size(deployment);
+                self.remaining.make_contiguous()[..round].rotate_left(1);
+                Some(RollAction::Blocked(format!("waits at its gate: {why}")))
+            }
+            (RollerState::Waiting { deadline, .. }, Some(why)) if now < deadline => {
+                Some(RollAction::Blocked(format!("waits after {name}: {why}")))
+            }
+            (_, Some(why)) if !self.roll.ignores_errors => {
+                Some(RollAction::GivenUp(format!("gives up after {name}: {why}")))
+            }
+            _ => {
+                self.remaining.pop_front();
+                self.state = RollerState::AtGate;
+                None
+            }
+        }
+    }
+
+    /// How many of the remaining nodes it can choose from.
+    fn round_size(&self, deployment: &Deployment) -> usize {
+        let voters = self.remaining.iter().filter(|node| is_voter(**node, deployment)).count();
+        match (self.roll.order, voters) {
+            (RollOrder::ControllerLast, 0) => self.remaining.len(),
+            (RollOrder::ControllerLast, _) => voters,
+            _ => 1,
+        }
+    }
+
+    fn gate_status(&self, node: NodeId, deployment: &Deployment) -> GateStatus {
+        let is_before = self.state == RollerState::AtGate;
+        let gate = if is_before { self.roll.gate } else { self.roll.wait_for };
+        // Stopping a node that does not work takes nothing away.
+        if gate == Gate::Nothing || is_before && !passes_probe(node, Gate::Port, deployment) {
+            return GateStatus::Open;
+        }
+        let probes_all = is_before && !matches!(gate, Gate::MinIsr | Gate::Replicated);
+        let probed = if probes_all { &self.all[..] } else { &[node] };
+        if let Some(other) = probed.iter().find(|it| !passes_probe(**it, gate, deployment)) {
+            let name = deployment.world.name_of(*other);
+            let failure = deployment
+                .history
+                .kafka
+                .broker_on(*other)
+                .and_then(|it| it.startup_failure.as_deref());
+            return GateStatus::Closed(
+                match failure.or(deployment
+                    .world
+                    .exit_of(*other)
+                    .filter(|it| it.0 != 0)
+                    .map(|it| it.1))
+                {
+                    Some(why) => format!("{name} does not start: {why}"),
+                    None => format!("{name} is not ready"),
+                },
+            );
+        }
+        if self.asked > 0
+            && let Some(error) = deployment.admin_error(self.tool)
+        {
+            let cause = error.rsplit("Exception: ").next().unwrap_or(&error);
+            return GateStatus::Closed(cause.to_owned());
+        }
+        let mut commands = self.commands(node, gate, deployment).into_iter();
+        commands.nth(self.asked).map_or(GateStatus::Open, GateStatus::Asks)
+    }
+
+    fn commands(&self, node: NodeId, gate: Gate, deployment: &Deployment) -> Vec<Command> {
+        let mut commands = Vec::new();
+        let Some(files) = deployment.files_of(node) else { return commands };
+        let check = RollCheck {
+            node: BrokerId(files.id().unwrap_or(-1)),
+            needs_all: gate != Gate::MinIsr,
+            defers_controller: self.state == RollerState::AtGate && self.round_size(deployment) > 1,
+        };
+        if files.is_controller() && matches!(gate, Gate::MinIsr | Gate::InSync) {
+            commands.push(Command::CheckQuorum(check));
+        }
+        if files.is_broker() && !matches!(gate, Gate::Port | Gate::Ready) {
+            let defers_controller = check.defers_controller && !files.is_kraft();
+            commands.push(Command::CheckPartitions(RollCheck { defers_controller, ..check }));
+        }
+        commands
+    }
+}
+
+fn is_voter(node: NodeId, deployment: &Deployment) -> bool {
+    deployment.files_of(node).is_none_or(cluster::Broker::is_controller)
+}
+
+fn passes_probe(node: NodeId, gate: Gate, deployment: &Deployment) -> bool {
+    let Deployment { history, world, .. } = deployment;
+    let controller = history.raft.replica(node).filter(|it| it.config.is_controller);
+    let answers = match (history.kafka.broker_on(node), controller) {
+        (Some(broker), None) => broker.is_serving,
+        (Some(broker), _) if gate != Gate::Port => broker.is_serving,
+        (_, Some(controller)) => controller.state.is_some(),
+        (None, None) => history.servers.get(&node).is_none_or(|server| server.is_serving()),
+    };
+    answers && world.is_up(node)
+}

@@ -1,0 +1,48 @@
+//! A disk that answers late. It works in rounds: the first call begins one, later calls join it,
+//! and at its end all of them are repeated and succeed. So a request that needs several calls waits
+//! once.
+
+use machine::{DiskAccess, Duration};
+
+pub(super) struct SlowDisk {
+    reads: bool,
+    writes: bool,
+    latency: Duration,
+    round_ends_at: Option<u64>,
+    /// Calls succeed at this time: that of the first one after the last round.
+    answers_at: Option<u64>,
+}
+
+impl SlowDisk {
+    pub fn new(reads: bool, writes: bool, latency: Duration) -> Self {
+        Self { reads, writes, latency, round_ends_at: None, answers_at: None }
+    }
+
+    pub fn settings(&self) -> (bool, bool, Duration) {
+        (self.reads, self.writes, self.latency)
+    }
+
+    /// In µs.
+    pub fn latency_of(&self, access: DiskAccess) -> u64 {
+        let is_slow = match access {
+            DiskAccess::Read => self.reads,
+            DiskAccess::Write => self.writes,
+        };
+        if is_slow { self.latency.as_micros() } else { 0 }
+    }
+
+    /// When a call has to be repeated; `None` if it succeeds now.
+    pub fn blocked_until(&mut self, access: DiskAccess, now: u64) -> Option<u64> {
+        let latency = self.latency_of(access);
+        if latency == 0 {
+            return None;
+        }
+        if self.round_ends_at.take_if(|at| *at <= now).is_some() {
+            self.answers_at = Some(now);
+        }
+        if self.answers_at == Some(now) {
+            return None;
+        }
+        Some(*self.round_ends_at.get_or_insert(now + latency))
+    }
+}

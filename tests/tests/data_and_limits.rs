@@ -1,0 +1,77 @@
+//! Old data takes the time that its size and the narrowest limit imply, and trips no check.
+
+use rehearsal::Verdict;
+use tests::{problems, run_source, seeds_or};
+
+const IN_SYNC: &str = "isr(t-0).size = 2";
+const MOVED: &str = "not kafka-2 is replicas(t-0)";
+
+/// With a partition of 600 MB on brokers 1 and 2, the condition is false from 40 s until `from_s`,
+/// and true at `to_s`.
+fn assert_becomes_true(cluster: &str, steps: &str, condition: &str, from_s: u64, to_s: u64) {
+    for quorum in ["zookeeper", "controllers"] {
+        let source = format!(
+            "name = 'limits'
+            duration = '{to_s}s'
+            [cluster]
+            {quorum} = 1
+            brokers = 4
+            kafka-version = '3.9'
+            topics = [{{ name = 't', replicas = [[1, 2]], size = '600MB' }}]
+            {cluster}
+            [[clients]]
+            id = 'shop'
+            produce = {{ topic = 't', rate = '1/s', acks = '1' }}
+            [timeline]
+            steps = [{steps}]
+            [expect]
+            never = [{{ condition = '{condition}', during = '40s..{from_s}s' }}]
+            finally = ['{condition}']"
+        );
+        for seed in seeds_or(1..=1) {
+            let run = run_source(&source, "limits", seed);
+            assert_eq!(run.verdict, Verdict::Pass, "{quorum}, seed {seed}: {}", problems(&run));
+        }
+    }
+}
+
+#[test]
+fn a_recovery_reads_one_segment_at_the_speed_of_the_disk() {
+    let cluster = "disk-speed = 3000000\nkafka-config = { 'log.segment.bytes' = 300000000 }";
+    let steps = "{ at = '10s', do = 'kill', nodes = 'kafka-2', for = '30s' }";
+    assert_becomes_true(cluster, steps, IN_SYNC, 140, 160);
+}
+
+#[test]
+fn a_clean_start_recovers_nothing() {
+    let steps = "{ at = '10s', do = 'stop', nodes = 'kafka-2', for = '30s' }";
+    assert_becomes_true("disk-speed = 3000000", steps, IN_SYNC, 41, 55);
+}
+
+#[test]
+fn a_wiped_replica_copies_everything_once() {
+    let steps = "{ at = '10s', do = 'wipe', nodes = 'kafka-2' },
+        { at = '40s', do = 'restart', nodes = 'kafka-2' },
+        { at = '110s', do = 'stop', nodes = 'kafka-2', for = '5s' }";
+    assert_becomes_true("disk-speed = 6000000", steps, IN_SYNC, 140, 170);
+}
+
+#[test]
+fn two_new_replicas_share_the_network_card_of_their_leader() {
+    let steps = "{ at = '10s', do = 'reassign-partitions', topic = 't', replicas = [[1, 3, 4]] }";
+    assert_becomes_true("host-speed = 20000000", steps, MOVED, 69, 75);
+}
+
+#[test]
+fn a_throttle_sets_the_pace_and_outlasts_an_early_verification() {
+    let steps = "{ at = '20s', do = 'reassign-partitions', topic = 't', verify = true },
+    { at = '10s', do = 'reassign-partitions', topic = 't', replicas = [[1, 3]], throttle = 6000000 }";
+    assert_becomes_true("", steps, MOVED, 100, 130);
+}
+
+#[test]
+fn a_follower_with_a_slow_disk_is_out_of_sync_until_the_repair() {
+    let cluster = "kafka-config = { 'replica.lag.time.max.ms' = 10000 }";
+    let steps = "{ at = '10s', do = 'slow-disk', nodes = 'kafka-2', latency = '5m', for = '90s' }";
+    assert_becomes_true(cluster, steps, IN_SYNC, 100, 105);
+}
