@@ -52,6 +52,8 @@ pub struct Cluster {
     /// is not part of the cluster`).
     pub not_deployed: Vec<String>,
     pub ignored_settings: Vec<IgnoredSetting>,
+    /// Every file on disk that the import read, including `.env` and mounted configuration files.
+    pub source_files: SortedSet<std::path::PathBuf>,
 }
 
 impl Cluster {

@@ -1,7 +1,7 @@
 //! The properties file that Kafka's tools take with `--command-config`.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +18,8 @@ pub struct ClientConfig {
     pub(crate) login: Option<Login>,
     /// `request.timeout.ms`
     pub(crate) timeout: Duration,
+    /// The key store and the trust store that the properties name.
+    pub store_files: Vec<PathBuf>,
 }
 
 #[derive(Clone)]
@@ -29,7 +31,7 @@ pub(crate) struct Login {
 
 impl Default for ClientConfig {
     fn default() -> Self {
-        Self { tls: None, login: None, timeout: Duration::from_secs(30) }
+        Self { tls: None, login: None, timeout: Duration::from_secs(30), store_files: Vec::new() }
     }
 }
 
@@ -56,7 +58,9 @@ impl ClientConfig {
             let help = "it is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
             return Err(Error::new(format!("`security.protocol` is `{protocol}`"), help));
         }
-        let mut config = Self::default();
+        let stores = ["ssl.keystore.location", "ssl.truststore.location"].into_iter();
+        let store_files = stores.filter_map(|key| settings.get(key)).map(PathBuf::from).collect();
+        let mut config = Self { store_files, ..Self::default() };
         if protocol.starts_with("SASL") {
             config.login = Some(Login::of(&settings)?);
         }

@@ -115,8 +115,10 @@ pub fn import_files_with(
     }
     // A file that others refer to must be a regular one: reading a pipe could take forever.
     let is_file = |path: &Path| path.metadata().is_ok_and(|data| data.is_file());
+    let source_files = std::cell::RefCell::new(files.to_vec());
     let find = |path: &str| {
         let path = Some(Path::new(path)).filter(|path| is_file(path))?;
+        source_files.borrow_mut().push(path.to_owned());
         read_limited(path).ok()
     };
     // Compose always knows the working directory.
@@ -125,7 +127,8 @@ pub fn import_files_with(
         let set = std::env::var(name).ok();
         set.or_else(|| (name == "PWD").then(working_directory).flatten())
     };
-    import_with(&sources, Surroundings { file: &find, variable: &variable }, options)
+    let cluster = import_with(&sources, Surroundings { file: &find, variable: &variable }, options);
+    Ok(Cluster { source_files: source_files.take().into_iter().collect(), ..cluster? })
 }
 
 /// Imports files from memory. No other files are read, and no variables of the shell.
