@@ -16,6 +16,7 @@ mod learn;
 mod library;
 mod load;
 mod manual;
+mod output;
 mod plan;
 mod run;
 mod schema;

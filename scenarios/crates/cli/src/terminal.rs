@@ -2,6 +2,7 @@
 
 use std::io::{ErrorKind, IsTerminal, Write};
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstream::{AutoStream, stream::RawStream};
 use clap::ColorChoice;
@@ -9,6 +10,8 @@ use reports::style::Style;
 
 /// Longer lines are hard to read, even on a wide terminal.
 const WIDTH_MAX: usize = 120;
+
+static IS_STDOUT_RESERVED: AtomicBool = AtomicBool::new(false);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
@@ -52,8 +55,18 @@ pub fn set_colour(choice: ColorChoice) {
     .write_global();
 }
 
+/// Keeps stdout for an output file: from now on, [`print`] writes to stderr.
+pub fn reserve_stdout() {
+    IS_STDOUT_RESERVED.store(true, Ordering::Relaxed);
+}
+
+fn is_stdout_reserved() -> bool {
+    IS_STDOUT_RESERVED.load(Ordering::Relaxed)
+}
+
+/// The style for [`print`].
 pub fn stdout_style() -> Style {
-    stream_style(&std::io::stdout())
+    if is_stdout_reserved() { stderr_style() } else { stream_style(&std::io::stdout()) }
 }
 
 pub fn is_stdout_terminal() -> bool {
@@ -73,17 +86,25 @@ fn stream_style(stream: &impl RawStream) -> Style {
     Style { colour, width: width.unwrap_or(Style::default().width).min(WIDTH_MAX) }
 }
 
-/// Writes to stdout. Returns `false` if the reader has closed the pipe. Any other error, such as a
-/// full disk, ends the process.
+/// Prints a result: to stdout, unless that is reserved. Returns `false` if the reader has closed
+/// the pipe. Any other error, such as a full disk, ends the process.
 pub fn print(text: &str) -> bool {
+    if is_stdout_reserved() {
+        print_to_stderr(text);
+        return true;
+    }
+    write_to_stdout(text.as_bytes()).unwrap_or_else(|error| {
+        print_error(&format!("cannot write the output: {error}"), None);
+        std::process::exit(Exit::Unusable as i32)
+    })
+}
+
+/// Returns `false` if the reader has closed the pipe.
+pub fn write_to_stdout(bytes: &[u8]) -> std::io::Result<bool> {
     let mut out = std::io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        Ok(()) => true,
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => false,
-        Err(error) => {
-            print_error(&format!("cannot write the output: {error}"), None);
-            std::process::exit(Exit::Unusable as i32)
-        }
+    match out.write_all(bytes).and_then(|()| out.flush()) {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
+        result => result.map(|()| true),
     }
 }
 

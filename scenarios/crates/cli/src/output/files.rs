@@ -1,0 +1,84 @@
+//! The file system operations behind outputs: identity, symbolic links and atomic replacement.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use tempfile::NamedTempFile;
+
+/// As in Linux.
+const SYMLINKS_MAX: usize = 40;
+
+/// Who may read a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// An existing file keeps its permissions, and a new one gets the default permissions.
+    Unchanged,
+    OwnerOnly,
+}
+
+/// Whether both paths lead to one regular file, through any symbolic or hard links.
+pub fn is_same_file(first: &Path, second: &Path) -> bool {
+    #[cfg(unix)]
+    let identity = |path: &Path| {
+        use std::os::unix::fs::MetadataExt;
+        path.metadata().ok().map(|metadata| (metadata.dev(), metadata.ino()))
+    };
+    #[cfg(not(unix))]
+    let identity = |path: &Path| path.canonicalize().ok();
+    first.is_file() && identity(first) == identity(second)
+}
+
+/// The absolute path without symbolic links. The file need not exist, but its directory must.
+pub fn resolve(path: &Path) -> io::Result<PathBuf> {
+    let mut path = std::path::absolute(path)?;
+    for _ in 0..SYMLINKS_MAX {
+        let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
+            return Err(io::ErrorKind::IsADirectory.into());
+        };
+        let directory = parent.canonicalize()?;
+        match path.read_link() {
+            Ok(target) => path = directory.join(target),
+            Err(_) => return Ok(directory.join(name)),
+        }
+    }
+    Err(io::Error::other("too many levels of symbolic links"))
+}
+
+/// Fails if [`replace`] would lack a permission. `path` is resolved.
+pub fn check_writable(path: &Path) -> io::Result<()> {
+    temporary_file_for(path, Access::OwnerOnly).map(drop)
+}
+
+/// Replaces or creates a file, so that readers see either the old content or all of `parts`.
+pub fn replace(path: &Path, parts: &[&[u8]], access: Access) -> io::Result<()> {
+    let path = resolve(path)?;
+    let mut file = temporary_file_for(&path, access)?;
+    if let (Access::Unchanged, Ok(metadata)) = (access, path.metadata()) {
+        fs::set_permissions(file.path(), metadata.permissions())?;
+    }
+    parts.iter().try_for_each(|part| file.write_all(part))?;
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    Ok(())
+}
+
+/// Writes in place, after any existing content.
+pub fn append(path: &Path, content: &[u8]) -> io::Result<()> {
+    File::options().create(true).append(true).open(path)?.write_all(content)
+}
+
+fn temporary_file_for(path: &Path, access: Access) -> io::Result<NamedTempFile> {
+    // A rename would ignore that the file is read-only.
+    if path.exists() {
+        File::options().append(true).open(path)?;
+    }
+    let mut builder = tempfile::Builder::new();
+    #[cfg(unix)]
+    if access == Access::Unchanged {
+        builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
+    }
+    let directory = path.parent().expect("a resolved path has a directory");
+    // The name of the temporary file in the original error would only confuse.
+    builder.prefix(".rehearsal-").tempfile_in(directory).map_err(|error| error.kind().into())
+}

@@ -1,0 +1,111 @@
+//! The kinds of output files, and how an earlier output of each kind is recognised.
+//!
+//! Most files end with a *stamp*, which has the kind and a checksum of all bytes before it. The
+//! stamp is last so that line numbers, `#!` and XML declarations stay in place.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use reports::survey::gate::Weakness;
+use witness::recording::Recording;
+
+/// SQLite's `application_id` of a sweep database.
+pub const DATABASE_ID: i32 = i32::from_be_bytes(*b"RHSL");
+/// Where the header of an SQLite file has the `application_id`.
+const DATABASE_ID_OFFSET: usize = 68;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Scenario,
+    RustTest,
+    Html,
+    JUnit,
+    Markdown,
+    Runbook,
+    Trace,
+    Snapshot,
+    Reassignment,
+    Script,
+    ManualPage,
+    ReadyFile,
+    // The following files are meant to be updated, so they are recognised by their format.
+    Baseline,
+    Recording,
+    Database,
+}
+
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Scenario => "scenario",
+            Self::RustTest => "Rust test",
+            Self::Html => "HTML report",
+            Self::JUnit => "JUnit report",
+            Self::Markdown => "Markdown report",
+            Self::Runbook => "runbook",
+            Self::Trace => "trace",
+            Self::Snapshot => "snapshot",
+            Self::Reassignment => "reassignment",
+            Self::Script => "script",
+            Self::ManualPage => "manual page",
+            Self::ReadyFile => "ready file",
+            Self::Baseline => "baseline",
+            Self::Recording => "recording",
+            Self::Database => "sweep database",
+        }
+    }
+
+    /// The stamp that follows `body`. Its length depends only on the kind.
+    fn stamp(self, body: &[u8]) -> String {
+        let checksum = xxhash_rust::xxh3::xxh3_64(body);
+        let text = format!("{} written by rehearsal, checksum {checksum:016x}", self.name());
+        match self {
+            Self::Scenario | Self::Snapshot | Self::Script | Self::ReadyFile => {
+                format!("# {text}\n")
+            }
+            Self::RustTest => format!("// {text}\n"),
+            Self::Html | Self::JUnit | Self::Markdown | Self::Runbook => {
+                format!("\n<!-- {text} -->\n")
+            }
+            Self::ManualPage => format!(".\\\" {text}\n"),
+            Self::Trace => format!("{{\"stamp\":\"{text}\"}}\n"),
+            // `kafka-reassign-partitions` looks up `version` and `partitions`, and no other key.
+            Self::Reassignment => format!(", \"stamp\": \"{text}\"}}\n"),
+            Self::Baseline | Self::Recording | Self::Database => String::new(),
+        }
+    }
+
+    /// The bytes of the file for `content`, as its body and its stamp.
+    pub(super) fn stamped(self, content: &[u8]) -> (&[u8], String) {
+        let body = match self {
+            Self::Reassignment => content.strip_suffix(b"}\n").expect("it is a JSON object"),
+            _ => content,
+        };
+        (body, self.stamp(body))
+    }
+
+    /// Whether `path` is an unedited output of this kind.
+    pub fn recognises(self, path: &Path) -> bool {
+        let length = if self == Self::Database { DATABASE_ID_OFFSET as u64 + 4 } else { u64::MAX };
+        let mut bytes = Vec::new();
+        if File::open(path).and_then(|file| file.take(length).read_to_end(&mut bytes)).is_err() {
+            return false;
+        }
+        match self {
+            Self::Baseline => serde_json::from_slice::<Vec<Weakness>>(&bytes).is_ok(),
+            Self::Recording => {
+                str::from_utf8(&bytes).is_ok_and(|text| Recording::parse_all(text).is_ok())
+            }
+            Self::Database => {
+                bytes.starts_with(b"SQLite format 3\0")
+                    && bytes.get(DATABASE_ID_OFFSET..) == Some(&DATABASE_ID.to_be_bytes())
+            }
+            _ => {
+                let (body, stamp) =
+                    bytes.split_at(bytes.len().saturating_sub(self.stamp(b"").len()));
+                stamp == self.stamp(body).as_bytes()
+            }
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! Writes the output files of all commands. `docs/reference/output-files.md` has the rules.
+//!
+//! A command loads its inputs, gets a [`Destination`] for each output from [`Outputs`], does its
+//! work, prints the result, and then writes the destinations.
+
+mod files;
+mod kind;
+
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use rehearsal::ScenarioError;
+
+use crate::terminal;
+use files::Access;
+pub use files::is_same_file;
+pub use kind::{DATABASE_ID, Kind};
+
+const STDOUT_NAMES: [&str; 4] = ["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"];
+/// These name open descriptors, which a rename would detach from their files.
+const DESCRIPTOR_PATHS: [&str; 3] = ["/dev/stderr", "/dev/fd", "/proc/self/fd"];
+
+#[derive(Args, Clone, Copy, Debug)]
+pub struct OutputArgs {
+    /// Replace output files that were edited or that rehearsal did not write; never an input
+    #[arg(long, help_heading = "Output")]
+    pub force: bool,
+}
+
+/// Validates the outputs of one command against its inputs and against each other.
+pub struct Outputs {
+    force: bool,
+    inputs: Vec<PathBuf>,
+    /// The resolved paths of the destinations so far.
+    files: Vec<PathBuf>,
+    is_stdout_taken: bool,
+}
+
+impl Outputs {
+    /// `inputs` are all files that the command reads; `-` is stdin. They need not exist.
+    pub fn new(args: OutputArgs, inputs: impl IntoIterator<Item = PathBuf>) -> Self {
+        let name_stdin =
+            |input: PathBuf| if input == Path::new("-") { "/dev/stdin".into() } else { input };
+        let inputs = inputs.into_iter().map(name_stdin).collect();
+        Self { force: args.force, inputs, files: Vec::new(), is_stdout_taken: false }
+    }
+
+    /// With `--json`, no other output can go to stdout.
+    pub fn with_json(self, is_json: bool) -> Self {
+        Self { is_stdout_taken: is_json, ..self }
+    }
+
+    /// The destination of an option that may be absent.
+    pub fn optional(
+        &mut self,
+        path: Option<&Path>,
+        kind: Kind,
+    ) -> Result<Option<Destination>, ScenarioError> {
+        path.map(|path| self.file(path, kind)).transpose()
+    }
+
+    /// Validates a destination without changing it. If it is stdout, all further reports of this
+    /// process go to stderr.
+    pub fn file(&mut self, path: &Path, kind: Kind) -> Result<Destination, ScenarioError> {
+        let is_stdout = STDOUT_NAMES.iter().any(|name| path.as_os_str() == *name);
+        if !is_stdout && self.inputs.iter().any(|input| is_same_file(input, path)) {
+            return Err(error(path, "it is an input of this command", "choose another file"));
+        }
+        let is_stream = DESCRIPTOR_PATHS.iter().any(|prefix| path.starts_with(prefix))
+            || path.metadata().is_ok_and(|metadata| !metadata.is_file());
+        let sink = if (is_stdout || is_stream) && kind == Kind::Database && !path.is_dir() {
+            return Err(error(path, "a database must be a regular file", "give a file name"));
+        } else if is_stdout {
+            self.take_stdout(path)?
+        } else if path.is_dir() || path.to_string_lossy().ends_with(std::path::is_separator) {
+            return Err(error(path, "it is a directory", "give a file name"));
+        } else if is_stream {
+            Sink::Stream
+        } else {
+            self.take_file(path)?
+        };
+        let destination = Destination { path: path.to_owned(), kind, sink, force: self.force };
+        destination.check_replaceable()?;
+        Ok(destination)
+    }
+
+    /// Creates a directory for outputs, with its parents. Each file in it needs [`Self::file`].
+    pub fn directory(&self, path: &Path) -> Result<(), ScenarioError> {
+        if path == Path::new("-") {
+            return Err(error(path, "a directory cannot go to stdout", "give a directory name"));
+        }
+        if path.exists() && !path.is_dir() {
+            return Err(error(path, "it is not a directory", "give a directory name"));
+        }
+        std::fs::create_dir_all(path).map_err(|cause| error(path, cause, ""))
+    }
+
+    fn take_stdout(&mut self, path: &Path) -> Result<Sink, ScenarioError> {
+        if std::mem::replace(&mut self.is_stdout_taken, true) {
+            let reason = "--json or another output already uses stdout";
+            return Err(error(path, reason, "give a file name"));
+        }
+        terminal::reserve_stdout();
+        Ok(Sink::Stdout)
+    }
+
+    fn take_file(&mut self, path: &Path) -> Result<Sink, ScenarioError> {
+        let resolved = files::resolve(path).map_err(|cause| match cause.kind() {
+            std::io::ErrorKind::NotFound => {
+                error(path, "its directory does not exist", "create the directory first")
+            }
+            _ => error(path, cause, ""),
+        })?;
+        if self.files.iter().any(|other| *other == resolved || is_same_file(other, &resolved)) {
+            return Err(error(path, "another output goes to the same file", "choose another file"));
+        }
+        files::check_writable(&resolved).map_err(|cause| error(path, cause, ""))?;
+        self.files.push(resolved);
+        Ok(Sink::File)
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sink {
+    Stdout,
+    /// A device, a FIFO or an open descriptor, which is written in place.
+    Stream,
+    /// A regular file, which is replaced atomically.
+    File,
+}
+
+/// A validated place for one output.
+pub struct Destination {
+    path: PathBuf,
+    kind: Kind,
+    sink: Sink,
+    force: bool,
+}
+
+impl Destination {
+    /// The path as it was given, if it is a regular file that a later command can read.
+    pub fn file(&self) -> Option<&Path> {
+        (self.sink == Sink::File).then_some(&self.path)
+    }
+
+    /// Whether the file exists, and is an unedited output of the same kind.
+    pub fn has_earlier_output(&self) -> bool {
+        self.file().is_some_and(|path| self.kind.recognises(path))
+    }
+
+    /// Empties an earlier output, so that it cannot be taken for the result of this command.
+    pub fn clear(&self) -> Result<(), ScenarioError> {
+        if self.has_earlier_output() { edit(&self.path, "") } else { Ok(()) }
+    }
+
+    /// Removes the file, for an output whose existence is a signal.
+    pub fn remove(&self) -> Result<(), ScenarioError> {
+        let Some(path) = self.file().filter(|path| path.exists()) else { return Ok(()) };
+        files::resolve(path).and_then(std::fs::remove_file).map_err(|cause| error(path, cause, ""))
+    }
+
+    /// Replaces the content. A recording is added to earlier recordings instead.
+    pub fn write(&self, content: impl AsRef<[u8]>) -> Result<(), ScenarioError> {
+        let content = content.as_ref();
+        // The user may have edited the file while the command was running.
+        self.check_replaceable()?;
+        let written = match self.sink {
+            Sink::Stdout => terminal::write_to_stdout(content).map(drop),
+            Sink::Stream => files::append(&self.path, content),
+            Sink::File if self.kind == Kind::Recording && self.has_earlier_output() => {
+                files::append(&self.path, content)
+            }
+            Sink::File => {
+                let (body, stamp) = self.kind.stamped(content);
+                // A ready file has the token of the control interface.
+                let access = if self.kind == Kind::ReadyFile {
+                    Access::OwnerOnly
+                } else {
+                    Access::Unchanged
+                };
+                files::replace(&self.path, &[body, stamp.as_bytes()], access)
+            }
+        };
+        written.map_err(|cause| error(&self.path, cause, ""))
+    }
+
+    fn check_replaceable(&self) -> Result<(), ScenarioError> {
+        let has_content = |path: &Path| path.metadata().is_ok_and(|metadata| metadata.len() > 0);
+        if self.force || !self.file().is_some_and(has_content) || self.has_earlier_output() {
+            return Ok(());
+        }
+        let reason =
+            format!("it exists, and is not an unedited {} from rehearsal", self.kind.name());
+        Err(error(&self.path, reason, "choose another file, or add --force to replace it"))
+    }
+}
+
+/// Atomically replaces a file that the command is meant to edit.
+pub fn edit(path: &Path, text: &str) -> Result<(), ScenarioError> {
+    let written = if path.is_file() {
+        files::replace(path, &[text.as_bytes()], Access::Unchanged)
+    } else {
+        files::append(path, text.as_bytes())
+    };
+    written.map_err(|cause| error(path, cause, ""))
+}
+
+/// Adds to a file that other programs also write, such as the job summary of GitHub Actions.
+pub fn append(path: &Path, text: &str) -> Result<(), ScenarioError> {
+    files::append(path, text.as_bytes()).map_err(|cause| error(path, cause, ""))
+}
+
+fn error(path: &Path, reason: impl Display, help: &str) -> ScenarioError {
+    let name = path.display().to_string();
+    ScenarioError::new(&name, format!("cannot write `{name}`: {reason}"), help)
+}
