@@ -22,7 +22,7 @@ await browser.close();
 
 function reportOf(scenario) {
   const file = join(folder, "report.html");
-  rehearsal(["run", scenario, "--html", file]);
+  rehearsal(["run", scenario, "--html", file, "--force"]);
   const html = readFileSync(file, "utf8");
   rmSync(file);
   return html;

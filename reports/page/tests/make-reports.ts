@@ -40,6 +40,6 @@ export default function makeReports(): void {
   writeFileSync(REPORTS.large[0], largeScenario());
   for (const [name, [scenario, exit]] of Object.entries(REPORTS)) {
     const file = resolve(folder, `${name}.html`);
-    rehearsal(["run", scenario, "--seed", "1", "--html", file], exit);
+    rehearsal(["run", scenario, "--seed", "1", "--html", file, "--force"], exit);
   }
 }

@@ -11,6 +11,7 @@ use scenario::plan;
 
 use crate::diagnostics;
 use crate::load::{LoadedScenario, TargetArgs};
+use crate::output;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -47,10 +48,8 @@ pub fn accept(args: &AcceptArgs) -> Exit {
 
 fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     let file = args.file.as_str();
-    let failed = |what: &str, error: std::io::Error| {
-        ScenarioError::new(file, format!("cannot {what} `{file}`: {error}"), "")
-    };
-    let source = std::fs::read_to_string(file).map_err(|error| failed("read", error))?;
+    let source = std::fs::read_to_string(file)
+        .map_err(|error| ScenarioError::new(file, format!("cannot read `{file}`: {error}"), ""))?;
     let imported = args.target.import_cluster()?;
     let loaded = args.target.load_scenario(file, imported.as_ref())?;
     if loaded.script.cluster_section.is_moved_to(&loaded.cluster) {
@@ -84,7 +83,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
         return Ok(Exit::Fail);
     }
     if !args.dry_run {
-        std::fs::write(file, text).map_err(|error| failed("write", error))?;
+        output::edit(file.as_ref(), &text)?;
     }
     let verb = if args.dry_run { "would pass" } else { "passes" };
     let first = args.seeds.start();

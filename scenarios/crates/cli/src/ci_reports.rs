@@ -6,7 +6,7 @@ use clap::{Args, ValueHint};
 use rehearsal::ScenarioError;
 use reports::sweep::SweepSummary;
 
-use crate::diagnostics::write_file;
+use crate::output::{Destination, Kind, Outputs};
 
 #[derive(Args, Clone, Debug)]
 pub struct CiReportArgs {
@@ -23,17 +23,28 @@ impl CiReportArgs {
         self.junit.is_some() || self.markdown.is_some()
     }
 
-    /// Empties the files, so that no earlier result stays if this command ends with an error.
-    pub fn clear(&self) -> Result<(), ScenarioError> {
-        self.junit.iter().chain(&self.markdown).try_for_each(|path| write_file(path, ""))
+    /// Validates the files, and empties earlier reports in them, so that no earlier result stays if
+    /// this command ends with an error. Call it even if the inputs could not be loaded.
+    pub fn open(&self, outputs: &mut Outputs) -> Result<CiReports, ScenarioError> {
+        let junit = outputs.optional(self.junit.as_deref(), Kind::JUnit)?;
+        let markdown = outputs.optional(self.markdown.as_deref(), Kind::Markdown)?;
+        junit.iter().chain(&markdown).try_for_each(Destination::clear)?;
+        Ok(CiReports { junit, markdown })
     }
+}
 
+pub struct CiReports {
+    junit: Option<Destination>,
+    pub markdown: Option<Destination>,
+}
+
+impl CiReports {
     pub fn write(&self, summary: &SweepSummary) -> Result<(), ScenarioError> {
-        if let Some(path) = &self.junit {
-            write_file(path, &summary.junit())?;
+        if let Some(junit) = &self.junit {
+            junit.write(summary.junit())?;
         }
-        if let Some(path) = &self.markdown {
-            write_file(path, &summary.markdown())?;
+        if let Some(markdown) = &self.markdown {
+            markdown.write(summary.markdown())?;
         }
         Ok(())
     }

@@ -1,7 +1,5 @@
 //! `rehearsal confirm`: plays a scenario on real Kafka, and compares it with simulated runs.
 
-use std::fs::File;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -22,6 +20,7 @@ use witness::recording::Recording;
 use crate::diagnostics::exit_of;
 use crate::library;
 use crate::load::{LoadedScenario, quote};
+use crate::output::{Kind, OutputArgs, Outputs};
 use crate::single_run::RunSelection;
 use crate::terminal::{self, Exit};
 
@@ -70,6 +69,8 @@ pub struct ConfirmArgs {
     /// One JSON object on stdout for each real run: its recording, and the comparison
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 pub fn confirm(args: &ConfirmArgs) -> Exit {
@@ -78,6 +79,11 @@ pub fn confirm(args: &ConfirmArgs) -> Exit {
 
 fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
     let (mut loaded, seed, version) = load(args)?;
+    let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
+    if let Some(directory) = &args.keep {
+        outputs.directory(directory)?;
+    }
+    let record_file = outputs.optional(args.record.as_deref(), Kind::Recording)?;
     let mut plan = plan::make_plan(&loaded.script, &loaded.cluster, seed);
     // With `--kafka`, the question is whether the expectations hold on that release.
     plan.is_moved &= args.kafka.is_none() || !args.run.target.platforms.is_empty();
@@ -120,6 +126,9 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
         {
             exit = Exit::Inconclusive;
         }
+    }
+    if let Some(file) = record_file {
+        file.write(recordings.iter().map(Recording::to_line).collect::<String>())?;
     }
     Ok(exit)
 }
@@ -165,11 +174,6 @@ fn record(
     progress: &ProgressBar,
 ) -> Result<Recording, ScenarioError> {
     let failed = |error: LaunchError| ScenarioError::new("", error.message, &error.help);
-    // A file that cannot be written is better found before the run.
-    let open = |path: &PathBuf| File::options().create(true).append(true).open(path);
-    let unwritable =
-        |error| ScenarioError::new("", format!("cannot write the recording: {error}"), "");
-    let file = args.record.as_ref().map(open).transpose().map_err(unwritable)?;
     let sandbox = args.keep.as_deref().map_or_else(Sandbox::new, Sandbox::keeping);
     let sandbox = sandbox.map_err(|error| failed(error.into()))?;
     let on_download = || progress.set_message(format!("downloading Kafka {version} with Maven"));
@@ -184,7 +188,7 @@ fn record(
     };
     let played = player::play(plan, &loaded.cluster, distribution, sandbox, &mut on_progress);
     let played = played.map_err(failed)?;
-    let recording = Recording {
+    Ok(Recording {
         scenario: plan.scenario.clone(),
         kafka: version.to_string(),
         platform: Platform::of(&loaded.cluster).expect("it has Kafka").to_string(),
@@ -195,11 +199,7 @@ fn record(
         unread: played.unread,
         load: played.load,
         run: played.observation,
-    };
-    if let Some(mut file) = file {
-        file.write_all(recording.to_line().as_bytes()).map_err(unwritable)?;
-    }
-    Ok(recording)
+    })
 }
 
 /// The command that plays the same plan again.

@@ -1,7 +1,5 @@
 //! Prints diagnostics as text or as JSON, and turns errors into exit codes.
 
-use std::path::Path;
-
 use cluster::diagnostic::Diagnostic;
 use rehearsal::ScenarioError;
 use reports::style::Style;
@@ -42,13 +40,5 @@ pub fn exit_of(result: Result<Exit, ScenarioError>) -> Exit {
     result.unwrap_or_else(|error| {
         print_error(&error);
         Exit::Unusable
-    })
-}
-
-/// Writes a file that the command line has asked for.
-pub fn write_file(path: &Path, text: &str) -> Result<(), ScenarioError> {
-    std::fs::write(path, text).map_err(|error| {
-        let name = path.display().to_string();
-        ScenarioError::new(&name, format!("cannot write `{name}`: {error}"), "")
     })
 }

@@ -4,6 +4,7 @@ use clap::{Args, ValueHint};
 use rehearsal::ScenarioError;
 
 use crate::diagnostics;
+use crate::output;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -49,14 +50,12 @@ pub fn format(args: &FormatArgs) -> Exit {
 
 /// Formats the file, unless `only_check`. Returns whether its formatting was wrong.
 fn format_file(file: &str, only_check: bool) -> Result<bool, ScenarioError> {
-    let failed = |what: &str, error: std::io::Error| {
-        ScenarioError::new(file, format!("cannot {what} `{file}`: {error}"), "")
-    };
-    let source = std::fs::read_to_string(file).map_err(|error| failed("read", error))?;
+    let source = std::fs::read_to_string(file)
+        .map_err(|error| ScenarioError::new(file, format!("cannot read `{file}`: {error}"), ""))?;
     let formatted = scenario::format_source(&source, file)?;
     let differs = formatted != source;
     if differs && !only_check {
-        std::fs::write(file, formatted).map_err(|error| failed("write", error))?;
+        output::edit(file.as_ref(), &formatted)?;
     }
     Ok(differs)
 }

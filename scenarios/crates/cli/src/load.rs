@@ -41,6 +41,13 @@ impl LoadedScenario {
         format!("{}{}", self.script.name, platform.unwrap_or_default())
     }
 
+    /// The scenario file, and all files that it makes a command read.
+    pub fn input_files(&self) -> Vec<PathBuf> {
+        let mut files = indirect_inputs(&self.script, &self.cluster);
+        files.push(PathBuf::from(&self.path));
+        files
+    }
+
     /// The scenario of this seed alone.
     pub fn fixed_at(&self, seed: u64) -> Self {
         let (script, cluster) = self.at_seed(seed);
@@ -68,6 +75,21 @@ impl LoadedScenario {
         }
         (script, cluster)
     }
+}
+
+/// The files of a scenario's cluster, and every path that its application's command may name.
+pub fn indirect_inputs(script: &ScenarioFile, cluster: &Cluster) -> Vec<PathBuf> {
+    let mut files: Vec<_> = cluster.source_files.iter().cloned().collect();
+    let Some(application) = &script.application else { return files };
+    for word in application.command.iter().chain(&application.reset) {
+        // As in `sh -c 'python shop.py'`, `--config=shop.ini` and `-cp a.jar:b.jar`.
+        let parts = word.split([' ', '=', ':', ';', '<', '"', '\'']);
+        files.extend(parts.chain([word.as_str()]).map(PathBuf::from));
+    }
+    let search_path = std::env::var_os("PATH").unwrap_or_default();
+    let program = &application.command[0];
+    files.extend(std::env::split_paths(&search_path).map(|directory| directory.join(program)));
+    files
 }
 
 /// The cluster to run scenarios on, instead of their own.

@@ -1,10 +1,13 @@
 //! `rehearsal man`: manual pages, generated from the help.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Command, ValueHint};
 use clap_mangen::Man;
+use rehearsal::ScenarioError;
 
+use crate::diagnostics::exit_of;
+use crate::output::{Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -20,6 +23,8 @@ pub struct ManArgs {
     /// Write the pages of all commands to this folder
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
     folder: Option<PathBuf>,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 /// Prints the manual page of `command`, or writes the pages of all its subcommands to a folder.
@@ -32,16 +37,23 @@ pub fn write(args: &ManArgs, command: Command) -> Exit {
     };
     let commands = command.get_subcommands().chain([&command]);
     let pages: Vec<_> = commands.cloned().map(page).collect();
-    let write = |(name, page): &(String, String)| std::fs::write(folder.join(name), page);
-    let written = std::fs::create_dir_all(folder).and_then(|()| pages.iter().try_for_each(write));
-    if let Err(error) = written {
-        let message = format!("cannot write manual pages to `{}`: {error}", folder.display());
-        terminal::print_error(&message, None);
-        return Exit::Unusable;
+    exit_of(write_pages(folder, &pages, Outputs::new(args.output, [])))
+}
+
+fn write_pages(
+    folder: &Path,
+    pages: &[(String, String)],
+    mut outputs: Outputs,
+) -> Result<Exit, ScenarioError> {
+    outputs.directory(folder)?;
+    let mut files = Vec::new();
+    for (name, page) in pages {
+        files.push((outputs.file(&folder.join(name), Kind::ManualPage)?, page));
     }
+    files.iter().try_for_each(|(destination, page)| destination.write(page))?;
     let names: Vec<_> = pages.iter().map(|(name, _)| name.as_str()).collect();
     terminal::print_to_stderr(&format!("in {}: {}\n", folder.display(), names.join(", ")));
-    Exit::Pass
+    Ok(Exit::Pass)
 }
 
 /// Returns a manual page and its file name.

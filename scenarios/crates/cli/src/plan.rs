@@ -10,8 +10,9 @@ use rehearsal::operation::{self, Operation, PlanOptions};
 use rehearsal::{Platform, ScenarioError, Verdict, what_if};
 use scenario::roll::TOOLS;
 
-use crate::diagnostics::{exit_of, write_file};
+use crate::diagnostics::exit_of;
 use crate::load::ImportArgs;
+use crate::output::{Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -20,6 +21,8 @@ Examples:
       which tools restart it safely, if a broker needs two minutes to catch up
   rehearsal plan migrate docker-compose.yml --save migration
       from ZooKeeper to KRaft, with the runbook and a page for each run";
+
+const RUNBOOK: &str = "runbook.md";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
@@ -97,6 +100,8 @@ struct CommonArgs {
     /// Write runbook.md, and the scenario and the page of each run, into this folder
     #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
     save: Option<PathBuf>,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 fn parse_line(text: &str) -> Result<(String, String), &'static str> {
@@ -131,15 +136,12 @@ fn rehearse(
     is_json: bool,
 ) -> Result<Exit, ScenarioError> {
     let source = what_if::read_source(&args.files, &args.import.options())?;
+    let inputs = args.files.iter().chain(&source.cluster.source_files).cloned();
+    let mut outputs = Outputs::new(args.output, inputs);
+    let mut runbook = None;
     if let Some(folder) = &args.save {
-        std::fs::create_dir_all(folder).map_err(|error| {
-            let name = folder.display().to_string();
-            ScenarioError::new(
-                &name,
-                format!("cannot create `{name}`: {error}"),
-                "choose another folder",
-            )
-        })?;
+        outputs.directory(folder)?;
+        runbook = Some(outputs.file(&folder.join(RUNBOOK), Kind::Runbook)?);
     }
     let progress = ProgressBar::new_spinner().with_finish(indicatif::ProgressFinish::AndClear);
     let options = PlanOptions {
@@ -152,21 +154,28 @@ fn rehearse(
         on_progress: &|done, all| progress.set_message(format!("{done} of {all}")),
     };
     let report = operation::rehearse(&source, operation, &options)?;
-    let mut last_line = "`--save FOLDER` writes the runbook, and a page for each run.".to_owned();
-    if let Some(folder) = &args.save {
-        for (run, page) in operation::pages(&source, &report, &options) {
-            write_file(&folder.join(format!("{}.toml", run.name)), &run.scenario)?;
-            write_file(&folder.join(format!("{}.html", run.name)), &page)?;
-        }
-        let runbook = folder.join("runbook.md");
-        write_file(&runbook, &report.to_markdown())?;
-        last_line = format!("The runbook is in {}.", runbook.display());
-    }
+    let pages =
+        if runbook.is_some() { operation::pages(&source, &report, &options) } else { Vec::new() };
     progress.finish_and_clear();
     if is_json {
         terminal::print_json(&serde_json::json!({ "verdict": report.verdict(), "plan": report }));
     } else {
-        terminal::print(&format!("{}\n{last_line}\n", report.to_text(&terminal::stdout_style())));
+        terminal::print(&format!("{}\n", report.to_text(&terminal::stdout_style())));
+    }
+    let mut last_line = "`--save FOLDER` writes the runbook, and a page for each run.".to_owned();
+    if let Some(runbook) = runbook {
+        // The names of the runs are only known now. Nothing is written unless all can be.
+        let mut files = vec![(runbook, report.to_markdown())];
+        for (run, page) in pages {
+            let path = |extension| options.folder.join(format!("{}.{extension}", run.name));
+            files.push((outputs.file(&path("toml"), Kind::Scenario)?, run.scenario.clone()));
+            files.push((outputs.file(&path("html"), Kind::Html)?, page));
+        }
+        files.iter().try_for_each(|(destination, text)| destination.write(text))?;
+        last_line = format!("The runbook is in {}.", options.folder.join(RUNBOOK).display());
+    }
+    if !is_json {
+        terminal::print(&format!("{last_line}\n"));
     }
     Ok(if report.verdict() == Verdict::Pass { Exit::Pass } else { Exit::Fail })
 }

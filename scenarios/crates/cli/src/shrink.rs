@@ -10,8 +10,9 @@ use rehearsal::record;
 use rehearsal::shrink::{self, ShrinkProgress};
 use serde_json::json;
 
-use crate::diagnostics::{exit_of, write_file};
+use crate::diagnostics::exit_of;
 use crate::library;
+use crate::output::{Kind, OutputArgs, Outputs};
 use crate::single_run::RunSelection;
 use crate::terminal::{self, Exit};
 
@@ -43,10 +44,15 @@ pub struct ShrinkArgs {
     /// One JSON object on stdout: the violation, the numbers of steps, and the scenario
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 pub fn shrink(args: &ShrinkArgs) -> Exit {
     exit_of(args.run.load(args.file.as_deref()).and_then(|(loaded, seed)| {
+        let kind = if args.rust { Kind::RustTest } else { Kind::Scenario };
+        let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
+        let save = outputs.optional(args.save.as_deref(), kind)?;
         let progress = ProgressBar::new_spinner();
         progress.enable_steady_tick(Duration::from_millis(200));
         let mut on_progress = |now: ShrinkProgress| {
@@ -62,9 +68,6 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
         } else {
             shrunk.text
         };
-        if let Some(path) = &args.save {
-            write_file(path, &text)?;
-        }
         if args.json {
             terminal::print_json(&json!({
                 "violation": shrunk.violation,
@@ -84,6 +87,10 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
         ));
         if let Some(known) = shrunk.violation.kind.known() {
             terminal::print_to_stderr(&format!("this is the known behaviour {}\n", known.name));
+        }
+        if let Some(save) = save {
+            // The search may have been long, so its result is not lost with the file.
+            save.write(&text).inspect_err(|_| terminal::print_to_stderr(&text))?;
         }
         Ok(Exit::Fail)
     }))

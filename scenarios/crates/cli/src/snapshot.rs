@@ -7,8 +7,9 @@ use indicatif::ProgressBar;
 use rehearsal::ScenarioError;
 use snapshot::{ClientConfig, Snapshot};
 
-use crate::diagnostics::{exit_of, write_file};
+use crate::diagnostics::exit_of;
 use crate::load::quote;
+use crate::output::{Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -32,6 +33,8 @@ pub struct SnapshotArgs {
     /// Write it to this file [default: to stdout]
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     save: Option<PathBuf>,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 pub fn snapshot(args: &SnapshotArgs) -> Exit {
@@ -44,6 +47,8 @@ fn take(args: &SnapshotArgs) -> Result<Exit, ScenarioError> {
         Some(path) => ClientConfig::read(path).map_err(failed)?,
         None => ClientConfig::default(),
     };
+    let inputs = args.command_config.iter().chain(&config.store_files).cloned();
+    let save = Outputs::new(args.output, inputs).optional(args.save.as_deref(), Kind::Snapshot)?;
     let progress = ProgressBar::new_spinner();
     let snapshot = Snapshot::take(&args.bootstrap_server, &config, &|doing| {
         progress.set_message(doing.to_owned())
@@ -54,15 +59,15 @@ fn take(args: &SnapshotArgs) -> Result<Exit, ScenarioError> {
     for assumption in &snapshot.assumed {
         terminal::print_to_stderr(&style.wrap_after("assumed: ", assumption));
     }
-    let Some(path) = &args.save else {
+    let Some(save) = save else {
         terminal::print(&snapshot.to_yaml());
         return Ok(Exit::Pass);
     };
-    write_file(path, &snapshot.to_yaml())?;
-    let name = quote(&path.display().to_string());
-    terminal::print(&format!(
-        "{}\nto ask about it: rehearsal what-if {name}\n",
-        snapshot.summary()
-    ));
+    terminal::print(&format!("{}\n", snapshot.summary()));
+    save.write(snapshot.to_yaml())?;
+    if let Some(path) = save.file() {
+        let name = quote(&path.display().to_string());
+        terminal::print(&format!("to ask about it: rehearsal what-if {name}\n"));
+    }
     Ok(Exit::Pass)
 }

@@ -14,9 +14,10 @@ use reports::search::{PointOutcome, Search};
 use reports::sweep::{SweepSummary, SweptRun};
 use scenario::ScenarioFile;
 
-use crate::ci_reports::CiReportArgs;
-use crate::diagnostics::{exit_of, write_file};
+use crate::ci_reports::{CiReportArgs, CiReports};
+use crate::diagnostics::exit_of;
 use crate::load::{self, ImportArgs, quote};
+use crate::output::{Destination, Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -27,6 +28,9 @@ Examples:
       it prints `rehearsal: done 17` when it has handled record 17
   rehearsal test --output clicks -- ./tracker {bootstrap}
       it prints `rehearsal: sent KEY` for each record that it takes as stored";
+
+/// How many names are tried for the default failure file.
+const FAILURE_FILES_MAX: u32 = 100;
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
@@ -76,6 +80,8 @@ pub struct TestArgs {
     save: Option<PathBuf>,
     #[command(flatten)]
     reports: CiReportArgs,
+    #[command(flatten)]
+    output_files: OutputArgs,
 }
 
 #[derive(Args, Debug)]
@@ -243,9 +249,45 @@ fn load(args: &TestArgs) -> Result<(ScenarioFile, TargetCluster), ScenarioError>
     Ok((move_to_platform(&script, &target.resolve(&script)?, platform)?, target))
 }
 
+struct TestFiles {
+    outputs: Outputs,
+    reports: CiReports,
+    save: Option<Destination>,
+    html: Option<Destination>,
+}
+
+impl TestFiles {
+    fn open(args: &TestArgs, mut inputs: Vec<PathBuf>) -> Result<Self, ScenarioError> {
+        inputs.extend(args.files.iter().chain(&args.application.samples).cloned());
+        let mut outputs = Outputs::new(args.output_files, inputs).with_json(args.json);
+        Ok(Self {
+            reports: args.reports.open(&mut outputs)?,
+            save: outputs.optional(args.save.as_deref(), Kind::Scenario)?,
+            html: outputs.optional(args.html.as_deref(), Kind::Html)?,
+            outputs,
+        })
+    }
+
+    /// `NAME.failure.toml`, or `NAME.failure-2.toml` and so on if that must not be replaced.
+    fn default_failure_file(&mut self, name: &str) -> Result<Destination, ScenarioError> {
+        let mut open = |suffix: String| {
+            self.outputs.file(Path::new(&format!("{name}.failure{suffix}.toml")), Kind::Scenario)
+        };
+        open(String::new()).or_else(|error| {
+            (2..=FAILURE_FILES_MAX).find_map(|number| open(format!("-{number}")).ok()).ok_or(error)
+        })
+    }
+}
+
 fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
-    args.reports.clear()?;
-    let (script, target) = load(args)?;
+    let loaded = load(args).and_then(|(script, target)| {
+        let inputs = load::indirect_inputs(&script, &target.resolve(&script)?);
+        Ok((script, target, inputs))
+    });
+    let inputs = loaded.as_ref().map(|(.., inputs)| inputs.clone()).unwrap_or_default();
+    let files = TestFiles::open(args, inputs);
+    let (script, target, _) = loaded?;
+    let files = files?;
     let style =
         ProgressStyle::with_template("{spinner} {msg}, {elapsed}").expect("it is a constant");
     let progress = ProgressBar::new_spinner().with_style(style).with_message("the first runs");
@@ -270,7 +312,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     } else {
         terminal::print(&found.render(args.verbose, &terminal::stdout_style()));
     }
-    write_files(args, &mut found)?;
+    write_files(args, files, &mut found)?;
     Ok(match found.verdict {
         Verdict::Pass => Exit::Pass,
         Verdict::Inconclusive => Exit::Inconclusive,
@@ -278,21 +320,29 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     })
 }
 
-fn write_files(args: &TestArgs, found: &mut Search) -> Result<(), ScenarioError> {
+fn write_files(
+    args: &TestArgs,
+    mut files: TestFiles,
+    found: &mut Search,
+) -> Result<(), ScenarioError> {
     let run = &mut found.run;
     let is_finding =
         run.verdict == Verdict::Fail || run.verdict != Verdict::Pass && !found.points.is_empty();
-    let default = is_finding.then(|| PathBuf::from(format!("{}.failure.toml", run.scenario)));
+    if is_finding && files.save.is_none() {
+        files.save = Some(files.default_failure_file(&run.scenario)?);
+    }
     run.reproduce = std::env::args().map(|word| quote(&word)).collect::<Vec<_>>().join(" ");
-    if let Some(path) = args.save.clone().or(default) {
-        write_file(&path, &found.scenario)?;
+    if let Some(save) = &files.save {
+        save.write(&found.scenario)?;
+    }
+    if let Some(path) = files.save.as_ref().and_then(Destination::file) {
         run.reproduce = format!("rehearsal run {}", quote(&path.to_string_lossy()));
         if !args.json {
             terminal::print(&format!("  again    {} --html report.html\n", run.reproduce));
         }
     }
-    if let Some(path) = &args.html {
-        write_file(path, &reports::html::page(run).expect("a search records stories"))?;
+    if let Some(html) = &files.html {
+        html.write(reports::html::page(run).expect("a search records stories"))?;
     }
     let mut deciding = SweptRun { verdict: found.verdict, ..SweptRun::from(&*run) };
     deciding.failure.get_or_insert((String::new(), found.headline.clone()));
@@ -307,5 +357,5 @@ fn write_files(args: &TestArgs, found: &mut Search) -> Result<(), ScenarioError>
             });
         }
     }
-    args.reports.write(&summary)
+    files.reports.write(&summary)
 }

@@ -11,6 +11,7 @@ use rehearsal::testing::parse_seeds;
 use crate::ci_reports::CiReportArgs;
 use crate::library;
 use crate::load::{DenyArgs, TargetArgs};
+use crate::output::OutputArgs;
 use crate::terminal::EXIT_CODES;
 
 const EXAMPLES: &str = "\
@@ -82,6 +83,8 @@ pub struct RunArgs {
     pub trace: Option<PathBuf>,
     #[command(flatten)]
     pub reports: CiReportArgs,
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 const OUTPUT: &str = "Output";

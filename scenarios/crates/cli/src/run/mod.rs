@@ -5,12 +5,14 @@ mod args;
 mod output;
 mod reproduce;
 mod worker;
-use std::fs::File;
+
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
+use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use machine::SortedMap;
 use rehearsal::ScenarioError;
@@ -21,9 +23,11 @@ pub use reproduce::{rerun_command, shrink_command};
 pub use worker::thread_cpu_micros;
 
 use crate::diagnostics::DiagnosticFormat;
+use crate::load::LoadedScenario;
+use crate::output::{Kind, Outputs};
 use crate::terminal::{self, Exit};
 use output::RunOutput;
-use worker::{Jobs, SkippedPlatform, WorkerEvent};
+use worker::{Jobs, RunFiles, SkippedPlatform, WorkerEvent};
 
 /// Finished runs buffered per worker while an earlier run is still going. Limits memory use.
 const BUFFERED_PER_WORKER: u64 = 8;
@@ -45,10 +49,19 @@ pub fn run(args: &RunArgs) -> Exit {
     }
 }
 
+fn errors(error: ScenarioError) -> Vec<Diagnostic> {
+    error.diagnostics().to_vec()
+}
+
+struct Loaded {
+    /// The cluster of `--cluster`.
+    imported: Option<Cluster>,
+    scenarios: Vec<LoadedScenario>,
+    skipped: Vec<SkippedPlatform>,
+}
+
 /// Loads all scenarios. If any of them has an error, nothing is run.
-fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
-    let errors = |error: ScenarioError| error.diagnostics().to_vec();
-    args.reports.clear().map_err(errors)?;
+fn load_all(args: &RunArgs) -> Result<Loaded, Vec<Diagnostic>> {
     if args.reports.is_given() && !args.target.platforms.is_empty() {
         let message = "with --platform, unmet expectations fail no run, so this is no gate for CI";
         let help = "write the platform into the scenario, or into the files of the cluster";
@@ -79,41 +92,46 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
         failed.extend(skipped.drain(..).map(|(.., error)| error));
     }
     failed.dedup();
+    if !failed.is_empty() {
+        return Err(failed.into_iter().flat_map(errors).collect());
+    }
     let skipped = skipped.into_iter().map(|(scenario, platform, error)| SkippedPlatform {
         scenario,
         platform,
         reason: error.diagnostics()[0].message.clone(),
     });
+    Ok(Loaded { imported, scenarios, skipped: skipped.collect() })
+}
+
+fn open_files(args: &RunArgs, scenarios: &[LoadedScenario]) -> Result<RunFiles, ScenarioError> {
+    let named = args.files.iter().map(PathBuf::from).chain(args.target.files().to_vec());
+    let inputs = named.chain(scenarios.iter().flat_map(LoadedScenario::input_files));
+    let mut outputs = Outputs::new(args.output, inputs).with_json(args.json);
+    Ok(RunFiles {
+        reports: args.reports.open(&mut outputs)?,
+        save: outputs.optional(args.save.as_deref(), Kind::Scenario)?,
+        html: outputs.optional(args.html.as_deref(), Kind::Html)?,
+        trace: outputs.optional(args.trace.as_deref(), Kind::Trace)?,
+    })
+}
+
+/// Loads the scenarios, validates the output files, and prints warnings.
+fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
+    let loaded = load_all(args);
+    let files = open_files(args, loaded.as_ref().map_or(&[], |loaded| &loaded.scenarios));
+    let Loaded { imported, scenarios, skipped } = loaded?;
+    let files = files.map_err(errors)?;
     // From here on, a file is there once for each platform on which it runs.
-    let files = scenarios.iter().map(|one| one.path.clone()).collect();
-    let args = &RunArgs { files, ..args.clone() };
-    let mut trace = None;
-    if args.total_runs() > 1 {
-        for path in args.save.iter().chain(&args.html) {
-            let name = path.display().to_string();
-            let help = "give one scenario and one --seed";
-            failed.push(ScenarioError::new(&name, "only a single run can be saved", help));
-        }
-    }
-    if let Some(path) = &args.trace {
+    let paths = scenarios.iter().map(|one| one.path.clone()).collect();
+    let args = &RunArgs { files: paths, ..args.clone() };
+    if let Some(path) = [&args.save, &args.html, &args.trace].into_iter().flatten().next()
+        && args.total_runs() > 1
+    {
         let name = path.display().to_string();
-        if args.total_runs() > 1 {
-            let help = "give one scenario and one --seed";
-            failed.push(ScenarioError::new(&name, "only a single run can be traced", help));
-        } else if failed.is_empty() {
-            match File::create(path) {
-                Ok(file) => trace = Some(file),
-                Err(error) => {
-                    let message = format!("cannot write the trace to `{name}`: {error}");
-                    failed.push(ScenarioError::new(&name, message, ""));
-                }
-            }
-        }
+        let message = "--save, --html and --trace need a single run";
+        return Err(errors(ScenarioError::new(&name, message, "give one scenario and one --seed")));
     }
-    if !failed.is_empty() {
-        return Err(failed.into_iter().flat_map(errors).collect());
-    }
-    if !args.quiet && !args.chaos && platforms.len() == 1 {
+    if !args.quiet && !args.chaos && args.target.each_platform().len() == 1 {
         let warnings = scenarios.iter().flat_map(|one| one.script.lint(&one.cluster));
         DiagnosticFormat::new(args.json).print(&warnings.collect::<Vec<_>>());
     }
@@ -126,9 +144,8 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
             }
         }
     }
-    let trace = Mutex::new(trace);
     let simulated_ms = Default::default();
-    Ok(Jobs { args: args.clone(), scenarios, skipped: skipped.collect(), trace, simulated_ms })
+    Ok(Jobs { args: args.clone(), scenarios, skipped, files, simulated_ms })
 }
 
 /// Why printing ended.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use rehearsal::ScenarioError;
 use reports::html;
 use reports::platforms::PlatformTable;
 use reports::run::{Run, Verdict};
@@ -13,7 +14,7 @@ use reports::summary::Tally;
 use reports::sweep::{SweepSummary, SweptRun};
 use reports::text;
 
-use super::worker::{FinishedRun, Jobs, SkippedPlatform};
+use super::worker::{FinishedRun, Jobs, RunFiles, SkippedPlatform};
 use crate::diagnostics;
 use crate::terminal::{self, Exit};
 
@@ -33,6 +34,7 @@ pub struct RunOutput {
     /// The runs that have not met an expectation which was written for another platform.
     different: u64,
     is_nondeterministic: bool,
+    write_errors: Vec<ScenarioError>,
     /// Measured in simulated time, because the runs of one command can differ greatly in length.
     progress: ProgressBar,
 }
@@ -61,6 +63,7 @@ impl RunOutput {
             failed: 0,
             different: 0,
             is_nondeterministic: false,
+            write_errors: Vec::new(),
             progress,
         }
     }
@@ -82,20 +85,27 @@ impl RunOutput {
         self.tick();
     }
 
-    /// Prints a run. Returns `false` if the output is closed.
+    /// Prints a run and writes its files. Returns `false` if the output is closed.
     pub fn add_run(&mut self, finished: &FinishedRun) -> bool {
-        let FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, record } =
-            finished;
-        let page = self.jobs.args.html.as_ref().and_then(|_| html::page(run));
-        let files = [(&self.jobs.args.save, record), (&self.jobs.args.html, &page)];
-        for (path, content) in files {
-            if let (Some(path), Some(content)) = (path, content)
-                && let Err(error) = std::fs::write(path, content)
-            {
-                let message = format!("cannot write `{}`: {error}", path.display());
-                self.progress.suspend(|| terminal::print_error(&message, None));
+        let is_open = self.print_run(finished);
+        let RunFiles { save, html, trace, .. } = &self.jobs.files;
+        let page = html.as_ref().and_then(|_| html::page(&finished.run));
+        let files = [
+            (save, finished.record.as_deref().map(str::as_bytes)),
+            (html, page.as_deref().map(str::as_bytes)),
+            (trace, finished.trace.as_deref()),
+        ];
+        for (destination, content) in files {
+            if let (Some(destination), Some(content)) = (destination, content) {
+                self.write_errors.extend(destination.write(content).err());
             }
         }
+        is_open
+    }
+
+    fn print_run(&mut self, finished: &FinishedRun) -> bool {
+        let FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, .. } =
+            finished;
         if let Some(second) = second_fingerprint.as_ref().filter(|one| **one != run.fingerprint) {
             self.is_nondeterministic = true;
             let Run { scenario, seed, fingerprint, reproduce, .. } = run;
@@ -213,8 +223,9 @@ impl RunOutput {
         for mark in self.tally.unreached_marks() {
             self.summary.add_unreached_mark(mark);
         }
-        if let Err(error) = args.reports.write(&self.summary) {
-            diagnostics::print_error(&error);
+        self.write_errors.extend(self.jobs.files.reports.write(&self.summary).err());
+        if !self.write_errors.is_empty() {
+            self.write_errors.iter().for_each(diagnostics::print_error);
             return Exit::Unusable;
         }
         match self.tally.verdict() {

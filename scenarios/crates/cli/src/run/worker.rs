@@ -1,6 +1,5 @@
 //! Threads that run scenarios. Their number has no effect on the result of a run.
 
-use std::fs::File;
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +15,9 @@ use scenario::plan;
 
 use super::args::RunArgs;
 use super::reproduce;
+use crate::ci_reports::CiReports;
 use crate::load::LoadedScenario;
+use crate::output::Destination;
 
 /// Enough for the deepest call stack of an unoptimised build.
 const STACK_SIZE: usize = 16 << 20;
@@ -27,10 +28,17 @@ pub struct Jobs {
     /// In command-line order.
     pub scenarios: Vec<LoadedScenario>,
     pub skipped: Vec<SkippedPlatform>,
-    /// Set only for a single run.
-    pub trace: Mutex<Option<File>>,
+    pub files: RunFiles,
     /// The simulated time of all runs, including those in progress.
     pub simulated_ms: AtomicU64,
+}
+
+/// The output files. All but `reports` are set only for a single run.
+pub struct RunFiles {
+    pub reports: CiReports,
+    pub save: Option<Destination>,
+    pub html: Option<Destination>,
+    pub trace: Option<Destination>,
 }
 
 /// A platform on which a scenario makes no sense.
@@ -51,6 +59,8 @@ pub struct FinishedRun {
     pub saved_fingerprint: Option<String>,
     /// The file that repeats the run, with `--save`.
     pub record: Option<String>,
+    /// Set with `--trace`.
+    pub trace: Option<Vec<u8>>,
 }
 
 pub enum WorkerEvent {
@@ -98,7 +108,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let script = script.as_ref();
     let cluster = cluster.as_ref();
     let plan = plan::make_plan(script, cluster, seed);
-    let mut trace = jobs.trace.lock().unwrap_or_else(PoisonError::into_inner).take();
+    let mut trace = args.trace.is_some().then(Vec::new);
     let mut done_ms = 0;
     let mut advance = |ms: u64| {
         jobs.simulated_ms.fetch_add(ms.saturating_sub(done_ms), Ordering::Relaxed);
@@ -110,7 +120,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
         &plan,
         cluster,
         &mut RunObserver {
-            trace: trace.as_mut().map(|file| file as &mut dyn Write),
+            trace: trace.as_mut().map(|bytes| bytes as &mut dyn Write),
             on_progress: Some(&mut on_progress),
             on_event: None,
             reproduce_command: reproduce::rerun_command(
@@ -158,7 +168,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     }
     let record =
         args.save.is_some().then(|| record::record(script, cluster, &run, args.target.files()));
-    FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, record }
+    FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, record, trace }
 }
 
 fn add_cost(statistics: &mut Statistics, cpu_micros: u64) {

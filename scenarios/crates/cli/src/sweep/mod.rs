@@ -17,9 +17,10 @@ use rehearsal::testing::parse_seeds;
 use rehearsal::{ScenarioError, Verdict, what_if};
 use reports::sweep::SweepSummary;
 
-use crate::ci_reports::CiReportArgs;
-use crate::diagnostics::{exit_of, write_file};
-use crate::load::{DenyArgs, ImportArgs, quote};
+use crate::ci_reports::{CiReportArgs, CiReports};
+use crate::diagnostics::exit_of;
+use crate::load::{DenyArgs, ImportArgs, LoadedScenario, quote};
+use crate::output::{self, Destination, Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 use jobs::Sweep;
 use store::SweepStore;
@@ -86,6 +87,8 @@ pub struct SweepArgs {
     json: bool,
     #[command(flatten)]
     reports: CiReportArgs,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 fn parse_shard(text: &str) -> Result<(u64, u64), String> {
@@ -98,27 +101,39 @@ fn parse_shard(text: &str) -> Result<(u64, u64), String> {
 }
 
 pub fn sweep(args: &SweepArgs) -> Exit {
-    let start = || if args.combine.is_empty() { run_sweep(args) } else { combine(args) };
-    exit_of(args.reports.clear().and_then(|()| start()))
+    exit_of(if args.combine.is_empty() { run_sweep(args) } else { combine(args) })
 }
 
 fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
+    let mut outputs = Outputs::new(args.output, args.combine.clone()).with_json(args.json);
+    let reports = args.reports.open(&mut outputs)?;
     let mut summary = SweepSummary::default();
     for path in &args.combine {
         if !path.is_file() {
             let name = path.display().to_string();
             return Err(ScenarioError::new(&name, format!("there is no file `{name}`"), ""));
         }
+        if !Kind::Database.recognises(path) {
+            let name = path.display().to_string();
+            let message = format!("`{name}` is not a sweep database");
+            return Err(ScenarioError::new(&name, message, "`sweep --database FILE` writes one"));
+        }
         let runs = SweepStore::open(Some(path)).and_then(|store| store.runs());
         runs.map_err(|error| database_error(Some(path), &error))?.iter().for_each(|run| {
             summary.add(run);
         });
     }
-    finish(args, &summary)
+    finish(args, &reports, &summary)
 }
 
 fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
-    let sweep = Sweep::load(args)?;
+    let sweep = Sweep::load(args);
+    let scenarios = sweep.iter().flat_map(|sweep| &sweep.scenarios);
+    let named = args.files.iter().map(PathBuf::from);
+    let inputs = named.chain(scenarios.flat_map(LoadedScenario::input_files));
+    let mut outputs = Outputs::new(args.output, inputs).with_json(args.json);
+    let reports = args.reports.open(&mut outputs)?;
+    let sweep = sweep?;
     #[cfg(feature = "fleet")]
     if let Some(server) = &args.fleet {
         let progress = progress_bar(Some(0));
@@ -127,14 +142,11 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
             summary.add(&run);
         }
         progress.finish_and_clear();
-        return finish(args, &summary);
+        return finish(args, &reports, &summary);
     }
     let path = args.database.as_deref();
-    if let Some(path) = path.filter(|path| path.exists() && !args.resume) {
-        let name = path.display().to_string();
-        let message = format!("`{name}` already holds a sweep");
-        let help = "add --resume to continue it, or remove it";
-        return Err(ScenarioError::new(&name, message, help));
+    if let Some(path) = path {
+        prepare_database(args, path, &outputs.file(path, Kind::Database)?)?;
     }
     let failed = |error| database_error(path, &error);
     let mut store = SweepStore::open(path).map_err(failed)?;
@@ -162,7 +174,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
         store.add(runs).map_err(failed)
     })?;
     progress.finish_and_clear();
-    let exit = finish(args, &summary)?;
+    let exit = finish(args, &reports, &summary)?;
     if let (Some(Exit::Interrupted), Some(path)) = (end, path) {
         let name = quote(&path.to_string_lossy());
         terminal::print_to_stderr(&format!("to continue: add --resume --database {name}\n"));
@@ -170,20 +182,48 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     Ok(end.unwrap_or(exit))
 }
 
+/// Leaves the database empty, unless its sweep is to be resumed.
+fn prepare_database(
+    args: &SweepArgs,
+    path: &Path,
+    database: &Destination,
+) -> Result<(), ScenarioError> {
+    let has_sweep = database.has_earlier_output();
+    if has_sweep && args.resume {
+        return Ok(());
+    }
+    // A sweep can be hours of work, so forgetting --resume must not discard it.
+    if has_sweep && !args.output.force {
+        let name = path.display().to_string();
+        let message = format!("`{name}` already holds a sweep");
+        let help = "add --resume to continue it, or --force to replace it";
+        return Err(ScenarioError::new(&name, message, help));
+    }
+    // SQLite discards any journal that it finds beside an empty database.
+    database.write("")
+}
+
 /// Prints and writes the result.
-fn finish(args: &SweepArgs, summary: &SweepSummary) -> Result<Exit, ScenarioError> {
+fn finish(
+    args: &SweepArgs,
+    reports: &CiReports,
+    summary: &SweepSummary,
+) -> Result<Exit, ScenarioError> {
     if args.json {
         terminal::print(&format!("{}\n", summary.to_json()));
     } else {
         terminal::print(&summary.render(&terminal::stdout_style()));
     }
-    args.reports.write(summary)?;
+    reports.write(summary)?;
     if std::env::var_os("GITHUB_ACTIONS").is_some() {
         if !args.json {
             terminal::print(&summary.github_annotations());
         }
-        if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY") {
-            write_file(Path::new(&path), &summary.markdown())?;
+        let markdown = reports.markdown.as_ref().and_then(Destination::file);
+        if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from)
+            && !markdown.is_some_and(|markdown| output::is_same_file(markdown, &path))
+        {
+            output::append(&path, &summary.markdown())?;
         }
     }
     Ok(match summary.verdict() {

@@ -7,6 +7,8 @@ use reports::sweep::SweptRun;
 use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, Result, Row, params};
 
+use crate::output::DATABASE_ID;
+
 pub struct SweepStore(Connection);
 
 const SCHEMA: &str = "
@@ -40,6 +42,12 @@ impl SweepStore {
             Some(path) => Connection::open(path)?,
             None => Connection::open_in_memory()?,
         };
+        // This comes before the switch to WAL, so that it is in the header of the main file.
+        if connection.pragma_query_value(None, "application_id", |row| row.get(0))
+            != Ok(DATABASE_ID)
+        {
+            connection.pragma_update(None, "application_id", DATABASE_ID)?;
+        }
         // A killed process loses the runs since the last commit, which are made again.
         connection.pragma_update(None, "journal_mode", "WAL")?;
         connection.pragma_update(None, "synchronous", "NORMAL")?;

@@ -26,7 +26,9 @@ use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
 use rehearsal::Platform;
 use serde_json::json;
 
+use crate::diagnostics;
 use crate::http::HttpServer;
+use crate::output::{Destination, Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 use control::ControlInterface;
 pub use ctl::{CtlArgs, ctl};
@@ -78,6 +80,8 @@ pub struct UpArgs {
     /// Print nothing but one JSON object with the addresses, when the cluster can be used
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 /// How long a server or broker may take to shut down before it is killed.
@@ -107,12 +111,16 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     }
     let mut live = LiveCluster::new(Options::default());
     let nodes = Nodes::configure(&settings, &args.addresses, &security, &mut live)?;
+    let mut outputs = Outputs::new(args.output, settings.input_files.clone()).with_json(args.json);
+    if let Some(directory) = &args.data {
+        outputs.directory(directory).map_err(UpError::of_output)?;
+    }
+    let ready_file = outputs.optional(args.ready_file.as_deref(), Kind::ReadyFile);
+    let ready_file = ready_file.map_err(UpError::of_output)?;
     let folder = data_folder(args.data.as_deref())?;
     let _lock = lock_folder(&folder)?;
     check_earlier_cluster(&folder, &settings)?;
-    if let Some(file) = &args.ready_file {
-        ignore_missing(std::fs::remove_file(file)).map_err(|error| cannot_write(file, &error))?;
-    }
+    ready_file.iter().try_for_each(Destination::remove).map_err(UpError::of_output)?;
     let tls = security.tls_config(args.addresses.advertised_hosts(), &folder)?;
     let client_files =
         security.write_client_files(&folder).map_err(|error| cannot_write(&folder, &error))?;
@@ -155,7 +163,7 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let names = [&servers[..], &brokers].concat();
     let control = ControlInterface { live: live.handle(), names, expected: expected.clone() };
     http.spawn(move |request| control.handle(request));
-    let ready_file = args.ready_file.clone();
+    let (write_failed, write_failures) = channel();
     let (running, stopped) = channel();
     std::thread::spawn(move || {
         let report = |message: &str| terminal::print_error(message, None);
@@ -163,9 +171,11 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
             return;
         }
         if let Some(file) = ready_file
-            && let Err(error) = registry::write_private_file(&file, &text)
+            && let Err(error) = file.write(&text)
         {
-            report(&cannot_write(&file, &error));
+            diagnostics::print_error(&error);
+            // The receiver is gone only if the process is ending.
+            let _ = write_failed.send(());
         }
         terminal::print(&ready_text);
     });
@@ -184,6 +194,9 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     live.stop_all(&servers, STOP_TIMEOUT);
     if !was_asked {
         terminal::print_error("all servers have exited", None);
+    }
+    if write_failures.try_recv().is_ok() {
+        return Ok(Exit::Unusable);
     }
     Ok(if was_asked { Exit::Pass } else { Exit::Fail })
 }
@@ -283,8 +296,8 @@ fn check_earlier_cluster(folder: &Path, settings: &ClusterSettings) -> Result<()
 /// owner can read.
 fn data_folder(given: Option<&Path>) -> Result<PathBuf, String> {
     if let Some(given) = given {
-        return std::fs::create_dir_all(given)
-            .and_then(|()| given.canonicalize())
+        return given
+            .canonicalize()
             .map_err(|error| format!("cannot use the folder `{}`: {error}", given.display()));
     }
     let failed = |error| format!("cannot make a temporary folder: {error}");
@@ -313,13 +326,6 @@ fn lock_folder(folder: &Path) -> Result<File, String> {
         Err(TryLockError::WouldBlock) => {
             Err(format!("the folder `{}` is used by another `rehearsal up`", folder.display()))
         }
-    }
-}
-
-fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result,
     }
 }
 

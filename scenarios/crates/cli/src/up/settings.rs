@@ -77,6 +77,8 @@ pub struct ClusterSettings {
     pub topics: Vec<NewTopic>,
     /// What was not taken from the files.
     pub warnings: Vec<String>,
+    /// All files that were read.
+    pub input_files: Vec<PathBuf>,
 }
 
 const NODES_DEFAULT: u16 = 3;
@@ -143,6 +145,8 @@ impl SettingsArgs {
         }
         let brokers = settings.brokers.len();
         let other = self.cluster_of_topics()?;
+        let files = other.iter().chain(&imported).flat_map(|cluster| &cluster.source_files);
+        settings.input_files = files.chain(&self.topics_from).cloned().collect();
         for topic in other.iter().chain(&imported).flat_map(Cluster::user_topics) {
             if settings.topics.iter().all(|given| given.name != topic.name) {
                 settings.topics.push(NewTopic::of(topic));
@@ -178,6 +182,7 @@ impl SettingsArgs {
             controller: shared,
             topics: self.topics.clone(),
             warnings: Vec::new(),
+            input_files: Vec::new(),
         })
     }
 
@@ -208,6 +213,7 @@ impl SettingsArgs {
             brokers,
             topics: self.topics.clone(),
             warnings: differences_from(cluster),
+            input_files: Vec::new(),
         })
     }
 

@@ -16,8 +16,9 @@ use reports::html;
 use reports::run::Verdict;
 use scenario::client::Acks;
 
-use crate::diagnostics::{exit_of, write_file};
+use crate::diagnostics::exit_of;
 use crate::load::{ImportArgs, quote};
+use crate::output::{Destination, Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -127,6 +128,8 @@ pub struct WhatIfArgs {
     #[arg(long, conflicts_with = "show")]
     json: bool,
     #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
     survey: survey::SurveyArgs,
 }
 
@@ -163,6 +166,12 @@ fn read_source(files: &[PathBuf], args: &WhatIfArgs) -> Result<SourceCluster, Sc
         source.add_host(name, nodes)?;
     }
     Ok(source)
+}
+
+/// `more_inputs` are read in addition to the files of `source`.
+fn outputs(args: &WhatIfArgs, source: &SourceCluster, more_inputs: Vec<PathBuf>) -> Outputs {
+    let inputs = args.files.iter().chain(&source.cluster.source_files).cloned();
+    Outputs::new(args.output, inputs.chain(more_inputs)).with_json(args.json)
 }
 
 fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
@@ -208,8 +217,12 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
             &source,
         );
     }
-    let folder = args.save.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
-    let stem = args.save.as_deref().and_then(Path::file_stem).and_then(|stem| stem.to_str());
+    let mut outputs = outputs(args, &source, Vec::new());
+    let save = outputs.optional(args.save.as_deref(), Kind::Scenario)?;
+    let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
+    let saved_file = save.as_ref().and_then(Destination::file);
+    let folder = saved_file.and_then(Path::parent).unwrap_or(Path::new(""));
+    let stem = saved_file.and_then(Path::file_stem).and_then(|stem| stem.to_str());
     let name = stem.map_or_else(|| what_if::scenario_name(&question), str::to_owned);
     let answer = what_if::answer(&question, &source, folder, &name)?;
     if args.json {
@@ -220,12 +233,14 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     if args.show {
         terminal::print(&format!("\n{}", answer.scenario));
     }
-    if let Some(path) = &args.save {
-        write_file(path, &answer.scenario)?;
+    if let Some(save) = &save {
+        save.write(&answer.scenario)?;
+    }
+    if let Some(path) = saved_file {
         let name = path.display().to_string();
         terminal::print_to_stderr(&format!("\nto run it: rehearsal run {}\n", quote(&name)));
     }
-    if let Some(path) = &args.html {
+    if let Some(html) = &html {
         let mut observer = RunObserver {
             reproduce_command: question.command_line.clone(),
             records_story: true,
@@ -233,7 +248,7 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         };
         let run = what_if::run_answer(&answer, &source, first_seed, &mut observer)?;
         let page = html::page(&run).expect("its story was recorded");
-        write_file(path, &page)?;
+        html.write(page)?;
     }
     Ok(match answer.verdict {
         Verdict::Fail => Exit::Fail,

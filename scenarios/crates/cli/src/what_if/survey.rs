@@ -14,8 +14,8 @@ use reports::survey::Survey;
 use reports::survey::gate::{Gate, Weakness};
 use scenario::client::Acks;
 
-use super::{WhatIfArgs, read_source};
-use crate::diagnostics::write_file;
+use super::{WhatIfArgs, outputs, read_source};
+use crate::output::{Destination, Kind};
 use crate::terminal::{self, Exit};
 
 /// How often progress is written to a log.
@@ -89,6 +89,43 @@ impl Progress {
     }
 }
 
+struct SurveyFiles {
+    /// The reassignment and the script.
+    fixes: Option<[Destination; 2]>,
+    html: Option<Destination>,
+    markdown: Option<Destination>,
+    baseline: Option<Destination>,
+}
+
+impl SurveyFiles {
+    fn open(
+        all_args: &WhatIfArgs,
+        source: &SourceCluster,
+        before: Option<&SourceCluster>,
+    ) -> Result<Self, ScenarioError> {
+        let args = &all_args.survey;
+        let mut inputs = args.before.clone();
+        inputs.extend(before.iter().flat_map(|before| &before.cluster.source_files).cloned());
+        inputs.extend(args.baseline.clone().filter(|_| !args.update_baseline));
+        let mut outputs = outputs(all_args, source, inputs);
+        let mut fixes = None;
+        if let Some(directory) = &args.fix {
+            outputs.directory(directory)?;
+            fixes = Some([
+                outputs.file(&directory.join("reassignment.json"), Kind::Reassignment)?,
+                outputs.file(&directory.join("configs.sh"), Kind::Script)?,
+            ]);
+        }
+        let baseline = args.baseline.as_deref().filter(|_| args.update_baseline);
+        Ok(Self {
+            fixes,
+            html: outputs.optional(all_args.html.as_deref(), Kind::Html)?,
+            markdown: outputs.optional(all_args.markdown.as_deref(), Kind::Markdown)?,
+            baseline: outputs.optional(baseline, Kind::Baseline)?,
+        })
+    }
+}
+
 pub fn survey(
     all_args: &WhatIfArgs,
     mut question: Question,
@@ -110,49 +147,57 @@ pub fn survey(
         Some(path) if !args.update_baseline => read_baseline(path)?,
         _ => Vec::new(),
     };
+    let before =
+        if args.before.is_empty() { None } else { Some(read_source(&args.before, all_args)?) };
+    let files = SurveyFiles::open(all_args, source, before.as_ref())?;
     let progress = Progress { bar: ProgressBar::new(0), logged_at: Mutex::new(Instant::now()) };
     let on_progress = |done, all| progress.report(done, all);
     let mut surveyor = Surveyor::new(&question, &options, &on_progress);
-    let before = match &args.before[..] {
-        [] => None,
-        files => Some(
-            Surveyor::new(&question, &options, &on_progress)
-                .survey(&read_source(files, all_args)?)?,
-        ),
-    };
+    let before = before
+        .map(|before| Surveyor::new(&question, &options, &on_progress).survey(&before))
+        .transpose()?;
     let mut survey = surveyor.survey(source)?;
     if !args.is_gate() || all_args.html.is_some() || all_args.markdown.is_some() {
         surveyor.add_fixes(source, &mut survey)?;
     }
-    if let Some(path) = &all_args.html {
-        write_file(path, &surveyor.page(source, &survey)?)?;
+    let mut reports = Vec::new();
+    if let Some(html) = &files.html {
+        reports.push((html, surveyor.page(source, &survey)?));
     }
     progress.bar.finish_and_clear();
-    if let Some(path) = &all_args.markdown {
-        write_file(path, &survey.to_markdown(before.as_ref()))?;
+    if let Some(markdown) = &files.markdown {
+        reports.push((markdown, survey.to_markdown(before.as_ref())));
     }
     let has_errors = source.cluster.errors().next().is_some();
-    if args.is_gate() {
-        return judge(survey, &baseline, has_errors, all_args);
-    }
+    let exit = if args.is_gate() {
+        judge(survey, &baseline, files.baseline.as_ref(), has_errors, all_args)?
+    } else {
+        print_table(&survey, before.as_ref(), all_args);
+        if let Some(fixes) = &files.fixes {
+            write_fixes(fixes, &survey)?;
+        }
+        if has_errors { Exit::Fail } else { Exit::Pass }
+    };
+    reports.iter().try_for_each(|(destination, text)| destination.write(text))?;
+    Ok(exit)
+}
+
+fn print_table(survey: &Survey, before: Option<&Survey>, args: &WhatIfArgs) {
     let style = terminal::stdout_style();
-    match (&before, all_args.json) {
-        (None, true) => terminal::print_json(&survey),
+    match (before, args.json) {
+        (None, true) => terminal::print_json(survey),
         (Some(before), true) => {
             terminal::print_json(&serde_json::json!({ "before": before, "after": survey }))
         }
-        (None, false) => terminal::print(&survey.render(args.all, &style)),
+        (None, false) => terminal::print(&survey.render(args.survey.all, &style)),
         (Some(before), false) => terminal::print(&survey.render_comparison(before, &style)),
     };
-    if let Some(folder) = &args.fix {
-        write_fixes(folder, &survey)?;
-    }
-    Ok(if has_errors { Exit::Fail } else { Exit::Pass })
 }
 
 fn judge(
     mut survey: Survey,
     baseline: &[Weakness],
+    new_baseline: Option<&Destination>,
     has_errors: bool,
     all_args: &WhatIfArgs,
 ) -> Result<Exit, ScenarioError> {
@@ -164,14 +209,17 @@ fn judge(
         words = ["YES", "NO", "NOT SURE"];
     }
     let mut gate = Gate::new(&survey, baseline, has_errors);
-    if let (Some(path), true) = (&args.baseline, args.update_baseline) {
-        write_file(path, &gate.to_baseline())?;
+    let update = new_baseline.map(|destination| (destination, gate.to_baseline()));
+    if update.is_some() {
         gate = Gate::new(&survey, &gate.new, has_errors);
     }
     if all_args.json {
         terminal::print_json(&serde_json::json!({ "gate": gate, "survey": survey }));
     } else {
         terminal::print(&gate.render(&survey, words, args.all, &terminal::stdout_style()));
+    }
+    if let Some((destination, text)) = update {
+        destination.write(text)?;
     }
     Ok(match gate.verdict {
         Verdict::Pass => Exit::Pass,
@@ -194,17 +242,12 @@ fn read_baseline(path: &Path) -> Result<Vec<Weakness>, ScenarioError> {
     })
 }
 
-fn write_fixes(folder: &Path, survey: &Survey) -> Result<(), ScenarioError> {
-    // If that fails, so does the first file.
-    let _ = std::fs::create_dir_all(folder);
+fn write_fixes(files: &[Destination; 2], survey: &Survey) -> Result<(), ScenarioError> {
     let mut written = Vec::new();
-    for (name, text) in
-        [("reassignment.json", survey.reassignment()), ("configs.sh", survey.script())]
-    {
+    for (destination, text) in files.iter().zip([survey.reassignment(), survey.script()]) {
         if let Some(text) = text {
-            let path = folder.join(name);
-            write_file(&path, &text)?;
-            written.push(path.display().to_string());
+            destination.write(text)?;
+            written.extend(destination.file().map(|path| path.display().to_string()));
         }
     }
     terminal::print_to_stderr(&match &written[..] {

@@ -106,7 +106,7 @@ fn manual_pages_have_the_words_of_the_help() {
     }
     let output = rehearsal(&["man", "README.md"]);
     assert_eq!(output.code, Some(3));
-    assert_has(&output.err, &["error: cannot write manual pages to `README.md`"]);
+    assert_has(&output.err, &["error: cannot write `README.md`: it is not a directory"]);
 }
 
 #[test]
