@@ -8,6 +8,7 @@ mod help;
 mod html;
 mod learn;
 mod many_runs;
+mod outputs;
 mod plan;
 mod up;
 mod what_if;

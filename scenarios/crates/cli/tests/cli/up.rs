@@ -23,7 +23,7 @@ use tempfile::NamedTempFile;
 use crate::{assert_has, command, run};
 
 /// A process of `rehearsal up` that is ready. Dropping it kills it.
-struct Up {
+pub struct Up {
     child: Child,
     /// The printed lines, by their first word.
     printed: BTreeMap<String, String>,
@@ -31,7 +31,7 @@ struct Up {
 }
 
 impl Up {
-    fn start(options: &str, data: &Path) -> Self {
+    pub fn start(options: &str, data: &Path) -> Self {
         Self::start_with_settings(options, &[], data)
     }
 
@@ -63,7 +63,7 @@ impl Up {
     }
 
     /// The address of the first broker.
-    fn broker(&self) -> &str {
+    pub fn broker(&self) -> &str {
         self.printed("bootstrap").split(',').next().expect("there is a broker")
     }
 

@@ -1,0 +1,387 @@
+//! Every output option of every command follows `docs/reference/output-files.md`.
+
+use std::collections::BTreeSet;
+use std::fs::{self, Permissions};
+use std::io::{BufRead, BufReader};
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::PathBuf;
+use std::process::Stdio;
+
+use tempfile::TempDir;
+
+use super::help::commands;
+use super::up::Up;
+use super::{Finished, assert_has, command, json_lines, rehearsal, run};
+
+const COMPOSE: &str = "\
+services:
+  zk: { image: 'zookeeper:${RELEASE}' }
+  kafka:
+    image: confluentinc/cp-kafka:5.5.0
+    environment:
+      KAFKA_BROKER_ID: 1
+      KAFKA_ZOOKEEPER_CONNECT: zk:2181
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092
+      KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
+      KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS: 1
+";
+/// It fails, so that it can be shrunk.
+const SCENARIO: &str = r#"
+name = "tiny"
+duration = "2s"
+cluster = { from = ["compose.yml"] }
+expect = { finally = ["zk-1 is down"] }
+"#;
+/// `what-if` has a fix for this topic.
+const THREE_BROKERS: &str = r#"
+[cluster]
+controllers = 1
+brokers = 3
+kafka-config = { "offsets.topic.num.partitions" = 1 }
+topics = [{ name = "orders", partitions = 1, replication-factor = 1 }]
+"#;
+const INPUTS: [(&str, &str); 6] = [
+    ("tiny.toml", SCENARIO),
+    ("compose.yml", COMPOSE),
+    (".env", "RELEASE=3.5\n"),
+    ("three.toml", THREE_BROKERS),
+    ("program.sh", "exit 1\n"),
+    ("client.properties", "security.protocol=PLAINTEXT\n"),
+];
+
+/// The arguments with paths that commands only read. Any other one needs a row in [`ROWS`].
+const INPUT_ARGUMENTS: [&str; 8] = [
+    "--before",
+    "--cluster",
+    "--combine",
+    "--command-config",
+    "--recorded",
+    "--samples",
+    "--topics-from",
+    "FILE",
+];
+
+#[derive(Clone, Copy, PartialEq)]
+enum Output {
+    /// A file with a stamp, which starts with this text.
+    File(&'static str),
+    /// A directory that gets this file.
+    Directory(&'static str),
+    /// The same, for a command whose complete run is left to another row.
+    DirectoryWithoutRun(&'static str),
+    /// A directory in which servers keep their state.
+    WorkingDirectory,
+    Baseline,
+    Database,
+    /// Only its validation is tested, because writing it needs real Kafka.
+    Recording,
+}
+
+/// A command line with `OUT` for the destination, the files that it reads, and what it writes.
+type Row = (&'static str, &'static [&'static str], Output);
+
+const OF_SCENARIO: &[&str] = &["tiny.toml", "compose.yml", ".env"];
+const OF_CLUSTER: &[&str] = &["compose.yml", ".env"];
+const OF_TEST: &[&str] = &["compose.yml", ".env", "program.sh"];
+const HTML: Output = Output::File("<!doctype html>");
+const XML: Output = Output::File("<?xml");
+const MARKDOWN: Output = Output::File("#");
+const TOML: Output = Output::File("name");
+const RUNBOOK: Output = Output::DirectoryWithoutRun("runbook.md");
+
+const ROWS: &[Row] = &[
+    ("run tiny.toml --save OUT", OF_SCENARIO, TOML),
+    ("run tiny.toml --html OUT", OF_SCENARIO, HTML),
+    ("run tiny.toml --trace OUT", OF_SCENARIO, Output::File("{\"format\"")),
+    ("run tiny.toml --junit OUT", OF_SCENARIO, XML),
+    ("run tiny.toml --markdown OUT", OF_SCENARIO, MARKDOWN),
+    ("sweep tiny.toml --seeds 1..1 --junit OUT", OF_SCENARIO, XML),
+    ("sweep compose.yml --seeds 1..1 --shard 2/2 --markdown OUT", OF_CLUSTER, MARKDOWN),
+    ("sweep tiny.toml --seeds 1..1 --resume --database OUT", OF_SCENARIO, Output::Database),
+    ("shrink tiny.toml --save OUT", OF_SCENARIO, Output::File("")),
+    ("shrink tiny.toml --rust --save OUT", OF_SCENARIO, Output::File("#[test]")),
+    ("test compose.yml --input in --save OUT -- sh program.sh", OF_TEST, TOML),
+    ("test compose.yml --input in --html OUT -- sh program.sh", OF_TEST, HTML),
+    ("test compose.yml --input in --junit OUT -- sh program.sh", OF_TEST, XML),
+    ("test compose.yml --input in --markdown OUT -- sh program.sh", OF_TEST, MARKDOWN),
+    ("what-if compose.yml --seed 1 --lose zk --for 5s --save OUT", OF_CLUSTER, Output::File("#")),
+    ("what-if compose.yml --seed 1 --lose zk --for 5s --html OUT", OF_CLUSTER, HTML),
+    ("what-if compose.yml --seed 1 --must-survive zk --html OUT", OF_CLUSTER, HTML),
+    ("what-if compose.yml --seed 1 --lose zk --markdown OUT", OF_CLUSTER, MARKDOWN),
+    (
+        "what-if compose.yml --seed 1 --must-survive zk --update-baseline --baseline OUT",
+        OF_CLUSTER,
+        Output::Baseline,
+    ),
+    (
+        "what-if three.toml --seed 1 --lose kafka-1 --fix OUT",
+        &["three.toml"],
+        Output::Directory("reassignment.json"),
+    ),
+    ("plan restart compose.yml --save OUT", OF_CLUSTER, RUNBOOK),
+    ("plan set compose.yml --config num.io.threads=4 --save OUT", OF_CLUSTER, RUNBOOK),
+    ("plan upgrade compose.yml --to 4.1 --save OUT", OF_CLUSTER, RUNBOOK),
+    ("plan remove compose.yml --node kafka --save OUT", OF_CLUSTER, RUNBOOK),
+    ("plan migrate compose.yml --save OUT", OF_CLUSTER, RUNBOOK),
+    (
+        "plan replace compose.yml --node kafka --save OUT",
+        OF_CLUSTER,
+        Output::Directory("runbook.md"),
+    ),
+    (
+        "snapshot --bootstrap-server BROKER --command-config client.properties --save OUT",
+        &["client.properties"],
+        Output::File(""),
+    ),
+    ("confirm tiny.toml --record OUT", OF_SCENARIO, Output::Recording),
+    ("confirm tiny.toml --keep OUT", OF_SCENARIO, Output::WorkingDirectory),
+    ("up --cluster compose.yml --data OUT", OF_CLUSTER, Output::WorkingDirectory),
+    ("up --cluster compose.yml --ready-file OUT", OF_CLUSTER, Output::File("control")),
+    ("man OUT", &[], Output::Directory("rehearsal.1")),
+];
+
+/// A temporary working directory with [`INPUTS`].
+struct Workspace(TempDir);
+
+impl Workspace {
+    fn new() -> Self {
+        let workspace = Self(tempfile::tempdir().expect("a directory"));
+        INPUTS.iter().for_each(|(name, text)| workspace.write(name, text));
+        workspace
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.path(name), text).expect("the file is writable");
+    }
+
+    fn read(&self, name: &str) -> String {
+        String::from_utf8_lossy(&fs::read(self.path(name)).expect("the file exists")).into_owned()
+    }
+
+    /// `up` is killed as soon as it is ready.
+    fn run(&self, line: &str) -> Finished {
+        let mut command = command(&line.split(' ').collect::<Vec<_>>());
+        command.current_dir(&self.0).env("XDG_CACHE_HOME", self.0.path());
+        if !line.starts_with("up ") {
+            return run(&mut command);
+        }
+        let (reader, writer) = std::io::pipe().expect("a pipe");
+        let is_stdout_reserved = line.ends_with(" -");
+        let stdout = || Stdio::from(writer.try_clone().expect("a descriptor"));
+        command.stdout(if is_stdout_reserved { Stdio::piped() } else { stdout() }).stderr(writer);
+        let mut child = command.env("TMPDIR", self.0.path()).spawn().expect("it starts");
+        drop(command);
+        let mut err = String::new();
+        for printed in BufReader::new(reader).lines().map_while(Result::ok) {
+            err += &format!("{printed}\n");
+            if printed == "ready" {
+                child.kill().expect("it is running");
+            }
+        }
+        let output = child.wait_with_output().expect("it ends");
+        let out = String::from_utf8_lossy(&output.stdout).into_owned();
+        Finished { code: output.status.code().or(Some(0)), out, err }
+    }
+
+    fn assert_refused(&self, line: &str, reason: &str) {
+        let Finished { code, out, err } = self.run(line);
+        assert_eq!((code, out.as_str()), (Some(3), ""), "{line}: {err}");
+        let err = err.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(err.contains(reason), "{line}: no `{reason}` in {err}");
+    }
+
+    fn assert_works(&self, line: &str) -> Finished {
+        let finished = self.run(line);
+        assert!(matches!(finished.code, Some(0..=2)), "{line}: {}", finished.err);
+        finished
+    }
+}
+
+fn check_row(line: &str, inputs: &[&str], output: Output) {
+    let workspace = Workspace::new();
+    let to = |destination: &str| line.replace("OUT", destination);
+    let forced = |destination: &str| to(&format!("{destination} --force"));
+    let file = match output {
+        Output::Directory(name) | Output::DirectoryWithoutRun(name) => format!("out/{name}"),
+        _ => "out".to_owned(),
+    };
+    if file != "out" || output == Output::WorkingDirectory {
+        workspace.assert_refused(&to("-"), "a directory cannot go to stdout");
+        workspace.assert_refused(&forced("compose.yml"), "it is not a directory");
+        fs::create_dir(workspace.path("out")).expect("a directory");
+    } else {
+        workspace.assert_refused(&forced("missing/out"), "its directory does not exist");
+        workspace.assert_refused(&forced("."), "it is a directory");
+    }
+    if output == Output::WorkingDirectory {
+        return;
+    }
+
+    for input in inputs {
+        let before = workspace.read(input);
+        fs::hard_link(workspace.path(input), workspace.path(&file)).expect("a link");
+        workspace.assert_refused(&forced("out"), "it is an input");
+        fs::remove_file(workspace.path(&file)).expect("the link exists");
+        assert_eq!(workspace.read(input), before, "{line}");
+    }
+
+    workspace.write(&file, "precious\n");
+    workspace.assert_refused(&to("out"), "--force");
+    assert_eq!(workspace.read(&file), "precious\n", "{line}");
+    if matches!(output, Output::Recording | Output::DirectoryWithoutRun(_)) {
+        return;
+    }
+
+    workspace.assert_works(&forced("out"));
+    assert!(!workspace.read(&file).contains("precious"), "{line}");
+    workspace.assert_works(&to("out"));
+
+    let edited = format!("edited {}", workspace.read(&file));
+    workspace.write(&file, &edited);
+    workspace.assert_refused(&to("out"), "--force");
+    assert_eq!(workspace.read(&file), edited, "{line}");
+
+    let start = match output {
+        Output::File(start) => start,
+        Output::Baseline => "[",
+        Output::Database => return workspace.assert_refused(&to("-"), "a regular file"),
+        _ => return,
+    };
+    let Finished { out, err, .. } = workspace.assert_works(&to("-"));
+    assert!(out.starts_with(start) && !out.is_empty() && !err.is_empty(), "{line}: {out}{err}");
+    assert!(!out.contains(err.trim()) && !workspace.path("-").exists(), "{line}");
+}
+
+#[test]
+fn every_output_option_follows_the_rules() {
+    for (line, inputs, output) in ROWS {
+        if line.contains("BROKER") {
+            let data = tempfile::tempdir().expect("a directory");
+            let up = Up::start("--zookeepers 1 --brokers 1", data.path());
+            check_row(&line.replace("BROKER", up.broker()), inputs, *output);
+        } else {
+            check_row(line, inputs, *output);
+        }
+    }
+}
+
+/// The options of a command that take a path, and the names of such positional arguments.
+fn path_arguments(help: &str) -> BTreeSet<&str> {
+    let mut found = BTreeSet::new();
+    for line in help.lines().skip_while(|line| !line.starts_with("Usage:")).skip(1) {
+        let mut words = line.split_whitespace().skip_while(|word| word.ends_with(','));
+        let option = words.clone().next().filter(|word| word.starts_with("--"));
+        let value = words.nth(usize::from(option.is_some())).unwrap_or_default();
+        let name = value.trim_matches(['<', '>', '[', ']', '.']);
+        if name != value && ["FILE", "DIR", "FOLDER", "PATH"].contains(&name) {
+            found.insert(option.unwrap_or(if name == "PATH" { "FILE" } else { name }));
+        }
+    }
+    found
+}
+
+#[test]
+fn every_output_option_has_a_row() {
+    let mut pending = commands();
+    let mut checked = 0;
+    while let Some(name) = pending.pop() {
+        let help = rehearsal(&[&name.split(' ').collect::<Vec<_>>()[..], &["--help"]].concat()).out;
+        let subcommands = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+        let subcommands = subcommands.take_while(|line| !line.is_empty());
+        let subcommands = subcommands.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+        let subcommands = subcommands.filter(|word| !["", "help"].contains(word));
+        pending.extend(subcommands.map(|subcommand| format!("{name} {subcommand}")));
+        for argument in path_arguments(&help).difference(&INPUT_ARGUMENTS.into()) {
+            let before_out = if argument.starts_with("--") { argument } else { name.as_str() };
+            let is_its_row = |(line, ..): &Row| {
+                line.starts_with(&format!("{name} ")) && line.contains(&format!("{before_out} OUT"))
+            };
+            assert!(ROWS.iter().any(is_its_row), "`{name} {argument}` has no row");
+            checked += 1;
+        }
+    }
+    assert!(checked >= 30, "only {checked} output options were found in the help");
+}
+
+#[test]
+fn a_forgotten_report_name_does_not_cost_a_scenario() {
+    let workspace = Workspace::new();
+    workspace.write("first.toml", SCENARIO);
+    workspace.assert_refused("run --junit first.toml tiny.toml", "not an unedited JUnit report");
+    assert_eq!(workspace.read("first.toml"), SCENARIO);
+}
+
+#[test]
+fn outputs_share_neither_a_file_nor_stdout_nor_a_kind() {
+    let workspace = Workspace::new();
+    workspace.assert_refused("run tiny.toml --save out --html ./out", "the same file");
+    workspace.assert_refused("run tiny.toml --save - --html -", "already uses stdout");
+    workspace.assert_refused("run tiny.toml --json --junit /dev/stdout", "already uses stdout");
+    workspace.assert_works("run tiny.toml --save out --html /dev/null --trace /dev/null");
+    workspace.assert_refused("run tiny.toml --junit out", "--force");
+    workspace.assert_refused("sweep --combine out", "not a sweep database");
+}
+
+#[test]
+fn an_earlier_report_does_not_survive_an_error() {
+    let workspace = Workspace::new();
+    workspace.assert_works("run tiny.toml --junit out");
+    workspace.assert_refused("run missing.toml --junit out", "missing.toml");
+    assert_eq!(workspace.read("out"), "");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_failed_write_exits_3_after_the_result() {
+    let workspace = Workspace::new();
+    for (line, result) in [
+        ("run tiny.toml --html /dev/full", "FAIL  tiny"),
+        ("run tiny.toml --junit /dev/full", "FAIL  tiny"),
+        ("shrink tiny.toml --save /dev/full", "duration"),
+        ("what-if compose.yml --seed 1 --must-survive zk --markdown /dev/full", "FAIL"),
+    ] {
+        let Finished { code, out, err } = workspace.run(line);
+        assert_eq!(code, Some(3), "{line}");
+        assert_has(&(out + &err), &[result, "cannot write `/dev/full`"]);
+    }
+}
+
+#[test]
+fn links_and_permissions_survive_a_write() {
+    let workspace = Workspace::new();
+    symlink("target.toml", workspace.path("link.toml")).expect("a link");
+    workspace.assert_works("run tiny.toml --save link.toml");
+    assert_eq!(workspace.run("fmt --check link.toml").code, Some(0));
+    let target = workspace.path("target.toml");
+    fs::set_permissions(&target, Permissions::from_mode(0o640)).expect("it exists");
+    workspace.assert_works("run tiny.toml --save link.toml");
+    workspace.write("target.toml", "name=\"tiny\"\n");
+    workspace.assert_works("fmt link.toml");
+    assert_eq!(workspace.read("target.toml"), "name = \"tiny\"\n");
+    assert!(workspace.path("link.toml").is_symlink());
+    assert_eq!(target.metadata().expect("it exists").permissions().mode() & 0o777, 0o640);
+}
+
+#[test]
+fn a_stamped_reassignment_is_still_json() {
+    let workspace = Workspace::new();
+    workspace.assert_works("what-if three.toml --seed 1 --lose kafka-1 --fix .");
+    let json = &json_lines(&workspace.read("reassignment.json").replace('\n', ""))[0];
+    assert!(json["version"] == 1 && json["partitions"].is_array() && json["stamp"].is_string());
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+fn an_edited_failure_file_is_kept() {
+    let workspace = Workspace::new();
+    // The program announces a record that it never sends.
+    workspace.write("program.sh", "echo 'rehearsal: sent 1'\n");
+    workspace.write("program.failure.toml", "precious\n");
+    let finished = workspace.run("test compose.yml --output out -- sh program.sh");
+    assert_has(&finished.out, &["FAIL", "rehearsal run program.failure-2.toml"]);
+    assert_eq!(workspace.read("program.failure.toml"), "precious\n");
+}
