@@ -14,6 +14,12 @@ use crate::ids;
 use crate::journal::{Claim, Journal, WriteState};
 use crate::reasons::{self, InputRecord, Reason};
 
+/// What to do about a program that the simulated clock has stopped.
+pub const REAL_CLOCK_HINT: &str = "The simulated clock does not allow that. Make sure that the \
+    program takes its brokers from KAFKA_BOOTSTRAP_SERVERS, or name its variable with \
+    --bootstrap-variable. `--clock real` (in a scenario, `clock = \"real\"`) runs it unconfined: \
+    it can then reach any real cluster or database";
+
 pub const LOST: CheckDescription = CheckDescription {
     name: "result-lost",
     rule: "Every input of the application has a result.",

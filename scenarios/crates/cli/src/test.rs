@@ -126,7 +126,8 @@ struct ApplicationArgs {
     /// Processes side by side [default: 1]
     #[arg(long, value_name = "N")]
     copies: Option<u64>,
-    /// Its clock [default: the simulated one, if that can hold it]
+    /// Its clock. `real` runs any program, but unconfined: it can reach real clusters and
+    /// databases [default: simulated]
     #[arg(long, value_name = "WORD", value_parser = ["simulated", "real"])]
     clock: Option<String>,
     /// When it is started again after it has exited [default: on-failure]

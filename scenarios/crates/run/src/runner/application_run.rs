@@ -339,8 +339,10 @@ impl ApplicationRun {
         let name = &application.name;
         let journal = self.site.journal.borrow();
         if let Some(problem) = journal.problem.as_ref().or(self.problem.as_ref()) {
-            let way_out = if journal.has_escaped { ". It needs `clock = \"real\"`" } else { "" };
-            return Some(format!("{name} {problem}{way_out}"));
+            if journal.has_escaped {
+                return Some(format!("{name} {problem}. {}", verdict::REAL_CLOCK_HINT));
+            }
+            return Some(format!("{name} {problem}"));
         }
         if !self.is_done() || log.read_back.is_none() {
             return Some(format!(

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use application::verdict::{AT_RISK, RECOVERS};
+use application::verdict::{AT_RISK, REAL_CLOCK_HINT, RECOVERS};
 use cluster::Cluster;
 use kafka_wire::Api;
 use reports::application::{ApplicationReport, ClientProfile};
@@ -109,8 +109,9 @@ pub fn default_scenario(
     scenario.duration(DURATION).cluster(cluster).application(application).to_toml()
 }
 
-/// Searches on the cluster of `script`, or plays its timeline if it has one. Unless it names a
-/// clock, the real one is taken where the simulated one cannot hold the program.
+/// Searches on the cluster of `script`, or plays its timeline if it has one. If the simulated
+/// clock cannot hold the program, the result is inconclusive: the real clock does not confine the
+/// program, so only the scenario may choose it.
 ///
 /// # Errors
 /// The scenario has no application, or does not fit the cluster.
@@ -211,7 +212,7 @@ impl Searcher<'_> {
         let cpu_before = process::cpu_time_of_children();
         let first = self.run(&self.base);
         if let Some(how) = first.report().escape.clone() {
-            return self.leave_simulated_clock(&how, first);
+            return self.give_up_on_simulated_clock(&how, first);
         }
         if !first.has_worked() || !self.base.steps.is_empty() {
             return self.answer(first, Vec::new());
@@ -232,7 +233,7 @@ impl Searcher<'_> {
             return self.answer(second, Vec::new());
         }
         if first.run.is_repeatable() && first.run.fingerprint != second.run.fingerprint {
-            return self.leave_simulated_clock("gave two different runs for one seed", second);
+            return self.give_up_on_simulated_clock("gave two different runs for one seed", second);
         }
         let mut has_rebalances = first.report().client.group.is_some();
         match with_copies {
@@ -254,17 +255,13 @@ impl Searcher<'_> {
         self.try_points(first, has_rebalances)
     }
 
-    fn leave_simulated_clock(mut self, why: &str, mut trial: Trial) -> Search {
-        let why = format!("{} {why}", self.application.name);
-        if self.base.application.contains("clock") {
-            trial.run.verdict = trial.run.verdict.max(Verdict::Inconclusive);
-            trial.run.inconclusive_reasons.push(why);
-            return self.answer(trial, Vec::new());
+    fn give_up_on_simulated_clock(self, why: &str, mut trial: Trial) -> Search {
+        let reason = format!("{} {why}. {REAL_CLOCK_HINT}", self.application.name);
+        trial.run.verdict = trial.run.verdict.max(Verdict::Inconclusive);
+        if !trial.run.inconclusive_reasons.contains(&reason) {
+            trial.run.inconclusive_reasons.push(reason);
         }
-        self.notes = vec![format!("the simulated clock cannot be used: {why}")];
-        self.base.application.set("clock", "real");
-        self.application.has_real_clock = true;
-        self.search()
+        self.answer(trial, Vec::new())
     }
 
     /// The undisturbed run once more, beside another: for a member of a group, one with two copies.
@@ -396,7 +393,7 @@ impl Searcher<'_> {
             .max_by_key(|(it, _)| (it.run.verdict, !it.is_only_at_risk()));
         let (worst, title) = worst.expect("there is the undisturbed run");
         if let Some(how) = worst.report().escape.clone() {
-            return self.leave_simulated_clock(&how, worst);
+            return self.give_up_on_simulated_clock(&how, worst);
         }
         Search { point: title, ..self.answer(worst, tried) }
     }
