@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use nix::unistd::{AccessFlags, access};
 
 const PT_INTERP: u64 = 3;
+/// Linux follows so many `#!` lines.
+const INTERPRETERS_MAX: usize = 5;
 
 /// Searches as `execvp` does.
 pub fn find(program: &str, search_path: &OsStr) -> Option<PathBuf> {
@@ -25,9 +27,19 @@ pub fn is_harmless(program: &str) -> bool {
     names.iter().any(|name| Path::new(program).ends_with(name))
 }
 
-/// What kind of program it is, if it is known not to work.
+/// The program in the `#!` line of a script.
+fn interpreter(script: &Path) -> Option<PathBuf> {
+    let mut start = [0; 256];
+    let length = File::open(script).ok()?.read_at(&mut start, 0).ok()?;
+    let line = String::from_utf8_lossy(start[..length].strip_prefix(b"#!")?);
+    line.lines().next()?.split_whitespace().next().map(PathBuf::from)
+}
+
+/// What kind of program it is, if it is known not to work. For a script, its interpreter counts.
+/// A program that fails only after its start has run unconfined until then.
 pub fn obstacle(path: &Path) -> Option<&'static str> {
-    let file = File::open(path).ok()?;
+    let programs = std::iter::successors(Some(path.to_owned()), |script| interpreter(script));
+    let file = File::open(programs.take(1 + INTERPRETERS_MAX).last()?).ok()?;
     let number = |offset: u64, length: usize| {
         let mut bytes = [0; 8];
         file.read_exact_at(&mut bytes[..length], offset).ok().map(|()| u64::from_le_bytes(bytes))
@@ -37,8 +49,10 @@ pub fn obstacle(path: &Path) -> Option<&'static str> {
         file.read_exact_at(&mut bytes, offset).ok()?;
         Some(String::from_utf8_lossy(&bytes).into_owned())
     };
-    if text(0, 5)? != "\x7fELF\x02" {
-        return None;
+    match text(0, 5)?.as_str() {
+        "\x7fELF\x01" => return Some("a 32-bit program"),
+        "\x7fELF\x02" => {}
+        _ => return None,
     }
     // The offsets are those of `Elf64_Ehdr`, `Elf64_Shdr` and `Elf64_Phdr`.
     let section_names = number(40, 6)? + 64 * number(62, 2)?;

@@ -79,5 +79,10 @@ fn a_program_without_libc_is_named_also_behind_a_shell() {
         let script = format!("cd {}; ./program", sandbox.dir().display());
         let end = Harness::script(&sandbox, Simulated, &script).finish();
         assert_eq!(end, Err(format!("runs `./program`, {kind}")));
+        let script = format!("{script}.sh");
+        let script =
+            format!("echo '#!{program} abort' > {program}.sh; chmod +x {program}.sh; {script}");
+        let end = Harness::script(&sandbox, Simulated, &script).finish();
+        assert_eq!(end, Err(format!("runs `./program.sh`, {kind}")));
     }
 }
