@@ -5,6 +5,9 @@ use std::ops::Range;
 /// Takes the place of a secret.
 pub const MASK: &str = "******";
 
+/// Keeps the search for the `@` of a login linear in the length of a line.
+const LOGIN_BYTES_MAX: usize = 256;
+
 /// The ends of words that name a secret.
 const SECRET_WORDS: [&str; 12] = [
     "apikey",
@@ -62,7 +65,9 @@ pub fn is_secret(name: &str) -> bool {
     // `PWD` alone is the working directory.
     let is_abbreviated = *last == "pw" || (*last == "pwd" && words.len() > 1);
     is_abbreviated
-        || *last == "key"
+        || last.ends_with("key")
+        || matches!(*last, "authorization" | "credential" | "sig")
+        || last.ends_with("signature")
         || words.ends_with(&["user", "info"])
         || words.iter().any(is_secret)
 }
@@ -75,6 +80,11 @@ pub fn mask_value(name: &str, value: &str) -> String {
 /// Masks passwords in URLs, and the values of `NAME=VALUE` if the name is that of a secret.
 pub fn mask_text(text: &str) -> String {
     mask(text, &secret_ranges(text, false), |_| MASK.to_owned())
+}
+
+/// Where [`mask_text`] finds secrets, in order.
+pub fn find_secrets(text: &str) -> Vec<Range<usize>> {
+    secret_ranges(text, false)
 }
 
 /// Masks the secrets in a file without changing the place of anything else.
@@ -152,6 +162,10 @@ impl LineScanner<'_> {
                 self.at += user;
                 return Some(secret).filter(|secret| !secret.is_empty());
             }
+            if let Some(secret) = self.password_without_scheme() {
+                self.at = secret.end;
+                return Some(secret);
+            }
             let length = rest.find(|letter| !is_name(letter)).unwrap_or(rest.len());
             if length == 0 {
                 self.at += rest.chars().next().map_or(1, char::len_utf8);
@@ -167,13 +181,29 @@ impl LineScanner<'_> {
         None
     }
 
+    /// The password of `user:password@tcp(host)` (MySQL) or `thin:user/password@host` (Oracle).
+    fn password_without_scheme(&self) -> Option<Range<usize>> {
+        let rest = self.line[self.at..].strip_prefix(':')?;
+        let rest = &rest[..rest.floor_char_boundary(LOGIN_BYTES_MAX)];
+        let (login, host) = rest.split(char::is_whitespace).next()?.rsplit_once('@')?;
+        let start = if self.line[..self.at].ends_with(":thin") {
+            login.find('/')? + 1
+        } else if host.starts_with("tcp(") && !login.contains("://") {
+            0
+        } else {
+            return None;
+        };
+        Some(self.at + 1 + start..self.at + 1 + login.len()).filter(|secret| !secret.is_empty())
+    }
+
     /// The value that follows a name, if it is a secret.
     fn value_of(&self, name: &Range<usize>) -> Option<Range<usize>> {
         let before = &self.line[..name.start];
         let after = &self.line[name.end..];
         let word = &self.line[name.clone()];
         let is_jaas_user = word.starts_with("user_") && after.starts_with("=\"");
-        if !is_secret(word) && !is_jaas_user {
+        let is_odbc_password = before.ends_with(';') && word.eq_ignore_ascii_case("pwd");
+        if !is_secret(word) && !is_jaas_user && !is_odbc_password {
             return None;
         }
         // The default in `${PASSWORD:-default}`.
@@ -184,9 +214,11 @@ impl LineScanner<'_> {
         }
         let separator = after.strip_prefix(['"', '\'']).unwrap_or(after).trim_start();
         let is_assignment = separator.starts_with('=');
-        let is_mapping = self.is_file
-            && separator.starts_with(':')
-            && separator[1..].chars().next().is_none_or(char::is_whitespace);
+        let is_json = after.starts_with('"') && separator.starts_with(':');
+        let is_mapping = is_json
+            || (self.is_file || word.eq_ignore_ascii_case("authorization"))
+                && separator.starts_with(':')
+                && separator[1..].chars().next().is_none_or(char::is_whitespace);
         let is_option = word.starts_with("--") && after.starts_with(' ');
         let value = if is_assignment || is_mapping {
             separator[1..].trim_start()
@@ -258,6 +290,14 @@ mod tests {
             ),
             ("x required user_bob=\"b\";", "x required user_bob=\"******\";"),
             ("run --password abc now", "run --password ****** now"),
+            ("AccountName=a;AccountKey=b+/==;X=1", "AccountName=a;AccountKey=******;X=1"),
+            ("Server=a;Uid=b;Pwd=c;", "Server=a;Uid=b;Pwd=******;"),
+            ("https://a/b?sv=1&sig=c%3D&se=2", "https://a/b?sv=1&sig=******&se=2"),
+            ("me:hunter2@tcp(db:3306)/shop", "me:******@tcp(db:3306)/shop"),
+            ("jdbc:oracle:thin:me/hunter2@db", "jdbc:oracle:thin:me/******@db"),
+            (r#"{"user":"a","password":"b"}"#, r#"{"user":"a","password":"******"}"#),
+            ("Authorization: Bearer abc", "Authorization: ******"),
+            ("kafka:3.9@sha256:1f 1@k:9093,2@l:9093", "kafka:3.9@sha256:1f 1@k:9093,2@l:9093"),
             ("expected token: a word", "expected token: a word"),
         ] {
             assert_eq!(mask_text(text), expected);

@@ -4,13 +4,14 @@
 use broker::config::{broker_key_default, broker_keys_of, has_broker_key};
 use kafka_wire::release::KafkaRelease;
 use machine::SortedSet;
-use reports::inspect::{Modelled, Setting, SettingValue, SettingsGroup};
+use reports::inspect::{IgnoredSetting, Modelled, Setting, SettingValue, SettingsGroup};
 use reports::origin::Origin;
 use zookeeper::config::{ConfigWarningKind, QuorumPeerConfig, ZooCfgSyntax};
 use zookeeper::release::ZooKeeperRelease;
 
 use crate::keys::{ConfigKey, DefaultValue, KAFKA_KEYS, VersionGroup, ZOOKEEPER_KEYS};
 use crate::model::{CLUSTER_ID, Cluster, MYID, Property};
+use crate::secrets::MASK;
 
 /// The settings of all nodes, grouped by software and version: ZooKeeper first.
 pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
@@ -197,8 +198,14 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
     }
     let mut settings = Vec::new();
     for name in &names {
-        settings.push(describe_setting(nodes, name));
-        settings.extend(overridden_lines(nodes, name));
+        let mut setting = describe_setting(nodes, name);
+        let mut overridden = overridden_lines(nodes, name);
+        // Nothing tells whether the value of an unknown key, such as a plug-in's, is a secret.
+        if software.key(name).is_none() && setting.modelled == Modelled::Ignored {
+            overridden.iter_mut().chain([&mut setting]).for_each(mask_values);
+        }
+        settings.push(setting);
+        settings.extend(overridden);
     }
     let unset = software.keys().iter().map(|key| key.name).filter(|name| !names.contains(name));
     let unset =
@@ -209,6 +216,22 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
     settings.extend(unset.map(|name| describe_setting(nodes, name)));
     let nodes = nodes.iter().map(|node| node.name.to_owned()).collect();
     SettingsGroup { version: software.name(), nodes, settings }
+}
+
+fn mask_values(setting: &mut Setting) {
+    for value in setting.values.iter_mut().filter_map(|entry| entry.value.as_mut()) {
+        MASK.clone_into(value);
+    }
+}
+
+/// The variables and fields without effect. Their values are masked, because most of them are
+/// unknown to the importer and could be secrets.
+pub fn ignored_settings(cluster: &Cluster) -> Vec<IgnoredSetting> {
+    let mut settings = cluster.ignored_settings.clone();
+    for setting in settings.iter_mut().filter(|setting| !setting.value.is_empty()) {
+        MASK.clone_into(&mut setting.value);
+    }
+    settings
 }
 
 /// Describes one key on all nodes.

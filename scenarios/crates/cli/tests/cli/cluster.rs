@@ -180,3 +180,27 @@ fn the_options_for_files_are_the_same_for_all_commands() {
     let command = format!("rehearsal run {file} --seed 1 {options} --cluster {compose}\n");
     assert!(output.out.ends_with(&command), "{}{}", output.out, output.err);
 }
+
+#[test]
+fn values_of_unknown_settings_are_not_shown() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("compose.yml").display().to_string();
+    let compose = "\
+services:
+  zk: { image: 'zookeeper:3.5', environment: { VAULT_LOGIN: hunter2 } }
+  kafka:
+    image: confluentinc/cp-kafka:5.5.0
+    environment:
+      KAFKA_BROKER_ID: 1
+      KAFKA_ZOOKEEPER_CONNECT: zk:2181
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092
+      KAFKA_RSM_CONFIG_STORAGE_AZURE_CONNECTION_STRING: AccountName=a;AccountKey=hunter2
+      KAFKA_PLUGIN_LOGIN: hunter2
+";
+    std::fs::write(&file, compose).expect("it is writable");
+    for option in ["--all", "--json"] {
+        let output = rehearsal(&["check", &file, "--settings", option]);
+        assert_has(&output.out, &["VAULT_LOGIN", "plugin.login", "zk:2181"]);
+        assert!(!output.out.contains("hunter2"), "{}", output.out);
+    }
+}

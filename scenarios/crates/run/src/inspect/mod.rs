@@ -31,7 +31,7 @@ pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
         not_deployed: cluster.not_deployed.clone(),
         findings: cluster.findings.clone(),
         settings: setting_origins::settings_by_version(cluster),
-        ignored_settings: cluster.ignored_settings.clone(),
+        ignored_settings: setting_origins::ignored_settings(cluster),
         remarks: probe.remarks(),
     };
     if cluster.is_kraft() {
