@@ -16,6 +16,7 @@ use kafka_wire::{Request, Response};
 use machine::{Conn, Context, Duration, FrameDecoder, Input, Instant, Machine};
 use process::{Clock, Effect, Launch, Ports, Process, Sandbox, Socket};
 use scenario::application::Application;
+use scenario::application_secrets::{Secrets, expand_variables};
 
 use crate::ids;
 use crate::journal::{Journal, ProcessRecord};
@@ -41,21 +42,31 @@ pub struct BridgeConfig {
     /// Where clients reach the brokers.
     brokers: Vec<String>,
     sandbox: io::Result<Sandbox>,
+    /// Masked in all text from the program, before it reaches the journal or the timeline.
+    secrets: Secrets,
 }
 
 impl BridgeConfig {
     /// Runs the application's `reset`.
     pub fn new(application: Application, brokers: Vec<String>) -> Self {
-        Self { sandbox: prepare(&application), application, journal: RefCell::default(), brokers }
+        let sandbox = prepare(&application);
+        let secrets = Secrets::of(&application);
+        Self { sandbox, secrets, application, journal: RefCell::default(), brokers }
     }
+}
+
+fn expand(word: &str) -> io::Result<String> {
+    expand_variables(word)
+        .map_err(|name| io::Error::other(format!("the environment variable {name} is not set")))
 }
 
 fn prepare(application: &Application) -> io::Result<Sandbox> {
     let sandbox = Sandbox::new()?;
     std::fs::create_dir(sandbox.dir().join("state"))?;
     if let Some(script) = &application.reset {
+        let script = expand(script)?;
         let mut shell = sandbox.command("/bin/sh".as_ref());
-        let output = shell.current_dir(std::env::current_dir()?).args(["-c", script]).output()?;
+        let output = shell.current_dir(std::env::current_dir()?).args(["-c", &script]).output()?;
         if !output.status.success() {
             let printed = String::from_utf8_lossy(&output.stderr);
             return Err(io::Error::other(format!("its `reset` has failed: {}", printed.trim())));
@@ -150,9 +161,10 @@ impl Bridge {
         variables.extend(names.map(|name| (name, bootstrap.clone())));
         let variables =
             variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        let command = application.command.iter().map(|it| it.replace("{bootstrap}", &bootstrap));
+        let command =
+            application.command.iter().map(|word| expand(&word.replace("{bootstrap}", &bootstrap)));
         let launch = Launch {
-            command: command.collect(),
+            command: command.collect::<io::Result<_>>()?,
             variables,
             ports,
             seed,
@@ -162,6 +174,7 @@ impl Bridge {
     }
 
     fn give_up(&self, problem: String, cx: &mut Cx<'_>) {
+        let problem = self.site.secrets.mask(problem);
         cx.exit(1, &problem);
         self.site.journal.borrow_mut().problem.get_or_insert(problem);
     }
@@ -207,6 +220,7 @@ impl Bridge {
             Effect::Printed(line) => {
                 if !self.record_line(&line) && self.lines_shown_until < self.now + LINE_BURST {
                     self.lines_shown_until = self.lines_shown_until.max(self.now) + LINE_INTERVAL;
+                    let line = self.site.secrets.mask(line);
                     cx.emit(NodeEvent::Guest(format!("prints: {line}")));
                 }
             }
@@ -301,7 +315,8 @@ impl Bridge {
         let mut words = line.split_once("rehearsal: ").unwrap_or_default().1.split([' ', '"']);
         let is_report = self.report(words.next(), words.next());
         if !is_report {
-            self.site.journal.borrow_mut().print(self.index, line.to_owned(), self.now);
+            let line = self.site.secrets.mask(line.to_owned());
+            self.site.journal.borrow_mut().print(self.index, line, self.now);
         }
         is_report
     }

@@ -18,6 +18,7 @@ mod load;
 mod manual;
 mod output;
 mod plan;
+mod redact;
 mod run;
 mod schema;
 mod shrink;

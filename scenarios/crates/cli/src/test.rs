@@ -13,11 +13,13 @@ use rehearsal::{
 use reports::search::{PointOutcome, Search};
 use reports::sweep::{SweepSummary, SweptRun};
 use scenario::ScenarioFile;
+use scenario::application_secrets::Secrets;
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
 use crate::load::{self, ImportArgs, quote};
 use crate::output::{Destination, Kind, OutputArgs, Outputs};
+use crate::redact::without_secrets;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -305,6 +307,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     let found = search::search(&script, &target, &options);
     progress.finish_and_clear();
     let mut found = found?;
+    found.scenario = without_secrets(found.scenario, &script);
     if args.json {
         terminal::print_json(&Search {
             run: rehearsal::Run { story: None, ..found.run.clone() },
@@ -313,7 +316,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     } else {
         terminal::print(&found.render(args.verbose, &terminal::stdout_style()));
     }
-    write_files(args, files, &mut found)?;
+    write_files(args, &script, files, &mut found)?;
     Ok(match found.verdict {
         Verdict::Pass => Exit::Pass,
         Verdict::Inconclusive => Exit::Inconclusive,
@@ -323,6 +326,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
 
 fn write_files(
     args: &TestArgs,
+    script: &ScenarioFile,
     mut files: TestFiles,
     found: &mut Search,
 ) -> Result<(), ScenarioError> {
@@ -332,7 +336,9 @@ fn write_files(
     if is_finding && files.save.is_none() {
         files.save = Some(files.default_failure_file(&run.scenario)?);
     }
-    run.reproduce = std::env::args().map(|word| quote(&word)).collect::<Vec<_>>().join(" ");
+    let secrets = Secrets::of(script.application.as_ref().expect("the search has run it"));
+    let words = secrets.mask_words(&std::env::args().collect::<Vec<_>>());
+    run.reproduce = words.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
     if let Some(save) = &files.save {
         save.write(&found.scenario)?;
     }

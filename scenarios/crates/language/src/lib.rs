@@ -33,6 +33,7 @@
 pub mod action;
 pub mod admin;
 pub mod application;
+pub mod application_secrets;
 pub mod chaos;
 pub mod client;
 mod client_properties;

@@ -18,6 +18,7 @@ use super::reproduce;
 use crate::ci_reports::CiReports;
 use crate::load::LoadedScenario;
 use crate::output::Destination;
+use crate::redact::without_secrets;
 
 /// Enough for the deepest call stack of an unoptimised build.
 const STACK_SIZE: usize = 16 << 20;
@@ -168,6 +169,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     }
     let record =
         args.save.is_some().then(|| record::record(script, cluster, &run, args.target.files()));
+    let record = record.map(|text| without_secrets(text, script));
     FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, record, trace }
 }
 

@@ -47,3 +47,43 @@ fn only_an_explicit_option_lets_a_program_reach_an_outside_address() {
     run_in(directory.path(), &["test", &file, "--clock", "real"], &[]);
     listener.accept().expect("the unconfined program has connected");
 }
+
+#[test]
+fn secrets_stay_out_of_all_files_and_a_failure_can_still_be_replayed() {
+    let (directory, file) = scenario(SCENARIO);
+    let directory = directory.path();
+    // With the right secrets, it announces a record that it never sends.
+    let script = r#"echo "using $* $API_TOKEN"
+        [ "$2 $3" = "hunter-1 -phunter-2" ] && echo 'rehearsal: sent 1'"#;
+    std::fs::write(directory.join("shop.sh"), script).expect("it is writable");
+    let mut variables = vec![("DB_PASSWORD", "hunter-2"), ("API_TOKEN", "hunter-3")];
+    let program = ["--", "bash", "shop.sh", "--password", "hunter-1", "-phunter-2"];
+    let reports = "--html report.html --junit report.xml --markdown report.md --verbose";
+    let mut texts = Vec::new();
+    // With `--save /dev/null`, the reports repeat the command line instead of naming a file.
+    for options in [reports, &format!("{reports} --save /dev/null"), "--json"] {
+        let options = options.split(' ').chain(["--reset", "true pg://me:hunter-4@db"]);
+        let args: Vec<_> = ["test", &file].into_iter().chain(options).chain(program).collect();
+        let failed = run_in(directory, &args, &variables);
+        assert_eq!(failed.code, Some(1), "{}{}", failed.out, failed.err);
+        assert_has(&failed.out, &["using --password ****** -p****** ******"]);
+        texts.push(failed.out + &failed.err);
+        for name in ["report.html", "report.xml", "report.md", "shop.failure.toml"] {
+            texts.push(std::fs::read_to_string(directory.join(name)).expect("it was written"));
+        }
+    }
+    for text in &texts {
+        assert_eq!(text.lines().find(|line| line.contains("hunter")), None);
+    }
+    let saved = texts.last().expect("the failure file");
+    assert_has(saved, &["REHEARSAL_SECRET_1, DB_PASSWORD, REHEARSAL_SECRET_2"]);
+
+    let replay = ["run", "shop.failure.toml"];
+    let incomplete = run_in(directory, &replay, &variables);
+    assert_eq!(incomplete.code, Some(2));
+    assert_has(&incomplete.out, &["REHEARSAL_SECRET_2 is not set"]);
+    variables.extend([("REHEARSAL_SECRET_1", "hunter-1"), ("REHEARSAL_SECRET_2", "hunter-4")]);
+    let replayed = run_in(directory, &replay, &variables);
+    assert_eq!(replayed.code, Some(1), "{}", replayed.out);
+    assert_has(&replayed.err, &["is the run that was saved"]);
+}

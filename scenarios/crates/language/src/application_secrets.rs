@@ -1,0 +1,201 @@
+//! The secrets in an application's command and environment, and the `{env:NAME}` references that
+//! keep them out of scenario files.
+
+use std::ops::Range;
+
+use cluster::secrets::{MASK, find_secrets, is_secret};
+
+use crate::application::Application;
+
+const REFERENCE_START: &str = "{env:";
+/// A shorter secret is masked only where it is declared, since it would match unrelated text.
+const SEARCHED_BYTES_MIN: usize = 5;
+
+/// Replaces each `{env:NAME}` with the value of that environment variable.
+///
+/// # Errors
+/// The name of a variable that is not set.
+pub fn expand_variables(word: &str) -> Result<String, String> {
+    let mut parts = word.split(REFERENCE_START);
+    let mut expanded = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.split_once('}') {
+            Some((name, rest)) => {
+                expanded += &std::env::var(name).map_err(|_| name.to_owned())?;
+                expanded += rest;
+            }
+            None => expanded.extend([REFERENCE_START, part]),
+        }
+    }
+    Ok(expanded)
+}
+
+/// The secret values that an application can know.
+pub struct Secrets {
+    /// The longest first.
+    values: Vec<String>,
+    /// The names and values of the environment variables that are or contain a secret.
+    variables: Vec<(String, String)>,
+}
+
+/// An application's `command` and `reset`, with references in the place of their secrets.
+#[derive(Debug, PartialEq, Eq)]
+pub struct RedactedCommands {
+    pub command: Vec<String>,
+    pub reset: Option<String>,
+    /// The variables that the new references name. Empty if there was no secret.
+    pub variables: Vec<String>,
+}
+
+impl Secrets {
+    /// The secrets in the application's commands and in the environment of this process.
+    pub fn of(application: &Application) -> Self {
+        let variables = std::env::vars_os().filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.into_string().ok()?))
+        });
+        let words = application.command.iter().chain(&application.reset);
+        let words = words.map(|word| expand_variables(word).unwrap_or_else(|_| word.clone()));
+        Self::new(&words.collect::<Vec<_>>(), variables)
+    }
+
+    fn new(words: &[String], environment: impl IntoIterator<Item = (String, String)>) -> Self {
+        let mut values = Vec::new();
+        let mut variables = Vec::new();
+        for (name, value) in environment {
+            let inner = find_secrets(&value);
+            if is_secret(&name) || !inner.is_empty() {
+                values.extend(inner.into_iter().map(|range| value[range].to_owned()));
+                // Output is masked line by line, and a private key has several.
+                values.extend(value.lines().chain([value.as_str()]).map(str::to_owned));
+                variables.push((name, value));
+            }
+        }
+        for (index, word) in words.iter().enumerate() {
+            let ranges = declared_secrets(&words[..index], word);
+            values.extend(ranges.into_iter().map(|range| word[range].to_owned()));
+        }
+        values.retain(|value| value.len() >= SEARCHED_BYTES_MIN);
+        values.sort_by_key(|value| std::cmp::Reverse(value.len()));
+        variables.sort();
+        Self { values, variables }
+    }
+
+    /// Masks the secrets in a text, such as a line that the program has printed.
+    pub fn mask(&self, mut text: String) -> String {
+        for value in &self.values {
+            if text.contains(value) {
+                text = text.replace(value, MASK);
+            }
+        }
+        text
+    }
+
+    /// Masks the secrets in a command line.
+    pub fn mask_words(&self, words: &[String]) -> Vec<String> {
+        self.replace(words, &mut |_| MASK.to_owned())
+    }
+
+    /// Refers to the variable that has a secret now, or else to a new `REHEARSAL_SECRET_n`.
+    pub fn redact(&self, command: &[String], reset: Option<&String>) -> RedactedCommands {
+        let words = || command.iter().chain(reset);
+        let mut known = self.variables.clone();
+        let mut new_names = (1..)
+            .map(|number| format!("REHEARSAL_SECRET_{number}"))
+            .filter(|name| !words().any(|word| word.contains(name)))
+            .filter(|name| self.variables.iter().all(|(taken, _)| taken != name));
+        let mut variables = Vec::new();
+        let mut refer = |secret: &str| {
+            let index = known.iter().position(|(_, value)| value == secret).unwrap_or_else(|| {
+                known.push((new_names.next().expect("names are endless"), secret.to_owned()));
+                known.len() - 1
+            });
+            let name = &known[index].0;
+            if !variables.contains(name) {
+                variables.push(name.clone());
+            }
+            format!("{REFERENCE_START}{name}}}")
+        };
+        let command = self.replace(command, &mut refer);
+        let reset =
+            reset.and_then(|reset| self.replace(std::slice::from_ref(reset), &mut refer).pop());
+        RedactedCommands { command, reset, variables }
+    }
+
+    fn replace(&self, words: &[String], with: &mut dyn FnMut(&str) -> String) -> Vec<String> {
+        let mut replaced = Vec::new();
+        for (index, word) in words.iter().enumerate() {
+            let mut ranges = declared_secrets(&words[..index], word);
+            for value in &self.values {
+                ranges.extend(word.match_indices(value).map(|(at, _)| at..at + value.len()));
+            }
+            ranges.sort_by_key(|range| range.start);
+            let mut ranges = ranges.into_iter().peekable();
+            let mut text = String::new();
+            let mut done = 0;
+            while let Some(mut secret) = ranges.next() {
+                while let Some(overlapping) = ranges.next_if(|next| next.start < secret.end) {
+                    secret.end = secret.end.max(overlapping.end);
+                }
+                text += &word[done..secret.start];
+                done = secret.end;
+                text += &with(&word[secret]);
+            }
+            replaced.push(text + &word[done..]);
+        }
+        replaced
+    }
+}
+
+/// The parts of a word that its own text or the option before it marks as secrets.
+fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
+    let option = words_before.last().filter(|last| last.starts_with('-') && !last.contains('='));
+    let mut ranges = find_secrets(word);
+    if option.is_some_and(|option| is_secret(option)) && !word.starts_with("--") {
+        ranges.clear();
+        ranges.push(0..word.len());
+    }
+    // References are replaced when the program starts, by rehearsal or by a shell.
+    let is_reference = |text: &str| {
+        let is_variable = |name: &str| {
+            name.chars().all(|letter| letter.is_ascii_uppercase() || "_{}".contains(letter))
+        };
+        text.contains(REFERENCE_START)
+            || text.contains("{bootstrap}")
+            || text.strip_prefix('$').is_some_and(is_variable)
+    };
+    ranges.retain(|range| !range.is_empty() && !is_reference(&word[range.clone()]));
+    ranges
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(line: &str) -> Vec<String> {
+        line.split(' ').map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn secrets_become_references() {
+        let environment =
+            [("DB_PASSWORD", "hunter2"), ("DB", "pg://me:letmein@db"), ("A", "shop.py")];
+        let environment = environment.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        for (line, expected) in [
+            ("python shop.py --brokers {bootstrap}", "python shop.py --brokers {bootstrap}"),
+            ("shop -phunter2", "shop -p{env:DB_PASSWORD}"),
+            ("shop pg://me:letmein@db", "shop {env:DB}"),
+            ("shop --token p --verbose", "shop --token {env:REHEARSAL_SECRET_1} --verbose"),
+            ("shop --no-password --verbose", "shop --no-password --verbose"),
+            ("shop --token {env:T} --pw=$PW", "shop --token {env:T} --pw=$PW"),
+            (
+                "shop --api-key=abcdef abcdef http://a:b@c",
+                "shop --api-key={env:REHEARSAL_SECRET_1} {env:REHEARSAL_SECRET_1} \
+                 http://a:{env:REHEARSAL_SECRET_2}@c",
+            ),
+        ] {
+            let secrets = Secrets::new(&words(line), environment.clone());
+            assert_eq!(secrets.redact(&words(line), None).command.join(" "), expected);
+            assert_eq!(secrets.mask("key=17 letmein hunter2".to_owned()), "key=17 ****** ******");
+        }
+    }
+}
