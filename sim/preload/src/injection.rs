@@ -11,7 +11,7 @@ use std::process::Command;
 
 use crate::linux::*;
 use crate::protocol::{CONTROL_FD, LAST_FD};
-use crate::syscall::{input, syscall};
+use crate::syscall::{input, integer_syscall, memfd_create, syscall};
 
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libpreload.so"));
 
@@ -29,7 +29,7 @@ pub fn inject(command: &mut Command, listener: &Path, sandbox: &Path) -> io::Res
 
 /// A file in memory, because temporary folders are often mounted with `noexec`.
 fn library() -> io::Result<File> {
-    let fd = check(syscall(SYS_MEMFD_CREATE, [input(c"rehearsal"), MFD_CLOEXEC]))?;
+    let fd = check(memfd_create(c"rehearsal"))?;
     // SAFETY: The descriptor is new.
     let mut file = unsafe { File::from_raw_fd(fd as i32) };
     file.write_all(LIBRARY)?;
@@ -38,17 +38,19 @@ fn library() -> io::Result<File> {
 
 fn prepare(inherited: &[OwnedFd; 4]) -> io::Result<()> {
     // If this is refused, the runtime reports it.
-    syscall(SYS_PERSONALITY, [ADDR_NO_RANDOMIZE]);
+    integer_syscall(SYS_PERSONALITY, [ADDR_NO_RANDOMIZE]);
     // A run must not depend on the ignored signals and the open files of whoever started it.
     for signal in 1..=64 {
-        syscall(SYS_RT_SIGACTION, [signal, input(&SignalAction::default()), 0, 8]);
+        // SAFETY: The kernel reads a `SignalAction`, which installs no handler.
+        unsafe { syscall(SYS_RT_SIGACTION, [signal, input(&SignalAction::default()), 0, 8]) };
     }
-    syscall(SYS_CLOSE_RANGE, [3, u32::MAX.into(), CLOSE_RANGE_CLOEXEC]);
+    integer_syscall(SYS_CLOSE_RANGE, [3, u32::MAX.into(), CLOSE_RANGE_CLOEXEC]);
     // In two steps, since one of them may have the number that another is to get.
-    let copy =
-        |fd: &OwnedFd| syscall(SYS_FCNTL, [fd.as_raw_fd().into(), F_DUPFD_CLOEXEC, LAST_FD + 1]);
+    let copy = |fd: &OwnedFd| {
+        integer_syscall(SYS_FCNTL, [fd.as_raw_fd().into(), F_DUPFD_CLOEXEC, LAST_FD + 1])
+    };
     for (target, copy) in (CONTROL_FD..).zip(inherited.each_ref().map(copy)) {
-        check(syscall(SYS_DUP2, [check(copy)?, target]))?;
+        check(integer_syscall(SYS_DUP2, [check(copy)?, target]))?;
     }
     Ok(())
 }

@@ -13,23 +13,43 @@ unsafe extern "C" {
 pub fn intercept() -> bool {
     let start = rehearsal_syscall as *const () as i64;
     let end = rehearsal_syscalls_end as *const () as i64;
-    syscall(SYS_PRCTL, [PR_SET_SYSCALL_USER_DISPATCH, 1, start, end - start]) == 0
+    // SAFETY: The kernel only compares addresses with this range, and the selector is null.
+    unsafe { syscall(SYS_PRCTL, [PR_SET_SYSCALL_USER_DISPATCH, 1, start, end - start]) == 0 }
 }
 
+/// A call that is valid to make: the program has made it, or the runtime has changed it validly.
 #[derive(Clone, Copy)]
 pub struct SystemCall {
-    pub number: i64,
-    pub arguments: [i64; 6],
+    number: i64,
+    arguments: [i64; 6],
 }
 
 impl SystemCall {
+    /// # Safety
+    /// The program has made this call, and waits for its result while the value is used.
+    pub unsafe fn new(number: i64, arguments: [i64; 6]) -> Self {
+        Self { number, arguments }
+    }
+
+    pub fn number(self) -> i64 {
+        self.number
+    }
+
+    pub fn arguments(self) -> [i64; 6] {
+        self.arguments
+    }
+
     /// Passes it to the kernel.
     pub fn run(self) -> i64 {
-        syscall(self.number, self.arguments)
+        // SAFETY: `new` and `with` require that the call is valid.
+        unsafe { syscall(self.number, self.arguments) }
     }
 
     /// The same call with one argument replaced.
-    pub fn with(mut self, index: usize, value: i64) -> Self {
+    ///
+    /// # Safety
+    /// The changed call meets the requirements of [`syscall`] while the value is used.
+    pub unsafe fn with(mut self, index: usize, value: i64) -> Self {
         self.arguments[index] = value;
         self
     }

@@ -1,10 +1,13 @@
 //! The program's clocks and timeouts. A deadline is in microseconds of the supervisor's time.
 
 use super::call::int;
-use super::memory::{load, store};
+use super::memory::UserPtr;
 use super::supervisor::{now_us, wall_us};
 use crate::linux::*;
 use crate::protocol::NEVER;
+
+/// A `timespec` or a `timeval`: seconds and their fraction.
+pub type Time = [i64; 2];
 
 const SECOND_US: i64 = 1_000_000;
 /// Programs take a monotonic time near zero for "never".
@@ -17,28 +20,28 @@ fn read_us(clock: i64) -> i64 {
     }
 }
 
-fn timespec(micros: i64) -> [i64; 2] {
+fn timespec(micros: i64) -> Time {
     [micros / SECOND_US, micros % SECOND_US * 1_000]
 }
 
-pub fn clock_gettime(clock: i64, result: i64) -> i64 {
-    store(result, timespec(read_us(clock)));
+pub fn clock_gettime(clock: i64, result: UserPtr<Time>) -> i64 {
+    result.write(timespec(read_us(clock)));
     0
 }
 
-pub fn gettimeofday(result: i64, timezone: i64) -> i64 {
-    store(result, [wall_us() / SECOND_US, wall_us() % SECOND_US]);
-    store(timezone, [0_i32; 2]);
+pub fn gettimeofday(result: UserPtr<Time>, timezone: UserPtr<[i32; 2]>) -> i64 {
+    result.write([wall_us() / SECOND_US, wall_us() % SECOND_US]);
+    timezone.write([0; 2]);
     0
 }
 
-pub fn time(result: i64) -> i64 {
-    store(result, wall_us() / SECOND_US);
+pub fn time(result: UserPtr<i64>) -> i64 {
+    result.write(wall_us() / SECOND_US);
     wall_us() / SECOND_US
 }
 
 /// The time until a deadline, as a `timespec`.
-pub fn remaining(deadline: i64) -> [i64; 2] {
+pub fn remaining(deadline: i64) -> Time {
     timespec((deadline - now_us()).max(0))
 }
 
@@ -46,24 +49,20 @@ pub fn after_ms(timeout_ms: i64) -> i64 {
     if int(timeout_ms) < 0 { NEVER } else { now_us() + int(timeout_ms) * 1_000 }
 }
 
-pub fn after_timeval(timeval: i64) -> i64 {
+pub fn after_timeval(timeval: Option<Time>) -> i64 {
     deadline(now_us(), timeval, 1)
 }
 
-pub fn after(timespec: i64) -> i64 {
+pub fn after(timespec: Option<Time>) -> i64 {
     deadline(now_us(), timespec, 1_000)
 }
 
-pub fn at(clock: i64, timespec: i64) -> i64 {
+pub fn at(clock: i64, timespec: Option<Time>) -> i64 {
     deadline(now_us() - read_us(clock), timespec, 1_000)
 }
 
-/// `time` is null, or points to seconds and their fraction.
-fn deadline(origin_us: i64, time: i64, units_per_us: i64) -> i64 {
-    if time == 0 {
-        return NEVER;
-    }
-    let [seconds, fraction]: [i64; 2] = load(time);
+fn deadline(origin_us: i64, time: Option<Time>, units_per_us: i64) -> i64 {
+    let Some([seconds, fraction]) = time else { return NEVER };
     if seconds > u32::MAX.into() {
         return NEVER;
     }

@@ -1,7 +1,7 @@
 //! The handler of SIGSYS, with the table of the system calls that are emulated.
 
 use super::call::{SystemCall, int, rehearsal_sigreturn};
-use super::memory::{load, store};
+use super::memory::{UserBytes, UserPtr};
 use super::scheduler::{self, CALL_WORK};
 use super::supervisor::escape;
 use super::threads::with_signal_mask;
@@ -13,14 +13,17 @@ use crate::protocol::NEVER;
 const PRINTED_BYTES_PER_WORK: i64 = 16;
 const SYSCALL_INSTRUCTION_BYTES: i64 = 2;
 
-pub extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut SignalContext) {
+/// # Safety
+/// Only the kernel calls this, with the context of a thread that has made a system call.
+pub unsafe extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut SignalContext) {
     let SignalContext { rax: number, rdi, rsi, rdx, r10, r8, r9, .. } = *context;
     if number == SYS_RT_SIGRETURN {
         // A handler of the program returns. Repeat the call from where it is not intercepted.
         context.rip = rehearsal_sigreturn as *const () as i64;
         return;
     }
-    let call = SystemCall { number, arguments: [rdi, rsi, rdx, r10, r8, r9] };
+    // SAFETY: These are the registers of the call, whose thread continues when the handler returns.
+    let call = unsafe { SystemCall::new(number, [rdi, rsi, rdx, r10, r8, r9]) };
     scheduler::current().mask.set(context.mask);
     let result = emulate(call, context);
     if number != SYS_FUTEX || rsi & FUTEX_PRIVATE_FLAG == 0 {
@@ -38,105 +41,126 @@ pub extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut SignalCo
 }
 
 fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
-    let [a, b, c, d, e, f] = call.arguments;
-    match call.number {
-        // Time
-        SYS_CLOCK_GETTIME => clock::clock_gettime(a, b),
-        SYS_GETTIMEOFDAY => clock::gettimeofday(a, b),
-        SYS_TIME => clock::time(a),
-        SYS_NANOSLEEP => threads::sleep(clock::after(a), b),
-        SYS_CLOCK_NANOSLEEP if b & TIMER_ABSTIME != 0 => threads::sleep(clock::at(a, c), 0),
-        SYS_CLOCK_NANOSLEEP => threads::sleep(clock::after(c), d),
-        SYS_ALARM if int(a) != 0 => unsupported("alarm"),
-        SYS_SETITIMER if b != 0 && load::<[i64; 4]>(b) != [0; 4] => unsupported("setitimer"),
-        SYS_TIMER_SETTIME => unsupported("timer_settime"),
-        SYS_TIMERFD_SETTIME => unsupported("timerfd_settime"),
+    let [a, b, c, d, e, f] = call.arguments();
+    // SAFETY: Each arm takes the arguments of its calls as the manual of Linux defines them, and
+    // hands a call only to an `unsafe fn` that names it. The pointers are used before the call
+    // returns, and `with` replaces only process ids.
+    unsafe {
+        match call.number() {
+            // Time
+            SYS_CLOCK_GETTIME => clock::clock_gettime(a, UserPtr::new(b)),
+            SYS_GETTIMEOFDAY => clock::gettimeofday(UserPtr::new(a), UserPtr::new(b)),
+            SYS_TIME => clock::time(UserPtr::new(a)),
+            SYS_NANOSLEEP => threads::sleep(clock::after(read(a)), UserPtr::new(b)),
+            SYS_CLOCK_NANOSLEEP if b & TIMER_ABSTIME != 0 => {
+                threads::sleep(clock::at(a, read(c)), UserPtr::NULL)
+            }
+            SYS_CLOCK_NANOSLEEP => threads::sleep(clock::after(read(c)), UserPtr::new(d)),
+            SYS_ALARM if int(a) != 0 => unsupported("alarm"),
+            SYS_SETITIMER if read::<[i64; 4]>(b).is_some_and(|timer| timer != [0; 4]) => {
+                unsupported("setitimer")
+            }
+            SYS_TIMER_SETTIME => unsupported("timer_settime"),
+            SYS_TIMERFD_SETTIME => unsupported("timerfd_settime"),
 
-        // Threads
-        SYS_CLONE if a & CLONE_THREAD != 0 => threads::clone(call, context),
-        SYS_EXIT => threads::exit(call),
-        SYS_FUTEX => threads::futex(call),
-        SYS_GETTID => threads::id(scheduler::current()),
-        SYS_SCHED_YIELD => {
-            scheduler::yield_now();
-            0
+            // Threads
+            SYS_CLONE if a & CLONE_THREAD != 0 => threads::clone(call, context),
+            SYS_EXIT => threads::exit(call),
+            SYS_FUTEX => threads::futex(call),
+            SYS_GETTID => threads::id(scheduler::current()),
+            SYS_SCHED_YIELD => {
+                scheduler::yield_now();
+                0
+            }
+            SYS_RSEQ | SYS_SET_ROBUST_LIST => 0,
+            SYS_SCHED_SETAFFINITY | SYS_SCHED_SETSCHEDULER | SYS_SETPRIORITY => 0,
+            SYS_SCHED_GETPARAM | SYS_SCHED_GETSCHEDULER => call.with(0, 0).run(),
+            SYS_GETPRIORITY => call.with(1, 0).run(),
+
+            // Processes
+            SYS_CLONE => processes::fork(a, b, UserPtr::new(d), context),
+            SYS_FORK | SYS_VFORK => processes::fork(0, 0, UserPtr::NULL, context),
+            SYS_EXECVE => processes::execve(call, context),
+            SYS_WAIT4 => processes::wait4(call),
+            SYS_WAITID => processes::waitid(call),
+            SYS_GETPPID | SYS_GETPGRP => processes::related_id(call),
+            SYS_GETPID | SYS_GETPGID | SYS_GETSID | SYS_SETSID => processes::id(),
+            SYS_SETPGID => 0,
+
+            // Signals
+            SYS_KILL => processes::kill(int(a), int(b)),
+            SYS_TGKILL => threads::kill(int(b), int(c)),
+            SYS_RT_SIGACTION => signals::sigaction(call),
+            SYS_RT_SIGPROCMASK => signals::sigprocmask(a, read(b), UserPtr::new(c), context),
+            SYS_SIGALTSTACK => signals::sigaltstack(call, context),
+            SYS_RT_SIGTIMEDWAIT => threads::sigtimedwait(call),
+            SYS_RT_SIGSUSPEND => with_signal_mask(read(a), || threads::sleep(NEVER, UserPtr::NULL)),
+            SYS_PAUSE => threads::sleep(NEVER, UserPtr::NULL),
+
+            // Input and output
+            SYS_READ | SYS_READV => io::read(call, 0),
+            SYS_RECVFROM => io::read(call, d),
+            SYS_RECVMSG => io::read(call, c),
+            SYS_WRITE | SYS_WRITEV | SYS_SENDFILE => io::write(call, 0),
+            SYS_SENDTO | SYS_SENDMMSG => io::write(call, d),
+            SYS_SENDMSG => io::write(call, c),
+            SYS_POLL => io::poll(call, clock::after_ms(c)),
+            SYS_PPOLL => with_signal_mask(read(d), || io::poll(call, clock::after(read(c)))),
+            SYS_EPOLL_WAIT => io::epoll_wait(call, clock::after_ms(d)),
+            SYS_EPOLL_PWAIT => {
+                with_signal_mask(read(e), || io::epoll_wait(call, clock::after_ms(d)))
+            }
+            SYS_EPOLL_PWAIT2 => {
+                with_signal_mask(read(e), || io::epoll_wait(call, clock::after(read(d))))
+            }
+            SYS_SELECT => io::select(call, clock::after_timeval(read(e))),
+            SYS_PSELECT6 => with_signal_mask(read(f).and_then(|mask| read(mask)), || {
+                io::select(call, clock::after(read(e)))
+            }),
+
+            // Sockets and files
+            SYS_SOCKET => network::socket(call),
+            SYS_CONNECT => network::connect(call),
+            SYS_ACCEPT | SYS_ACCEPT4 => network::accept(call, |call| io::read(call, 0)),
+            SYS_BIND | SYS_GETSOCKNAME | SYS_GETPEERNAME => network::configure(call),
+            SYS_GETSOCKOPT | SYS_SETSOCKOPT => network::configure(call),
+            SYS_OPEN => files::open(call, 0),
+            SYS_OPENAT => files::open(call, 1),
+            SYS_CLOSE | SYS_FCNTL | SYS_IOCTL if files::is_reserved(a) => 0,
+            SYS_CLOSE_RANGE => files::close_range(call),
+            // Only the program crashes, never the machine.
+            SYS_FSYNC | SYS_FDATASYNC | SYS_SYNC_FILE_RANGE => 0,
+
+            // The machine
+            SYS_GETRANDOM => random::fill(UserBytes::new(a, b)),
+            SYS_SCHED_GETAFFINITY => host::sched_getaffinity(UserPtr::new(c)),
+            SYS_SYSINFO => host::sysinfo(UserPtr::new(a)),
+            SYS_UNAME => host::uname(call, UserPtr::new(a + host::NODE_NAME_OFFSET)),
+            SYS_GETRUSAGE => answer(UserPtr::new(b), ResourceUsage::default()),
+            SYS_TIMES => answer(UserPtr::new(a), [0_i64; 4]),
+
+            // Programs do without these, as they do on older kernels.
+            SYS_CLONE3 | SYS_EXECVEAT | SYS_PIDFD_OPEN | SYS_FUTEX_WAITV => -ENOSYS,
+            SYS_IO_URING_SETUP | SYS_IO_SETUP | SYS_SPLICE => -ENOSYS,
+
+            // If one of the rest blocks, the supervisor names it.
+            _ => call.run(),
         }
-        SYS_RSEQ | SYS_SET_ROBUST_LIST => 0,
-        SYS_SCHED_SETAFFINITY | SYS_SCHED_SETSCHEDULER | SYS_SETPRIORITY => 0,
-        SYS_SCHED_GETPARAM | SYS_SCHED_GETSCHEDULER => call.with(0, 0).run(),
-        SYS_GETPRIORITY => call.with(1, 0).run(),
-
-        // Processes
-        SYS_CLONE => processes::fork(a, b, d, context),
-        SYS_FORK | SYS_VFORK => processes::fork(0, 0, 0, context),
-        SYS_EXECVE => processes::execve(call, context),
-        SYS_WAIT4 => processes::wait4(call),
-        SYS_WAITID => processes::waitid(call),
-        SYS_GETPPID | SYS_GETPGRP => processes::related_id(call),
-        SYS_GETPID | SYS_GETPGID | SYS_GETSID | SYS_SETSID => processes::id(),
-        SYS_SETPGID => 0,
-
-        // Signals
-        SYS_KILL => processes::kill(int(a), int(b)),
-        SYS_TGKILL => threads::kill(int(b), int(c)),
-        SYS_RT_SIGACTION => signals::sigaction(call),
-        SYS_RT_SIGPROCMASK => signals::sigprocmask(call, context),
-        SYS_SIGALTSTACK => signals::sigaltstack(call, context),
-        SYS_RT_SIGTIMEDWAIT => threads::sigtimedwait(call),
-        SYS_RT_SIGSUSPEND => with_signal_mask(a, || threads::sleep(NEVER, 0)),
-        SYS_PAUSE => threads::sleep(NEVER, 0),
-
-        // Input and output
-        SYS_READ | SYS_READV => io::read(call, 0),
-        SYS_RECVFROM => io::read(call, d),
-        SYS_RECVMSG => io::read(call, c),
-        SYS_WRITE | SYS_WRITEV | SYS_SENDFILE => io::write(call, 0),
-        SYS_SENDTO | SYS_SENDMMSG => io::write(call, d),
-        SYS_SENDMSG => io::write(call, c),
-        SYS_POLL => io::poll(call, clock::after_ms(c)),
-        SYS_PPOLL => with_signal_mask(d, || io::poll(call, clock::after(c))),
-        SYS_EPOLL_WAIT => io::epoll_wait(call, clock::after_ms(d)),
-        SYS_EPOLL_PWAIT => with_signal_mask(e, || io::epoll_wait(call, clock::after_ms(d))),
-        SYS_EPOLL_PWAIT2 => with_signal_mask(e, || io::epoll_wait(call, clock::after(d))),
-        SYS_SELECT => io::select(call, clock::after_timeval(e)),
-        SYS_PSELECT6 if f == 0 => io::select(call, clock::after(e)),
-        SYS_PSELECT6 => with_signal_mask(load(f), || io::select(call, clock::after(e))),
-
-        // Sockets and files
-        SYS_SOCKET => network::socket(call),
-        SYS_CONNECT => network::connect(call),
-        SYS_ACCEPT | SYS_ACCEPT4 => network::accept(call, |call| io::read(call, 0)),
-        SYS_BIND | SYS_GETSOCKNAME | SYS_GETPEERNAME => network::configure(call),
-        SYS_GETSOCKOPT | SYS_SETSOCKOPT => network::configure(call),
-        SYS_OPEN => files::open(call, 0),
-        SYS_OPENAT => files::open(call, 1),
-        SYS_CLOSE | SYS_FCNTL | SYS_IOCTL if files::is_reserved(a) => 0,
-        SYS_CLOSE_RANGE => files::close_range(call),
-        // Only the program crashes, never the machine.
-        SYS_FSYNC | SYS_FDATASYNC | SYS_SYNC_FILE_RANGE => 0,
-
-        // The machine
-        SYS_GETRANDOM => random::fill(a, b),
-        SYS_SCHED_GETAFFINITY => host::sched_getaffinity(c),
-        SYS_SYSINFO => host::sysinfo(a),
-        SYS_UNAME => host::uname(call),
-        SYS_GETRUSAGE => answer(b, ResourceUsage::default()),
-        SYS_TIMES => answer(a, [0_i64; 4]),
-
-        // Programs do without these, as they do on older kernels.
-        SYS_CLONE3 | SYS_EXECVEAT | SYS_PIDFD_OPEN | SYS_FUTEX_WAITV => -ENOSYS,
-        SYS_IO_URING_SETUP | SYS_IO_SETUP | SYS_SPLICE => -ENOSYS,
-
-        // If one of the rest blocks, the supervisor names it.
-        _ => call.run(),
     }
+}
+
+/// # Safety
+/// As for [`UserPtr::new`].
+unsafe fn read<T: Copy>(address: i64) -> Option<T> {
+    // SAFETY: The caller vouches for the address.
+    unsafe { UserPtr::new(address) }.read()
 }
 
 /// Only the calls of which busy loops consist count. Loading code and allocating memory are free,
 /// since they differ from machine to machine.
 fn work(call: SystemCall, result: i64) -> i64 {
-    let fd = int(call.arguments[0]);
-    match call.number {
+    let fd = int(call.arguments()[0]);
+    match call.number() {
         SYS_WRITE | SYS_WRITEV if fd <= 2 => CALL_WORK + result.max(0) / PRINTED_BYTES_PER_WORK,
         SYS_READ | SYS_WRITE | SYS_WRITEV if io::is_regular_file(fd) => 0,
         SYS_CLOCK_GETTIME | SYS_GETTIMEOFDAY | SYS_TIME => 1,
@@ -150,16 +174,16 @@ fn work(call: SystemCall, result: i64) -> i64 {
 
 /// The calls that wait without a timeout, to which `SA_RESTART` applies.
 fn is_restartable(call: SystemCall) -> bool {
-    match call.number {
+    match call.number() {
         SYS_READ | SYS_READV | SYS_RECVFROM | SYS_RECVMSG | SYS_ACCEPT | SYS_ACCEPT4 => true,
         SYS_WRITE | SYS_WRITEV | SYS_SENDTO | SYS_SENDMSG | SYS_WAIT4 | SYS_WAITID => true,
-        SYS_FUTEX => call.arguments[3] == 0,
+        SYS_FUTEX => call.arguments()[3] == 0,
         _ => false,
     }
 }
 
-fn answer<T>(result: i64, value: T) -> i64 {
-    store(result, value);
+fn answer<T: Copy>(result: UserPtr<T>, value: T) -> i64 {
+    result.write(value);
     0
 }
 

@@ -5,16 +5,20 @@ use super::memory::{format, string};
 use super::{host, supervisor};
 use crate::linux::*;
 use crate::protocol::{CONTROL_FD, LAST_FD, RequestKind};
-use crate::syscall::{input, syscall};
+use crate::syscall::{input, memfd_create, syscall};
 
-pub fn open(call: SystemCall, path_index: usize) -> i64 {
-    let path = string(call.arguments[path_index]);
+/// # Safety
+/// `call` is an `open` or `openat` whose path is the argument at `path_index`.
+pub unsafe fn open(call: SystemCall, path_index: usize) -> i64 {
+    // SAFETY: The path is a C string.
+    let path = unsafe { string(call.arguments()[path_index]) };
     if host::is_hidden(path) {
         return -ENOENT;
     }
     if let Some(content) = host::file(path) {
-        let fd = syscall(SYS_MEMFD_CREATE, [input(c"host"), MFD_CLOEXEC]);
-        syscall(SYS_PWRITE64, [fd, input(content), content.len() as i64, 0]);
+        let fd = memfd_create(c"host");
+        // SAFETY: The kernel reads `content`.
+        unsafe { syscall(SYS_PWRITE64, [fd, input(content), content.len() as i64, 0]) };
         return fd;
     }
     if let Some((pid, file)) = path.strip_prefix("/proc/").and_then(|rest| rest.split_once('/'))
@@ -22,7 +26,8 @@ pub fn open(call: SystemCall, path_index: usize) -> i64 {
     {
         let pid = supervisor::request(RequestKind::RealPid, pid);
         let path = format::<128>(format_args!("/proc/{pid}/{file}"));
-        return call.with(path_index, input(&path)).run();
+        // SAFETY: The new path is a C string that outlives the call.
+        return unsafe { call.with(path_index, input(&path)) }.run();
     }
     call.run()
 }
@@ -32,10 +37,15 @@ pub fn is_reserved(fd: i64) -> bool {
     (CONTROL_FD..=LAST_FD).contains(&int(fd))
 }
 
-pub fn close_range(call: SystemCall) -> i64 {
-    let [first, last, ..] = call.arguments.map(|fd| i64::from(fd as u32));
+/// # Safety
+/// `call` is a `close_range`.
+pub unsafe fn close_range(call: SystemCall) -> i64 {
+    let [first, last, ..] = call.arguments().map(|fd| i64::from(fd as u32));
     // An empty part fails, without harm.
-    call.with(1, last.min(CONTROL_FD - 1)).run();
-    call.with(0, first.max(LAST_FD + 1)).run();
+    // SAFETY: Both parts are within the range that the program closes.
+    unsafe {
+        call.with(1, last.min(CONTROL_FD - 1)).run();
+        call.with(0, first.max(LAST_FD + 1)).run();
+    }
     0
 }

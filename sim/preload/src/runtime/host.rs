@@ -1,8 +1,10 @@
 //! The machine that the program sees: `localhost`, with two idle processors and 8 GiB of memory.
 
 use super::call::SystemCall;
-use super::memory::store;
+use super::memory::UserPtr;
 
+/// In `struct utsname`.
+pub const NODE_NAME_OFFSET: i64 = 65;
 const MEMORY_BYTES: i64 = 8 << 30;
 
 /// The content of a file that would tell the real machine's size or load.
@@ -27,21 +29,20 @@ pub fn is_hidden(path: &str) -> bool {
     ["/proc/cgroups", "/proc/self/cgroup", "/sys/fs/cgroup"].iter().any(|it| path.starts_with(it))
 }
 
-pub fn sched_getaffinity(result: i64) -> i64 {
-    store(result, 0b11_u64);
+pub fn sched_getaffinity(result: UserPtr<u64>) -> i64 {
+    result.write(0b11);
     8
 }
 
-pub fn sysinfo(result: i64) -> i64 {
+pub fn sysinfo(result: UserPtr<[i64; 14]>) -> i64 {
     // Uptime, three loads, total and free memory, …, and last the unit of memory.
-    store(result, [0, 0, 0, 0, MEMORY_BYTES, MEMORY_BYTES, 0, 0, 0, 0, 0, 0, 0, 1]);
+    result.write([0, 0, 0, 0, MEMORY_BYTES, MEMORY_BYTES, 0, 0, 0, 0, 0, 0, 0, 1]);
     0
 }
 
 /// Programs look up their own name, and this one is known without the DNS.
-pub fn uname(call: SystemCall) -> i64 {
-    const NODENAME_OFFSET: i64 = 65;
+pub fn uname(call: SystemCall, node_name: UserPtr<[u8; 10]>) -> i64 {
     let result = call.run();
-    store(call.arguments[0] + NODENAME_OFFSET, *b"localhost\0");
+    node_name.write(*b"localhost\0");
     result
 }

@@ -1,8 +1,11 @@
 //! Replaces the functions of libc that get their answer without a system call.
+//!
+//! Only C code calls them, which passes each [`UserPtr`] as the manual of the function requires.
 
 use core::arch::asm;
 
-use super::memory::output;
+use super::clock::Time;
+use super::memory::{UserBytes, UserPtr};
 use super::{clock, random, scheduler};
 use crate::linux::*;
 
@@ -17,32 +20,35 @@ fn charge() {
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn clock_gettime(clock: i32, result: i64) -> i32 {
+extern "C" fn clock_gettime(clock: i32, result: UserPtr<Time>) -> i32 {
     charge();
     clock::clock_gettime(clock.into(), result) as i32
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn timespec_get(result: i64, base: i32) -> i32 {
+extern "C" fn timespec_get(result: UserPtr<Time>, base: i32) -> i32 {
     clock_gettime(CLOCK_REALTIME as i32, result);
     base
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn gettimeofday(result: i64, timezone: i64) -> i32 {
+extern "C" fn gettimeofday(result: UserPtr<Time>, timezone: UserPtr<[i32; 2]>) -> i32 {
     charge();
     clock::gettimeofday(result, timezone) as i32
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn time(result: i64) -> i64 {
+extern "C" fn time(result: UserPtr<i64>) -> i64 {
     charge();
     clock::time(result)
 }
 
+/// # Safety
+/// `buffer` has room for `length` bytes.
 #[unsafe(no_mangle)]
-extern "C" fn getrandom(buffer: i64, length: i64, _flags: u32) -> i64 {
-    random::fill(buffer, length)
+unsafe extern "C" fn getrandom(buffer: i64, length: i64, _flags: u32) -> i64 {
+    // SAFETY: The caller vouches for the buffer.
+    random::fill(unsafe { UserBytes::new(buffer, length) })
 }
 
 #[unsafe(no_mangle)]
@@ -54,7 +60,5 @@ extern "C" fn sched_getcpu() -> i32 {
 /// the environment, and then chooses brokers and delays with it.
 #[unsafe(no_mangle)]
 extern "C" fn rand_r(_state: i64) -> i32 {
-    let mut value = 0_i32;
-    random::fill(output(&mut value), 4);
-    value & i32::MAX
+    random::next() as i32 & i32::MAX
 }

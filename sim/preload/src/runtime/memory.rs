@@ -6,37 +6,99 @@
 use core::cell::Cell;
 use core::ffi::CStr;
 use core::fmt::{self, Write};
+use core::marker::PhantomData;
 
-pub fn load<T: Copy>(address: i64) -> T {
-    unsafe { (address as *const T).read_unaligned() }
-}
+/// A pointer from the program to a `T`, which may be null or unaligned.
+#[derive(Clone, Copy)]
+#[repr(transparent)]
+pub struct UserPtr<T>(i64, PhantomData<T>);
 
-/// Does nothing for a null pointer, with which a program declines a result.
-pub fn store<T>(address: i64, value: T) {
-    if address != 0 {
-        unsafe { (address as *mut T).write_unaligned(value) }
+impl<T: Copy> UserPtr<T> {
+    pub const NULL: Self = Self(0, PhantomData);
+
+    /// # Safety
+    /// `address` is null, or valid for each read and write of a `T` that is made through the
+    /// result. Any bytes must be a valid `T`.
+    pub unsafe fn new(address: i64) -> Self {
+        Self(address, PhantomData)
+    }
+
+    pub fn address(self) -> i64 {
+        self.0
+    }
+
+    /// `None` for a null pointer.
+    pub fn read(self) -> Option<T> {
+        // SAFETY: `new` requires that an address other than null is valid.
+        (self.0 != 0).then(|| unsafe { (self.0 as *const T).read_unaligned() })
+    }
+
+    /// Does nothing for a null pointer, with which a program declines a result.
+    pub fn write(self, value: T) {
+        if self.0 != 0 {
+            // SAFETY: `new` requires that an address other than null is valid.
+            unsafe { (self.0 as *mut T).write_unaligned(value) }
+        }
     }
 }
 
-pub fn copy(from: i64, to: i64, bytes: i64) {
-    if from != 0 && to != 0 {
-        unsafe { core::ptr::copy(from as *const u8, to as *mut u8, bytes as usize) }
+/// A buffer of the program.
+#[derive(Clone, Copy)]
+pub struct UserBytes {
+    address: i64,
+    length: usize,
+}
+
+impl UserBytes {
+    /// Empty if the address is null or the length is an error.
+    ///
+    /// # Safety
+    /// As for [`UserPtr::new`], for `length` bytes.
+    pub unsafe fn new(address: i64, length: i64) -> Self {
+        Self { address, length: if address == 0 { 0 } else { length.max(0) as usize } }
+    }
+
+    pub fn length(self) -> usize {
+        self.length
+    }
+
+    /// Copies as many bytes as fit from the start of the buffer.
+    pub fn read(self, target: &mut [u8]) {
+        let count = target.len().min(self.length);
+        // SAFETY: `new` vouches for the source, and `count` is within both.
+        unsafe { core::ptr::copy(self.address as *const u8, target.as_mut_ptr(), count) }
+    }
+
+    /// Copies as many bytes as fit to `offset`.
+    pub fn write(self, offset: usize, source: &[u8]) {
+        if offset < self.length {
+            let count = source.len().min(self.length - offset);
+            // SAFETY: `new` vouches for the target, and `offset + count` is within it.
+            unsafe {
+                core::ptr::copy(source.as_ptr(), (self.address as *mut u8).add(offset), count)
+            }
+        }
+    }
+
+    pub fn contains(self, part: &[u8]) -> bool {
+        if self.length == 0 {
+            return false;
+        }
+        // SAFETY: `new` vouches for the buffer, and no other thread runs while the slice exists.
+        let bytes = unsafe { core::slice::from_raw_parts(self.address as *const u8, self.length) };
+        bytes.windows(part.len()).any(|window| window == part)
     }
 }
 
-/// Valid during the system call. Empty if the length is an error.
-pub fn bytes<'a>(address: i64, length: i64) -> &'a [u8] {
-    if address == 0 || length <= 0 {
-        return &[];
-    }
-    unsafe { core::slice::from_raw_parts(address as *const u8, length as usize) }
-}
-
-/// A C string, valid during the system call. Empty if it is null or not UTF-8.
-pub fn string<'a>(address: i64) -> &'a str {
+/// A C string of the program. Empty if it is null or not UTF-8.
+///
+/// # Safety
+/// `address` is null, or a C string that stays unchanged for `'a`.
+pub unsafe fn string<'a>(address: i64) -> &'a str {
     if address == 0 {
         return "";
     }
+    // SAFETY: The caller vouches for the address.
     unsafe { CStr::from_ptr(address as *const _) }.to_str().unwrap_or_default()
 }
 
@@ -59,19 +121,22 @@ pub fn format<const N: usize>(text: fmt::Arguments) -> [u8; N] {
     bytes
 }
 
-/// A `Cell` for a `static`.
-pub struct Global<T>(Cell<T>);
+/// A `Cell` for a `static` of the runtime.
+pub struct Global<T: Copy>(Cell<T>);
 
-// SAFETY: The process has one kernel thread.
-unsafe impl<T> Sync for Global<T> {}
+// SAFETY: The process has one kernel thread: the runtime starts before all other code, turns each
+// new thread into a coroutine, and rejects `clone3`. Coroutines switch only in `switch_stack`, and
+// signals are blocked in the handler. A signal can interrupt an interposed function, but an access
+// only copies a value without a destructor, and leaves no reference into the cell.
+unsafe impl<T: Copy + Send> Sync for Global<T> {}
 
-impl<T> Global<T> {
+impl<T: Copy> Global<T> {
     pub const fn new(value: T) -> Self {
         Self(Cell::new(value))
     }
 }
 
-impl<T> core::ops::Deref for Global<T> {
+impl<T: Copy> core::ops::Deref for Global<T> {
     type Target = Cell<T>;
 
     fn deref(&self) -> &Cell<T> {

@@ -3,6 +3,13 @@
 //! With Linux's *syscall user dispatch*, each system call raises SIGSYS, also those inside libc.
 //! The handler emulates the calls that wait, tell the time or give randomness, and passes the rest
 //! on. It can interrupt any function of libc, so nothing here allocates or takes a lock.
+//!
+//! # Safety
+//!
+//! The runtime trusts the program as libc does: the addresses in a system call are what that call
+//! requires. The trust enters in `dispatch` and `interposed`. From there an address travels as a
+//! `UserPtr` or `UserBytes`, or inside a `SystemCall` to an `unsafe fn` that names the calls it
+//! accepts. No safe function dereferences an integer.
 
 mod call;
 mod clock;
@@ -24,14 +31,14 @@ mod threads;
 use self::call::rehearsal_sigreturn;
 use self::supervisor::escape;
 use crate::linux::*;
-use crate::syscall::{input, syscall};
+use crate::syscall::{input, integer_syscall, syscall};
 
 #[used]
 #[unsafe(link_section = ".init_array")]
 static CONSTRUCTOR: extern "C" fn() = start;
 
 extern "C" fn start() {
-    if syscall(SYS_PERSONALITY, [u32::MAX.into()]) & ADDR_NO_RANDOMIZE == 0 {
+    if integer_syscall(SYS_PERSONALITY, [u32::MAX.into()]) & ADDR_NO_RANDOMIZE == 0 {
         escape!("has random addresses, because this system refuses `personality`");
     }
     // No other signal interrupts the handler: they arrive when a thread returns to the program.
@@ -41,7 +48,8 @@ extern "C" fn start() {
         restorer: rehearsal_sigreturn as *const () as i64,
         mask: !0,
     };
-    syscall(SYS_RT_SIGACTION, [SIGSYS, input(&action), 0, 8]);
+    // SAFETY: The kernel reads a `SignalAction`, whose handler has the signature for SA_SIGINFO.
+    unsafe { syscall(SYS_RT_SIGACTION, [SIGSYS, input(&action), 0, 8]) };
     processes::start();
 }
 

@@ -6,16 +6,19 @@
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use super::call::{SystemCall, int};
-use super::memory::{Global, copy, load, output, store, string};
-use super::supervisor::{self, escape};
+use super::memory::{Global, UserBytes, UserPtr, output, string};
+use super::supervisor::{self, AddressCall, escape};
 use crate::linux::*;
 use crate::protocol::RequestKind;
-use crate::syscall::{input, syscall};
+use crate::syscall::{input, integer_syscall, syscall};
+
+/// Room for a `sockaddr_in` or `sockaddr_in6`.
+type AddressBytes = [u8; 28];
 
 static PORTS_ASSIGNED: Global<u16> = Global::new(0);
 
 /// Kept in an option that means nothing to a Unix socket, so it follows `dup` and `execve`.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 #[repr(C)]
 struct TcpSocket {
     family: u32,
@@ -25,52 +28,91 @@ struct TcpSocket {
 
 impl TcpSocket {
     fn of(fd: i64) -> Option<Self> {
-        let socket: Self = option(fd, SO_MAX_PACING_RATE);
+        let [bits] = option(fd, SO_MAX_PACING_RATE);
+        let socket = Self {
+            family: bits as u32,
+            local_port: (bits >> 32) as u16,
+            peer_port: (bits >> 48) as u16,
+        };
         is_internet(socket.family.into()).then_some(socket)
     }
 
     fn save(self, fd: i64) {
-        syscall(SYS_SETSOCKOPT, [fd, SOL_SOCKET, SO_MAX_PACING_RATE, input(&self), 8]);
+        // SAFETY: The kernel reads the 8 bytes of `self`.
+        unsafe { syscall(SYS_SETSOCKOPT, [fd, SOL_SOCKET, SO_MAX_PACING_RATE, input(&self), 8]) };
     }
 
     /// Answers with the `sockaddr_in` or `sockaddr_in6` of a port on 127.0.0.1.
-    fn store_address(self, port: u16, result: i64, length: i64) -> i64 {
+    fn store_address(self, port: u16, result: SizedResult) -> i64 {
         let mut address = [0; 28];
         address[0] = self.family as u8;
         address[2..4].copy_from_slice(&port.to_be_bytes());
         if i64::from(self.family) == AF_INET {
             address[4..8].copy_from_slice(&Ipv4Addr::LOCALHOST.octets());
-            return store_bytes(&address[..16], result, length);
+            return result.store(&address[..16]);
         }
         address[8..24].copy_from_slice(&Ipv4Addr::LOCALHOST.to_ipv6_mapped().octets());
-        store_bytes(&address, result, length)
+        result.store(&address)
     }
 }
 
-/// The default if `fd` is no socket.
-pub fn option<T: Default>(fd: i64, name: i64) -> T {
-    let mut value = T::default();
-    let mut length = size_of::<T>();
-    syscall(SYS_GETSOCKOPT, [fd, SOL_SOCKET, name, output(&mut value), output(&mut length)]);
+/// A buffer for a result, with the variable that gives its room and gets the full length.
+#[derive(Clone, Copy)]
+struct SizedResult {
+    buffer: UserBytes,
+    length: UserPtr<u32>,
+}
+
+impl SizedResult {
+    /// # Safety
+    /// `length` is null or points to a `socklen_t`, and `buffer` is null or has that many bytes.
+    unsafe fn new(buffer: i64, length: i64) -> Self {
+        // SAFETY: The caller vouches for both.
+        unsafe {
+            let length = UserPtr::<u32>::new(length);
+            Self { buffer: UserBytes::new(buffer, length.read().unwrap_or(0).into()), length }
+        }
+    }
+
+    fn store(self, bytes: &[u8]) -> i64 {
+        self.buffer.write(0, bytes);
+        self.length.write(bytes.len() as u32);
+        0
+    }
+}
+
+/// Zeros if `fd` is no socket.
+pub fn option<const N: usize>(fd: i64, name: i64) -> [i64; N] {
+    let mut value = [0; N];
+    let mut length = size_of_val(&value);
+    // SAFETY: The kernel writes at most `length` bytes, and any bytes are valid integers.
+    unsafe {
+        syscall(SYS_GETSOCKOPT, [fd, SOL_SOCKET, name, output(&mut value), output(&mut length)])
+    };
     value
 }
 
 pub fn socket(call: SystemCall) -> i64 {
-    let [family, kind, ..] = call.arguments.map(int);
+    let [family, kind, ..] = call.arguments().map(int);
     if !is_internet(family) || kind & 0xf != SOCK_STREAM {
         return call.run();
     }
-    let fd = syscall(SYS_SOCKET, [AF_UNIX, kind]);
+    let fd = integer_syscall(SYS_SOCKET, [AF_UNIX, kind]);
     TcpSocket { family: family as u32, local_port: ephemeral_port(), peer_port: 0 }.save(fd);
     fd
 }
 
-pub fn connect(call: SystemCall) -> i64 {
-    let [fd, address, ..] = call.arguments;
-    if i64::from(load::<u16>(address)) == AF_UNIX {
-        return connect_unix(call, string(address + 2));
+/// # Safety
+/// `call` is a `connect`.
+pub unsafe fn connect(call: SystemCall) -> i64 {
+    let [fd, address, length, ..] = call.arguments();
+    // SAFETY: `connect` takes an address and its length.
+    let bytes = read_address(unsafe { UserBytes::new(address, int(length)) });
+    if family(&bytes) == AF_UNIX {
+        // SAFETY: The path of a `sockaddr_un` follows its family, and is a C string.
+        return connect_unix(call, unsafe { string(address + 2) });
     }
-    let (Some(socket), Some(peer)) = (TcpSocket::of(fd), load_address(address)) else {
+    let (Some(socket), Some(peer)) = (TcpSocket::of(fd), parse_address(&bytes)) else {
         return call.run();
     };
     if !peer.ip().is_loopback() && !peer.ip().is_unspecified() {
@@ -78,7 +120,7 @@ pub fn connect(call: SystemCall) -> i64 {
     }
     TcpSocket { peer_port: peer.port(), ..socket }.save(fd);
     for family in [AF_INET, AF_INET6] {
-        let result = with_own_port(SYS_CONNECT, fd, family, peer.port());
+        let result = with_own_port(AddressCall::Connect, fd, family, peer.port());
         if result != -ECONNREFUSED {
             return result;
         }
@@ -91,23 +133,28 @@ pub fn connect(call: SystemCall) -> i64 {
 }
 
 /// Calls `connect` or `bind` with an abstract name that only this process group uses.
-fn with_own_port(number: i64, fd: i64, family: i64, port: u16) -> i64 {
-    let group = syscall(SYS_GETPGRP, []);
-    supervisor::with_unix_address(number, fd, format_args!("\0rehearsal-{group}-{family}-{port}"))
+fn with_own_port(call: AddressCall, fd: i64, family: i64, port: u16) -> i64 {
+    let group = integer_syscall(SYS_GETPGRP, []);
+    supervisor::with_unix_address(call, fd, format_args!("\0rehearsal-{group}-{family}-{port}"))
 }
 
 /// `wait` makes the call once there is a connection.
-pub fn accept(call: SystemCall, wait: impl Fn(SystemCall) -> i64) -> i64 {
-    let [listener, address, length, ..] = call.arguments;
+///
+/// # Safety
+/// `call` is an `accept` or `accept4`.
+pub unsafe fn accept(call: SystemCall, wait: impl Fn(SystemCall) -> i64) -> i64 {
+    let [listener, address, length, ..] = call.arguments();
     let Some(listener) = TcpSocket::of(listener) else {
         return wait(call);
     };
-    let fd = wait(call.with(1, 0));
+    // SAFETY: `accept` allows a null address.
+    let fd = wait(unsafe { call.with(1, 0) });
     if fd >= 0 {
         let socket = TcpSocket { peer_port: ephemeral_port(), ..listener };
         socket.save(fd);
         if address != 0 {
-            socket.store_address(socket.peer_port, address, length);
+            // SAFETY: `accept` takes a buffer and a pointer to its length.
+            socket.store_address(socket.peer_port, unsafe { SizedResult::new(address, length) });
         }
     }
     fd
@@ -131,13 +178,14 @@ fn connect_unix(call: SystemCall, path: &str) -> i64 {
 
 /// UDP sockets are real, because `getaddrinfo` connects some. They must not send.
 pub fn check_send(call: SystemCall) {
-    let fd = call.arguments[0];
-    if !is_internet(option(fd, SO_DOMAIN)) {
+    let fd = call.arguments()[0];
+    if !is_internet(option::<1>(fd, SO_DOMAIN)[0]) {
         return;
     }
     let mut peer = [0_u8; 28];
-    syscall(SYS_GETPEERNAME, [fd, output(&mut peer), output(&mut 28)]);
-    match load_address(input(&peer)) {
+    // SAFETY: The kernel writes at most the 28 bytes of `peer`.
+    unsafe { syscall(SYS_GETPEERNAME, [fd, output(&mut peer), output(&mut 28)]) };
+    match parse_address(&peer) {
         Some(peer) if peer.port() == 53 => escape!("looks up a host name in the DNS"),
         Some(peer) => escape!("sends UDP to {peer}"),
         None => escape!("sends UDP"),
@@ -146,23 +194,35 @@ pub fn check_send(call: SystemCall) {
 
 /// The calls that set or get the addresses and options of a socket.
 pub fn configure(call: SystemCall) -> i64 {
-    let [fd, b, c, d, e, _] = call.arguments;
+    let [fd, b, c, d, e, _] = call.arguments();
     let Some(socket) = TcpSocket::of(fd) else {
         return call.run();
     };
-    match call.number {
+    match call.number() {
         SYS_BIND => {
-            let port = load_address(b).map(|address| address.port()).filter(|&port| port != 0);
+            // SAFETY: `bind` takes an address and its length.
+            let bytes = read_address(unsafe { UserBytes::new(b, int(c)) });
+            let port =
+                parse_address(&bytes).map(|address| address.port()).filter(|&port| port != 0);
             let local_port = port.unwrap_or(socket.local_port);
             TcpSocket { local_port, ..socket }.save(fd);
-            with_own_port(SYS_BIND, fd, socket.family.into(), local_port)
+            with_own_port(AddressCall::Bind, fd, socket.family.into(), local_port)
         }
-        SYS_GETSOCKNAME => socket.store_address(socket.local_port, b, c),
+        SYS_GETSOCKNAME => {
+            // SAFETY: `getsockname` takes a buffer and a pointer to its length.
+            socket.store_address(socket.local_port, unsafe { SizedResult::new(b, c) })
+        }
         SYS_GETPEERNAME if socket.peer_port == 0 => -ENOTCONN,
-        SYS_GETPEERNAME => socket.store_address(socket.peer_port, b, c),
+        SYS_GETPEERNAME => {
+            // SAFETY: `getpeername` takes a buffer and a pointer to its length.
+            socket.store_address(socket.peer_port, unsafe { SizedResult::new(b, c) })
+        }
         SYS_SETSOCKOPT if int(b) != SOL_SOCKET || int(c) == SO_REUSEPORT => 0,
-        SYS_GETSOCKOPT if int(b) != SOL_SOCKET => store_bytes(&[0; 4], d, e),
-        SYS_GETSOCKOPT if int(c) == SO_DOMAIN => store_bytes(&socket.family.to_ne_bytes(), d, e),
+        SYS_GETSOCKOPT if int(b) != SOL_SOCKET || int(c) == SO_DOMAIN => {
+            let value = if int(b) == SOL_SOCKET { socket.family } else { 0 };
+            // SAFETY: `getsockopt` takes a buffer and a pointer to its length.
+            unsafe { SizedResult::new(d, e) }.store(&value.to_ne_bytes())
+        }
         _ => call.run(),
     }
 }
@@ -171,18 +231,21 @@ fn is_internet(family: i64) -> bool {
     family == AF_INET || family == AF_INET6
 }
 
-fn load_address(address: i64) -> Option<SocketAddr> {
-    let ip = match load::<u16>(address).into() {
-        AF_INET => IpAddr::from(load::<[u8; 4]>(address + 4)),
-        AF_INET6 => IpAddr::from(load::<[u8; 16]>(address + 8)),
-        _ => return None,
-    };
-    Some(SocketAddr::new(ip.to_canonical(), u16::from_be_bytes(load(address + 2))))
+fn read_address(address: UserBytes) -> AddressBytes {
+    let mut bytes = [0; 28];
+    address.read(&mut bytes);
+    bytes
 }
 
-/// `length` points to the room at `result`, and gets the full length.
-fn store_bytes(bytes: &[u8], result: i64, length: i64) -> i64 {
-    copy(input(bytes), result, load::<u32>(length).min(bytes.len() as u32).into());
-    store(length, bytes.len() as u32);
-    0
+fn family(address: &AddressBytes) -> i64 {
+    u16::from_ne_bytes([address[0], address[1]]).into()
+}
+
+fn parse_address(address: &AddressBytes) -> Option<SocketAddr> {
+    let ip = match family(address) {
+        AF_INET => IpAddr::from(*address[4..].first_chunk::<4>()?),
+        AF_INET6 => IpAddr::from(*address[8..].first_chunk::<16>()?),
+        _ => return None,
+    };
+    Some(SocketAddr::new(ip.to_canonical(), u16::from_be_bytes([address[2], address[3]])))
 }

@@ -1,12 +1,12 @@
 //! Child processes. Each has a runtime of its own, and the supervisor lets one run at a time.
 
 use super::call::{self, SystemCall, int};
-use super::memory::{Global, format, load, output, store, string};
+use super::memory::{Global, UserPtr, format, output, string};
 use super::supervisor::{self, escape, request};
 use super::{random, scheduler, signals};
 use crate::linux::*;
 use crate::protocol::{CONTROL_FD, LIBRARY_PATH, NEVER, RequestKind};
-use crate::syscall::{input, syscall};
+use crate::syscall::{input, integer_syscall, syscall};
 
 const MAX_VARIABLES: usize = 2_048;
 
@@ -27,7 +27,7 @@ pub fn related_id(call: SystemCall) -> i64 {
 /// Takes control of a new process, once it is its turn.
 pub fn start() {
     random::set_seed(request(RequestKind::Start, 0));
-    ID.set(request(RequestKind::SimulatedPid, syscall(SYS_GETPID, [])));
+    ID.set(request(RequestKind::SimulatedPid, integer_syscall(SYS_GETPID, [])));
     scheduler::start();
     if !call::intercept() {
         escape!("needs syscall user dispatch (Linux 5.11), which this system does not offer");
@@ -35,24 +35,33 @@ pub fn start() {
 }
 
 /// The child always gets a copy of the memory, also after `vfork`: it has its own threads.
-pub fn fork(flags: i64, stack: i64, child_id: i64, context: &mut SignalContext) -> i64 {
-    let control = syscall(SYS_SOCKET, [AF_UNIX, SOCK_STREAM]);
+///
+/// # Safety
+/// `stack` is null, or the stack on which the program wants the child to continue.
+pub unsafe fn fork(
+    flags: i64,
+    stack: i64,
+    child_id: UserPtr<i32>,
+    context: &mut SignalContext,
+) -> i64 {
+    let control = integer_syscall(SYS_SOCKET, [AF_UNIX, SOCK_STREAM]);
     if supervisor::connect(control) < 0 {
         return -EAGAIN;
     }
-    let child = syscall(SYS_FORK, []);
+    // SAFETY: The process has one kernel thread, so the child gets a consistent copy.
+    let child = unsafe { syscall(SYS_FORK, []) };
     if child < 0 {
         escape!("cannot fork (os error {})", -child);
     }
     if child > 0 {
-        syscall(SYS_CLOSE, [control]);
+        integer_syscall(SYS_CLOSE, [control]);
         return request(RequestKind::Fork, child);
     }
-    syscall(SYS_DUP2, [control, CONTROL_FD]);
-    syscall(SYS_CLOSE, [control]);
+    integer_syscall(SYS_DUP2, [control, CONTROL_FD]);
+    integer_syscall(SYS_CLOSE, [control]);
     start();
     if flags & CLONE_CHILD_SETTID != 0 {
-        store(child_id, id() as i32);
+        child_id.write(id() as i32);
     }
     if stack != 0 {
         context.rsp = stack;
@@ -61,10 +70,14 @@ pub fn fork(flags: i64, stack: i64, child_id: i64, context: &mut SignalContext) 
 }
 
 /// Not inlined, because the other calls must get by with little stack.
+///
+/// # Safety
+/// `call` is an `execve`.
 #[inline(never)]
-pub fn execve(call: SystemCall, context: &SignalContext) -> i64 {
-    let [path, _, environment, ..] = call.arguments;
-    let access = syscall(SYS_ACCESS, [path, X_OK]);
+pub unsafe fn execve(call: SystemCall, context: &SignalContext) -> i64 {
+    let [path, _, environment, ..] = call.arguments();
+    // SAFETY: The path is a C string.
+    let access = unsafe { syscall(SYS_ACCESS, [path, X_OK]) };
     if access < 0 {
         return access;
     }
@@ -72,9 +85,11 @@ pub fn execve(call: SystemCall, context: &SignalContext) -> i64 {
     let mut variables = [0; MAX_VARIABLES + 2];
     let mut count = 0;
     let mut libraries = "";
-    let given = (environment..).step_by(8).take_while(|&it| it != 0).map(load::<i64>);
-    for variable in given.take_while(|&it| it != 0) {
-        if let Some(value) = string(variable).strip_prefix("LD_PRELOAD=") {
+    // SAFETY: The environment is null, or an array of pointers, which is read up to its null.
+    let given = (environment..).step_by(8).map_while(|entry| unsafe { UserPtr::new(entry) }.read());
+    for variable in given.take_while(|&variable: &i64| variable != 0) {
+        // SAFETY: Each variable is a C string.
+        if let Some(value) = unsafe { string(variable) }.strip_prefix("LD_PRELOAD=") {
             libraries = value.trim_start_matches(LIBRARY_PATH).trim_start();
         } else if count < MAX_VARIABLES {
             variables[count] = variable;
@@ -86,35 +101,48 @@ pub fn execve(call: SystemCall, context: &SignalContext) -> i64 {
     let preload = format::<1_024>(format_args!("LD_PRELOAD={LIBRARY_PATH} {libraries}"));
     variables[count] = input(&preload);
 
+    // SAFETY: The path is a C string.
+    let program = unsafe { string(path) };
     // A helper without the runtime runs to its end while nobody reads its output.
-    if supervisor::request_with_text(RequestKind::Execute, 0, string(path)) != 0 {
-        syscall(SYS_FCNTL, [1, F_SETPIPE_SZ, 1 << 20]);
+    if supervisor::request_with_text(RequestKind::Execute, 0, program) != 0 {
+        integer_syscall(SYS_FCNTL, [1, F_SETPIPE_SZ, 1 << 20]);
     }
-    let error = signals::with_mask(context.mask, || call.with(2, input(&variables)).run());
+    // SAFETY: `variables` has C strings that outlive the call, and ends with a null.
+    let error =
+        signals::with_mask(context.mask, || unsafe { call.with(2, input(&variables)) }.run());
     request(RequestKind::Start, 0);
     error
 }
 
-pub fn wait4(call: SystemCall) -> i64 {
-    let [pid, _, options, usage, ..] = call.arguments;
-    store(usage, ResourceUsage::default());
-    let call = call.with(0, request(RequestKind::RealPid, int(pid)));
-    wait_for_child(options, || call.with(2, options | WNOHANG).with(3, 0).run())
+/// # Safety
+/// `call` is a `wait4`.
+pub unsafe fn wait4(call: SystemCall) -> i64 {
+    let [pid, _, options, usage, ..] = call.arguments();
+    // SAFETY: The last argument is null or a `struct rusage`.
+    unsafe { UserPtr::new(usage) }.write(ResourceUsage::default());
+    let pid = request(RequestKind::RealPid, int(pid));
+    // SAFETY: The id and the options are integers, and the usage may be null.
+    let call = unsafe { call.with(0, pid).with(2, options | WNOHANG).with(3, 0) };
+    wait_for_child(options, || call.run())
 }
 
-pub fn waitid(call: SystemCall) -> i64 {
+/// # Safety
+/// `call` is a `waitid`.
+pub unsafe fn waitid(call: SystemCall) -> i64 {
     const PID_INDEX: usize = 4;
-    let [kind, pid, result, options, ..] = call.arguments;
+    let [kind, pid, result, options, ..] = call.arguments();
     let pid = request(RequestKind::RealPid, int(pid));
     let mut info = [0_i32; 32];
     let child = wait_for_child(options, || {
-        match syscall(SYS_WAITID, [kind, pid, output(&mut info), options | WNOHANG]) {
+        // SAFETY: `info` has the size of a `siginfo_t`, and the usage is null.
+        match unsafe { syscall(SYS_WAITID, [kind, pid, output(&mut info), options | WNOHANG]) } {
             0 => info[PID_INDEX].into(),
             error => error,
         }
     });
     info[PID_INDEX] = child.max(0) as i32;
-    store(result, info);
+    // SAFETY: The result is null or a `siginfo_t`, which has 128 bytes.
+    unsafe { UserPtr::new(result) }.write(info);
     child.min(0)
 }
 
@@ -135,7 +163,7 @@ pub fn kill(pid: i64, signal: i64) -> i64 {
     if signal == SIGSTOP {
         escape!("sends SIGSTOP, which is not simulated");
     }
-    let result = syscall(SYS_KILL, [real, signal]);
+    let result = integer_syscall(SYS_KILL, [real, signal]);
     if signal == SIGKILL {
         request(RequestKind::Kill, real);
     }

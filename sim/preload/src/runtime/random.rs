@@ -1,7 +1,6 @@
 //! Random numbers from the seed, with SplitMix64.
 
-use super::memory::{Global, copy};
-use crate::syscall::input;
+use super::memory::{Global, UserBytes};
 
 static SEED: Global<u64> = Global::new(0);
 static DRAWS: Global<i64> = Global::new(0);
@@ -20,10 +19,15 @@ pub fn hash(key: [i64; 2]) -> u64 {
     })
 }
 
-pub fn fill(buffer: i64, length: i64) -> i64 {
-    for offset in (0..length).step_by(8) {
-        DRAWS.update(|draws| draws + 1);
-        copy(input(&hash([-1, DRAWS.get()])), buffer + offset, (length - offset).min(8));
+pub fn next() -> u64 {
+    DRAWS.update(|draws| draws + 1);
+    hash([-1, DRAWS.get()])
+}
+
+/// Returns the length of the buffer.
+pub fn fill(buffer: UserBytes) -> i64 {
+    for offset in (0..buffer.length()).step_by(8) {
+        buffer.write(offset, &next().to_ne_bytes());
     }
-    length
+    buffer.length() as i64
 }

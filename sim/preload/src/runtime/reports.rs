@@ -4,7 +4,7 @@
 //! work, and a commit that races with it would always lose.
 
 use super::call::{SystemCall, int};
-use super::memory::{Global, bytes, load};
+use super::memory::{Global, UserBytes, UserPtr};
 use super::scheduler::{self, Wait};
 use super::supervisor::{self, now_us};
 use crate::linux::*;
@@ -13,23 +13,29 @@ use crate::protocol::{REPORT_PREFIX, RequestKind};
 /// Whether the process has read a report from a pipe. Like `tee`, it only passes them on.
 static IS_RELAY: Global<bool> = Global::new(false);
 
-fn has_report([buffer, length]: [i64; 2]) -> bool {
-    bytes(buffer, length).windows(REPORT_PREFIX.len()).any(|it| it == REPORT_PREFIX)
-}
-
 pub fn after_read(call: SystemCall, result: i64) {
-    if call.number == SYS_READ && has_report([call.arguments[1], result]) {
+    let [_, buffer, length, ..] = call.arguments();
+    if call.number() != SYS_READ {
+        return;
+    }
+    // SAFETY: This is the start of the buffer of a `read`.
+    if unsafe { UserBytes::new(buffer, result.min(length)) }.contains(REPORT_PREFIX) {
         IS_RELAY.set(true);
     }
 }
 
 pub fn before_write(call: SystemCall) {
-    let [fd, buffer, length, ..] = call.arguments;
-    let part = |index| load(buffer + index * size_of::<[i64; 2]>() as i64);
-    let is_report = match call.number {
+    let [fd, buffer, length, ..] = call.arguments();
+    let is_report = match call.number() {
         _ if int(fd) > 2 || IS_RELAY.get() => false,
-        SYS_WRITE => has_report([buffer, length]),
-        SYS_WRITEV => (0..int(length)).map(part).any(has_report),
+        // SAFETY: This is the buffer of a `write`.
+        SYS_WRITE => unsafe { UserBytes::new(buffer, length) }.contains(REPORT_PREFIX),
+        // SAFETY: `writev` takes an array of `length` pairs, each a buffer and its length.
+        SYS_WRITEV => (0..int(length)).any(|index| unsafe {
+            let part = UserPtr::<[i64; 2]>::new(buffer + index * size_of::<[i64; 2]>() as i64);
+            part.read()
+                .is_some_and(|[start, bytes]| UserBytes::new(start, bytes).contains(REPORT_PREFIX))
+        }),
         _ => false,
     };
     if is_report {

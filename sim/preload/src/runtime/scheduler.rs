@@ -5,7 +5,7 @@
 //! switch (for a garbage collection, say) does not change all later ones. For the same reason
 //! computing takes no time, except in a thread that never waits: see [`charge`].
 
-use super::memory::{Global, output, store};
+use super::memory::{Global, UserPtr, output};
 use super::supervisor::{self, escape, now_us};
 use super::{random, signals};
 use crate::linux::*;
@@ -53,7 +53,7 @@ pub struct Thread {
     /// Signals that were sent to this thread, and not yet raised.
     pub signals: Global<u64>,
     /// Where `pthread_join` waits for it.
-    pub exit_futex: Global<i64>,
+    pub exit_futex: Global<UserPtr<i32>>,
     is_interrupted: Global<bool>,
     stack_pointer: Global<i64>,
     thread_pointer: Global<i64>,
@@ -71,7 +71,7 @@ static THREADS: [Thread; MAX_THREADS] = [const {
         number: Global::new(0),
         mask: Global::new(0),
         signals: Global::new(0),
-        exit_futex: Global::new(0),
+        exit_futex: Global::new(UserPtr::NULL),
         is_interrupted: Global::new(false),
         stack_pointer: Global::new(0),
         thread_pointer: Global::new(0),
@@ -106,8 +106,9 @@ fn waiting() -> impl Iterator<Item = (&'static Thread, Wait)> {
 /// Makes the caller the main thread, and the only one.
 pub fn start() {
     threads().for_each(|thread| thread.state.set(State::Unused));
-    let mut thread_pointer = 0;
-    syscall(SYS_ARCH_PRCTL, [ARCH_GET_FS, output(&mut thread_pointer)]);
+    let mut thread_pointer = 0_i64;
+    // SAFETY: The kernel writes 8 bytes.
+    unsafe { syscall(SYS_ARCH_PRCTL, [ARCH_GET_FS, output(&mut thread_pointer)]) };
     current().thread_pointer.set(thread_pointer);
     current().number.set(0);
     current().work.set(INITIAL_WORK);
@@ -116,7 +117,11 @@ pub fn start() {
 }
 
 /// Adds a thread that begins at the address `entry`.
-pub fn spawn(entry: i64, stack_pointer: i64, thread_pointer: i64) -> &'static Thread {
+///
+/// # Safety
+/// `stack_pointer` is in a stack that only the new thread uses, with room below it. `entry` is
+/// code that can run on that stack and with that thread pointer.
+pub unsafe fn spawn(entry: i64, stack_pointer: i64, thread_pointer: i64) -> &'static Thread {
     let Some(index) = THREADS.iter().position(|thread| thread.state.get() == State::Unused) else {
         escape!("has more than {MAX_THREADS} threads");
     };
@@ -126,7 +131,8 @@ pub fn spawn(entry: i64, stack_pointer: i64, thread_pointer: i64) -> &'static Th
     let frame = [0, 0, 0, 0, 0, 0, entry];
     let thread = &THREADS[index];
     thread.stack_pointer.set(stack_pointer - size_of_val(&frame) as i64);
-    store(thread.stack_pointer.get(), frame);
+    // SAFETY: The caller vouches for the room below the stack pointer.
+    unsafe { UserPtr::new(thread.stack_pointer.get()) }.write(frame);
     thread.thread_pointer.set(thread_pointer);
     thread.number.set(LAST_NUMBER.get());
     thread.signals.set(0);
@@ -253,7 +259,9 @@ fn switch() {
     let next = choose();
     let previous = CURRENT.replace(next);
     if !core::ptr::eq(previous, next) {
-        syscall(SYS_ARCH_PRCTL, [ARCH_SET_FS, next.thread_pointer.get()]);
+        // SAFETY: `start` or `spawn` has noted the thread pointer of `next`, which runs now. The
+        // runtime itself has no thread-local variables.
+        unsafe { syscall(SYS_ARCH_PRCTL, [ARCH_SET_FS, next.thread_pointer.get()]) };
         // SAFETY: `switch_stack` or `spawn` has left a frame on the stack of `next`.
         unsafe { switch_stack(previous.stack_pointer.as_ptr(), next.stack_pointer.get()) };
     }
@@ -285,6 +293,9 @@ fn choose() -> &'static Thread {
 }
 
 /// Saves the registers that a function must preserve. The program's are in its signal frame.
+///
+/// # Safety
+/// `previous` is writable, and `next` points to a frame that this function or [`spawn`] has left.
 #[unsafe(naked)]
 unsafe extern "C" fn switch_stack(previous: *mut i64, next: i64) {
     core::arch::naked_asm!(

@@ -4,9 +4,9 @@
 //! kernel restores them when the thread returns to the program.
 
 use super::call::{SystemCall, int};
-use super::memory::{load, output, store};
+use super::memory::{UserPtr, output};
 use crate::linux::*;
-use crate::syscall::{input, syscall};
+use crate::syscall::{input, integer_syscall, syscall};
 
 pub const fn bit(signal: i64) -> u64 {
     1 << (signal - 1)
@@ -17,25 +17,33 @@ pub fn members(set: u64) -> impl Iterator<Item = i64> {
     (1..=highest).filter(move |&signal| set & bit(signal) != 0)
 }
 
-pub fn sigaction(call: SystemCall) -> i64 {
-    let [signal, new, old, ..] = call.arguments;
+/// # Safety
+/// `call` is an `rt_sigaction`.
+pub unsafe fn sigaction(call: SystemCall) -> i64 {
+    let [signal, new, old, ..] = call.arguments();
     if int(signal) == SIGSYS {
-        store(old, SignalAction::default());
+        // SAFETY: The old action is null or a `SignalAction`.
+        unsafe { UserPtr::new(old) }.write(SignalAction::default());
         return 0;
     }
-    if new == 0 {
+    // SAFETY: The new action is null or a `SignalAction`.
+    let Some(mut action) = unsafe { UserPtr::<SignalAction>::new(new) }.read() else {
         return call.run();
-    }
-    let mut action: SignalAction = load(new);
+    };
     action.mask &= !bit(SIGSYS);
-    call.with(1, input(&action)).run()
+    // SAFETY: This is the program's own action, with another mask.
+    unsafe { call.with(1, input(&action)) }.run()
 }
 
-pub fn sigprocmask(call: SystemCall, context: &mut SignalContext) -> i64 {
-    let [how, new, old, ..] = call.arguments;
+pub fn sigprocmask(
+    how: i64,
+    new: Option<u64>,
+    old: UserPtr<u64>,
+    context: &mut SignalContext,
+) -> i64 {
     let before = context.mask;
-    if new != 0 {
-        let set = load::<u64>(new) & !bit(SIGSYS);
+    if let Some(new) = new {
+        let set = new & !bit(SIGSYS);
         context.mask = match int(how) {
             SIG_BLOCK => before | set,
             SIG_UNBLOCK => before & !set,
@@ -43,35 +51,42 @@ pub fn sigprocmask(call: SystemCall, context: &mut SignalContext) -> i64 {
             _ => return -EINVAL,
         };
     }
-    store(old, before);
+    old.write(before);
     0
 }
 
 pub fn sigaltstack(call: SystemCall, context: &mut SignalContext) -> i64 {
     let result = call.run();
-    syscall(SYS_SIGALTSTACK, [0, output(&mut context.alternate_stack)]);
+    // SAFETY: The kernel writes a `stack_t`, which has three words.
+    unsafe { syscall(SYS_SIGALTSTACK, [0, output(&mut context.alternate_stack)]) };
     result
 }
 
 /// Runs `work` with only `mask` blocked. The handlers of other pending signals run first.
 pub fn with_mask<T>(mask: u64, work: impl FnOnce() -> T) -> T {
-    syscall(SYS_RT_SIGPROCMASK, [SIG_SETMASK, input(&(mask & !bit(SIGSYS))), 0, 8]);
+    set_mask(mask & !bit(SIGSYS));
     let result = work();
-    syscall(SYS_RT_SIGPROCMASK, [SIG_SETMASK, input(&u64::MAX), 0, 8]);
+    set_mask(u64::MAX);
     result
+}
+
+fn set_mask(mask: u64) {
+    // SAFETY: The kernel reads the 8 bytes of `mask`.
+    unsafe { syscall(SYS_RT_SIGPROCMASK, [SIG_SETMASK, input(&mask), 0, 8]) };
 }
 
 /// Makes signals pending for the next thread that returns to the program.
 pub fn raise(set: u64) {
     for signal in members(set) {
-        syscall(SYS_TKILL, [syscall(SYS_GETPID, []), signal]);
+        integer_syscall(SYS_TKILL, [integer_syscall(SYS_GETPID, []), signal]);
     }
 }
 
 /// The pending signals that have an effect.
 pub fn pending() -> u64 {
-    let mut set = 0;
-    syscall(SYS_RT_SIGPENDING, [output(&mut set), 8]);
+    let mut set = 0_u64;
+    // SAFETY: The kernel writes the 8 bytes of `set`.
+    unsafe { syscall(SYS_RT_SIGPENDING, [output(&mut set), 8]) };
     let has_effect = |signal: &i64| match action(*signal).handler {
         SIG_DFL => ![SIGCHLD, SIGCONT, SIGURG, SIGWINCH].contains(signal),
         handler => handler != SIG_IGN,
@@ -86,6 +101,7 @@ pub fn should_restart(mask: u64) -> bool {
 
 fn action(signal: i64) -> SignalAction {
     let mut action = SignalAction::default();
-    syscall(SYS_RT_SIGACTION, [signal, 0, output(&mut action), 8]);
+    // SAFETY: The kernel writes a `SignalAction`, and changes nothing.
+    unsafe { syscall(SYS_RT_SIGACTION, [signal, 0, output(&mut action), 8]) };
     action
 }

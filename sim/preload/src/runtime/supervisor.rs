@@ -1,9 +1,11 @@
 //! Sends requests to the supervisor. The clocks change only with its replies.
 
-use super::memory::{Global, format, output, string};
+use core::ffi::CStr;
+
+use super::memory::{Global, format, output};
 use crate::linux::*;
 use crate::protocol::{CONTROL_FD, LISTENER_PATH, Message, Reply, Request, RequestKind};
-use crate::syscall::{input, syscall};
+use crate::syscall::{input, integer_syscall, syscall};
 
 static LAST_REPLY: Global<Reply> = Global::new(Reply { value: 0, now_us: 0, wall_us: 0 });
 
@@ -23,10 +25,12 @@ pub fn request_with_text(kind: RequestKind, value: i64, text: &str) -> i64 {
     const BYTES: i64 = size_of::<Message>() as i64;
     let mut message = Request { kind, value, text_bytes: text.len() }.encode();
     let parts = [[input(&message), BYTES], [input(text), text.len() as i64]];
-    syscall(SYS_WRITEV, [CONTROL_FD, input(&parts), 2]);
-    if syscall(SYS_READ, [CONTROL_FD, output(&mut message), BYTES]) != BYTES {
+    // SAFETY: The kernel reads `message` and `text`, each with its length.
+    unsafe { syscall(SYS_WRITEV, [CONTROL_FD, input(&parts), 2]) };
+    // SAFETY: The kernel writes at most the bytes of `message`.
+    if unsafe { syscall(SYS_READ, [CONTROL_FD, output(&mut message), BYTES]) } != BYTES {
         // The supervisor is gone.
-        syscall(SYS_EXIT_GROUP, [1]);
+        integer_syscall(SYS_EXIT_GROUP, [1]);
     }
     LAST_REPLY.set(Reply::decode(message));
     LAST_REPLY.get().value
@@ -34,19 +38,29 @@ pub fn request_with_text(kind: RequestKind, value: i64, text: &str) -> i64 {
 
 /// Connects a Unix socket to the supervisor's listener.
 pub fn connect(fd: i64) -> i64 {
-    with_unix_address(SYS_CONNECT, fd, format_args!("{LISTENER_PATH}"))
+    with_unix_address(AddressCall::Connect, fd, format_args!("{LISTENER_PATH}"))
 }
 
-/// Calls `connect` or `bind`.
-pub fn with_unix_address(number: i64, fd: i64, path: core::fmt::Arguments) -> i64 {
+/// The calls that take a socket and an address.
+#[derive(Clone, Copy)]
+#[repr(i64)]
+pub enum AddressCall {
+    Bind = SYS_BIND,
+    Connect = SYS_CONNECT,
+}
+
+pub fn with_unix_address(call: AddressCall, fd: i64, path: core::fmt::Arguments) -> i64 {
     let address = format::<64>(format_args!("{}\0{path}", char::from(AF_UNIX as u8)));
-    syscall(number, [fd, input(&address), address.len() as i64])
+    // SAFETY: Both calls only read `address`.
+    unsafe { syscall(call as i64, [fd, input(&address), address.len() as i64]) }
 }
 
 pub fn report_escape(reason: core::fmt::Arguments) -> ! {
     let reason = format::<512>(reason);
+    let reason =
+        CStr::from_bytes_until_nul(&reason).unwrap_or_default().to_str().unwrap_or_default();
     loop {
-        request_with_text(RequestKind::Escape, 0, string(input(&reason)));
+        request_with_text(RequestKind::Escape, 0, reason);
     }
 }
 

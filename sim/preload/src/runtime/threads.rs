@@ -1,12 +1,13 @@
 //! The system calls with which threads start, end, sleep, and wait for each other.
 
 use super::call::{SystemCall, int, rehearsal_sigreturn};
-use super::memory::{load, store};
+use super::clock::Time;
+use super::memory::UserPtr;
 use super::scheduler::{self, Thread, Wait};
 use super::supervisor::{escape, now_us};
 use super::{clock, processes, signals};
 use crate::linux::*;
-use crate::syscall::{input, syscall};
+use crate::syscall::{input, integer_syscall};
 
 /// A sleep this short only lets other threads run. The JVM has one in many garbage collections,
 /// whose number would otherwise shift all later times.
@@ -17,15 +18,27 @@ pub fn id(thread: &Thread) -> i64 {
 }
 
 /// The new thread begins as if it returned from the handler, with a copy of the caller's context.
-pub fn clone(call: SystemCall, context: &SignalContext) -> i64 {
-    let [flags, stack, parent_id, child_id, thread_pointer, _] = call.arguments;
+///
+/// # Safety
+/// `call` is a `clone` with `CLONE_THREAD`, and `context` is that of its caller.
+pub unsafe fn clone(call: SystemCall, context: &SignalContext) -> i64 {
+    let [flags, stack, parent_id, child_id, thread_pointer, _] = call.arguments();
     let alternate_stack = [0, SS_DISABLE, 0];
     let copy = (stack - 2 * size_of::<SignalContext>() as i64) & !15;
-    store(copy, SignalContext { rax: 0, rsp: stack, float_state: 0, alternate_stack, ..*context });
-    let thread = scheduler::spawn(rehearsal_sigreturn as *const () as i64, copy, thread_pointer);
-    thread.exit_futex.set(if flags & CLONE_CHILD_CLEARTID != 0 { child_id } else { 0 });
+    let registers =
+        SignalContext { rax: 0, rsp: stack, float_state: 0, alternate_stack, ..*context };
+    // SAFETY: The program has given this stack to the new thread, and `rehearsal_sigreturn`
+    // continues with the context at the stack pointer.
+    let thread = unsafe {
+        UserPtr::new(copy).write(registers);
+        scheduler::spawn(rehearsal_sigreturn as *const () as i64, copy, thread_pointer)
+    };
+    let exit_futex = if flags & CLONE_CHILD_CLEARTID != 0 { child_id } else { 0 };
+    // SAFETY: With this flag, the program keeps the id valid until the thread has exited.
+    thread.exit_futex.set(unsafe { UserPtr::new(exit_futex) });
     if flags & CLONE_PARENT_SETTID != 0 {
-        store(parent_id, id(thread) as i32);
+        // SAFETY: With this flag, the argument points to a thread id.
+        unsafe { UserPtr::new(parent_id) }.write(id(thread) as i32);
     }
     id(thread)
 }
@@ -35,20 +48,24 @@ pub fn exit(call: SystemCall) -> i64 {
         return call.run();
     }
     let futex = scheduler::current().exit_futex.get();
-    store(futex, 0_i32);
-    scheduler::wake(futex, 1);
+    futex.write(0);
+    scheduler::wake(futex.address(), 1);
     scheduler::notify();
     scheduler::exit()
 }
 
-pub fn futex(call: SystemCall) -> i64 {
-    let [address, operation, value, timeout, ..] = call.arguments;
+/// # Safety
+/// `call` is a `futex`.
+pub unsafe fn futex(call: SystemCall) -> i64 {
+    let [address, operation, value, timeout, ..] = call.arguments();
     let is_shared = operation & FUTEX_PRIVATE_FLAG == 0;
     let is_realtime = operation & FUTEX_CLOCK_REALTIME != 0;
+    // SAFETY: This is only called for the operations that wait, whose timeout is a `timespec`.
+    let timeout = || unsafe { UserPtr::<Time>::new(timeout) }.read();
     let deadline = match int(operation) & !(FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME) {
-        FUTEX_WAIT => clock::after(timeout),
-        FUTEX_WAIT_BITSET if is_realtime => clock::at(CLOCK_REALTIME, timeout),
-        FUTEX_WAIT_BITSET => clock::at(CLOCK_MONOTONIC, timeout),
+        FUTEX_WAIT => clock::after(timeout()),
+        FUTEX_WAIT_BITSET if is_realtime => clock::at(CLOCK_REALTIME, timeout()),
+        FUTEX_WAIT_BITSET => clock::at(CLOCK_MONOTONIC, timeout()),
         FUTEX_WAKE | FUTEX_WAKE_BITSET => {
             let woken = scheduler::wake(address, int(value).max(1));
             // A busy thread might hold a lock in all its pauses. Now it has released it.
@@ -59,7 +76,9 @@ pub fn futex(call: SystemCall) -> i64 {
         }
         other => escape!("calls `futex` with operation {other}, which is not simulated"),
     };
-    let has_changed = || load::<i32>(address) != value as i32;
+    // SAFETY: A futex is a 32-bit integer.
+    let futex = unsafe { UserPtr::<i32>::new(address) };
+    let has_changed = || futex.read() != Some(value as i32);
     if has_changed() {
         return -EAGAIN;
     }
@@ -70,7 +89,7 @@ pub fn futex(call: SystemCall) -> i64 {
     scheduler::wait(Wait { deadline, futex: Some(address), polls: false })
 }
 
-pub fn sleep(deadline: i64, remaining: i64) -> i64 {
+pub fn sleep(deadline: i64, remaining: UserPtr<Time>) -> i64 {
     if deadline <= now_us() + MAX_YIELD_US {
         scheduler::yield_now();
         return 0;
@@ -78,13 +97,13 @@ pub fn sleep(deadline: i64, remaining: i64) -> i64 {
     if scheduler::wait(Wait { deadline, futex: None, polls: false }) != -EINTR {
         return 0;
     }
-    store(remaining, clock::remaining(deadline));
+    remaining.write(clock::remaining(deadline));
     -EINTR
 }
 
 pub fn kill(thread_id: i64, signal: i64) -> i64 {
     // libc has noted the real id of the main thread before the runtime started.
-    let is_main = thread_id == syscall(SYS_GETPID, []);
+    let is_main = thread_id == integer_syscall(SYS_GETPID, []);
     let thread_id = if is_main { processes::id() } else { thread_id };
     let Some(thread) = scheduler::threads().find(|thread| id(thread) == thread_id) else {
         return -ESRCH;
@@ -102,12 +121,9 @@ pub fn raise_signals(mask: u64) {
     signals::raise(sent.replace(sent.get() & mask) & !mask);
 }
 
-/// Runs `wait` with the signal mask at the address `mask`, if there is one, as `ppoll` does.
-pub fn with_signal_mask(mask: i64, wait: impl FnOnce() -> i64) -> i64 {
-    if mask == 0 {
-        return wait();
-    }
-    let mask: u64 = load(mask);
+/// Runs `wait` with the signal mask `mask`, if there is one, as `ppoll` does.
+pub fn with_signal_mask(mask: Option<u64>, wait: impl FnOnce() -> i64) -> i64 {
+    let Some(mask) = mask else { return wait() };
     scheduler::current().mask.set(mask);
     raise_signals(mask);
     let result = if signals::pending() & !mask == 0 { wait() } else { -EINTR };
@@ -118,11 +134,16 @@ pub fn with_signal_mask(mask: i64, wait: impl FnOnce() -> i64) -> i64 {
     result
 }
 
-pub fn sigtimedwait(call: SystemCall) -> i64 {
-    let [set, _, timeout, ..] = call.arguments;
+/// # Safety
+/// `call` is an `rt_sigtimedwait`.
+pub unsafe fn sigtimedwait(call: SystemCall) -> i64 {
+    let [set, _, timeout, ..] = call.arguments();
+    // SAFETY: The call takes a signal set, and null or a `timespec`.
+    let (set, timeout) = unsafe { (UserPtr::<u64>::new(set), UserPtr::<Time>::new(timeout)) };
     let attempt = || {
-        raise_signals(!load::<u64>(set));
-        Some(call.with(2, input(&[0_i64; 2])).run()).filter(|&result| result != -EAGAIN)
+        raise_signals(!set.read().unwrap_or(0));
+        // SAFETY: The new timeout is a `timespec` that outlives the call.
+        Some(unsafe { call.with(2, input(&[0_i64; 2])).run() }).filter(|&result| result != -EAGAIN)
     };
-    scheduler::poll(clock::after(timeout), attempt).unwrap_or(-EAGAIN)
+    scheduler::poll(clock::after(timeout.read()), attempt).unwrap_or(-EAGAIN)
 }
