@@ -15,6 +15,10 @@ use crate::syscall::{input, integer_syscall, syscall};
 /// Room for a `sockaddr_in` or `sockaddr_in6`.
 type AddressBytes = [u8; 28];
 
+const DNS_HEADER_BYTES: usize = 12;
+/// The header and the longest name.
+const DNS_QUERY_BYTES: usize = DNS_HEADER_BYTES + 256;
+
 static PORTS_ASSIGNED: Global<u16> = Global::new(0);
 
 /// Kept in an option that means nothing to a Unix socket, so it follows `dup` and `execve`.
@@ -186,10 +190,40 @@ pub fn check_send(call: SystemCall) {
     // SAFETY: The kernel writes at most the 28 bytes of `peer`.
     unsafe { syscall(SYS_GETPEERNAME, [fd, output(&mut peer), output(&mut 28)]) };
     match parse_address(&peer) {
-        Some(peer) if peer.port() == 53 => escape!("looks up a host name in the DNS"),
+        Some(peer) if peer.port() == 53 => match queried_name(call, &mut [0; DNS_QUERY_BYTES]) {
+            Some(name) => escape!("looks up `{name}` in the DNS"),
+            None => escape!("looks up a host name in the DNS"),
+        },
         Some(peer) => escape!("sends UDP to {peer}"),
         None => escape!("sends UDP"),
     }
+}
+
+/// The host name in the DNS query that `call` sends (RFC 1035, section 4.1).
+fn queried_name(call: SystemCall, query: &mut [u8; DNS_QUERY_BYTES]) -> Option<&str> {
+    let [_, address, length, ..] = call.arguments();
+    // SAFETY: These calls take a buffer and its length, or else a `msghdr`, whose third word points
+    // to pairs of a buffer and its length.
+    let message = unsafe {
+        let [buffer, length] = match call.number() {
+            SYS_WRITE | SYS_SENDTO => [address, length],
+            SYS_SENDMSG | SYS_SENDMMSG => {
+                let [_, _, parts] = UserPtr::<[i64; 3]>::new(address).read()?;
+                UserPtr::new(parts).read()?
+            }
+            _ => return None,
+        };
+        UserBytes::new(buffer, length)
+    };
+    message.read(query);
+    // Each label follows its length, which is replaced with a dot.
+    let name = &mut query[DNS_HEADER_BYTES..];
+    let mut end = 0;
+    while let label_length @ 1.. = *name.get(end)? {
+        name[end] = b'.';
+        end += 1 + usize::from(label_length);
+    }
+    str::from_utf8(name.get(1..end)?).ok()
 }
 
 /// The calls that set or get the addresses and options of a socket.

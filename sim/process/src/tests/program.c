@@ -99,6 +99,7 @@ int main(int argc, char **argv) {
     ON("database") connect_to(SOCK_STREAM, "127.0.0.1", 5432);
     ON("remote") connect_to(SOCK_STREAM, "192.0.2.1", 443);
     ON("udp") write(connect_to(SOCK_DGRAM, "127.0.0.1", 8125), "?", 1);
+    ON("dns") write(connect_to(SOCK_DGRAM, "127.0.0.1", 53), "twelve bytes\5kafka\4test", 24);
     ON("alarm") alarm(1);
     ON("flock") for (;;) flock(open(argv[0], O_RDONLY), LOCK_EX);
     ON("spin") for (;;) {}

@@ -56,6 +56,7 @@ fn a_program_works_or_its_escape_is_named() {
         ("database", Err("connects to 127.0.0.1:5432")),
         ("remote", Err("connects to 192.0.2.1:443")),
         ("udp", Err("sends UDP to 127.0.0.1:8125")),
+        ("dns", Err("looks up `kafka.test` in the DNS")),
         ("alarm", Err("calls `alarm`, which is not simulated")),
         ("flock", Err("blocks in `flock`, which is not simulated")),
         ("spin", Err("spins: it computes for 1 s without waiting or reading the clock")),
