@@ -28,17 +28,20 @@ pub fn is_harmless(program: &str) -> bool {
 }
 
 /// The program in the `#!` line of a script.
-fn interpreter(script: &Path) -> Option<PathBuf> {
+fn interpreter(script: &Path) -> Option<String> {
     let mut start = [0; 256];
     let length = File::open(script).ok()?.read_at(&mut start, 0).ok()?;
     let line = String::from_utf8_lossy(start[..length].strip_prefix(b"#!")?);
-    line.lines().next()?.split_whitespace().next().map(PathBuf::from)
+    line.lines().next()?.split_whitespace().next().map(str::to_owned)
 }
 
 /// What kind of program it is, if it is known not to work. For a script, its interpreter counts.
 /// A program that fails only after its start has run unconfined until then.
-pub fn obstacle(path: &Path) -> Option<&'static str> {
-    let programs = std::iter::successors(Some(path.to_owned()), |script| interpreter(script));
+///
+/// `locate` turns a path as the program sees it into a path that this process can open.
+pub fn obstacle(path: &Path, locate: &dyn Fn(&str) -> PathBuf) -> Option<&'static str> {
+    let next = |script: &PathBuf| interpreter(script).map(|program| locate(&program));
+    let programs = std::iter::successors(Some(path.to_owned()), next);
     let file = File::open(programs.take(1 + INTERPRETERS_MAX).last()?).ok()?;
     let number = |offset: u64, length: usize| {
         let mut bytes = [0; 8];

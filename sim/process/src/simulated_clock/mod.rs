@@ -69,7 +69,7 @@ struct SimulatedClock {
 pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
     let program = &launch.command[0];
     let path = executable::find(program, environment::variable(&launch, "PATH").as_ref());
-    if let Some(obstacle) = path.and_then(|path| executable::obstacle(&path)) {
+    if let Some(obstacle) = path.and_then(|path| executable::obstacle(&path, &|name| name.into())) {
         return Ok(State::Refused(Escape(format!("is {obstacle}"))));
     }
     fs::create_dir_all(sandbox.dir().join(environment::TEMP_FOLDER))?;
@@ -209,9 +209,11 @@ impl SimulatedClock {
     }
 
     fn execute(&mut self, pid: u32, program: String) -> Result<(), Escape> {
-        let path = program.replace("/proc/self/", &format!("/proc/{pid}/"));
-        let path = Path::new(&format!("/proc/{pid}/cwd")).join(path);
-        if let Some(obstacle) = executable::obstacle(&path) {
+        let locate = |name: &str| {
+            let path = name.replace("/proc/self/", &format!("/proc/{pid}/"));
+            Path::new(&format!("/proc/{pid}/cwd")).join(path)
+        };
+        if let Some(obstacle) = executable::obstacle(&locate(&program), &locate) {
             return Err(Escape(format!("runs `{program}`, {obstacle}")));
         }
         self.loading = Some(program);
