@@ -100,6 +100,10 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
         None => record(args, &loaded, &plan, version, left_out, &progress).map(|one| vec![one]),
     };
     let recordings = recordings.inspect_err(|_| progress.finish_and_clear())?;
+    // The real run is saved first, so that interrupting the simulations does not lose it.
+    let recorded = record_file.map_or(Ok(()), |file| {
+        file.write(recordings.iter().map(Recording::to_line).collect::<String>())
+    });
     let mut exit = Exit::Pass;
     for recording in &recordings {
         let mut plan = plan.clone();
@@ -127,9 +131,7 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
             exit = Exit::Inconclusive;
         }
     }
-    if let Some(file) = record_file {
-        file.write(recordings.iter().map(Recording::to_line).collect::<String>())?;
-    }
+    recorded?;
     Ok(exit)
 }
 
