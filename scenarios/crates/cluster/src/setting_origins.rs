@@ -228,8 +228,11 @@ fn mask_values(setting: &mut Setting) {
 /// unknown to the importer and could be secrets.
 pub fn ignored_settings(cluster: &Cluster) -> Vec<IgnoredSetting> {
     let mut settings = cluster.ignored_settings.clone();
-    for setting in settings.iter_mut().filter(|setting| !setting.value.is_empty()) {
-        MASK.clone_into(&mut setting.value);
+    for setting in &mut settings {
+        // Compose's obsolete `version` is in most files, and is no secret.
+        if !setting.value.is_empty() && setting.name != "version" {
+            MASK.clone_into(&mut setting.value);
+        }
     }
     settings
 }
