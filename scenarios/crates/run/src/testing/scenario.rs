@@ -145,7 +145,7 @@ impl Scenario {
         self
     }
 
-    /// Runs the scenario once with each of these seeds.
+    /// Runs the scenario once with each of these seeds. With an empty range, running it is an error.
     #[must_use]
     pub fn seeds(mut self, seeds: RangeInclusive<u64>) -> Self {
         self.seeds = seeds;

@@ -9,7 +9,7 @@ pub const SEED_VARIABLE: &str = "REHEARSAL_SEED";
 /// The environment variable for a range of seeds: `1..500`, both ends included.
 pub const SEEDS_VARIABLE: &str = "REHEARSAL_SEEDS";
 
-/// The seeds set in the environment, or `own` otherwise.
+/// The seeds set in the environment, or `own` otherwise. The result is never empty.
 pub fn seeds_to_run(own: &RangeInclusive<u64>) -> Result<RangeInclusive<u64>, ScenarioError> {
     choose_seeds(|name| std::env::var(name).ok(), own)
 }
@@ -18,6 +18,11 @@ fn choose_seeds(
     variable: impl Fn(&str) -> Option<String>,
     own: &RangeInclusive<u64>,
 ) -> Result<RangeInclusive<u64>, ScenarioError> {
+    // A test without any run would pass.
+    if own.is_empty() {
+        let message = format!("the range of seeds {own:?} is empty");
+        return Err(ScenarioError::new("", message, "write the smaller seed first"));
+    }
     let invalid = |name: &str, value: &str, example: &str| {
         let message =
             format!("{name}=`{value}` in the environment is not a seed or a range of seeds");

@@ -83,3 +83,12 @@ fn errors_are_shown_with_their_places() {
 fn a_panic_names_the_test_and_the_seed() {
     Scenario::parse(TOO_MUCH).expect("it is a scenario").assert_holds();
 }
+
+#[test]
+fn an_empty_range_of_seeds_does_not_pass() -> Result<(), ScenarioError> {
+    let scenario = Scenario::open(LIBRARY)?.seeds(std::ops::RangeInclusive::new(5, 1));
+    let failure = scenario.holds().expect_err("nothing was run");
+    assert_has(&failure.to_string(), &["the range of seeds 5..=1 is empty"]);
+    assert!(scenario.run().is_err());
+    Ok(())
+}
