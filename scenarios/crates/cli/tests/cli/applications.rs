@@ -8,7 +8,7 @@ use std::path::Path;
 
 use super::{Finished, assert_has, command, run, scenario};
 
-const SCENARIO: &str = r#"
+pub const SCENARIO: &str = r#"
 name = "shop"
 duration = "10s"
 
@@ -21,6 +21,15 @@ topics = [{ name = "invoices", partitions = 1, replication-factor = 1 }]
 name = "shop"
 output = "invoices"
 command = ["bash", "shop.sh"]
+"#;
+
+/// Fails the first run, whatever the program does.
+pub const FAILING_TIMELINE: &str = r#"
+[timeline]
+steps = [{ at = "1s", do = "nothing" }]
+
+[expect]
+finally = ["kafka-1 is down"]
 "#;
 
 /// The output has single spaces, so that assertions do not depend on line wrapping.
@@ -50,11 +59,10 @@ fn only_an_explicit_option_lets_a_program_reach_an_outside_address() {
 
 #[test]
 fn secrets_stay_out_of_all_files_and_a_failure_can_still_be_replayed() {
-    let (directory, file) = scenario(SCENARIO);
+    let (directory, file) = scenario(&format!("{SCENARIO}{FAILING_TIMELINE}"));
     let directory = directory.path();
-    // With the right secrets, it announces a record that it never sends.
     let script = r#"echo "using $* $API_TOKEN"
-        [ "$2 $3" = "hunter-1 -phunter-2" ] && echo 'rehearsal: sent 1'"#;
+        [ "$2 $3" = "hunter-1 -phunter-2" ] && echo 'secrets accepted'"#;
     std::fs::write(directory.join("shop.sh"), script).expect("it is writable");
     let mut variables = vec![("DB_PASSWORD", "hunter-2"), ("API_TOKEN", "hunter-3")];
     let program = ["--", "bash", "shop.sh", "--password", "hunter-1", "-phunter-2"];
@@ -66,7 +74,7 @@ fn secrets_stay_out_of_all_files_and_a_failure_can_still_be_replayed() {
         let args: Vec<_> = ["test", &file].into_iter().chain(options).chain(program).collect();
         let failed = run_in(directory, &args, &variables);
         assert_eq!(failed.code, Some(1), "{}{}", failed.out, failed.err);
-        assert_has(&failed.out, &["using --password ****** -p****** ******"]);
+        assert_has(&failed.out, &["using --password ****** -p****** ******", "secrets accepted"]);
         texts.push(failed.out + &failed.err);
         for name in ["report.html", "report.xml", "report.md", "shop.failure.toml"] {
             texts.push(std::fs::read_to_string(directory.join(name)).expect("it was written"));
@@ -80,8 +88,8 @@ fn secrets_stay_out_of_all_files_and_a_failure_can_still_be_replayed() {
 
     let replay = ["run", "shop.failure.toml"];
     let incomplete = run_in(directory, &replay, &variables);
-    assert_eq!(incomplete.code, Some(2));
     assert_has(&incomplete.out, &["REHEARSAL_SECRET_2 is not set"]);
+    assert!(!incomplete.err.contains("is the run that was saved"), "{}", incomplete.err);
     variables.extend([("REHEARSAL_SECRET_1", "hunter-1"), ("REHEARSAL_SECRET_2", "hunter-4")]);
     let replayed = run_in(directory, &replay, &variables);
     assert_eq!(replayed.code, Some(1), "{}", replayed.out);

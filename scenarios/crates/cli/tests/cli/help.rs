@@ -100,7 +100,9 @@ fn manual_pages_have_the_words_of_the_help() {
     let output = rehearsal(&["man", &pages.display().to_string()]);
     assert_eq!((output.code, output.out.as_str()), (Some(0), ""), "{}", output.err);
     let page = |name: &str| std::fs::read_to_string(pages.join(name)).expect("it is written");
-    assert_eq!(page("rehearsal.1"), main.out);
+    let written = page("rehearsal.1");
+    let (body, _stamp) = written.rsplit_once(".\\\" manual page written by").expect("a stamp");
+    assert_eq!(body, main.out);
     for name in &commands() {
         assert_has(&page(&format!("rehearsal-{name}.1")), &[".SH SYNOPSIS", ".SH EXAMPLES"]);
     }

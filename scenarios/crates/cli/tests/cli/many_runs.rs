@@ -186,7 +186,8 @@ fn a_gate_cannot_be_green_by_another_platform_or_by_an_old_report() {
 
     let folder = tempfile::tempdir().expect("a folder");
     let report = folder.path().join("gate.xml").display().to_string();
-    std::fs::write(&report, "an earlier result").expect("it can be written");
+    rehearsal(&["run", "lose-the-leader", "--quiet", "--junit", &report]);
+    assert_has(&std::fs::read_to_string(&report).expect("it was written"), &["<testsuite"]);
     let refused = rehearsal(&[&moved[..], &["--junit", &report]].concat());
     assert_eq!(refused.code, Some(3));
     assert_eq!(std::fs::read_to_string(report).expect("it is there"), "");

@@ -32,15 +32,24 @@ duration = "2s"
 cluster = { from = ["compose.yml"] }
 expect = { finally = ["zk-1 is down"] }
 "#;
-/// `what-if` has a fix for this topic.
+/// `what-if` writes a reassignment for this topic, because its replicas are known.
 const THREE_BROKERS: &str = r#"
 [cluster]
 controllers = 1
 brokers = 3
 kafka-config = { "offsets.topic.num.partitions" = 1 }
-topics = [{ name = "orders", partitions = 1, replication-factor = 1 }]
+topics = [{ name = "orders", replicas = [[1]] }]
 "#;
-const INPUTS: [(&str, &str); 6] = [
+/// The smallest cluster in which a broker can be replaced.
+const TWO_BROKERS: &str = r#"
+[cluster]
+controllers = 1
+brokers = 2
+kafka-config = { "offsets.topic.num.partitions" = 1, "offsets.topic.replication.factor" = 2 }
+topics = [{ name = "orders", replicas = [[1, 2]] }]
+"#;
+const INPUTS: [(&str, &str); 7] = [
+    ("two.toml", TWO_BROKERS),
     ("tiny.toml", SCENARIO),
     ("compose.yml", COMPOSE),
     (".env", "RELEASE=3.5\n"),
@@ -124,8 +133,8 @@ const ROWS: &[Row] = &[
     ("plan remove compose.yml --node kafka --save OUT", OF_CLUSTER, RUNBOOK),
     ("plan migrate compose.yml --save OUT", OF_CLUSTER, RUNBOOK),
     (
-        "plan replace compose.yml --node kafka --save OUT",
-        OF_CLUSTER,
+        "plan replace two.toml --node kafka-2 --save OUT",
+        &["two.toml"],
         Output::Directory("runbook.md"),
     ),
     (
@@ -377,11 +386,13 @@ fn a_stamped_reassignment_is_still_json() {
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 fn an_edited_failure_file_is_kept() {
+    use super::applications::{FAILING_TIMELINE, SCENARIO};
+
     let workspace = Workspace::new();
-    // The program announces a record that it never sends.
-    workspace.write("program.sh", "echo 'rehearsal: sent 1'\n");
-    workspace.write("program.failure.toml", "precious\n");
-    let finished = workspace.run("test compose.yml --output out -- sh program.sh");
-    assert_has(&finished.out, &["FAIL", "rehearsal run program.failure-2.toml"]);
-    assert_eq!(workspace.read("program.failure.toml"), "precious\n");
+    workspace.write("shop.toml", &format!("{SCENARIO}{FAILING_TIMELINE}"));
+    workspace.write("shop.sh", "true\n");
+    workspace.write("shop.failure.toml", "precious\n");
+    let finished = workspace.run("test shop.toml");
+    assert_has(&finished.out, &["FAIL", "rehearsal run shop.failure-2.toml"]);
+    assert_eq!(workspace.read("shop.failure.toml"), "precious\n");
 }
