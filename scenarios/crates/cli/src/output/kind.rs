@@ -70,7 +70,8 @@ impl Kind {
             }
             Self::ManualPage => format!(".\\\" {text}\n"),
             Self::Trace => format!("{{\"stamp\":\"{text}\"}}\n"),
-            // `kafka-reassign-partitions` looks up `version` and `partitions`, and no other key.
+            // Kafka reads only `version` and `partitions`, and ignores other keys
+            // (`ReassignPartitionsCommand.parsePartitionReassignmentData`).
             Self::Reassignment => format!(", \"stamp\": \"{text}\"}}\n"),
             Self::Baseline | Self::Recording | Self::Database => String::new(),
         }
