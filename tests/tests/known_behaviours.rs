@@ -193,7 +193,7 @@ last in-sync replica is lost, a ZooKeeper server that refuses a file with a torn
 that [knows only lost brokers](../../scenarios/library/client-knows-only-lost-brokers.toml).
 
 `rehearsal explain NAME` prints one entry. This page is generated from
-`scenarios/crates/language/src/known_behaviour.rs`.
+`scenarios/crates/scenario/src/known_behaviour.rs`.
 ";
 
 #[test]

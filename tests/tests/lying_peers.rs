@@ -17,8 +17,8 @@ use machine::{Context, Duration, Input, Instant, Machine, Rng, RngKey};
 use rehearsal::deploy::Node;
 use scenario::action::ActionKind;
 use scenario::plan::make_plan;
-use sim::world::{Fault, HostSpec, NodeId, World};
 use tests::seeds_or;
+use world::{Fault, HostSpec, NodeId, World};
 use zookeeper::quorum_peer::QuorumPeer;
 
 /// The steps only say what admin tools do. One of them starts every two seconds.

@@ -72,26 +72,26 @@ fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
 /// on which it may depend. `protocols` stands for [`PROTOCOLS`].
 const CRATES: [(&str, &str, &[&str]); 25] = [
     ("machine", "sim/machine", &[]),
-    ("sim", "sim/world", &["machine"]),
+    ("world", "sim/world", &["machine"]),
     ("live", "sim/live", &["machine"]),
-    ("guest", "sim/guest", &["machine", "sim"]),
+    ("guest", "sim/guest", &["machine", "world"]),
     ("preload", "sim/preload", &[]),
     ("process", "sim/process", &["machine", "preload"]),
     ("zookeeper", "coordinator/zookeeper", &["machine"]),
-    ("kafka-wire", "broker/protocol", &["machine"]),
-    ("kafka-client", "broker/client", &["machine", "kafka-wire"]),
-    ("kafka-proxy", "broker/proxy", &["machine", "kafka-wire"]),
+    ("kafka-wire", "broker/kafka-wire", &["machine"]),
+    ("kafka-client", "broker/kafka-client", &["machine", "kafka-wire"]),
+    ("kafka-proxy", "broker/kafka-proxy", &["machine", "kafka-wire"]),
     ("kraft", "coordinator/kraft", &["machine", "kafka-wire"]),
-    ("broker", "broker/server", &["machine", "zookeeper", "kafka-wire", "kraft"]),
+    ("broker", "broker/broker", &["machine", "zookeeper", "kafka-wire", "kraft"]),
     ("reports", "reports", &[]),
     ("cluster", "scenarios/crates/cluster", &["protocols", "reports"]),
-    ("scenario", "scenarios/crates/language", &["protocols", "reports", "cluster"]),
+    ("scenario", "scenarios/crates/scenario", &["protocols", "reports", "cluster"]),
     // The model of what clients may expect knows no server.
     ("guarantees", "scenarios/crates/guarantees", &["machine", "kafka-wire", "kafka-client"]),
     (
         "checks",
         "scenarios/crates/checks",
-        &["protocols", "reports", "sim", "cluster", "scenario", "guarantees"],
+        &["protocols", "reports", "world", "cluster", "scenario", "guarantees"],
     ),
     (
         "application",
@@ -104,7 +104,7 @@ const CRATES: [(&str, &str, &[&str]); 25] = [
         &[
             "protocols",
             "reports",
-            "sim",
+            "world",
             "guest",
             "cluster",
             "scenario",
@@ -122,7 +122,7 @@ const CRATES: [(&str, &str, &[&str]); 25] = [
         &[
             "protocols",
             "reports",
-            "sim",
+            "world",
             "live",
             "cluster",
             "scenario",
@@ -138,7 +138,7 @@ const CRATES: [(&str, &str, &[&str]); 25] = [
         &[
             "protocols",
             "reports",
-            "sim",
+            "world",
             "live",
             "cluster",
             "scenario",
@@ -154,7 +154,7 @@ const CRATES: [(&str, &str, &[&str]); 25] = [
         &[
             "protocols",
             "reports",
-            "sim",
+            "world",
             "live",
             "cluster",
             "scenario",
@@ -190,14 +190,14 @@ fn crates_depend_only_on_those_below() {
 #[test]
 fn only_the_control_plane_knows_who_coordinates() {
     let mut found = mentions(
-        "broker/server/src",
+        "broker/broker/src",
         &[".roles", "ProcessRoles", "is_kraft", "zookeeper_connect."],
     );
     found.retain(|place| !place.contains("/control_plane/") && !place.contains("/config/"));
     let shared =
         ["kafka_broker", "kafka_process", "metadata_cache", "replica", "log", "coordinator"];
     let sides =
-        mentions("broker/server/src", &["kraft", "Raft", "zookeeper::", "zk::", "ZkServer"]);
+        mentions("broker/broker/src", &["kraft", "Raft", "zookeeper::", "zk::", "ZkServer"]);
     let is_shared = |place: &String| shared.iter().any(|it| place.contains(&format!("/src/{it}")));
     found.extend(sides.into_iter().filter(is_shared));
     assert_none("code outside the control plane that depends on one of its sides", found);
@@ -377,7 +377,7 @@ fn a_circle_is_found() {
 #[test]
 fn protocols_do_not_know_their_environment() {
     let outside = [
-        "sim::",
+        "world::",
         "madsim",
         "tokio",
         "std::time",
@@ -451,9 +451,9 @@ fn defects_occur_only_in_defect_statements() {
     let mut wrong = Vec::new();
     let mut sites = BTreeSet::new();
     for (folder, table) in [
-        ("broker/protocol", "kafka-mechanisms"),
-        ("broker/client", "kafka-mechanisms"),
-        ("broker/server", "kafka-mechanisms"),
+        ("broker/kafka-wire", "kafka-mechanisms"),
+        ("broker/kafka-client", "kafka-mechanisms"),
+        ("broker/broker", "kafka-mechanisms"),
         ("coordinator/kraft", "kraft-mechanisms"),
         ("coordinator/zookeeper", "zookeeper-mechanisms"),
     ] {
@@ -496,7 +496,7 @@ fn only_environments_reach_the_outside() {
     for folder in [
         "sim/world",
         "scenarios/crates/cluster",
-        "scenarios/crates/language",
+        "scenarios/crates/scenario",
         "scenarios/crates/checks",
     ] {
         let found = mentions(&format!("{folder}/src"), &outside);

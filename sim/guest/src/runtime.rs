@@ -19,7 +19,7 @@ use machine::{Instant, Machine, panic_message};
 use madsim::runtime::{Handle, Runtime};
 use madsim::task::NodeId as TaskNodeId;
 use madsim::time::{Sleep, TimeHandle};
-use sim::{NodeId, World};
+use world::{NodeId, World};
 
 use crate::network::{GuestMachine, GuestNetwork, SharedEndpoint};
 

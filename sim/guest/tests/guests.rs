@@ -9,8 +9,8 @@ use std::time::Duration;
 use guest::{GuestDriver, GuestMachine, GuestNetwork, GuestRuntime, GuestStream, task, time};
 use machine::testing::TextEvent;
 use machine::{Context, Input, Instant, Machine};
-use sim::{Fault, HostId, HostSpec, NodeId, World};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use world::{Fault, HostId, HostSpec, NodeId, World};
 
 enum Node {
     /// Listens on port 1000 and sends back what it receives.

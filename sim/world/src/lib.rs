@@ -33,9 +33,8 @@ mod panics;
 mod step;
 mod tcp;
 mod trace;
+mod world;
 mod world_state;
-
-pub mod world;
 
 pub use trace::Trace;
 pub use world::*;

@@ -6,7 +6,7 @@
 use bytes::{Bytes, BytesMut};
 use machine::testing::TextEvent;
 use machine::{Context, Duration, Input, Instant, Machine};
-use sim::{Fault, HostSpec, World};
+use world::{Fault, HostSpec, World};
 
 /// Answers each frame with another one, and moves its wake-up timer each time, as a heartbeat
 /// would.

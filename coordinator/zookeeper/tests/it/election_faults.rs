@@ -6,7 +6,7 @@ use std::rc::Rc;
 use machine::{Context, Duration, Input, Instant, Machine, SortedMap};
 use proptest::collection::vec;
 use proptest::prelude::*;
-use sim::world::{Fault, HostId, HostSpec, NodeId, World};
+use world::{Fault, HostId, HostSpec, NodeId, World};
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::Zxid;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use machine::{Duration, Instant};
 use proptest::collection::vec;
 use proptest::prelude::*;
-use sim::world::{DiskFault, Fault, HostId, HostSpec, NodeId, World};
+use world::{DiskFault, Fault, HostId, HostSpec, NodeId, World};
 use zookeeper::data_tree::DataTree;
 use zookeeper::id::{Epoch, SessionId, Zxid};
 use zookeeper::mechanism::{EmptyLog, Mechanisms};

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::id::{Epoch, Zxid};
 
 use crate::history::kafka::{Assignment, ClientBatchId};

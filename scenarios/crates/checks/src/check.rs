@@ -6,7 +6,7 @@ use guarantees::{Finding, KafkaModel};
 use kraft::raft::RaftEvent;
 use machine::{Duration, Instant};
 use scenario::expect::LossCause;
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
 use zookeeper::id::{SessionId, Zxid};
 

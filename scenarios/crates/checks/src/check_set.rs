@@ -8,7 +8,7 @@ use guarantees::{ClientId, KafkaModel, Subject};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::BrokerId;
 use machine::{Duration, Instant};
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::check::{

@@ -3,7 +3,7 @@
 //! says when they applied.
 
 use machine::{Duration, Instant};
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::history::faults::{FaultKind, Work};
 use crate::history::kafka::PartitionKey;

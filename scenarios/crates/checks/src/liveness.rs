@@ -6,7 +6,7 @@ use broker::event::TransactionState;
 use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
 use kraft::controller::METADATA_VERSION;
 use machine::{Duration, Instant, SortedMap, SortedSet};
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};

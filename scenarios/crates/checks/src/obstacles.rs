@@ -6,7 +6,7 @@ use kafka_client::event::RequestFailure;
 use kafka_wire::error::ErrorCode;
 use machine::{Duration, Instant, SortedMap};
 use reports::run::Symptom;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::history::faults::FaultKind;
 use crate::history::kafka::{BrokerKey, ObservedKafkaClient, ObservedPartition, PartitionKey};

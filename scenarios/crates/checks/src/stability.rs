@@ -2,7 +2,7 @@
 //! condition has been true, and which partitions need to be checked.
 
 use machine::{Duration, Instant, SortedMap};
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::history::kafka::{BrokerKey, KafkaState, ObservedPartition, ObservedReplica};
 use crate::history::{History, WorldQuery};

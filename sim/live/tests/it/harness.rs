@@ -11,7 +11,7 @@ use std::time::Duration;
 use live::{ExitCause, LiveCluster, NodeSpec, Options};
 use machine::testing::TextEvent;
 use machine::{Context, Input, Instant, Machine};
-use sim::{Fault, HostSpec, NodeId, World};
+use world::{Fault, HostSpec, NodeId, World};
 
 /// The seed of both environments.
 pub const SEED: u64 = 7;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use machine::Duration;
-use sim::{CALENDAR_START, ClockFault, Fault, NodeId};
+use world::{CALENDAR_START, ClockFault, Fault, NodeId};
 
 use crate::scripted::{Script, TestWorld, client, listener, ms, secs, send, within};
 

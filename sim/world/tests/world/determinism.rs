@@ -1,6 +1,6 @@
 //! The same seed gives the same run, on every thread and in every build.
 
-use sim::{Fault, Trace};
+use world::{Fault, Trace};
 
 use crate::scripted::{Script, TestWorld, client, echo, ms, send};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use machine::{DiskError, Duration};
-use sim::{DiskFault, Fault};
+use world::{DiskFault, Fault};
 
 use crate::scripted::{Script, TestWorld, ms, on_disk, within};
 

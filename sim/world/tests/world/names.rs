@@ -2,7 +2,7 @@
 //! listener is bound to.
 
 use machine::{CloseReason, Peer};
-use sim::{Fault, HostId, HostSpec, NodeId, World};
+use world::{Fault, HostId, HostSpec, NodeId, World};
 
 use crate::scripted::{Script, ms};
 

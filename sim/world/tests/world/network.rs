@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use machine::{CloseReason, Conn, Duration, Peer};
-use sim::{Fault, Hardware};
+use world::{Fault, Hardware};
 
 use crate::scripted::{Script, TestWorld, client, echo, listener, ms, secs, send, within};
 

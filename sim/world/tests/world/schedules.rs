@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::{BufMut, BytesMut};
 use machine::{Conn, Context, Duration, Input, Instant, Machine};
 use proptest::prelude::*;
-use sim::{ClockFault, DiskFault, Fault, HostId, HostSpec, NodeId, Output, Step, World};
+use world::{ClockFault, DiskFault, Fault, HostId, HostSpec, NodeId, Output, Step, World};
 
 use machine::testing::TextEvent;
 

@@ -8,7 +8,7 @@ use machine::{
     CloseReason, Conn, Context, Disk, DiskError, Duration, Input, Instant, Machine, Peer, Ticket,
     WallTime,
 };
-use sim::{Fault, Hardware, HostId, HostSpec, NodeId, Step, World};
+use world::{Fault, Hardware, HostId, HostSpec, NodeId, Step, World};
 
 /// What a scripted machine does at a given time of its own clock.
 pub type Act = fn(&mut Script, &mut Context<'_, TextEvent>);

@@ -3,7 +3,7 @@
 
 use broker::event::BrokerEvent;
 use machine::{Duration, Instant, SortedMap, SortedSet};
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::kafka::KafkaState;
 

@@ -1,7 +1,7 @@
 //! Every fault of a run as an interval on its node: what was wrong where, when, and by how much.
 
 use machine::{Duration, Instant};
-use sim::world::{ClockFault, DiskFault, Fault, HostId, NodeId};
+use world::{ClockFault, DiskFault, Fault, HostId, NodeId};
 
 /// What is wrong with a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 //! gets the data back before the next.
 
 use machine::{Instant, SortedSet};
-use sim::world::NodeId;
+use world::NodeId;
 
 /// Who keeps metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

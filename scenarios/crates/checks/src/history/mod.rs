@@ -20,7 +20,7 @@ use std::borrow::Cow;
 use broker::event::BrokerEvent;
 use kraft::raft::RaftEvent;
 use machine::{Instant, SortedMap, SortedSet, WallTime};
-use sim::world::{DiskFault, Fault, NodeId};
+use world::{DiskFault, Fault, NodeId};
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{ServerId, SessionId};
 use zookeeper::quorum::Voters;

@@ -11,7 +11,7 @@ use kraft::raft::{
     Batch, ElectionState, OffsetAndEpoch, RaftConfig, RaftEvent, RaftRole, ReplicaKey,
 };
 use machine::{Instant, SortedMap};
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::{DiskDamage, WorldQuery};
 

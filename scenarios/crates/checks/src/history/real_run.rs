@@ -2,7 +2,7 @@
 //! broker believes, and nothing of the logs of followers.
 
 use kafka_wire::id::ControllerEpoch;
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::{History, ObservedServerState};
 use crate::real_event::{RealEvent, ZkServerMode};

@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use machine::{Duration, Instant, SortedMap};
 use reports::run::Symptom;
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::client::SessionState;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome};
 use zookeeper::id::SessionId;

@@ -3,7 +3,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use machine::{Duration, SortedSet};
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, ServerId, Zxid};
 use zookeeper::quorum::Voters;

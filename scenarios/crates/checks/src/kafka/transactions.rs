@@ -6,12 +6,11 @@ use std::sync::Arc;
 use broker::event::TransactionState;
 use broker::topic_names::TRANSACTION_STATE;
 use kafka_wire::error::ErrorCode;
-use kafka_wire::id::Offset;
-use kafka_wire::id::ProducerIdAndEpoch;
 use kafka_wire::id::TransactionResult::Commit;
+use kafka_wire::id::{Offset, ProducerIdAndEpoch};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};

@@ -5,7 +5,7 @@ use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::known_behaviour::KnownBehaviour;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::history::{History, WorldQuery};
 

@@ -28,7 +28,7 @@ use kafka_wire::id::TopicPartition;
 use machine::{SortedMap, SortedSet};
 use reports::run::Symptom;
 use scenario::known_behaviour::KnownBehaviour;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::history::kafka::StateChange;

@@ -6,7 +6,7 @@ use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::{SortedMap, SortedSet};
 use scenario::known_behaviour::KnownBehaviour;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::history::KafkaState;

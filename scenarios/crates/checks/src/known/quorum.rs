@@ -2,7 +2,7 @@
 
 use kafka_wire::id::TopicPartition;
 use scenario::known_behaviour::KnownBehaviour;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::history::{History, WorldQuery};

@@ -6,7 +6,7 @@ use broker::event::{BrokerEvent, ControlRejection};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::SortedMap;
 use scenario::known_behaviour::KnownBehaviour;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::history::KafkaState;

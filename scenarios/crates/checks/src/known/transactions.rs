@@ -8,7 +8,7 @@ use broker::topic_names::{TRANSACTION_STATE, partition_for};
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use machine::{SortedMap, SortedSet};
 use scenario::known_behaviour::KnownBehaviour;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::history::KafkaState;
 use crate::history::kafka::{PartitionKey, StateChange};

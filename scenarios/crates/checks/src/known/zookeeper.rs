@@ -2,7 +2,7 @@
 
 use machine::{SortedMap, SortedSet};
 use scenario::known_behaviour::KnownBehaviour;
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, Zxid};
 

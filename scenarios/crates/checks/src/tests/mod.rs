@@ -19,7 +19,7 @@ use kafka_wire::id::{
 use kafka_wire::release::table;
 use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 use zookeeper::id::{Epoch, ServerId, SessionId, Zxid};
 use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};

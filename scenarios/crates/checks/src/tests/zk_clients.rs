@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::error_code;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
 use zookeeper::id::{Epoch, SessionId, Zxid};

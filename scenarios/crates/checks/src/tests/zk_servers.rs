@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, ServerId, SessionId, Zxid};
 use zookeeper::txn::{Txn, TxnHeader, TxnLogEntry};

@@ -3,9 +3,8 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::Duration;
-use machine::{SortedMap, SortedSet};
-use sim::world::NodeId;
+use machine::{Duration, SortedMap, SortedSet};
+use world::NodeId;
 use zookeeper::error_code;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
 use zookeeper::id::{SessionId, Zxid};

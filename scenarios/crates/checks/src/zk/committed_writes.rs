@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use machine::{SortedMap, SortedSet};
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, Zxid};
 use zookeeper::quorum::majority_of;

@@ -8,7 +8,7 @@ pub mod session_expiry;
 pub mod total_order;
 pub mod watches;
 
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::error_code;
 use zookeeper::txn::Txn;
 

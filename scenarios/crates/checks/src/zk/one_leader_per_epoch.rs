@@ -2,7 +2,7 @@
 //! epoch could assign the same zxid to different transactions.
 
 use machine::{SortedMap, SortedSet};
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, Zxid};
 

@@ -2,7 +2,7 @@
 //! Locks and group membership rely on this.
 
 use machine::{Duration, Instant, SortedMap, SortedSet};
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::error_code;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
 use zookeeper::id::{Epoch, ServerId, SessionId};

@@ -2,7 +2,7 @@
 //! can read from any server, so the trees must not differ at the same zxid.
 
 use machine::SortedMap;
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::Zxid;
 use zookeeper::txn::TxnLogEntry;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use broker::config::KafkaConfig;
 use checks::history::ObservedZkServer;
 use machine::{Duration, Rng, RngKey, SortedMap};
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::client::ConnectString;
 
 /// The ensemble and the chroot in which a Kafka cluster keeps its znodes.

@@ -1,7 +1,7 @@
 //! Groups ZooKeeper servers into ensembles: those whose configurations name the same members.
 
 use machine::SortedMap;
-use sim::world::{HostId, NodeId};
+use world::{HostId, NodeId};
 use zookeeper::config::{QuorumPeerConfig, QuorumServer};
 use zookeeper::id::ServerId;
 use zookeeper::mechanism::Mechanisms;

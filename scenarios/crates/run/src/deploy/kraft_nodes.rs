@@ -7,7 +7,7 @@ use std::rc::Rc;
 use broker::config::KafkaConfig;
 use kraft::raft::{InitialControllers, StorageFormat};
 use machine::{Duration, SortedMap};
-use sim::world::{HostId, NodeId};
+use world::{HostId, NodeId};
 
 /// Shared with the function that creates the processes of a node.
 pub(super) type SharedFormat = Rc<RefCell<StorageFormat>>;

@@ -31,7 +31,7 @@ use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::application::Application;
 use scenario::client::ClientWorkload;
 use scenario::plan::{self, Plan, Trigger};
-use sim::world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
+use world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
 use zookeeper::client::ConnectString;
 use zookeeper::quorum_peer::QuorumPeer;
 use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
@@ -809,7 +809,7 @@ impl Deployment {
         &mut self,
         name: &str,
         host: HostId,
-        make: impl Fn(&sim::world::ProcessStart) -> Node + 'static,
+        make: impl Fn(&world::ProcessStart) -> Node + 'static,
     ) -> NodeId {
         let node = match &mut self.real_exits {
             None if self.request_rules.borrow().concern(name) => {

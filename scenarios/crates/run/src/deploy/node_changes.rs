@@ -10,7 +10,7 @@ use kafka_wire::release::KafkaRelease;
 use machine::{Instant, SortedMap, SortedSet};
 use scenario::node_change::NodeChange;
 use scenario::plan::Plan;
-use sim::world::{Fault, NodeId};
+use world::{Fault, NodeId};
 
 use super::Deployment;
 use super::ensemble_choice::EnsembleChoice;

@@ -9,7 +9,7 @@ use cluster::{Broker, Cluster, Origin, Property, ZooKeeper};
 use kafka_client::GroupProtocol;
 use machine::{Duration, Instant};
 use reports::diagnosis::DecidingSetting;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::deploy::Deployment;
 

@@ -18,7 +18,7 @@ use reports::inspect::{
 use reports::run::Run;
 use scenario::cluster_section;
 use scenario::plan::{Expectations, Plan};
-use sim::world::{HostId, NodeId};
+use world::{HostId, NodeId};
 use zookeeper::data_tree::DataTree;
 use zookeeper::event::ClientCnxnEvent;
 

@@ -6,7 +6,7 @@ use broker::mechanism::Mechanisms;
 use cluster::{Broker, DOCKER_HOST, PublishedPort};
 use machine::{SortedMap, SortedSet};
 use reports::inspect::{ClusterSplit, Route};
-use sim::world::HostId;
+use world::HostId;
 use zookeeper::client::ConnectString;
 
 use super::probe::ClusterProbe;

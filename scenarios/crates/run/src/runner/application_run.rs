@@ -16,7 +16,7 @@ use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{Offset, TransactionResult};
 use kafka_wire::topic_names;
 use machine::{Duration, Instant, Machine};
-use sim::world::{Fault, NodeId};
+use world::{Fault, NodeId};
 
 use super::cluster_view::SimWorldQuery;
 use super::restart_manager::RestartManager;

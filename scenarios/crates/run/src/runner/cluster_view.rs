@@ -18,7 +18,7 @@ use scenario::cluster_query::{
 };
 use scenario::plan::Plan;
 use scenario::selector::NodeState;
-use sim::world::{NodeId, World};
+use world::{NodeId, World};
 use zookeeper::client::SessionState;
 
 use crate::deploy::{Deployment, Node};

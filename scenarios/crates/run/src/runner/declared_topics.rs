@@ -6,7 +6,7 @@ use cluster::Topic;
 use kafka_wire::id::BrokerId;
 use machine::SortedSet;
 use scenario::plan::Plan;
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::deploy::Deployment;
 

@@ -6,7 +6,7 @@ use machine::{Duration, SortedSet};
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::plan::Plan;
 use scenario::selector::Selector;
-use sim::world::{ClockFault, DiskFault, Fault, HostId, NodeId};
+use world::{ClockFault, DiskFault, Fault, HostId, NodeId};
 
 use crate::deploy::Deployment;
 

@@ -114,7 +114,7 @@ mod guests {
     use guest::{GuestDriver, GuestRuntime};
     use machine::Instant;
     use reports::timeline::TimelineKind;
-    use sim::world::{Fault, NodeId, World};
+    use world::{Fault, NodeId, World};
 
     use super::{Runner, ScheduledGuest, StepOutcome, StopCondition};
     use crate::deploy::Node;

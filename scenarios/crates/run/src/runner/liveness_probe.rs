@@ -2,7 +2,7 @@
 //! killed and started again.
 
 use reports::timeline::TimelineKind;
-use sim::world::{Fault, NodeId};
+use world::{Fault, NodeId};
 
 use super::Runner;
 use super::schedule::ScheduledAction;

@@ -49,12 +49,10 @@ use reports::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Client, Plan, Step, Trigger};
 use scenario::selector::Selector;
-use sim::Trace;
-use sim::world::{Fault, NodeId, Output};
+use world::{Fault, NodeId, Output, Trace};
 
 use crate::check_list::{self, KnownBehaviour};
 use crate::deploy::{self, Deployment, Node, Processes};
-
 use application_run::{ApplicationRun, StoryProgress};
 pub(crate) use cluster_view::SimWorldQuery;
 use cluster_view::{ClusterView, StepFiring, StepFirings};
@@ -413,7 +411,7 @@ impl<'w> Runner<'w> {
     }
 
     #[cold]
-    fn record_io(&mut self, step: &sim::world::Step<NodeEvent>) {
+    fn record_io(&mut self, step: &world::Step<NodeEvent>) {
         if let Some(trace) = &mut self.trace {
             let name = self.deployment.world.name_of(step.node);
             trace.step(name, step).expect("writing to memory cannot fail");

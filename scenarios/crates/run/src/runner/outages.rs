@@ -3,14 +3,13 @@
 use checks::history::waits::{INTERRUPTION_MIN, Interruption};
 use checks::history::{History, Service};
 use machine::{Duration, Instant, SortedMap};
-use reports::run::Symptom;
-use reports::run::{Outage, Work};
+use reports::run::{Outage, Symptom, Work};
 use reports::timeline::{TimelineEntry, TimelineKind};
 use scenario::client::ClientWorkload;
 use scenario::expect::OutageEnd;
 use scenario::plan::{ExpectedOutage, Plan};
 use scenario::time::{Anchor, TimePoint, Window};
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::cluster_view::{ClusterView, StepFirings};
 

@@ -10,7 +10,7 @@ use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant};
 use reports::run::Suspension;
-use sim::world::{Fault, NodeId, Output};
+use world::{Fault, NodeId, Output};
 
 use super::{Runner, SimWorldQuery};
 use crate::check_list;

@@ -12,7 +12,7 @@ use kafka_client::event::KafkaClientEvent;
 use machine::Instant;
 use reports::run::Run;
 use scenario::plan::Plan;
-use sim::world::{Fault, NodeId};
+use world::{Fault, NodeId};
 
 use super::{FinalReadBack, RunObserver, Runner, SimWorldQuery, StepOutcome};
 use crate::deploy::{Deployment, Processes};

@@ -10,7 +10,7 @@
 
 use cluster::{Container, RestartPolicy};
 use machine::{Duration, Instant, SortedMap};
-use sim::world::NodeId;
+use world::NodeId;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);

@@ -13,7 +13,7 @@ use kafka_wire::id::BrokerId;
 use machine::{Duration, Instant};
 use scenario::action::ActionKind;
 use scenario::roll::{Gate, Roll, RollOrder};
-use sim::world::{Fault, NodeId};
+use world::{Fault, NodeId};
 
 use crate::deploy::Deployment;
 

@@ -4,7 +4,7 @@
 use machine::{Instant, SortedMap};
 use scenario::action::Action;
 use scenario::plan::{Plan, Step, Trigger};
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::cluster_view::ClusterView;
 

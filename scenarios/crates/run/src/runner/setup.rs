@@ -3,7 +3,7 @@
 //! during this phase.
 
 use machine::{Duration, Instant};
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::deploy::Deployment;
 

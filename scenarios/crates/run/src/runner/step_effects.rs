@@ -11,7 +11,7 @@ use reports::run::{ExecutedStep, StepEffect};
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::selector::Selector;
-use sim::world::{Fault, NodeId};
+use world::{Fault, NodeId};
 
 use super::restart_manager::RestartManager;
 use crate::deploy::Deployment;

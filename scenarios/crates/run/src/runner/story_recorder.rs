@@ -3,9 +3,8 @@
 
 use broker::event::BrokerEvent;
 use checks::NodeEvent;
-use checks::history::MetadataOwner;
 use checks::history::kafka::{PartitionKey, ReplicaKey, ReplicaRole, StateChange};
-use checks::history::{History, ObservedServerState, ObservedZkServer};
+use checks::history::{History, MetadataOwner, ObservedServerState, ObservedZkServer};
 use cluster::Cluster;
 use kafka_client::GroupProtocol;
 use kafka_client::event::KafkaClientEvent;
@@ -20,7 +19,7 @@ use reports::story::{
 use reports::timeline::Timeline;
 use scenario::action::{ActionKind, DiskAction};
 use scenario::plan::Plan;
-use sim::world::{Fault, HostId, NodeId, World};
+use world::{Fault, HostId, NodeId, World};
 use zookeeper::event::ClientCnxnEvent;
 
 use super::SimWorldQuery;

@@ -8,7 +8,7 @@ use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine};
 use reports::run::{ClientSummary, ReaderSummary, Statistics, Suspension, Table};
 use scenario::plan::{Client, Plan};
-use sim::world::NodeId;
+use world::NodeId;
 
 use crate::deploy::{Deployment, NodeView};
 

@@ -7,7 +7,7 @@ use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use reports::not_simulated::NotSimulated;
 use reports::run::{Outage, Run, Symptom, Violation};
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::experiment::Experiment;
 use crate::check_list::EXPECT;

@@ -38,7 +38,7 @@ use rehearsal::runner::real_run::RealRun;
 use reports::run::{Run, Verdict};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
-use sim::world::{Fault, HostId, NodeId};
+use world::{Fault, HostId, NodeId};
 use zookeeper::client::ConnectString;
 
 use crate::observation::{Observation, Observer};

@@ -2,7 +2,7 @@
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, Offset};
 use machine::Instant;
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::event::ClientCnxnEvent;
 use zookeeper::id::SessionId;
 

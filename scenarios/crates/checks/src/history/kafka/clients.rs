@@ -9,7 +9,7 @@ use kafka_client::{ClientConfig, ClientKind, GroupProtocol};
 use kafka_wire::id::{BrokerId, Offset, TransactionResult};
 use machine::{Duration, Instant, SortedMap};
 use reports::run::Symptom;
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::PartitionKey;
 use crate::history::waits::{INTERRUPTION_MIN, Moment, Wait, WaitLog};

@@ -10,7 +10,7 @@ use kafka_wire::id::{BrokerId, ControllerEpoch, Offset, TopicPartition, Uuid};
 use kraft::controller::ControllerEvent;
 use kraft::metadata::{MetadataDelta, MetadataRecord, PartitionRegistration, ZkMigrationState};
 use kraft::raft::Batch;
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::{Assignment, BrokerKey, KafkaState, MetadataOwner, PartitionKey, StateChange};
 

@@ -11,7 +11,7 @@ use kafka_wire::id::{ControllerEpoch, Offset, TopicPartition};
 use kraft::metadata::{MetadataImage, ZkMigrationState};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::cluster_query::MigrationPhase;
-use sim::world::NodeId;
+use world::NodeId;
 
 /// A driver that is further behind than this is blocked.
 const WRITE_TIME_MAX: Duration = Duration::from_secs(3);

@@ -30,10 +30,8 @@ mod znodes;
 use std::sync::Arc;
 
 use broker::event::{BrokerEvent, RecoveredLog};
-
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_client::{ClientConfig, ClientKind, Command};
-
 use kafka_wire::id::{
     BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid,
 };
@@ -41,7 +39,7 @@ use kafka_wire::partition_map::PartitionMap;
 use kraft::metadata::MetadataImage;
 use machine::{Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::waits::Moment;
 use batches::AckLevel;

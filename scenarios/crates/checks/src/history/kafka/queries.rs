@@ -1,15 +1,13 @@
 //! Read-only queries about a Kafka cluster by names and ids.
 
-use crate::history::waits::INTERRUPTION_MIN;
-use kafka_client::Command;
-use machine::SortedSet;
-use scenario::cluster_query::GroupMetric;
 use std::ops::Range;
 
 use broker::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE, partition_for};
+use kafka_client::Command;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
-use machine::{Duration, Instant, SortedMap};
-use sim::world::NodeId;
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use scenario::cluster_query::GroupMetric;
+use world::NodeId;
 
 use super::partition::{ObservedPartition, ObservedReplica};
 use super::readers::{ReadPartition, Reader, ReaderCounts};
@@ -17,6 +15,7 @@ use super::{
     BatchOutcome, BrokerKey, ClientKey, KafkaState, MetadataOwner, NodeRole, ObservedBroker,
     ObservedController, ObservedKafkaClient, PartitionKey,
 };
+use crate::history::waits::INTERRUPTION_MIN;
 
 /// The expected output of `kafka-topics --describe`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 use kafka_client::cluster_contents::{ClusterContents, FetchedLog};
 use kafka_wire::id::{BrokerEpoch, Offset, TopicPartition};
 use machine::SortedMap;
-use sim::world::NodeId;
+use world::NodeId;
 use zookeeper::txn::TxnLogEntry;
 
 use super::batches::{AckLevel, BatchInfo};

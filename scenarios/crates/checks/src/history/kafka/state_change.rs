@@ -16,7 +16,7 @@ use kafka_wire::id::{
 use kraft::controller::ControllerEvent;
 use kraft::metadata::MetadataRecord;
 use machine::{Duration, SortedMap};
-use sim::world::NodeId;
+use world::NodeId;
 
 use super::batches::BatchInfo;
 use super::clients::PendingBatch;

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use checks::NodeEvent;
 use machine::{Conn, Countdowns, Duration, Input, Instant, Peer, SortedMap, Timeout};
 use reports::traffic::{Countdown, CountdownKind, Message, MessageKind, Purpose, Tally, Traffic};
-use sim::world::{NodeId, Output, Step};
+use world::{NodeId, Output, Step};
 
 use crate::deploy::{Deployment, Node};
 use meaning::{Decoder, Meaning, Side};
