@@ -27,7 +27,7 @@ const oneFile: Plugin = {
 export default defineConfig({
   plugins: [oneFile],
   build: {
-    outDir: "../src/html",
+    outDir: "../render/src/html",
     emptyOutDir: false,
     rollupOptions: { input: "page.html" },
   },

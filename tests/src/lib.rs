@@ -7,9 +7,9 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use live::{LiveCluster, NodeSpec};
-use rehearsal::runner::{self, RunObserver};
-use rehearsal::testing::parse_seeds;
-use reports::run::Run;
+use report::run::Run;
+use runner::RunObserver;
+use scenario::parse_seeds;
 use scenario::plan;
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::quorum_peer::QuorumPeer;

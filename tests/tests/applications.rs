@@ -3,11 +3,12 @@
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
-use rehearsal::backend::Backend;
+use explore::shrink;
 use rehearsal::build::*;
 use rehearsal::results::{PointOutcome, Search};
-use rehearsal::{Run, Scenario, Verdict, shrink};
+use rehearsal::{Run, Scenario, Verdict};
 use tests::{problems, run_source};
+use web::Backend;
 
 const TOY: &str = env!("CARGO_BIN_EXE_toy_application");
 

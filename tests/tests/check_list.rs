@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use rehearsal::check_list;
-use reports::style::Style;
+use report::style::Style;
+use runner::check_list;
 use tests::{assert_generated, check_named, scenarios, stem};
 
 #[test]
@@ -20,7 +20,7 @@ fn the_page_lists_every_check() {
     let mut page = String::from(
         "# Checks\n\n\
          Every run is judged by all of these. `rehearsal explain NAME` prints one of them.\n\
-         This page is generated from their declarations in `scenarios/crates/checks`.\n",
+         This page is generated from their declarations in `scenarios/crates/invariants`.\n",
     );
     page += "\nA check does not apply to a node, a partition or the cluster while one of its exemptions does.\n\
         Reports say when that was.\n\n| exemption | reason |\n|---|---|\n";

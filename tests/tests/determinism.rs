@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
-use rehearsal::runner::RunObserver;
-use reports::run::Verdict;
+use report::run::Verdict;
+use runner::RunObserver;
 use tests::{is_thorough, library_sample, problems, run_observed, run_scenario, scenarios, stem};
 
 /// Scenarios that are longer than this, in simulated seconds, only run with one seed.

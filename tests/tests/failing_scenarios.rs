@@ -6,10 +6,10 @@
 
 use std::fs;
 
+use explore::chaos::ChaosSource;
 use rehearsal::Scenario;
-use rehearsal::chaos::ChaosSource;
-use rehearsal::check_list;
-use reports::run::Verdict;
+use report::run::Verdict;
+use runner::check_list;
 use tests::{check_named, problems, root, run_scenario, scenarios, stem};
 
 #[test]

@@ -6,7 +6,7 @@
 use std::fs;
 
 use machine::{Duration, Instant};
-use rehearsal::runner::{self, RunObserver};
+use runner::RunObserver;
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::plan::{self, Plan, Step, Trigger};
 use scenario::selector::Selector;

@@ -4,11 +4,11 @@
 
 use std::fs;
 
-use rehearsal::chaos::ChaosSource;
-use rehearsal::check_list::{self, KnownBehaviour, describe_known};
-use reports::known::ViolationKind;
-use reports::run::{Run, Verdict};
-use reports::style::Style;
+use explore::chaos::ChaosSource;
+use report::known::ViolationKind;
+use report::run::{Run, Verdict};
+use report::style::Style;
+use runner::check_list::{self, KnownBehaviour, describe_known};
 use tests::{assert_generated, check_named, problems, root, run_source};
 
 /// The scenario of `scenarios/failing` that shows a behaviour.
@@ -163,7 +163,7 @@ fn recovery_fails_for_what_no_behaviour_explains() {
     let [violation] = &run.violations[..] else { panic!("{}", problems(&run)) };
     assert!(violation.message.ends_with(": controller-1 does not serve"), "{}", violation.message);
     assert_eq!((&violation.kind, run.accepted.len()), (&ViolationKind::Unexplained, 1));
-    let text = reports::text::answer(&run, &Style { colour: false, width: 400 });
+    let text = render::text::answer(&run, &Style { colour: false, width: 400 });
     assert!(text.contains("either a new finding or a bug of the simulator"), "{text}");
 }
 

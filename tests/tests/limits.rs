@@ -6,7 +6,7 @@ use std::alloc::System;
 
 use bytes::Bytes;
 use cap::Cap;
-use cluster::import::{Source, import_sources};
+use import::{Source, import_sources};
 use machine::FrameDecoder;
 use machine::testing::MachineHarness;
 use proptest::prelude::*;

@@ -15,6 +15,7 @@ mod new_protocols;
 mod node_changes;
 mod nothing_is_silent;
 mod platforms;
+mod playground;
 mod raft_simulation;
 mod real_kafka;
 mod reasons;

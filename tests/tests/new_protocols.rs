@@ -1,8 +1,9 @@
 //! Wrong answers that the protocols of Kafka 4 once got: KIP-848, KIP-890 and KIP-392.
 
-use rehearsal::runner::RunObserver;
-use rehearsal::{Run, TargetCluster, Verdict, diagnosis};
-use reports::style::Style;
+use explore::diagnosis;
+use rehearsal::{Run, TargetCluster, Verdict};
+use report::style::Style;
+use runner::RunObserver;
 use scenario::plan;
 
 /// Three brokers of Kafka 4.4 for 70 s. `settings` end with a comma.
@@ -100,7 +101,7 @@ fn the_assignors_of_the_other_protocol_are_refused() {
     ] {
         let source = source("", "", &format!(r#"group = "g", config = {{ {config} }}"#), "");
         let errors = scenario::parse(&source, "test").expect_err("the consumer would not start");
-        let text = rehearsal::render_diagnostics(&errors, &Style::default());
+        let text = scenario::render_diagnostics(&errors, &Style::default());
         assert!(text.contains("cannot be set with group.protocol"), "{text}");
     }
 }
@@ -112,7 +113,7 @@ fn clients_that_would_not_start_are_refused() {
     {
         let script = scenario::parse(&source("", produce, consume, ""), "test");
         let errors = script.expect_err("Java refuses it");
-        let text = rehearsal::render_diagnostics(&errors, &Style::default());
+        let text = scenario::render_diagnostics(&errors, &Style::default());
         assert!(text.contains("would not start"), "{text}");
     }
     let consume = r#"group = "g", config = { "partition.assignment.strategy" = "range,nonsense" }"#;

@@ -1,9 +1,9 @@
 //! A run that is not the one its scenario describes does not pass: steps without effect, topics
 //! that differ, and metadata that is destroyed. What is not simulated stands beside the verdict.
 
-use reports::not_simulated::NotSimulated;
-use reports::run::{Run, StepEffect, Verdict};
-use reports::style::Style;
+use report::not_simulated::NotSimulated;
+use report::run::{Run, StepEffect, Verdict};
+use report::style::Style;
 use tests::{problems, run_source};
 
 const ZOOKEEPER: &str = "zookeeper = 3";
@@ -147,7 +147,7 @@ fn what_matters_and_is_not_simulated_stands_beside_the_verdict() {
     assert_eq!(recent.not_simulated, expected);
     assert_eq!(run(8, &cluster("2.8"), steps, clients).not_simulated, expected[..4]);
     assert_eq!(run(8, &cluster("3.9"), "", clients).not_simulated, expected[..1]);
-    let report = reports::text::answer(&recent, &Style { colour: false, width: 200 });
+    let report = render::text::answer(&recent, &Style { colour: false, width: 200 });
     assert!(report.lines().nth(2).is_some_and(|line| line.contains("`log.dirs`")), "{report}");
     assert!(recent.to_json().contains("\"kind\":\"several-log-dirs\""));
 }
@@ -166,7 +166,7 @@ fn the_read_back_waits_for_a_new_leader_and_names_what_it_cannot_read() {
     let single =
         "zookeeper = 1\nbrokers = 2\ntopics = [{ name = 'orders', replicas = [[1], [2]] }]";
     let lost = run(9, single, "{ at = '8s', do = 'kill', nodes = 'kafka-2' }", "");
-    let report = reports::text::answer(&lost, &Style { colour: false, width: 200 });
+    let report = render::text::answer(&lost, &Style { colour: false, width: 200 });
     assert!(report.contains("for orders-1, between 9.000 s and the end: it could not"), "{report}");
 }
 

@@ -5,9 +5,9 @@ use std::fs;
 use std::path::Path;
 
 use cluster::diagnostic::Diagnostic;
-use rehearsal::runner::{self, RunObserver};
 use rehearsal::{Run, Scenario, Verdict};
-use reports::platforms::PlatformTable;
+use render::platforms::PlatformTable;
+use runner::RunObserver;
 use tests::{is_thorough, library_sample, problems, root, scenarios, stem};
 
 const PLATFORMS: [&str; 5] = [

@@ -6,11 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use rehearsal::check_list::KnownBehaviour;
-use rehearsal::{Platform, Verdict, move_to_platform};
-use reports::style::Style;
+use rehearsal::Verdict;
+use report::style::Style;
+use runner::check_list::KnownBehaviour;
 use scenario::known_behaviour::Evidence;
+use scenario::move_to_platform;
 use scenario::plan::make_plan;
+use scenario::platform::Platform;
 use tests::{assert_generated, root, scenarios, stem};
 use witness::comparison::{Agreement, Comparison, RESOLUTION_MS, TOLERANCE_PERCENT, compare};
 use witness::observation::{Fact, Observation};

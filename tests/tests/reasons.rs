@@ -7,18 +7,19 @@
 use std::fs;
 
 use cluster::{Cluster, Origin, Property};
+use explore::chaos::ChaosSource;
+use explore::diagnosis;
 use machine::Duration;
-use rehearsal::chaos::ChaosSource;
-use rehearsal::runner::{self, RunObserver};
-use rehearsal::{Platform, diagnosis};
-use reports::diagnosis::{Cause, Subject};
-use reports::explain::Explanation;
-use reports::run::{Outage, Run};
-use reports::style::Style;
-use reports::{html, text};
+use render::explain::Explanation;
+use render::{html, text};
+use report::diagnosis::{Cause, Subject};
+use report::run::{Outage, Run};
+use report::style::Style;
+use runner::RunObserver;
 use scenario::action::ActionKind;
 use scenario::client::ClientWorkload;
 use scenario::plan::{self, Plan};
+use scenario::platform::Platform;
 use scenario::selector::Selector;
 use tests::{library_sample, seeds_or, stem};
 

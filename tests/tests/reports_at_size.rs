@@ -1,14 +1,14 @@
 //! The web page keeps its shape with many topics and clients, and its lanes agree with each other.
 
-use rehearsal::runner::RunObserver;
-use reports::run::Run;
+use report::run::Run;
+use runner::RunObserver;
 use tests::run_observed;
 
 /// The run, and the picture of its page.
 fn run_with_picture(source: &str) -> (Run, String) {
     let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
     let run = run_observed(source, "test.toml", 1, &mut observer);
-    let page = reports::html::page(&run).expect("the story was recorded");
+    let page = render::html::page(&run).expect("the story was recorded");
     let (_, picture) = page.split_once("<svg class=\"lanes\"").expect("it has a picture");
     let (picture, _) = picture.split_once("</svg>").expect("the picture ends");
     (run, picture.to_owned())

@@ -5,13 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checks::NodeEvent;
+use explore::chaos::ChaosSource;
+use history::NodeEvent;
 use kafka_client::event::KafkaClientEvent::{self, *};
 use kafka_client::event::RequestFailure;
 use machine::{Rng, RngKey};
-use rehearsal::chaos::ChaosSource;
-use rehearsal::runner::{self, RunObserver};
-use reports::run::Run;
+use report::run::Run;
+use runner::RunObserver;
 use scenario::plan;
 use tests::seeds_or;
 
@@ -69,7 +69,7 @@ fn run(seed: u64) -> (Run, NaiveObserver, String) {
 
     let linger = linger.parse::<u64>().expect("it is a number") * 1_000;
     let mut observer = NaiveObserver { linger, ..NaiveObserver::default() };
-    let mut on_event = |_: &str, event: &NodeEvent, history: &checks::history::History| {
+    let mut on_event = |_: &str, event: &NodeEvent, history: &history::History| {
         let at = history.now;
         if let NodeEvent::KafkaClient(event) = event {
             observer.note(at.as_micros(), event);

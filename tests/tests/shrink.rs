@@ -2,10 +2,11 @@
 
 use std::fs;
 
-use rehearsal::chaos::ChaosSource;
-use rehearsal::runner::{self, RunObserver};
-use rehearsal::shrink::shrink;
-use rehearsal::{Cluster, Run, TargetCluster, Verdict};
+use cluster::Cluster;
+use explore::chaos::ChaosSource;
+use explore::shrink::shrink;
+use rehearsal::{Run, TargetCluster, Verdict};
+use runner::RunObserver;
 use scenario::{ScenarioFile, plan};
 use tests::{root, seeds_or};
 

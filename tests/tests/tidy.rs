@@ -69,8 +69,8 @@ fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
 }
 
 /// The crates of this workspace from bottom to top, each with its folder and the workspace crates
-/// on which it may depend. `protocols` stands for [`PROTOCOLS`].
-const CRATES: [(&str, &str, &[&str]); 25] = [
+/// on which it may depend. Those may be given as a group: see [`is_in_group`].
+const CRATES: [(&str, &str, &[&str]); 35] = [
     ("machine", "sim/machine", &[]),
     ("world", "sim/world", &["machine"]),
     ("live", "sim/live", &["machine"]),
@@ -83,89 +83,56 @@ const CRATES: [(&str, &str, &[&str]); 25] = [
     ("kafka-proxy", "broker/kafka-proxy", &["machine", "kafka-wire"]),
     ("kraft", "coordinator/kraft", &["machine", "kafka-wire"]),
     ("broker", "broker/broker", &["machine", "zookeeper", "kafka-wire", "kraft"]),
-    ("reports", "reports", &[]),
-    ("cluster", "scenarios/crates/cluster", &["protocols", "reports"]),
-    ("scenario", "scenarios/crates/scenario", &["protocols", "reports", "cluster"]),
+    ("report", "reports/report", &[]),
+    ("render", "reports/render", &["report"]),
+    ("cluster", "scenarios/crates/cluster", &["protocols", "report"]),
+    ("import", "scenarios/crates/import", &["protocols", "report", "cluster"]),
+    ("snapshot", "scenarios/crates/snapshot", &["protocols", "cluster", "import"]),
+    ("scenario", "scenarios/crates/scenario", &["input"]),
     // The model of what clients may expect knows no server.
     ("guarantees", "scenarios/crates/guarantees", &["machine", "kafka-wire", "kafka-client"]),
-    (
-        "checks",
-        "scenarios/crates/checks",
-        &["protocols", "reports", "world", "cluster", "scenario", "guarantees"],
-    ),
-    (
-        "application",
-        "scenarios/crates/application",
-        &["protocols", "process", "reports", "scenario", "checks"],
-    ),
-    (
-        "rehearsal",
-        "scenarios/crates/run",
-        &[
-            "protocols",
-            "reports",
-            "world",
-            "guest",
-            "cluster",
-            "scenario",
-            "guarantees",
-            "checks",
-            "process",
-            "application",
-        ],
-    ),
-    ("rehearsal-browser", "scenarios/crates/browser", &["cluster", "rehearsal"]),
+    ("history", "scenarios/crates/history", &["input", "world", "guarantees"]),
+    ("invariants", "scenarios/crates/invariants", &["input", "world", "guarantees", "history"]),
+    ("application", "scenarios/crates/application", &["input", "process", "history", "invariants"]),
+    ("runner", "scenarios/crates/runner", &["input", "engine", "guest"]),
     ("launcher", "scenarios/crates/launcher", &["protocols", "process", "cluster"]),
+    ("explore", "scenarios/crates/explore", &["input", "engine", "render"]),
+    ("inspect", "scenarios/crates/inspect", &["input", "engine", "render"]),
+    ("what-if", "scenarios/crates/what-if", &["input", "engine", "render", "explore"]),
     (
-        "witness",
-        "scenarios/crates/witness",
-        &[
-            "protocols",
-            "reports",
-            "world",
-            "live",
-            "cluster",
-            "scenario",
-            "checks",
-            "rehearsal",
-            "launcher",
-        ],
+        "operations",
+        "scenarios/crates/operations",
+        &["input", "engine", "render", "explore", "what-if"],
     ),
-    ("snapshot", "scenarios/crates/snapshot", &["protocols", "cluster"]),
+    ("lessons", "scenarios/crates/lessons", &["input", "engine", "what-if"]),
+    ("witness", "scenarios/crates/witness", &["input", "engine", "render", "live", "launcher"]),
+    // A user's tests compile this crate, so it needs no other analysis.
+    ("rehearsal", "scenarios/crates/rehearsal", &["input", "engine", "render", "guest", "explore"]),
+    ("web", "scenarios/crates/web", &["input", "engine", "render", "what-if", "lessons"]),
+    ("rehearsal-browser", "scenarios/crates/browser", &["import", "web"]),
     (
         "rehearsal-cli",
         "scenarios/crates/cli",
-        &[
-            "protocols",
-            "reports",
-            "world",
-            "live",
-            "cluster",
-            "scenario",
-            "rehearsal",
-            "launcher",
-            "witness",
-            "snapshot",
-        ],
+        &["input", "engine", "analyses", "render", "live", "launcher", "snapshot", "web"],
     ),
-    (
-        "tests",
-        "tests",
-        &[
-            "protocols",
-            "reports",
-            "world",
-            "live",
-            "cluster",
-            "scenario",
-            "checks",
-            "rehearsal",
-            "launcher",
-        ],
-    ),
+    ("tests", "tests", &["input", "engine", "analyses", "live", "launcher", "rehearsal"]),
 ];
 const PROTOCOLS: [&str; 7] =
     ["machine", "zookeeper", "kraft", "kafka-wire", "kafka-client", "kafka-proxy", "broker"];
+
+/// Whether `group` is the name of this crate, or of a group of crates that contains it.
+fn is_in_group(package: &str, group: &str) -> bool {
+    let members: &[&str] = match group {
+        "protocols" => &PROTOCOLS,
+        "input" => &["protocols", "report", "cluster", "import", "scenario"],
+        "engine" => {
+            &["world", "process", "guarantees", "history", "invariants", "application", "runner"]
+        }
+        "analyses" => &["explore", "inspect", "what-if", "operations", "lessons", "witness"],
+        _ => return package == group,
+    };
+    members.iter().any(|member| is_in_group(package, member))
+}
 
 #[test]
 fn crates_depend_only_on_those_below() {
@@ -176,8 +143,7 @@ fn crates_depend_only_on_those_below() {
         for line in dependencies.lines() {
             let package = line.split(['.', ' ']).next().unwrap_or_default();
             let is_ours = package != name && CRATES.iter().any(|(other, ..)| *other == package);
-            let is_protocol = allowed.contains(&"protocols") && PROTOCOLS.contains(&package);
-            if is_ours && !allowed.contains(&package) && !is_protocol {
+            if is_ours && !allowed.iter().any(|group| is_in_group(package, group)) {
                 wrong.push(format!("{folder} depends on {package}"));
             }
         }
@@ -497,7 +463,9 @@ fn only_environments_reach_the_outside() {
         "sim/world",
         "scenarios/crates/cluster",
         "scenarios/crates/scenario",
-        "scenarios/crates/checks",
+        "scenarios/crates/import",
+        "scenarios/crates/history",
+        "scenarios/crates/invariants",
     ] {
         let found = mentions(&format!("{folder}/src"), &outside);
         assert_none("sockets, threads or a runtime in simulated code", found);

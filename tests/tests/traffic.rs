@@ -1,11 +1,11 @@
 //! The moving picture is true: the messages, counts and timeouts that are read off the wire and out
 //! of the nodes agree with the history, which only knows their events.
 
+use lessons::playground::{Fork, Playground};
 use machine::Instant;
-use rehearsal::playground::{Fork, Playground};
-use rehearsal::runner::{RunObserver, TrafficWindow};
-use reports::story::{ServerState, Story};
-use reports::traffic::{CountdownKind, Message, MessageKind, Purpose, Traffic};
+use report::story::{ServerState, Story};
+use report::traffic::{CountdownKind, Message, MessageKind, Purpose, Traffic};
+use runner::{RunObserver, TrafficWindow};
 use tests::seeds_or;
 
 /// The leader of the quorum is cut off, and later that of the partition is killed.

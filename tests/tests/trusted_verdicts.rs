@@ -1,7 +1,7 @@
 //! Runs that were once judged wrongly: what the application saw, and what a fault may excuse.
 
-use reports::run::{Run, Symptom, Verdict};
-use reports::style::Style;
+use report::run::{Run, Symptom, Verdict};
+use report::style::Style;
 use tests::{problems, run_source};
 
 /// A run on Kafka 4.1. `rest` continues the table `[cluster]`.
@@ -11,7 +11,7 @@ fn run(seconds: u32, rest: &str, seed: u64) -> Run {
 }
 
 fn answer(run: &Run) -> String {
-    reports::text::answer(run, &Style { colour: false, width: 400 })
+    render::text::answer(run, &Style { colour: false, width: 400 })
 }
 
 #[test]

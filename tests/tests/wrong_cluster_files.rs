@@ -7,8 +7,8 @@ use std::path::Path;
 
 use cluster::Severity;
 use rehearsal::Scenario;
-use rehearsal::runner::{self, RunObserver};
-use reports::run::Verdict;
+use report::run::Verdict;
+use runner::RunObserver;
 use scenario::plan;
 use tests::{problems, root, scenarios, stem};
 

@@ -1,4 +1,4 @@
-// What happened in a run, as `reports/src/story.rs` and `reports/src/html/lanes.rs` write it. Times
+// What happened in a run, as `reports/report/src/story.rs` and `reports/render/src/html/lanes.rs` write it. Times
 // are in µs.
 
 /** A value that changes at certain times. */
@@ -147,7 +147,7 @@ export interface Tally {
   is_pre_vote: boolean;
 }
 
-/** As `reports/src/traffic.rs` writes it. */
+/** As `reports/report/src/traffic.rs` writes it. */
 export interface Traffic {
   from: number;
   until: number;

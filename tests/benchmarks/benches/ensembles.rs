@@ -5,7 +5,7 @@
 //! `docs/explanation/benchmarks.md`.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use rehearsal::runner::{self, RunObserver};
+use runner::RunObserver;
 use scenario::plan;
 
 /// Simulates an ensemble of `servers` with these clients for `seconds`.

@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 
 use criterion::{BenchmarkId, Criterion, SamplingMode, criterion_group, criterion_main};
-use rehearsal::what_if::{Question, SurveyOptions, Surveyor, read_source};
+use what_if::{Question, SurveyOptions, Surveyor, read_source};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -3,7 +3,7 @@
 
 #![no_main]
 
-use cluster::import::{Source, import_sources};
+use import::{Source, import_sources};
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     let text = String::from_utf8_lossy(data).into_owned();

@@ -17,21 +17,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::fs;
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::process::ExitCode;
 use std::sync::Mutex;
-use std::thread;
 use std::time::Instant;
+use std::{fs, thread};
 
 use cluster::Cluster;
-use rehearsal::Platform;
-use rehearsal::chaos::ChaosSource;
-use rehearsal::check_list;
-use rehearsal::runner::{self, RunObserver};
-use rehearsal::testing::parse_seeds;
+use explore::chaos::ChaosSource;
+use runner::{RunObserver, check_list};
 use scenario::mechanisms::deviations;
+use scenario::parse_seeds;
+use scenario::platform::Platform;
 use scenario::{ScenarioFile, plan};
 use serde::{Deserialize, Serialize};
 use tests::defects::{FailingScenario, INJECTED, declared_defects};
@@ -318,7 +316,7 @@ fn search(defects: &[&Defect], known: &Detections, seeds: RangeInclusive<u64>) -
 fn print_shrunk(defect: &Defect, seed: u64) {
     let (scenario, cluster) = draw(seed, &[defect]);
     let began = Instant::now();
-    match rehearsal::shrink::shrink(&scenario, &cluster, seed, &mut |_| {}) {
+    match explore::shrink::shrink(&scenario, &cluster, seed, &mut |_| {}) {
         Ok(shrunk) => {
             let (before, after) = shrunk.steps;
             let name = defect.name();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_wire::id::TopicPartition;
 use kafka_wire::record_batch::{self, RecordBatchHeader};
-use rehearsal::deploy::Node;
+use runner::deploy::Node;
 
 use super::measured_run::{MeasuredRun, scenario};
 

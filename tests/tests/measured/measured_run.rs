@@ -6,13 +6,12 @@ use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 
 use broker::event::BrokerEvent;
-use checks::NodeEvent;
-use checks::history::CommittedState;
+use history::{CommittedState, NodeEvent};
 use kafka_client::event::KafkaClientEvent;
 use machine::{Event as _, Level};
-use rehearsal::deploy::{Deployment, Node};
-use rehearsal::runner::{self, RunObserver};
-use reports::run::Run;
+use report::run::Run;
+use runner::RunObserver;
+use runner::deploy::{Deployment, Node};
 use scenario::plan;
 use zookeeper::data_tree::DataTree;
 use zookeeper::event::QuorumPeerEvent;
@@ -67,7 +66,7 @@ impl MeasuredRun {
         let mut clients = Vec::new();
         let mut servers = Vec::new();
         let mut committed_at = BTreeMap::new();
-        let mut on_event = |node: &str, event: &NodeEvent, history: &checks::history::History| {
+        let mut on_event = |node: &str, event: &NodeEvent, history: &history::History| {
             let at = history.now;
             let at = at.as_micros();
             let node = node.to_owned();

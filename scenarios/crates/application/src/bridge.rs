@@ -9,7 +9,7 @@ use std::io;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use checks::NodeEvent;
+use history::NodeEvent;
 use kafka_proxy::frames;
 use kafka_wire::messages::StrBytes;
 use kafka_wire::{Request, Response};

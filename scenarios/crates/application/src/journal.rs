@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use kafka_wire::id::Offset;
 use machine::Instant;
-use reports::application::{ClientProfile, OutputLine};
+use report::application::{ClientProfile, OutputLine};
 
 use crate::client_bugs::{ClientBug, ClientBugDetector};
 

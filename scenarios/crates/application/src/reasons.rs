@@ -3,7 +3,7 @@
 use kafka_wire::error;
 use kafka_wire::id::Offset;
 use machine::{Duration, Instant};
-use reports::style::{format_length, pluralize};
+use report::style::{format_length, pluralize};
 
 use crate::journal::{Commit, Journal, ProcessRecord, Write, WriteState};
 

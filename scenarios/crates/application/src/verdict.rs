@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checks::CheckDescription;
+use invariants::CheckDescription;
 use kafka_client::cluster_contents::{FetchedLog, Visibility};
 use kafka_wire::id::TopicPartition;
 use machine::SortedMap;
-use reports::application::ApplicationReport;
-use reports::style::{first_names, group_digits, pluralize};
+use report::application::ApplicationReport;
+use report::style::{first_names, group_digits, pluralize};
 use scenario::application::Application;
 
 use crate::ids;

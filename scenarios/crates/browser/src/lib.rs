@@ -8,7 +8,7 @@
 
 use std::cell::RefCell;
 
-use rehearsal::backend::Backend;
+use web::Backend;
 
 #[link(wasm_import_module = "page")]
 unsafe extern "C" {

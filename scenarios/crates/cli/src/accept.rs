@@ -3,16 +3,15 @@
 use std::ops::RangeInclusive;
 
 use clap::{Args, ValueHint};
-use rehearsal::runner::{self, RunObserver};
-use rehearsal::testing::parse_seeds;
-use rehearsal::{Run, ScenarioError, accept};
-use reports::style::Paint;
-use scenario::plan;
+use explore::accept;
+use report::run::Run;
+use report::style::Paint;
+use runner::RunObserver;
+use scenario::{ScenarioError, parse_seeds, plan};
 
-use crate::diagnostics;
 use crate::load::{LoadedScenario, TargetArgs};
-use crate::output;
 use crate::terminal::{self, Exit};
+use crate::{diagnostics, output};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 use machine::SortedSet;
-use rehearsal::ScenarioError;
+use scenario::ScenarioError;
 
 use crate::check_cluster::{self, InspectionArgs};
 use crate::diagnostics::{DiagnosticFormat, exit_of};

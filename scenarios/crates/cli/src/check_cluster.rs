@@ -5,9 +5,9 @@ use std::time::Duration;
 use clap::Args;
 use cluster::Cluster;
 use indicatif::ProgressBar;
-use rehearsal::inspect::inspect;
-use reports::inspect::json;
-use reports::inspect::text::{SettingsDetail, render};
+use inspect::inspect;
+use inspect::text::{SettingsDetail, render};
+use report::inspect::json;
 
 use crate::terminal::{self, Exit};
 

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
-use rehearsal::ScenarioError;
-use reports::sweep::SweepSummary;
+use render::sweep::SweepSummary;
+use scenario::ScenarioError;
 
 use crate::output::{Destination, Kind, Outputs};
 

@@ -1,8 +1,8 @@
 //! Prints diagnostics as text or as JSON, and turns errors into exit codes.
 
 use cluster::diagnostic::Diagnostic;
-use rehearsal::ScenarioError;
-use reports::style::Style;
+use report::style::Style;
+use scenario::ScenarioError;
 
 use crate::terminal::{self, Exit};
 
@@ -21,7 +21,7 @@ impl DiagnosticFormat {
 
     pub fn render(self, diagnostics: &[Diagnostic], style: &Style) -> String {
         match self {
-            Self::Text => rehearsal::render_diagnostics(diagnostics, style),
+            Self::Text => scenario::render_diagnostics(diagnostics, style),
             Self::Json => diagnostics.iter().map(|one| one.to_json() + "\n").collect(),
         }
     }

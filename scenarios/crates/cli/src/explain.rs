@@ -5,12 +5,13 @@ use std::path::Path;
 
 use clap::Args;
 use clap_complete::engine::ArgValueCompleter;
+use explore::diagnosis;
+use explore::shrink::{self, ClusterOrigin};
 use machine::Duration;
-use rehearsal::runner::RunObserver;
-use rehearsal::shrink::ClusterOrigin;
-use rehearsal::{Run, ScenarioError, check_list, diagnosis, shrink, what_if};
-use reports::explain::Explanation;
-use scenario::plan;
+use render::explain::Explanation;
+use report::run::Run;
+use runner::{RunObserver, check_list};
+use scenario::{ScenarioError, plan};
 
 use crate::diagnostics::exit_of;
 use crate::load::LoadedScenario;
@@ -94,7 +95,7 @@ fn shrunk(loaded: &LoadedScenario, origin: &ClusterOrigin, seed: u64) -> Option<
     let shrunk =
         shrink::shrink_on(&loaded.script, &loaded.cluster, origin, seed, &mut |_| {}).ok()?;
     let script = scenario::parse(&shrunk.text, &loaded.script.file).ok()?;
-    let cluster = rehearsal::TargetCluster::FromScenario.resolve(&script).ok()?;
+    let cluster = scenario::TargetCluster::FromScenario.resolve(&script).ok()?;
     let (before, after) = shrunk.steps;
     terminal::print_to_stderr(&format!(
         "The run was first shrunk from {before} steps to {after}; `rehearsal shrink` writes it.\n\n"

@@ -5,8 +5,8 @@ use std::ffi::OsStr;
 
 use clap_complete::CompletionCandidate;
 use cluster::diagnostic::codes::{self, Rule};
-use rehearsal::check_list::{self, CheckDescription, KnownBehaviour};
-use reports::style::{Paint, Style};
+use report::style::{Paint, Style};
+use runner::check_list::{self, CheckDescription, KnownBehaviour};
 use serde_json::{Value, json};
 
 use crate::library;

@@ -1,11 +1,10 @@
 //! `rehearsal fmt`: formats scenario files.
 
 use clap::{Args, ValueHint};
-use rehearsal::ScenarioError;
+use scenario::ScenarioError;
 
-use crate::diagnostics;
-use crate::output;
 use crate::terminal::{self, Exit};
+use crate::{diagnostics, output};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use cluster::import::Source;
-use rehearsal::ScenarioError;
-use rehearsal::backend::Backend;
-use rehearsal::lesson::{Lesson, LessonSource};
+use import::Source;
+use lessons::{Lesson, LessonSource};
+use scenario::ScenarioError;
 use serde_json::json;
+use web::Backend;
 
 use crate::diagnostics::exit_of;
 use crate::library;

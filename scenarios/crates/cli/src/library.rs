@@ -8,10 +8,10 @@ use clap::Args;
 use clap_complete::engine::{
     ArgValueCompleter, CompletionCandidate, PathCompleter, ValueCompleter,
 };
-use cluster::import::Source;
 use cluster::nearest_names;
-use rehearsal::lesson::LessonSource;
-use reports::style::Paint;
+use import::Source;
+use lessons::LessonSource;
+use report::style::Paint;
 
 use crate::terminal::{self, Exit};
 

@@ -6,17 +6,16 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum, ValueHint};
 use cluster::Cluster;
-use cluster::import::{ImportOptions, import_files_with};
 use cluster::secrets::mask_value;
+use explore::chaos::ChaosSource;
+use explore::shrink::ClusterOrigin;
+use import::{ImportOptions, import_files_with};
 use machine::SortedSet;
-use rehearsal::chaos::ChaosSource;
-use rehearsal::shrink::ClusterOrigin;
-use rehearsal::{Platform, ScenarioError, TargetCluster, move_to_platform, record};
-use reports::style::Paint;
-use scenario::ScenarioFile;
+use report::style::Paint;
+use scenario::platform::Platform;
+use scenario::{ScenarioError, ScenarioFile, TargetCluster, move_to_platform, record};
 
-use crate::library;
-use crate::terminal;
+use crate::{library, terminal};
 
 pub const ARGUMENT_ORDER: &str = "put scenarios before --cluster, which takes all files after it";
 

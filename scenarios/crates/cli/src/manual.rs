@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Command, ValueHint};
 use clap_mangen::Man;
-use rehearsal::ScenarioError;
+use scenario::ScenarioError;
 
 use crate::diagnostics::exit_of;
 use crate::output::{Kind, OutputArgs, Outputs};

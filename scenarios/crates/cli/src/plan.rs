@@ -6,8 +6,10 @@ use clap::{Args, Subcommand, ValueHint};
 use indicatif::ProgressBar;
 use kafka_wire::release::KafkaRelease;
 use machine::Duration;
-use rehearsal::operation::{self, Operation, PlanOptions};
-use rehearsal::{Platform, ScenarioError, Verdict, what_if};
+use operations::{Operation, PlanOptions};
+use report::run::Verdict;
+use scenario::ScenarioError;
+use scenario::platform::Platform;
 use scenario::roll::TOOLS;
 
 use crate::diagnostics::exit_of;
@@ -153,9 +155,9 @@ fn rehearse(
         folder: args.save.as_deref().unwrap_or(Path::new(".")),
         on_progress: &|done, all| progress.set_message(format!("{done} of {all}")),
     };
-    let report = operation::rehearse(&source, operation, &options)?;
+    let report = operations::rehearse(&source, operation, &options)?;
     let pages =
-        if runbook.is_some() { operation::pages(&source, &report, &options) } else { Vec::new() };
+        if runbook.is_some() { operations::pages(&source, &report, &options) } else { Vec::new() };
     progress.finish_and_clear();
     if is_json {
         terminal::print_json(&serde_json::json!({ "verdict": report.verdict(), "plan": report }));

@@ -1,8 +1,8 @@
 //! Keeps the secrets of an application's command out of saved scenarios.
 
-use rehearsal::{build, search};
-use scenario::ScenarioFile;
+use explore::search;
 use scenario::application_secrets::{RedactedCommands, Secrets};
+use scenario::{ScenarioFile, build};
 
 /// `text`, a scenario that was derived from `script`, with references to environment variables in
 /// the place of the secrets in its `command` and `reset`.

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
+use explore::shrink::{self, ShrinkProgress};
 use indicatif::ProgressBar;
-use rehearsal::record;
-use rehearsal::shrink::{self, ShrinkProgress};
+use scenario::record;
 use serde_json::json;
 
 use crate::diagnostics::exit_of;

@@ -1,9 +1,9 @@
 //! The choice of a single run, for `explain` and `shrink`.
 
 use clap::Args;
-use rehearsal::runner::{self, RunObserver};
-use rehearsal::{Run, ScenarioError};
-use scenario::plan;
+use report::run::Run;
+use runner::RunObserver;
+use scenario::{ScenarioError, plan};
 
 use crate::load::{LoadedScenario, TargetArgs};
 

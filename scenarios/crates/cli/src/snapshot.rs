@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use indicatif::ProgressBar;
-use rehearsal::ScenarioError;
+use scenario::ScenarioError;
 use snapshot::{ClientConfig, Snapshot};
 
 use crate::diagnostics::exit_of;

@@ -4,9 +4,10 @@ use std::io::{ErrorKind, IsTerminal, Write};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use anstream::{AutoStream, stream::RawStream};
+use anstream::AutoStream;
+use anstream::stream::RawStream;
 use clap::ColorChoice;
-use reports::style::Style;
+use report::style::Style;
 
 /// Longer lines are hard to read, even on a wide terminal.
 const WIDTH_MAX: usize = 120;

@@ -5,15 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
+use explore::search::{self, SearchOptions};
 use indicatif::{ProgressBar, ProgressStyle};
-use rehearsal::search::{self, SearchOptions};
-use rehearsal::{
-    Platform, ScenarioError, TargetCluster, Verdict, build, move_to_platform, what_if,
-};
-use reports::search::{PointOutcome, Search};
-use reports::sweep::{SweepSummary, SweptRun};
-use scenario::ScenarioFile;
+use render::search::{PointOutcome, Search};
+use render::sweep::{SweepSummary, SweptRun};
+use report::run::Verdict;
 use scenario::application_secrets::Secrets;
+use scenario::platform::Platform;
+use scenario::{ScenarioError, ScenarioFile, TargetCluster, build, move_to_platform};
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
@@ -310,7 +309,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     found.scenario = without_secrets(found.scenario, &script);
     if args.json {
         terminal::print_json(&Search {
-            run: rehearsal::Run { story: None, ..found.run.clone() },
+            run: report::run::Run { story: None, ..found.run.clone() },
             ..found.clone()
         });
     } else {
@@ -349,7 +348,7 @@ fn write_files(
         }
     }
     if let Some(html) = &files.html {
-        html.write(reports::html::page(run).expect("a search records stories"))?;
+        html.write(render::html::page(run).expect("a search records stories"))?;
     }
     let mut deciding = SweptRun { verdict: found.verdict, ..SweptRun::from(&*run) };
     deciding.failure.get_or_insert((String::new(), found.headline.clone()));

@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
-use rehearsal::ScenarioError;
-use rehearsal::backend::{Backend, Contents};
-use rehearsal::lesson::LessonSource;
-use rehearsal::playground::Playground;
+use lessons::LessonSource;
+use lessons::playground::Playground;
+use scenario::ScenarioError;
+use web::{Backend, Contents};
 
 use crate::diagnostics::exit_of;
 use crate::http::{HttpServer, Request, Response};
@@ -75,7 +75,7 @@ fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, ScenarioErr
         }
         files => {
             let target = target.with_files(files.to_vec());
-            let default = target.files().is_empty().then_some(rehearsal::Platform::KRAFT);
+            let default = target.files().is_empty().then_some(scenario::platform::Platform::KRAFT);
             let platform = target.platform()?.or(default);
             let playground = Playground::of_cluster(target.files(), target.import_cluster()?)?;
             match platform {

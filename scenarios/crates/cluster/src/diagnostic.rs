@@ -8,13 +8,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
-use reports::origin::Location;
-use reports::style::{Style, escape_control_chars};
+use report::origin::Location;
+use report::style::{Style, escape_control_chars};
 use serde_json::json;
 
 use crate::secrets::mask_source;
 
-pub use reports::inspect::Severity;
+pub use report::inspect::Severity;
 
 /// A problem in a file. Errors keep the file from being used, warnings do not.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,10 +5,10 @@
 use std::sync::LazyLock;
 
 use kafka_wire::release::KafkaRelease;
-use reports::inspect::Modelled;
+use report::inspect::Modelled;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ConfigKey {
+pub struct ConfigKey {
     pub name: &'static str,
     /// Whether the setting affects the outcome of failures.
     pub affects_failures: bool,
@@ -20,7 +20,7 @@ pub(super) struct ConfigKey {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum DefaultValue {
+pub enum DefaultValue {
     /// This version does not have the key.
     NoSuchKey,
     Null,
@@ -35,7 +35,7 @@ impl DefaultValue {
 
 /// The columns of the defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum VersionGroup {
+pub enum VersionGroup {
     /// Kafka 2.3, ZooKeeper 3.4.
     Older,
     /// Kafka 2.5, ZooKeeper 3.6.
@@ -60,11 +60,11 @@ impl ConfigKey {
     }
 }
 
-pub(super) static KAFKA_KEYS: LazyLock<Vec<ConfigKey>> =
+pub static KAFKA_KEYS: LazyLock<Vec<ConfigKey>> =
     LazyLock::new(|| parse_table(include_str!("keys/kafka.txt")));
 
 /// For servers without `server.N` lines.
-pub(super) static ZOOKEEPER_KEYS: LazyLock<Vec<ConfigKey>> =
+pub static ZOOKEEPER_KEYS: LazyLock<Vec<ConfigKey>> =
     LazyLock::new(|| parse_table(include_str!("keys/zookeeper.txt")));
 
 fn parse_table(table: &'static str) -> Vec<ConfigKey> {

@@ -2,7 +2,7 @@
 //! documentation of Kafka 3.9 has them.
 
 use broker::config::{MIGRATION_ENABLE, PROTOCOL_VERSION};
-use reports::origin::Origin;
+use report::origin::Origin;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{Broker, Cluster, Property};

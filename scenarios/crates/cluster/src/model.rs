@@ -1,7 +1,7 @@
 //! The simulated cluster: hosts, networks, ZooKeeper servers or KRaft controllers, brokers and
 //! topics, each with its actual configuration.
 //!
-//! Created by [`crate::import`] from users' files, or by the scenario language from `[cluster]`.
+//! Created by the `import` crate from users' files, or by the scenario language from `[cluster]`.
 
 use broker::config::{self as kafka, ConfigWarning as KafkaWarning, KafkaConfig, LISTENERS_MAX};
 use broker::mechanism::HighWatermarkUnderMinIsr;
@@ -9,8 +9,8 @@ use kafka_wire::id::BrokerId;
 use kafka_wire::topic_names::TRANSACTION_STATE;
 use kraft::raft::StorageFormat;
 use machine::{Duration, SortedMap, SortedSet, WorkTime};
-use reports::inspect::{Finding, IgnoredSetting, Severity};
-use reports::origin::Origin;
+use report::inspect::{Finding, IgnoredSetting, Severity};
+use report::origin::Origin;
 use serde::{Deserialize, Serialize};
 use zookeeper::config::{ConfigError, ConfigWarning, QuorumPeerConfig, ZooCfgSyntax};
 use zookeeper::mechanism::Mechanisms;
@@ -446,7 +446,7 @@ impl ZooKeeper {
 pub const MYID: &str = "dataDir/myid";
 
 /// The key under which the cluster id of a KRaft node is reported.
-pub(crate) const CLUSTER_ID: &str = "meta.properties/cluster.id";
+pub const CLUSTER_ID: &str = "meta.properties/cluster.id";
 
 /// Keys that tell the nodes apart. Dedicated controllers do not take them over from brokers.
 pub fn is_key_of_one_node(key: &str) -> bool {

@@ -4,8 +4,8 @@
 use broker::config::{broker_key_default, broker_keys_of, has_broker_key};
 use kafka_wire::release::KafkaRelease;
 use machine::SortedSet;
-use reports::inspect::{IgnoredSetting, Modelled, Setting, SettingValue, SettingsGroup};
-use reports::origin::Origin;
+use report::inspect::{IgnoredSetting, Modelled, Setting, SettingValue, SettingsGroup};
+use report::origin::Origin;
 use zookeeper::config::{ConfigWarningKind, QuorumPeerConfig, ZooCfgSyntax};
 use zookeeper::release::ZooKeeperRelease;
 

@@ -1,7 +1,7 @@
 //! The `[cluster]` table: an inline description of a cluster or the names of files to import, and
 //! changes to either.
 //!
-//! The files themselves are read by [`cluster::import`].
+//! The files themselves are read by [`import`].
 
 use cluster::{Cluster, StartTime, Topic, is_key_of_one_node};
 use kafka_wire::release::KafkaRelease;

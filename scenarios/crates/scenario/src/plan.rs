@@ -10,7 +10,7 @@ use kafka_client::{ClientConfig, ClientKind};
 use kafka_proxy::RequestPattern;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, Rng, RngKey, SortedMap};
-use reports::not_simulated::NotSimulated;
+use report::not_simulated::NotSimulated;
 use serde::{Deserialize, Serialize};
 
 pub use crate::condition::StatedCondition as PlannedCondition;

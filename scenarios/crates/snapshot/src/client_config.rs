@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::import::properties;
+use import::properties;
 
 use crate::{Error, TOOLS_HELP, tls};
 

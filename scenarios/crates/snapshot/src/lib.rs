@@ -1,5 +1,5 @@
 //! Reads a running Kafka cluster: its brokers, quorum, settings, topics and groups. It sends only
-//! requests that read. `cluster::import` reads the file that it writes.
+//! requests that read. `import` reads the file that it writes.
 
 mod client_config;
 mod connection;

@@ -3,9 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster::import::VOTER_SILENCE_MS;
-use cluster::import::is_simulated_setting;
 use cluster::{MIN_IN_SYNC, UNCLEAN_ELECTION};
+use import::{VOTER_SILENCE_MS, is_simulated_setting};
 use kafka_wire::messages as m;
 use kafka_wire::messages::StrBytes;
 use kafka_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -368,7 +367,7 @@ impl Reader {
 
     fn finish(mut self) -> Snapshot {
         for (part, (names, reason)) in self.failures {
-            let names = cluster::import::join_names(&names);
+            let names = import::join_names(&names);
             self.snapshot.assumed.push(match part {
                 Part::Broker => format!(
                     "broker {names} was not asked ({reason}): it is assumed to be up, and like \
@@ -390,7 +389,7 @@ impl Reader {
         if !self.hidden_topics.is_empty() {
             self.snapshot.assumed.push(format!(
                 "topics are missing that may not be described, or were just created or deleted: {}",
-                cluster::import::join_names(&Vec::from_iter(self.hidden_topics))
+                import::join_names(&Vec::from_iter(self.hidden_topics))
             ));
         }
         if self.has_several_log_dirs {

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use reports::run::Verdict;
+use report::run::Verdict;
 use serde::Serialize;
 
 use crate::observation::{ClientBooks, Fact, Observation, ObservedStep};
@@ -17,7 +17,7 @@ pub const TOLERANCE_PERCENT: u64 = 20;
 /// Or at most this, in ms. Real processes that share a machine vary as much by themselves.
 pub const RESOLUTION_MS: u64 = 500;
 /// Shorter waits are no interruptions, so nothing is known of their length.
-const INTERRUPTION_MIN_MS: u64 = checks::history::waits::INTERRUPTION_MIN.as_millis();
+const INTERRUPTION_MIN_MS: u64 = history::waits::INTERRUPTION_MIN.as_millis();
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]

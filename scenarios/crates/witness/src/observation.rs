@@ -4,17 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use checks::NodeEvent;
-use checks::history::kafka::StateChange;
-use checks::history::{History, KafkaState, MetadataOwner, ObservedServerState};
 use cluster::Cluster;
+use history::kafka::StateChange;
+use history::{History, KafkaState, MetadataOwner, NodeEvent, ObservedServerState};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use kraft::metadata::{MetadataDelta, MetadataImage};
-use rehearsal::runner::{self, RunObserver};
-use reports::run::{Run, Verdict};
+use report::run::{Run, Verdict};
+use runner::RunObserver;
 use scenario::action::ActionKind;
 use scenario::admin::AdminToolCommand;
 use scenario::plan::Plan;
@@ -378,7 +377,7 @@ impl Observer {
     }
 
     pub fn finish(mut self, run: &Run) -> Observation {
-        let step = |step: &reports::run::ExecutedStep| ObservedStep {
+        let step = |step: &report::run::ExecutedStep| ObservedStep {
             at: step.at / 1_000,
             id: step.id.clone(),
             action: step.action.clone(),
@@ -409,7 +408,7 @@ impl Observer {
         }
     }
 
-    fn books(&self, client: &reports::run::ClientSummary, run: &Run) -> ClientBooks {
+    fn books(&self, client: &report::run::ClientSummary, run: &Run) -> ClientBooks {
         let name = &client.operation;
         let outages = run.outages.iter().filter(|outage| outage.operation == *name);
         let interruptions = outages.map(|outage| Interruption {

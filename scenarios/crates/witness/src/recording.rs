@@ -1,6 +1,6 @@
 //! A run of real Kafka, with what it takes to repeat it. A file has one recording on each line.
 
-use reports::run::Verdict;
+use report::run::Verdict;
 use scenario::action::ActionKind;
 use scenario::plan::{Plan, Step};
 use serde::{Deserialize, Serialize};

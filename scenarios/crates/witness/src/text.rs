@@ -1,9 +1,9 @@
 //! A real run and its simulations side by side, for a terminal.
 
-use checks::{ALL_CHECKS, CHECKS_OF_REAL_RUNS};
-use reports::run::Verdict;
-use reports::style::{Paint, Style, first_names, group_digits, pluralize};
-use reports::table::table;
+use invariants::{ALL_CHECKS, CHECKS_OF_REAL_RUNS};
+use render::table::table;
+use report::run::Verdict;
+use report::style::{Paint, Style, first_names, group_digits, pluralize};
 
 use crate::comparison::{
     Agreement, ComparedTime, Comparison, Difference, Match, Measure, Span, compare, step_key,

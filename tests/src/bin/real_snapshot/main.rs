@@ -12,7 +12,7 @@ use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 use cluster::Cluster;
-use cluster::import::{Source, import_sources};
+use import::{Source, import_sources};
 use launcher::{Distribution, EventKind, LaunchOptions, RealCluster, Sandbox, SecureListener};
 
 const TOPICS: &[&str] = &["org.apache.kafka.tools.TopicCommand", "kafka.admin.TopicCommand"];

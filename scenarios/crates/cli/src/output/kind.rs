@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use reports::survey::gate::Weakness;
+use what_if::matrix::gate::Weakness;
 use witness::recording::Recording;
 
 /// SQLite's `application_id` of a sweep database.

@@ -10,7 +10,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use rehearsal::ScenarioError;
+use scenario::ScenarioError;
 
 use crate::terminal;
 use files::Access;

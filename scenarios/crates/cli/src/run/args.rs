@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
-use rehearsal::testing::parse_seeds;
+use scenario::parse_seeds;
 
 use crate::ci_reports::CiReportArgs;
 use crate::library;

@@ -15,7 +15,7 @@ use std::time::Duration;
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use machine::SortedMap;
-use rehearsal::ScenarioError;
+use scenario::ScenarioError;
 use scenario::cluster_section::ServerSource;
 
 pub use args::RunArgs;

@@ -5,14 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use rehearsal::ScenarioError;
-use reports::html;
-use reports::platforms::PlatformTable;
-use reports::run::{Run, Verdict};
-use reports::style::{Paint, Style};
-use reports::summary::Tally;
-use reports::sweep::{SweepSummary, SweptRun};
-use reports::text;
+use render::platforms::PlatformTable;
+use render::summary::Tally;
+use render::sweep::{SweepSummary, SweptRun};
+use render::{html, text};
+use report::run::{Run, Verdict};
+use report::style::{Paint, Style};
+use scenario::ScenarioError;
 
 use super::worker::{FinishedRun, Jobs, RunFiles, SkippedPlatform};
 use crate::diagnostics;

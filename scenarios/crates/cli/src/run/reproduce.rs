@@ -3,8 +3,8 @@
 
 use cluster::Cluster;
 use launcher::KafkaVersion;
-use rehearsal::Platform;
 use scenario::plan::Plan;
+use scenario::platform::Platform;
 use witness::playable;
 
 use super::args::RunArgs;

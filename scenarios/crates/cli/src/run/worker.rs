@@ -7,11 +7,11 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
+use explore::diagnosis;
 use machine::Instant;
-use rehearsal::runner::{self, RunObserver};
-use rehearsal::{add_cluster_errors, diagnosis, record};
-use reports::run::{Expectation, Run, Statistics};
-use scenario::plan;
+use report::run::{Expectation, Run, Statistics};
+use runner::{RunObserver, add_cluster_errors};
+use scenario::{plan, record};
 
 use super::args::RunArgs;
 use super::reproduce;
@@ -45,7 +45,7 @@ pub struct RunFiles {
 /// A platform on which a scenario makes no sense.
 pub struct SkippedPlatform {
     pub scenario: String,
-    pub platform: rehearsal::Platform,
+    pub platform: scenario::platform::Platform,
     pub reason: String,
 }
 
@@ -148,7 +148,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     run.platform = loaded.platform.map(|platform| platform.to_string());
     let target = args.target.on(loaded.platform);
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
-    if run.verdict == rehearsal::Verdict::Fail {
+    if run.verdict == report::run::Verdict::Fail {
         run.confirm = reproduce::confirm_command(&loaded.path, &plan, cluster, args.chaos, &target);
     }
     let sometimes_marks = if plan.is_moved { Vec::new() } else { plan.expectations.sometimes };

@@ -19,8 +19,8 @@ use async_nats::jetstream::stream::{Config, RetentionPolicy, Stream};
 use async_nats::jetstream::{self, AckKind, Context};
 use futures_util::StreamExt;
 use indicatif::ProgressBar;
-use rehearsal::ScenarioError;
-use reports::sweep::SweptRun;
+use render::sweep::SweptRun;
+use scenario::ScenarioError;
 use tokio::task::JoinSet;
 
 use super::jobs::Sweep;

@@ -6,9 +6,10 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use rehearsal::{Run, ScenarioError};
-use reports::compare;
-use reports::sweep::SweptRun;
+use render::compare;
+use render::sweep::SweptRun;
+use report::run::Run;
+use scenario::ScenarioError;
 
 use super::SweepArgs;
 use crate::load::{LoadedScenario, TargetArgs};

@@ -13,9 +13,9 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use indicatif::{ProgressBar, ProgressStyle};
-use rehearsal::testing::parse_seeds;
-use rehearsal::{ScenarioError, Verdict, what_if};
-use reports::sweep::SweepSummary;
+use render::sweep::SweepSummary;
+use report::run::Verdict;
+use scenario::{ScenarioError, parse_seeds};
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
@@ -53,7 +53,7 @@ pub struct SweepArgs {
     /// Move the cluster to these platforms: kafka-3.9-zookeeper,kafka-4.1-kraft [default: its own,
     /// or else the newest with KRaft]
     #[arg(long = "platform", value_name = "NAME", value_delimiter = ',')]
-    platforms: Vec<rehearsal::Platform>,
+    platforms: Vec<scenario::platform::Platform>,
     /// The seeds [default: 1..1000, or as many as fit into the time limit]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     seeds: Option<RangeInclusive<u64>>,

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use reports::run::Verdict;
-use reports::sweep::SweptRun;
+use render::sweep::SweptRun;
+use report::run::Verdict;
 use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, Result, Row, params};
 

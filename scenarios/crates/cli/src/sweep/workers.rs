@@ -8,8 +8,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
-use rehearsal::ScenarioError;
-use reports::sweep::SweptRun;
+use render::sweep::SweptRun;
+use scenario::ScenarioError;
 
 use super::jobs::Sweep;
 use crate::run::on_interrupt;

@@ -1,6 +1,6 @@
 //! Why `up` does not start.
 
-use rehearsal::ScenarioError;
+use scenario::ScenarioError;
 
 pub struct UpError {
     pub message: String,

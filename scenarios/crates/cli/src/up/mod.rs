@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
-use rehearsal::Platform;
+use scenario::platform::Platform;
 use serde_json::json;
 
 use crate::diagnostics;

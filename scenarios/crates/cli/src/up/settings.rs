@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 use broker::config::{broker_keys_of, has_broker_key, is_broker_key};
 use clap::{Args, ValueHint};
-use cluster::import::ImportOptions;
 use cluster::{Broker, Cluster};
+use import::ImportOptions;
 use kafka_wire::release::KafkaRelease;
 use machine::{SortedMap, SortedSet};
-use rehearsal::Platform;
+use scenario::platform::Platform;
 
 use super::error::UpError;
 use super::ready::NewTopic;

@@ -8,13 +8,12 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueHint};
 use cluster::secrets::mask_text;
 use machine::Duration;
-use rehearsal::ScenarioError;
-use rehearsal::runner::RunObserver;
-use rehearsal::testing::parse_seeds;
-use rehearsal::what_if::{self, FailureMode, Question, SourceCluster, TopicSpec};
-use reports::html;
-use reports::run::Verdict;
+use render::html;
+use report::run::Verdict;
+use runner::RunObserver;
 use scenario::client::Acks;
+use scenario::{ScenarioError, parse_seeds};
+use what_if::{FailureMode, Question, SourceCluster, TopicSpec};
 
 use crate::diagnostics::exit_of;
 use crate::load::{ImportArgs, quote};

@@ -7,12 +7,12 @@ use std::time::Instant;
 use clap::{Args, ValueHint};
 use indicatif::ProgressBar;
 use machine::Duration;
-use rehearsal::ScenarioError;
-use rehearsal::what_if::{self, FailureMode, Question, SourceCluster, SurveyOptions, Surveyor};
-use reports::run::Verdict;
-use reports::survey::Survey;
-use reports::survey::gate::{Gate, Weakness};
+use report::run::Verdict;
+use scenario::ScenarioError;
 use scenario::client::Acks;
+use what_if::matrix::Survey;
+use what_if::matrix::gate::{Gate, Weakness};
+use what_if::{FailureMode, Question, SourceCluster, SurveyOptions, Surveyor};
 
 use super::{WhatIfArgs, outputs, read_source};
 use crate::output::{Destination, Kind};

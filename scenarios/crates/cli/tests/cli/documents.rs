@@ -170,8 +170,9 @@ fn scenarios_hold() {
 
 #[test]
 fn rust_is_quoted_from_tests() {
-    let read =
-        |file| fs::read_to_string(root().join("scenarios/crates/run/tests/testing").join(file));
+    let read = |file| {
+        fs::read_to_string(root().join("scenarios/crates/rehearsal/tests/testing").join(file))
+    };
     let tests = ["documented.rs", "files.rs"].map(|file| read(file).expect("it is there"));
     for block in blocks("rust") {
         assert!(tests.iter().any(|test| test.contains(&block)), "no test has this:\n{block}");

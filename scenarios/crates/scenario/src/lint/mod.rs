@@ -12,7 +12,7 @@ mod selector_bounds;
 
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
-use reports::not_simulated::NotSimulated;
+use report::not_simulated::NotSimulated;
 
 use crate::ScenarioFile;
 use crate::file_context::FileContext;

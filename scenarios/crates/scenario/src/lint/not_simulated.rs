@@ -2,7 +2,7 @@
 //! about failures, such as those of TLS, are only remarks in the complete report.
 
 use machine::SortedMap;
-use reports::not_simulated::NotSimulated;
+use report::not_simulated::NotSimulated;
 
 use super::LintContext;
 use crate::action::{ActionKind, DiskAction};

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use cluster::import::{Source, import_sources};
+use import::{Source, import_sources};
 use proptest::prelude::*;
 use scenario::plan::make_plan;
 use scenario::{Diagnostic, format_source, parse, render};

@@ -22,9 +22,8 @@ use std::time::{Duration, Instant};
 use broker::event::BrokerEvent;
 use broker::migration_event::MigrationEvent;
 use broker::zk::zookeeper_shell::{ShellCommand, ZooKeeperShell};
-use checks::history::History;
-use checks::{NodeEvent, RealEvent};
 use cluster::Cluster;
+use history::{History, NodeEvent, RealEvent};
 use kafka_client::cluster_contents::ClusterContents;
 use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
 use kafka_client::{AdminConfig, ClientKind, Command};
@@ -33,9 +32,9 @@ use launcher::{
     ClusterEvent, Distribution, EventKind, LaunchError, LaunchOptions, LinkState, RealCluster,
     Sandbox, TOOLS,
 };
-use rehearsal::runner::RunObserver;
-use rehearsal::runner::real_run::RealRun;
-use reports::run::{Run, Verdict};
+use report::run::{Run, Verdict};
+use runner::RunObserver;
+use runner::real_run::RealRun;
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 use world::{Fault, HostId, NodeId};

@@ -7,9 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use checks::RealEvent;
-use checks::history::KafkaState;
 use cluster::Cluster;
+use history::{KafkaState, RealEvent};
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use kafka_wire::quorum::METADATA_TOPIC;
 use kafka_wire::topic_names;

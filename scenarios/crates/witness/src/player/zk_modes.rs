@@ -7,7 +7,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use checks::ZkServerMode;
+use history::ZkServerMode;
 use zookeeper::id::Epoch;
 
 const INTERVAL: Duration = Duration::from_millis(200);

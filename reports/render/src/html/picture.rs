@@ -1,0 +1,103 @@
+//! Draws the lanes of the timeline as SVG, for readers without JavaScript and for documents.
+
+use report::style::format_length;
+
+use super::escape;
+use super::lanes::{Bar, Lane};
+
+const WIDTH: f64 = 1000.0;
+/// The smallest and the largest width of the column with names.
+const NAMES: (f64, f64) = (130.0, 280.0);
+const LANE: f64 = 24.0;
+const PARTITION_LANE: f64 = 53.0;
+const GROUP_GAP: f64 = 12.0;
+const BAR: f64 = 16.0;
+/// As many as `style.css` has.
+const BROKER_COLOURS: usize = 12;
+/// The approximate width of a letter.
+const LETTER: f64 = 6.2;
+/// The pattern of expected interruptions.
+const HATCH: &str = "<defs><pattern id=\"hatch\" width=\"5\" height=\"5\" \
+                     patternUnits=\"userSpaceOnUse\" patternTransform=\"rotate(45)\"><rect \
+                     width=\"1.5\" height=\"5\"/></pattern></defs>";
+
+pub fn svg(lanes: &[Lane], end: u64) -> String {
+    let lanes: Vec<_> = lanes.iter().filter(|lane| !lane.is_folded).collect();
+    let longest = lanes.iter().map(|lane| lane.name.chars().count()).max().unwrap_or(0);
+    let names = (longest as f64 * LETTER + 16.0).clamp(NAMES.0, NAMES.1);
+    let scale = |at: u64| names + (WIDTH - names) * at as f64 / end.max(1) as f64;
+    let mut y = 0.0;
+    let mut group = "";
+    let mut content = String::new();
+    for lane in lanes {
+        let is_first = lane.group != group;
+        y += if is_first && !group.is_empty() { GROUP_GAP } else { 0.0 };
+        group = lane.group;
+        let height = if lane.minimum.is_some() { PARTITION_LANE } else { LANE };
+        let name = if lane.name.is_empty() && is_first { lane.group } else { &lane.name };
+        let middle = y + height / 2.0 + 4.0;
+        content.push_str(&format!(
+            "<text class=\"name\" x=\"0\" y=\"{middle:.0}\">{}</text>",
+            escape(name)
+        ));
+        let ends = lane.bars.iter().skip(1).map(|next| scale(next.from)).chain([WIDTH]);
+        for (bar, end) in lane.bars.iter().zip(ends) {
+            content.push_str(&draw(bar, y, height, end, &scale));
+        }
+        if let Some(minimum) = lane.minimum {
+            let level = y + height - 4.0 - (height - 8.0) * minimum;
+            content.push_str(&format!(
+                "<line class=\"minimum\" x1=\"{names}\" x2=\"{WIDTH}\" y1=\"{level:.1}\" \
+                 y2=\"{level:.1}\"/>"
+            ));
+        }
+        y += height;
+    }
+    for tick in 0..=6 {
+        let at = end * tick / 6;
+        let anchor = if tick == 6 { "end" } else { "start" };
+        content.push_str(&format!(
+            "<text class=\"tick\" x=\"{:.0}\" y=\"{:.0}\" text-anchor=\"{anchor}\">{}</text>",
+            scale(at),
+            y + 20.0,
+            format_length(at)
+        ));
+    }
+    let height = y + 26.0;
+    format!(
+        "<svg class=\"lanes\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"Timeline of \
+         the run\">{HATCH}{content}</svg>"
+    )
+}
+
+/// Draws a bar with its text inside. What has no length has it beside, if it ends before `end`.
+fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> String {
+    let x = scale(bar.from);
+    let width = (scale(bar.to) - scale(bar.from)).max(2.0);
+    let full = if bar.height.is_some() { lane - 8.0 } else { BAR };
+    let height = full * bar.height.unwrap_or(1.0);
+    let (top, height) = match bar.look {
+        "session" => (y + lane - 4.0, 2.0),
+        _ => (y + (lane - full) / 2.0 + full - height, height),
+    };
+    let broker =
+        bar.broker.map(|index| format!(" broker-{}", index % BROKER_COLOURS)).unwrap_or_default();
+    let shape = format!(
+        "<rect class=\"{}{broker}\" x=\"{x:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" \
+         height=\"{height:.1}\"/>",
+        bar.look
+    );
+    let needed = bar.label().chars().count() as f64 * LETTER + 8.0;
+    let (class, x) = match bar.look {
+        "session" => return shape,
+        look if needed <= width => (format!("{look}-text"), x + 5.0),
+        "fault" | "repair" | "command" | "failure" if x + width + needed <= end => {
+            ("beside".to_owned(), x + width + 4.0)
+        }
+        _ => return shape,
+    };
+    let middle = if bar.height.is_some() { lane - 7.0 } else { lane / 2.0 + 4.0 };
+    let text = escape(&bar.label());
+    let y = y + middle;
+    format!("{shape}<text class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\">{text}</text>")
+}

@@ -1,0 +1,13 @@
+//! Formats a [`report::run::Run`] as terminal text, Markdown, JUnit XML or HTML. [`text`] formats a
+//! single run; [`summary`] and [`sweep`] format many.
+
+pub mod compare;
+pub mod explain;
+pub mod headline;
+pub mod html;
+pub mod platforms;
+pub mod search;
+pub mod summary;
+pub mod sweep;
+pub mod table;
+pub mod text;

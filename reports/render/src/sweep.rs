@@ -1,0 +1,420 @@
+//! The result of many runs with random faults: failures grouped by what happened, not by seed, and
+//! what the number of runs says about the runs that were not made.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use report::known::{KnownBehaviourInfo, UNEXPLAINED};
+use report::run::{Run, Verdict};
+use report::style::{Paint, Style, escape_control_chars, group_digits, pluralize};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+/// What is kept of a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SweptRun {
+    pub scenario: String,
+    pub seed: u64,
+    pub verdict: Verdict,
+    pub fingerprint: String,
+    /// The check of the main violation that fails the run, and what it observed.
+    pub failure: Option<(String, String)>,
+    /// The name of the known behaviour behind that failure.
+    pub known_failure: Option<String>,
+    /// The command with which to report the run, if it has an unexplained violation.
+    pub report_command: Option<String>,
+    /// All known behaviours of the run, accepted or not.
+    pub known: Vec<KnownBehaviourInfo>,
+    /// What runs with the same kind of failure have in common.
+    pub story: String,
+    /// The coverage marks that were reached.
+    pub marks: Vec<String>,
+    pub events: u64,
+    pub simulated_seconds: f64,
+    pub cpu_seconds: f64,
+    pub reproduce: String,
+}
+
+impl From<&Run> for SweptRun {
+    fn from(run: &Run) -> Self {
+        let first = if run.violations.is_empty() { None } else { run.main_violation() };
+        let undecided = || run.inconclusive_reasons.first().map(|why| (String::new(), why.clone()));
+        let failure = first.map(|one| (one.check.clone(), one.message.clone())).or_else(undecided);
+        let known_failure = first.and_then(|one| one.kind.known()).map(|known| known.name.clone());
+        let story = failure.iter().map(|(check, message)| format!("{check} {}", shape(message)));
+        Self {
+            scenario: run.title(),
+            seed: run.seed,
+            verdict: run.verdict,
+            fingerprint: run.fingerprint.clone(),
+            story: known_failure.clone().unwrap_or_else(|| story.collect()),
+            failure,
+            known_failure,
+            report_command: run.report_command().map(str::to_owned),
+            known: run.known_behaviours().into_iter().cloned().collect(),
+            marks: run.marks.clone(),
+            events: run.statistics.events,
+            simulated_seconds: run.statistics.simulated_seconds,
+            cpu_seconds: run.statistics.cpu_seconds,
+            reproduce: run.reproduce.clone(),
+        }
+    }
+}
+
+/// A message without its names, numbers and times, and only its first reason.
+pub fn shape(message: &str) -> String {
+    let first = message.split("; ").next().unwrap_or_default();
+    let is_general = |word: &&str| !word.contains(|letter: char| letter.is_ascii_digit());
+    first.split_whitespace().filter(is_general).collect::<Vec<_>>().join(" ")
+}
+
+/// All runs of a sweep.
+#[derive(Clone, Debug, Default)]
+pub struct SweepSummary {
+    runs: u64,
+    failures: BTreeMap<String, RunGroup>,
+    known: KnownGroups,
+    passed_with_known: u64,
+    marks: BTreeMap<String, u64>,
+    simulated_seconds: f64,
+    cpu_seconds: f64,
+}
+
+/// Runs that have a failure or a known behaviour in common.
+#[derive(Clone, Debug)]
+struct RunGroup {
+    /// The run with the fewest events: the easiest to read.
+    simplest: SweptRun,
+    seeds: BTreeSet<u64>,
+    /// One seed may be run on several scenarios or platforms.
+    runs: u64,
+}
+
+/// The runs that have shown each known behaviour, by its name.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct KnownGroups(BTreeMap<String, (KnownBehaviourInfo, RunGroup)>);
+
+impl KnownGroups {
+    pub(crate) fn add(&mut self, run: &SweptRun) {
+        for behaviour in &run.known {
+            let entry = self.0.entry(behaviour.name.clone());
+            entry.or_insert_with(|| (behaviour.clone(), RunGroup::new(run))).1.add(run);
+        }
+    }
+
+    /// The most frequent first.
+    fn sorted(&self) -> Vec<&(KnownBehaviourInfo, RunGroup)> {
+        let mut groups: Vec<_> = self.0.values().collect();
+        groups.sort_by_key(|(_, group)| std::cmp::Reverse(group.runs));
+        groups
+    }
+
+    pub(crate) fn render(&self, style: &Style) -> String {
+        let mut text = String::new();
+        for (behaviour, group) in self.sorted() {
+            let heading = format!("Known behaviour: {}  {}", behaviour.name, group.runs_text());
+            text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, &heading)));
+            text.push_str(&behaviour.render("  ", style));
+            text.push_str(&format!("  seeds     {}\n", group.seeds_text()));
+            text.push_str(&format!("  {}\n", style.paint(Paint::Dim, &group.simplest.reproduce)));
+        }
+        text
+    }
+}
+
+impl SweepSummary {
+    pub fn add(&mut self, run: &SweptRun) {
+        self.runs += 1;
+        self.simulated_seconds += run.simulated_seconds;
+        self.cpu_seconds += run.cpu_seconds;
+        for mark in &run.marks {
+            *self.marks.entry(mark.clone()).or_default() += 1;
+        }
+        self.known.add(run);
+        if run.verdict != Verdict::Pass {
+            self.failures.entry(run.story.clone()).or_insert_with(|| RunGroup::new(run)).add(run);
+        } else if !run.known.is_empty() {
+            self.passed_with_known += 1;
+        }
+    }
+
+    /// Adds a mark that a scenario expects with `sometimes`, and that no run has reached.
+    pub fn add_unreached_mark(&mut self, message: String) {
+        let simplest = SweptRun {
+            scenario: "all runs".to_owned(),
+            seed: 0,
+            verdict: Verdict::Inconclusive,
+            fingerprint: String::new(),
+            story: message.clone(),
+            failure: Some(("sometimes".to_owned(), message.clone())),
+            known_failure: None,
+            report_command: None,
+            known: Vec::new(),
+            marks: Vec::new(),
+            events: 0,
+            simulated_seconds: 0.0,
+            cpu_seconds: 0.0,
+            reproduce: String::new(),
+        };
+        self.failures.insert(message, RunGroup::new(&simplest));
+    }
+
+    pub fn runs(&self) -> u64 {
+        self.runs
+    }
+
+    pub fn failed_runs(&self) -> u64 {
+        self.failures.values().map(|group| group.runs).sum()
+    }
+
+    pub fn verdict(&self) -> Verdict {
+        let worst = self.failures.values().map(|group| group.simplest.verdict).max();
+        worst.unwrap_or(Verdict::Pass)
+    }
+
+    /// The groups, the most frequent first.
+    fn groups(&self) -> Vec<&RunGroup> {
+        let mut groups: Vec<_> = self.failures.values().collect();
+        groups.sort_by_key(|group| (std::cmp::Reverse(group.runs), group.simplest.seed));
+        groups
+    }
+
+    /// What the runs say about all others: for example, that under 0.1 % of them fail.
+    pub fn bound(&self) -> String {
+        let runs = self.runs;
+        let failed = self.failed_runs();
+        if runs == 0 {
+            return "no runs".to_owned();
+        }
+        let counts =
+            format!("{} of {} failed", group_digits(failed), pluralize(runs, "run", "runs"));
+        if failed > 0 {
+            return format!("{counts}: {}", percent(failed as f64 / runs as f64));
+        }
+        // With this rate, as many passing runs in a row would happen in 5 % of the cases.
+        let rate = 1.0 - 0.05_f64.powf(1.0 / runs as f64);
+        format!("{counts}: under {} per run, at 95 % confidence", percent(rate))
+    }
+
+    /// How many runs have passed although they show known behaviours, if any.
+    fn accepted_text(&self) -> Option<String> {
+        let runs = pluralize(self.passed_with_known, "run has", "runs have");
+        (self.passed_with_known > 0).then(|| {
+            format!("{runs} passed with a known behaviour. `--deny known` makes such runs fail.")
+        })
+    }
+
+    /// The answer, for a terminal.
+    pub fn render(&self, style: &Style) -> String {
+        let verdict = match self.verdict() {
+            Verdict::Pass => style.paint(Paint::Success, "PASS"),
+            Verdict::Inconclusive => style.paint(Paint::Warning, "INCONCLUSIVE"),
+            Verdict::Fail => style.paint(Paint::Failure, "FAIL"),
+        };
+        let mut text = format!("{verdict}  {}\n", self.bound());
+        text.extend(self.accepted_text().map(|accepted| style.wrap_after("", &accepted)));
+        for group in self.groups() {
+            let run = &group.simplest;
+            let (check, message) = group.failure();
+            let heading = format!("{check}  {}", group.runs_text());
+            text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, &heading)));
+            text.push_str(&style.wrap_after("  ", &escape_control_chars(&message)));
+            text.push_str(&format!("  seeds {}\n", group.seeds_text()));
+            text.push_str(&format!("  {}\n", style.paint(Paint::Dim, &run.reproduce)));
+            if let Some(command) = &run.report_command {
+                text.push_str(&format!("{}    {command}\n", style.wrap_after("  ", UNEXPLAINED)));
+            }
+        }
+        text.push_str(&self.known.render(style));
+        let hours = self.simulated_seconds / 3600.0;
+        let cpu = self.cpu_seconds;
+        text.push_str(&format!("\n{hours:.1} simulated hours in {cpu:.0} s of CPU time\n"));
+        text
+    }
+
+    /// The answer for programs, on one line.
+    pub fn to_json(&self) -> String {
+        let failure = |group: &&RunGroup| {
+            let run = &group.simplest;
+            let (check, message) = run.failure.clone().unwrap_or_default();
+            json!({
+                "check": check,
+                "message": message,
+                "known_behaviour": run.known_failure,
+                "runs": group.runs,
+                "seeds": group.seeds,
+                "reproduce": run.reproduce,
+                "shrink": run.report_command,
+            })
+        };
+        let known = |(behaviour, group): &&(KnownBehaviourInfo, RunGroup)| {
+            json!({
+                "behaviour": behaviour,
+                "runs": group.runs,
+                "seeds": group.seeds,
+                "reproduce": group.simplest.reproduce,
+            })
+        };
+        let summary = json!({
+            "verdict": self.verdict(),
+            "runs": self.runs,
+            "failed_runs": self.failed_runs(),
+            "failures": self.groups().iter().map(failure).collect::<Vec<_>>(),
+            "known_behaviours": self.known.sorted().iter().map(known).collect::<Vec<_>>(),
+            "simulated_seconds": self.simulated_seconds,
+            "cpu_seconds": self.cpu_seconds,
+        });
+        summary.to_string()
+    }
+
+    /// The answer in Markdown, for pull requests and job summaries.
+    pub fn markdown(&self) -> String {
+        let mut text = format!("### rehearsal: {}\n\n", self.bound());
+        if !self.failures.is_empty() {
+            text.push_str("| check | runs | what happened | repeat it |\n|---|---|---|---|\n");
+            for group in self.groups() {
+                let (check, message) = group.failure();
+                let message = escape_control_chars(&message).replace('|', "\\|");
+                let runs = group.runs;
+                let command = &group.simplest.reproduce;
+                text.push_str(&format!("| {check} | {runs} | {message} | `{command}` |\n"));
+            }
+            text.push('\n');
+        }
+        for group in self.groups() {
+            if let Some(command) = &group.simplest.report_command {
+                let (check, _) = group.failure();
+                text.push_str(&format!("**{check}**: {UNEXPLAINED} `{command}`\n\n"));
+            }
+        }
+        text.extend(self.accepted_text().map(|accepted| format!("{accepted}\n\n")));
+        for (behaviour, group) in self.known.sorted() {
+            let name = &behaviour.name;
+            let runs = group.runs_text();
+            let about = behaviour.paragraph();
+            let command = &group.simplest.reproduce;
+            text.push_str(&format!("- Known behaviour **{name}**, {runs}: {about} `{command}`\n"));
+        }
+        text
+    }
+
+    /// One line for each kind of failure, as GitHub shows them beside a change.
+    pub fn github_annotations(&self) -> String {
+        let annotation = |group: &&RunGroup| {
+            let (check, message) = group.failure();
+            let text = format!("{message}\n{}", group.simplest.reproduce);
+            let text = text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
+            format!("::error title=rehearsal {check}::{text}\n")
+        };
+        self.groups().iter().map(annotation).collect()
+    }
+
+    /// A JUnit report: a test case for each kind of failure, a skipped one for each known behaviour
+    /// that has failed no run, and one for all runs that passed.
+    pub fn junit(&self) -> String {
+        let passed = self.runs - self.failed_runs();
+        let mut accepted = self.known.sorted();
+        accepted.retain(|(behaviour, _)| !self.failures.contains_key(&behaviour.name));
+        let skipped = accepted.len();
+        let tests = self.failures.len() + skipped + usize::from(passed > 0);
+        let failures = self.failures.len();
+        let time = self.cpu_seconds;
+        let mut text = format!(
+            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite \
+             name=\"rehearsal\" tests=\"{tests}\" failures=\"{failures}\" \
+             skipped=\"{skipped}\" time=\"{time:.3}\">\n"
+        );
+        for group in self.groups() {
+            let (check, message) = group.simplest.failure.clone().unwrap_or_default();
+            let scenario = escape_xml(&group.simplest.scenario);
+            let story = escape_xml(&group.simplest.story);
+            let check = escape_xml(&check);
+            let message = escape_xml(&message);
+            let mut details = vec![format!("seeds {}", group.seeds_text())];
+            details.push(group.simplest.reproduce.clone());
+            let known = self.known.0.get(&group.simplest.story);
+            details.extend(known.map(|(behaviour, _)| behaviour.paragraph()));
+            let report = group.simplest.report_command.as_ref();
+            details.extend(report.map(|command| format!("{UNEXPLAINED} {command}")));
+            let details: Vec<_> = details.iter().map(|line| escape_xml(line)).collect();
+            let details = details.join("\n");
+            text.push_str(&format!(
+                "    <testcase classname=\"{scenario}\" name=\"{story}\">\n      <failure \
+                 type=\"{check}\" message=\"{message}\">{details}</failure>\n    \
+                 </testcase>\n"
+            ));
+        }
+        for (behaviour, group) in accepted {
+            let name = escape_xml(&behaviour.name);
+            let about = escape_xml(&behaviour.paragraph());
+            let seeds = group.seeds_text();
+            let command = escape_xml(&group.simplest.reproduce);
+            text.push_str(&format!(
+                "    <testcase classname=\"known behaviour\" name=\"{name}\">\n      <skipped \
+                 message=\"{about}\">seeds {seeds}\n{command}</skipped>\n    </testcase>\n"
+            ));
+        }
+        if passed > 0 {
+            let name = format!("{} without a failure", pluralize(passed, "run", "runs"));
+            text.push_str(&format!("    <testcase classname=\"rehearsal\" name=\"{name}\"/>\n"));
+        }
+        text + "  </testsuite>\n</testsuites>\n"
+    }
+}
+
+impl RunGroup {
+    /// An empty group, for runs like this one.
+    fn new(run: &SweptRun) -> Self {
+        Self { simplest: run.clone(), seeds: BTreeSet::new(), runs: 0 }
+    }
+
+    fn add(&mut self, run: &SweptRun) {
+        self.runs += 1;
+        self.seeds.insert(run.seed);
+        if (run.events, run.seed) < (self.simplest.events, self.simplest.seed) {
+            self.simplest = run.clone();
+        }
+    }
+
+    /// The check, with the known behaviour that has made it fail, and what it observed.
+    fn failure(&self) -> (String, String) {
+        let (check, message) = self.simplest.failure.clone().unwrap_or_default();
+        match &self.simplest.known_failure {
+            Some(name) => (format!("{check} (known: {name})"), message),
+            None => (check, message),
+        }
+    }
+
+    fn runs_text(&self) -> String {
+        pluralize(self.runs, "run", "runs")
+    }
+
+    fn seeds_text(&self) -> String {
+        const SHOWN_MAX: usize = 8;
+        let shown: Vec<_> = self.seeds.iter().take(SHOWN_MAX).map(u64::to_string).collect();
+        let more = if self.seeds.len() > SHOWN_MAX { ", …" } else { "" };
+        format!("{}{more}", shown.join(", "))
+    }
+}
+
+/// Rounded up to one significant digit below 10 %.
+fn percent(rate: f64) -> String {
+    let percent = rate * 100.0;
+    if percent >= 10.0 {
+        return format!("{percent:.0} %");
+    }
+    let digits = (-percent.max(1e-9).log10().floor()).max(0.0);
+    let scale = 10_f64.powf(digits);
+    let decimals = digits as usize;
+    format!("{:.decimals$} %", (percent * scale).ceil() / scale)
+}
+
+fn escape_xml(text: &str) -> String {
+    let escape = |letter: char| match letter {
+        '&' => "&amp;".to_owned(),
+        '<' => "&lt;".to_owned(),
+        '>' => "&gt;".to_owned(),
+        '"' => "&quot;".to_owned(),
+        letter => letter.to_string(),
+    };
+    escape_control_chars(text).chars().map(escape).collect()
+}

@@ -1,0 +1,361 @@
+//! Reports about hand-written runs, as text and as JSON.
+
+use insta::assert_snapshot;
+use render::summary::Tally;
+use render::text;
+use report::known::ViolationKind;
+use report::run::{
+    AllowedLoss, ClientSummary, ExecutedStep, Expectation, Outage, Run, Statistics, StepEffect,
+    Table, Verdict, Violation,
+};
+use report::style::Style;
+use report::timeline::{Timeline, TimelineEntry, TimelineKind};
+use serde_json::json;
+
+fn line(at: u64, kind: TimelineKind, node: &str, message: &str) -> TimelineEntry {
+    let node = node.to_owned();
+    let message = message.to_owned();
+    TimelineEntry::new(at, kind, &node, message)
+}
+
+fn expectation(condition: &str, held: Option<bool>, explanation: &str) -> Expectation {
+    Expectation {
+        condition: condition.to_owned(),
+        held,
+        after: None,
+        explanation: explanation.to_owned(),
+    }
+}
+
+/// The leader is killed, and all expectations are met.
+fn passed() -> Run {
+    let outage = |operation: &str, from, to, expected: &str| Outage {
+        operation: operation.to_owned(),
+        from,
+        to,
+        symptom: report::run::Symptom::NoAnswer,
+        work: report::run::Work::ZooKeeper,
+        topic: None,
+        topic_partitions: 0,
+        partitions: Vec::new(),
+        expected: Some(expected.to_owned()),
+    };
+    Run {
+        application: None,
+        scenario: "lose-the-leader".to_owned(),
+        seed: 7,
+        verdict: Verdict::Pass,
+        fingerprint: "00a1b2c3d4e5f607".to_owned(),
+        violations: Vec::new(),
+        accepted: Vec::new(),
+        shrink: None,
+        confirm: None,
+        inconclusive_reasons: Vec::new(),
+        not_simulated: Vec::new(),
+        metadata_loss: None,
+        platform: None,
+        differences: Vec::new(),
+        readers: Vec::new(),
+        diagnoses: Vec::new(),
+        suspensions: Vec::new(),
+        clients: vec![ClientSummary {
+            operation: "write(w1)".to_owned(),
+            offered: 1_205,
+            acknowledged: 1_200,
+            given_up: 5,
+            longest_wait: 4_522_000,
+            ..ClientSummary::default()
+        }],
+        outages: vec![
+            outage("write(w1)", 19_990_250, Some(24_512_345), "opens down..down + 2s"),
+            outage("session(r1)", 20_000_300, None, "opens down..down + 2s, never closes"),
+        ],
+        steps: vec![ExecutedStep {
+            id: "down".to_owned(),
+            at: 20_000_000,
+            action: "kill zk-3".to_owned(),
+            nodes: vec!["zk-3".to_owned()],
+            effect: StepEffect::Full,
+        }],
+        expectations: vec![
+            expectation("eventually zk.quorum", Some(true), "came true at 20.401s"),
+            expectation("sometimes session-resumed", None, "not reached by this run"),
+        ],
+        marks: vec!["connection-loss".to_owned(), "leader-elected".to_owned()],
+        timeline: Timeline::from_iter([
+            line(612_000, TimelineKind::KeyEvent, "zk-3", "leads epoch 1"),
+            line(613_000, TimelineKind::Event, "zk-1", "follows 3 in epoch 1"),
+            line(20_000_000, TimelineKind::Fault, "down", "kill zk-3"),
+            line(20_000_250, TimelineKind::Outage, "write(w1)", "is interrupted"),
+            line(20_400_100, TimelineKind::KeyEvent, "zk-2", "leads epoch 2"),
+        ]),
+        read_back: None,
+        final_state: vec![Table {
+            columns: ["server", "state"].map(str::to_owned).to_vec(),
+            rows: vec![["zk-2", "leading"].map(str::to_owned).to_vec()],
+        }],
+        topics: String::new(),
+        losses: vec![AllowedLoss {
+            topic: "orders".to_owned(),
+            allowed_by: "acks=1".to_owned(),
+            records: 84,
+        }],
+        remarks: vec!["compaction is not simulated".to_owned()],
+        statistics: Statistics {
+            simulated_seconds: 60.0,
+            events: 123_456,
+            cpu_seconds: 0.25,
+            events_per_cpu_second: 493_824.0,
+            simulated_seconds_per_cpu_second: 240.0,
+            peak_memory_bytes: 23 << 20,
+        },
+        reproduce: "rehearsal run lose-the-leader --seed 7".to_owned(),
+        story: None,
+    }
+}
+
+/// A server returns to an old epoch, and there is an unexpected interruption.
+fn failed() -> Run {
+    let mut run = passed();
+    run.verdict = Verdict::Fail;
+    run.seed = 8;
+    run.violations = vec![Violation {
+        check: "zookeeper-epoch-order".to_owned(),
+        property: "A server never goes back to an older epoch.".to_owned(),
+        at: 20_000_100,
+        message: "zk-3 had accepted epoch 2 and now has 1".to_owned(),
+        kind: ViolationKind::Scenario,
+        preceding_steps: vec!["20.000s ! down kill zk-3".to_owned()],
+    }];
+    run.outages[0].expected = None;
+    run.reproduce = "rehearsal run lose-the-leader --seed 8".to_owned();
+    run
+}
+
+fn undecided() -> Run {
+    let mut run = passed();
+    run.verdict = Verdict::Inconclusive;
+    run.seed = 9;
+    run.inconclusive_reasons = vec!["step `down` never fired".to_owned()];
+    run.outages = Vec::new();
+    run.reproduce = "rehearsal run lose-the-leader --seed 9".to_owned();
+    run
+}
+
+#[test]
+fn the_answer_fits_on_one_screen() {
+    assert_snapshot!(text::answer(&failed(), &Style { colour: false, width: 80 }), @r"
+    FAIL  lose-the-leader  seed 8
+    1 failure in 123,456 events: zookeeper-epoch-order.
+    From 20 s to the end, clients could not use ZooKeeper.
+
+    Clients were interrupted
+      operation     from       length       noticed             expected
+     ────────────────────────────────────────────────────────────────────
+      session(r1)   20.000 s   to the end   waits for answers   yes
+      write(w1)     19.990 s   4.522 s      waits for answers   NO
+
+    What clients did
+      write(w1)  1,200 acknowledged of 1,205, 5 given up without an answer, longest
+                 wait 4.522 s
+
+    Lost records
+      - orders: lost 84 acknowledged records, as acks=1 allows
+
+    What failed
+      zookeeper-epoch-order at 20.000 s
+        rule      A server never goes back to an older epoch.
+        observed  zk-3 had accepted epoch 2 and now has 1
+
+    Decisive events
+       0.612 s   zk-3  leads epoch 1
+      20.000 s ! down  kill zk-3
+      20.400 s   zk-2  leads epoch 2
+
+    FAIL  Run it again (--verbose shows every event)
+      rehearsal run lose-the-leader --seed 8
+    ");
+}
+
+#[test]
+fn the_whole_report_has_every_part() {
+    let text = text::everything(&failed(), &Style::default());
+    for part in [
+        "leading up to it\n      20.000s ! down kill zk-3",
+        "held    eventually zk.quorum: came true at 20.401s",
+        "not expected by the scenario",
+        "0.613 s   zk-1       follows 3 in epoch 1",
+        "zk-2     leading",
+        "compaction is not simulated",
+        "123,456 events, in 0.250 s of CPU time",
+        "fingerprint 00a1b2c3d4e5f607",
+        "Run it again\n  rehearsal run lose-the-leader --seed 8\n",
+    ] {
+        assert!(text.contains(part), "no `{part}` in:\n{text}");
+    }
+}
+
+#[test]
+fn text_fits_the_terminal_and_colour_adds_only_colour() {
+    for run in [passed(), failed(), undecided()] {
+        for width in [80, 100] {
+            for render in [text::answer, text::everything] {
+                let plain = render(&run, &Style { colour: false, width });
+                let painted = render(&run, &Style { colour: true, width });
+                assert_ne!(painted, plain);
+                assert_eq!(without_escapes(&painted), plain);
+                let widest = plain.lines().map(|line| line.chars().count()).max();
+                assert!(widest <= Some(width), "{widest:?} columns:\n{plain}");
+            }
+        }
+    }
+}
+
+fn without_escapes(text: &str) -> String {
+    let mut parts = text.split('\u{1b}');
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        plain.push_str(part.split_once('m').map_or("", |(_, rest)| rest));
+    }
+    plain
+}
+
+#[test]
+fn of_many_decisive_events_those_before_the_failure_are_shown() {
+    let mut run = failed();
+    let event = |n: u64| line(n * 100_000, TimelineKind::KeyEvent, "zk-1", &format!("elects {n}"));
+    run.timeline = (0..400).map(event).collect();
+    let text = text::answer(&run, &Style::default());
+    assert!(text.contains("Decisive events  375 more are not shown"), "{text}");
+    assert!(text.contains("elects 176\n") && text.contains("elects 200\n"), "{text}");
+}
+
+#[test]
+fn names_from_files_do_not_steer_the_terminal() {
+    let mut run = passed();
+    run.timeline.add(line(0, TimelineKind::Event, "zk-1", "says \u{1b}[2J\u{7}"));
+    assert!(!text::everything(&run, &Style::default()).contains(['\u{1b}', '\u{7}']));
+}
+
+#[test]
+fn one_line_has_the_first_reason() {
+    let lines =
+        [passed(), failed(), undecided()].map(|run| text::one_line(&run, &Style::default()));
+    assert_snapshot!(lines.join("\n"), @"
+    PASS  lose-the-leader  seed 7  00a1b2c3d4e5f607
+    FAIL  lose-the-leader  seed 8  00a1b2c3d4e5f607  zookeeper-epoch-order at 20.000 s: zk-3 had accepted epoch 2 and now has 1
+    INCONCLUSIVE  lose-the-leader  seed 9  00a1b2c3d4e5f607  step `down` never fired
+    ");
+}
+
+#[test]
+fn json_has_times_in_seconds() {
+    let run: serde_json::Value = serde_json::from_str(&failed().to_json()).expect("it is JSON");
+    assert_eq!(run["verdict"], "fail");
+    assert_eq!(run["violations"][0]["check"], "zookeeper-epoch-order");
+    assert_eq!(
+        run["outages"][0],
+        json!({
+            "operation": "write(w1)", "from": 19.99025, "to": 24.512345, "expected": null,
+            "work": "zookeeper", "symptom": "no-answer",
+            "topic": null, "partitions": [], "topic_partitions": 0,
+        })
+    );
+    assert_eq!(
+        run["steps"],
+        json!([{ "id": "down", "at": 20.0, "action": "kill zk-3", "nodes": ["zk-3"], "effect": { "kind": "full" } }])
+    );
+    assert_eq!(run["losses"][0]["records"], 84);
+    assert!(run.get("timeline").is_none());
+}
+
+#[test]
+fn many_runs_are_summed_up_with_failures_first() {
+    let mut tally = Tally::default();
+    let wanted = ["connection-loss".to_owned(), "session-resumed".to_owned()];
+    for run in [passed(), undecided(), failed()] {
+        tally.add(&run, &wanted);
+    }
+    assert_eq!(tally.verdict(), Verdict::Fail);
+    assert_snapshot!(tally.render(&Style::default()), @r"
+    FAIL  3 runs: 1 failed, 1 could not be judged, 1 passed; 1 mark never reached
+
+    FAIL  lose-the-leader  seed 8
+      zookeeper-epoch-order at 20.000 s: zk-3 had accepted epoch 2 and now has 1
+      rehearsal run lose-the-leader --seed 8
+
+    INCONCLUSIVE  lose-the-leader  seed 9
+      step `down` never fired
+      rehearsal run lose-the-leader --seed 9
+
+      scenario          runs   pass   fail   inconclusive   first seed   checks
+     ──────────────────────────────────────────────────────────────────────────────────────────
+      lose-the-leader   3      1      1      1              8            zookeeper-epoch-order
+
+    Clients were interrupted
+      scenario          operation     runs     shortest   median     longest      expected
+     ───────────────────────────────────────────────────────────────────────────────────────────────────
+      lose-the-leader   session(r1)   2 of 3   39.999 s   39.999 s   to the end   opens down..down +
+                                                                                  2s, never closes
+      lose-the-leader   write(w1)     1 of 3   4.522 s    4.522 s    4.522 s      not expected by the
+                                                                                  scenario
+      lose-the-leader   write(w1)     1 of 3   4.522 s    4.522 s    4.522 s      opens down..down + 2s
+
+    Marks  and how many runs reached them
+      lose-the-leader: `session-resumed` NEVER, `connection-loss` 3×
+    ");
+}
+
+#[test]
+fn runs_that_fail_the_same_checks_are_one_kind_of_failure() {
+    let mut tally = Tally::default();
+    for seed in 1..=30 {
+        let mut run = if seed % 2 == 0 { failed() } else { passed() };
+        run.seed = seed;
+        if seed == 20 {
+            run.violations
+                .iter_mut()
+                .for_each(|violation| violation.check = "committed-write-lost".to_owned());
+        }
+        tally.add(&run, &[]);
+    }
+    let style = Style::default();
+    let text = tally.render(&style);
+    let kinds: Vec<_> = text.lines().filter(|line| line.starts_with("FAIL")).collect();
+    assert_snapshot!(kinds.join("\n"), @"
+    FAIL  30 runs: 15 failed, 15 passed
+    FAIL  lose-the-leader  seed 2, and 13 more: 4, 6, 8, 10, 12, 14, 16, 18, 22, …
+    FAIL  lose-the-leader  seed 20
+    ");
+    assert_snapshot!(
+        tally.lines(&style).join("\n"),
+        @"FAIL  lose-the-leader  seeds 1..30  15 failed, 15 passed  first seed 2: zookeeper-epoch-order"
+    );
+    assert_eq!(tally.reproduce_commands(), ["rehearsal run lose-the-leader --seed 8"]);
+}
+
+#[test]
+fn a_mark_that_no_run_reaches_makes_many_runs_inconclusive() {
+    let wanted = ["session-resumed".to_owned()];
+    let mut tally = Tally::default();
+    tally.add(&passed(), &wanted);
+    assert_eq!(tally.verdict(), Verdict::Pass, "one run alone is not asked");
+    tally.add(&passed(), &wanted);
+    assert_eq!(tally.verdict(), Verdict::Inconclusive);
+    assert_eq!(
+        tally.unreached_marks(),
+        ["lose-the-leader: none of 2 runs reached the mark `session-resumed`"]
+    );
+    assert_eq!(tally.reproduce_commands(), Vec::<String>::new(), "each run alone has passed");
+}
+
+#[test]
+fn runs_that_were_interrupted_have_not_passed() {
+    let mut tally = Tally::default();
+    tally.add(&passed(), &[]);
+    tally.interrupted(1_000);
+    let text = tally.render(&Style::default());
+    assert!(text.starts_with("INTERRUPTED  1 of 1,000 runs: 1 passed\n"), "{text}");
+    tally.add(&failed(), &[]);
+    assert!(tally.render(&Style::default()).starts_with("FAIL  2 of 1,000 runs"));
+}

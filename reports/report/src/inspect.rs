@@ -1,0 +1,291 @@
+//! The report of `rehearsal check`: the state of the cluster in a simulation without failures,
+//! the problems in its files, and the origin of every setting.
+//!
+//! The data is in [`Inspection`] and can be shown as text ([`text`]) or as JSON ([`json`]).
+
+use serde::Serialize;
+
+use crate::origin::{Location, Origin};
+use crate::style::Paint;
+
+/// Field names are those of `rehearsal check --json`. New fields may be added.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Inspection {
+    /// The files that describe the cluster.
+    pub files: Vec<String>,
+    pub seed: u64,
+    /// How long the cluster was simulated, in simulated seconds.
+    pub seconds: u64,
+    /// A summary in sentences; the most important one comes first.
+    pub summary: Vec<String>,
+    pub ensembles: Vec<Ensemble>,
+    /// The nodes with KRaft's controller role.
+    pub controllers: Vec<KRaftController>,
+    /// In file order.
+    pub brokers: Vec<Broker>,
+    /// For each broker, the brokers that it reaches at their advertised addresses.
+    pub broker_routes: Vec<Route>,
+    /// What clients on the Docker host reach at the advertised addresses; empty if no port is
+    /// published.
+    pub client_routes: Vec<Route>,
+    /// The number of Kafka clusters that the brokers form, if that is random.
+    pub cluster_splits: Vec<ClusterSplit>,
+    /// Nodes whose process has exited.
+    pub exits: Vec<ExitedNode>,
+    /// Services in the files that are not simulated, with the reason.
+    pub not_deployed: Vec<String>,
+    /// The most severe first.
+    pub findings: Vec<Finding>,
+    pub settings: Vec<SettingsGroup>,
+    /// Settings in the files that have no effect.
+    pub ignored_settings: Vec<IgnoredSetting>,
+    /// Settings that are not simulated, and checks that failed during the simulation.
+    pub remarks: Vec<String>,
+}
+
+/// ZooKeeper servers that list each other, or one standalone server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Ensemble {
+    /// From 1.
+    pub number: usize,
+    pub servers: Vec<ZooKeeperServer>,
+    pub has_quorum: bool,
+    /// The Kafka clusters in its data tree: one for each chroot.
+    pub clusters: Vec<KafkaCluster>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ZooKeeperServer {
+    pub name: String,
+    pub version: String,
+    pub myid: Option<String>,
+    pub state: ServerState,
+    /// The client address (`0.0.0.0:2181`).
+    pub client_address: Option<String>,
+}
+
+/// The state of a ZooKeeper server at the end of the simulation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ServerState {
+    Leader,
+    Follower,
+    Standalone,
+    /// Looking for a leader.
+    Looking,
+    Starting,
+    Exited,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct KRaftController {
+    pub name: String,
+    pub version: String,
+    /// `node.id`
+    pub id: Option<i32>,
+    /// Whether it runs in combined mode.
+    pub is_broker: bool,
+    pub state: ControllerState,
+    pub epoch: Option<i32>,
+    /// The address of its controller listener.
+    pub address: Option<String>,
+}
+
+/// The state of a KRaft controller at the end of the simulation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ControllerState {
+    /// The active controller.
+    Leader,
+    Follower,
+    /// It follows the leader, and is not a voter.
+    Observer,
+    /// Unattached, prospective, candidate or resigned.
+    Leaderless,
+    Exited,
+}
+
+/// A Kafka cluster, as registered in ZooKeeper.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct KafkaCluster {
+    /// `/` if there is no chroot.
+    pub chroot: String,
+    pub controller: Option<i32>,
+    pub registered_brokers: Vec<RegisteredBroker>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct RegisteredBroker {
+    pub id: i32,
+    /// `None` if no running broker has this registration.
+    pub node: Option<String>,
+    /// `INTERNAL://kafka-1:29092`
+    pub endpoints: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Broker {
+    pub name: String,
+    pub version: String,
+    /// `broker.id`
+    pub id: Option<i32>,
+    /// `controller`, `serving`, `exited`, or the current step of its startup.
+    pub state: String,
+    /// The number of the ensemble that holds its session.
+    pub ensemble: Option<usize>,
+    /// The ZooKeeper server or the KRaft controller that holds its session.
+    pub session: Option<String>,
+    pub listeners: Vec<String>,
+    pub advertised_listeners: Vec<String>,
+    /// The brokers in its metadata cache, which it sends to clients.
+    pub alive_brokers: Vec<i32>,
+}
+
+/// The result of a connection to a broker's address.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Route {
+    pub from: String,
+    /// The broker that advertises the address.
+    pub to: String,
+    /// `localhost:9093`
+    pub address: String,
+    pub is_reachable: bool,
+    /// The broker that answers there, or the reason why none does.
+    pub found: String,
+}
+
+/// The number of combinations, all equally likely, in which the brokers form this number of
+/// clusters.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ClusterSplit {
+    pub clusters: usize,
+    pub cases: u64,
+    pub total_cases: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ExitedNode {
+    pub name: String,
+    /// In µs of simulated time.
+    pub at: u64,
+    pub code: i32,
+    pub reason: String,
+}
+
+/// The severity of a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// A node does not start, or the nodes do not form one cluster.
+    Error,
+    /// It works, but probably not as intended.
+    Warning,
+    /// Additional information.
+    Information,
+}
+
+impl Severity {
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Error => "error",
+            Self::Warning => "warning",
+            Self::Information => "information",
+        }
+    }
+
+    pub const fn paint(self) -> Paint {
+        match self {
+            Self::Error => Paint::Failure,
+            Self::Warning => Paint::Warning,
+            Self::Information => Paint::Dim,
+        }
+    }
+}
+
+/// A problem or remark about the files of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Finding {
+    /// The code of the rule (`Z01`), explained by `rehearsal explain`.
+    pub rule: &'static str,
+    pub severity: Severity,
+    pub location: Location,
+    /// A description of the problem, in one sentence.
+    pub message: String,
+    /// How to fix it. Empty if the message says everything; such findings take one line.
+    pub help: String,
+    /// Whether the problem shows in a simulation. Images that cannot be pulled do not, and neither
+    /// does data that is lost when containers are replaced.
+    pub is_simulated: bool,
+}
+
+/// The settings of nodes with the same software and version.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct SettingsGroup {
+    /// `Kafka 2.5`
+    pub version: String,
+    pub nodes: Vec<String>,
+    /// Settings that are set explicitly come first.
+    pub settings: Vec<Setting>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Setting {
+    pub key: String,
+    /// One value if it is the same on all nodes.
+    pub values: Vec<SettingValue>,
+    /// Whether it is set by a file or an image.
+    pub is_set: bool,
+    /// Whether all nodes use the default value and no file sets it.
+    pub is_default: bool,
+    /// Whether the setting affects the outcome of failures.
+    pub affects_failures: bool,
+    pub modelled: Modelled,
+    /// What is not simulated, or why it has no effect; empty if it is fully supported.
+    pub limitation: String,
+}
+
+/// A value and the nodes that use it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct SettingValue {
+    pub nodes: Vec<String>,
+    pub value: Option<String>,
+    /// The distinct origins of the value; empty if it is not set.
+    pub origins: Vec<Origin>,
+}
+
+/// How far the simulator models a setting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Modelled {
+    Fully,
+    Partly,
+    /// It has no effect in the simulation.
+    Not,
+    /// It also has no effect on a real cluster: the key does not exist, or a later line overrides
+    /// it.
+    Ignored,
+}
+
+/// A variable, key or field without effect. All of them are reported, so that nothing is silently
+/// ignored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct IgnoredSetting {
+    /// Empty if it concerns the whole file.
+    pub node: String,
+    pub name: String,
+    /// Empty if it is more than one word.
+    pub value: String,
+    pub location: Location,
+    pub reason: String,
+}
+
+impl Inspection {
+    pub fn has_error(&self) -> bool {
+        self.findings.iter().any(|finding| finding.severity == Severity::Error)
+    }
+}
+
+/// One JSON object on one line, without the newline.
+pub fn json(inspection: &Inspection) -> String {
+    serde_json::to_string(inspection).expect("text, numbers and lists of them are always JSON")
+}

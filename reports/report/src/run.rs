@@ -1,0 +1,452 @@
+//! The data of a report about one finished run. Times are in µs of simulated time, and in seconds
+//! in JSON.
+
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::application::ApplicationReport;
+use crate::diagnosis::{Diagnosis, Subject};
+use crate::known::{KnownBehaviourInfo, ViolationKind};
+use crate::not_simulated::NotSimulated;
+use crate::story::Story;
+use crate::style::{Style, seconds};
+use crate::timeline::Timeline;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Verdict {
+    Pass,
+    /// Nothing failed, but the run is not the one that the scenario describes, or an expectation
+    /// could not be evaluated: for example, a step never fired or had no effect.
+    Inconclusive,
+    Fail,
+}
+
+/// One finished run. Fields are never removed from the JSON format, but new ones may be added.
+#[derive(Clone, Debug, Serialize)]
+pub struct Run {
+    pub scenario: String,
+    pub seed: u64,
+    pub verdict: Verdict,
+    /// The rolling hash over all steps, as 16 hex digits. The same seed gives the same hash on
+    /// every machine.
+    pub fingerprint: String,
+    pub violations: Vec<Violation>,
+    /// Violations by known behaviours that the scenario accepts. They do not fail the run.
+    pub accepted: Vec<Violation>,
+    pub inconclusive_reasons: Vec<String>,
+    /// Where real Kafka would behave differently in this run.
+    pub not_simulated: Vec<NotSimulated>,
+    /// `kafka-4.1-kraft`, if the platform was asked for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub platform: Option<String>,
+    /// Unmet expectations that are no failures, because they are those of another platform.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<String>,
+    pub outages: Vec<Outage>,
+    pub clients: Vec<ClientSummary>,
+    pub readers: Vec<ReaderSummary>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub application: Option<Box<ApplicationReport>>,
+    /// One for each interruption and for each check that failed, if reasons were asked for.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub diagnoses: Vec<Diagnosis>,
+    /// When checks did not apply, in order.
+    pub suspensions: Vec<Suspension>,
+    pub steps: Vec<ExecutedStep>,
+    #[serde(skip)]
+    pub expectations: Vec<Expectation>,
+    /// The coverage marks that were reached, sorted.
+    #[serde(skip)]
+    pub marks: Vec<String>,
+    /// One entry per transition, ordered by time.
+    #[serde(skip)]
+    pub timeline: Timeline,
+    /// The final state of the servers and brokers.
+    #[serde(skip)]
+    pub final_state: Vec<Table>,
+    /// What a client could read back after the end: `partitions: 3, records: 1200, …`. `None` if
+    /// nothing was tried: without brokers, with guests, and after a violation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub read_back: Option<String>,
+    /// The topics at the end of the run, in the format of `kafka-topics --describe`.
+    #[serde(skip)]
+    pub topics: String,
+    pub losses: Vec<AllowedLoss>,
+    /// `None` unless the scenario allows the loss of the metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata_loss: Option<AllowedMetadataLoss>,
+    /// Additional remarks: assumptions, and settings that are not simulated.
+    #[serde(skip)]
+    pub remarks: Vec<String>,
+    pub statistics: Statistics,
+    /// The command that reproduces the run.
+    #[serde(skip)]
+    pub reproduce: String,
+    /// The command that shrinks it, if it was started from the command line.
+    #[serde(skip)]
+    pub shrink: Option<String>,
+    /// The command that plays it on real Kafka, if it has failed and real Kafka can play it.
+    #[serde(skip)]
+    pub confirm: Option<String>,
+    /// What the HTML report shows, if it was recorded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub story: Option<Box<Story>>,
+}
+
+/// A check or an expectation that failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Violation {
+    /// The check's id (`committed-write-lost`, `outage`, `expect`).
+    pub check: String,
+    /// The rule that was broken, in one sentence.
+    #[serde(rename = "rule")]
+    pub property: String,
+    #[serde(serialize_with = "seconds")]
+    pub at: u64,
+    /// What was observed.
+    pub message: String,
+    #[serde(flatten)]
+    pub kind: ViolationKind,
+    /// The events that led to the violation, oldest first.
+    #[serde(skip)]
+    pub preceding_steps: Vec<String>,
+}
+
+/// A time in which some checks did not apply to a node, a partition or the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Suspension {
+    /// The name of the exemption (`slow-quorum`).
+    pub exemption: &'static str,
+    /// `controller-1`, `orders-0`; `None` for the whole cluster.
+    pub subject: Option<String>,
+    pub reason: &'static str,
+    #[serde(serialize_with = "seconds")]
+    pub from: u64,
+    /// `None` if it lasted to the end of the run.
+    #[serde(serialize_with = "optional_seconds")]
+    pub to: Option<u64>,
+    pub checks: Vec<&'static str>,
+    /// Whether it only means that nothing is demanded of a node that is broken.
+    #[serde(skip)]
+    pub is_routine: bool,
+}
+
+/// A period in which a client could not do its work.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Outage {
+    /// `write(w1)`, `session(w1)`, `produce(p1)`
+    pub operation: String,
+    #[serde(serialize_with = "seconds")]
+    pub from: u64,
+    /// `None` if it lasted to the end of the run.
+    #[serde(serialize_with = "optional_seconds")]
+    pub to: Option<u64>,
+    pub work: Work,
+    pub symptom: Symptom,
+    /// The topic of the client, if it has one.
+    pub topic: Option<String>,
+    /// The partitions for which it waited (`orders-0`), those that it waited for last first.
+    pub partitions: Vec<String>,
+    /// How many partitions the topic has at the end.
+    pub topic_partitions: usize,
+    /// The matching expectation of the scenario, if there is one.
+    pub expected: Option<String>,
+}
+
+/// What a client does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Work {
+    Produce,
+    Consume,
+    ZooKeeper,
+}
+
+impl Violation {
+    /// Whether it only says that an interruption was not as expected.
+    pub fn is_about_outages(&self) -> bool {
+        self.check == "outage"
+    }
+}
+
+/// What the application notices while it waits, the most severe first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Symptom {
+    /// The process has ended with an error of its own.
+    Exited,
+    /// Records or operations end with an error.
+    Fails,
+    /// A ZooKeeper client has no connection.
+    Disconnected,
+    /// Records, operations or the end of a transaction wait for their answer.
+    NoAnswer,
+    /// The producer accepts no records.
+    SendBlocks,
+    /// A consumer that has started, or has polled too late, has no assignment yet.
+    NotInGroup,
+    /// Records arrive in a partition whose member of the group is dead or paused.
+    NoMemberReads,
+    /// Fetches fail or are not answered.
+    CannotRead,
+    /// Fetches succeed, but the records that the leader has are not committed.
+    NothingCommitted,
+    /// Records are read more than a second after they were written.
+    ReadsLate,
+}
+
+impl Symptom {
+    /// Whether it is an interruption however short it is.
+    pub fn is_failure(self) -> bool {
+        matches!(self, Self::Exited | Self::Fails | Self::Disconnected)
+    }
+
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Exited => "has exited",
+            Self::NoMemberReads => "a partition has no member",
+            Self::Fails => "gets errors",
+            Self::Disconnected => "is disconnected",
+            Self::NoAnswer => "waits for answers",
+            Self::SendBlocks => "blocks in send",
+            Self::NotInGroup => "waits for its group",
+            Self::CannotRead => "cannot read",
+            Self::NothingCommitted => "nothing new is committed",
+            Self::ReadsLate => "reads late",
+        }
+    }
+}
+
+/// The books of a consumer group, or of a consumer without one, in records:
+/// `committed` = `read` + `skipped` + `unread`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct ReaderSummary {
+    /// The id of the group or of the client.
+    pub name: String,
+    pub is_group: bool,
+    pub topic: String,
+    /// `auto.offset.reset=latest`
+    pub resets_to_end: bool,
+    /// Since the place at which it first started.
+    pub committed: u64,
+    pub read: u64,
+    /// It has gone past them, and will never read them.
+    pub skipped: u64,
+    /// Still to read at the end of the run.
+    pub unread: u64,
+    /// Those of `unread` in partitions that were added later, and that it has not found yet.
+    pub unnoticed: u64,
+}
+
+/// What one client has done in the whole run. Kafka's clients count records, ZooKeeper's clients
+/// count operations: `offered` = `acknowledged` + `refused` + `given_up` + `stranded` + `waiting`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct ClientSummary {
+    /// `produce(p1)`
+    pub operation: String,
+    /// Whether it is a client of Kafka.
+    #[serde(skip)]
+    pub counts_records: bool,
+    /// Passed to `send`, or requested.
+    pub offered: u64,
+    pub acknowledged: u64,
+    /// Refused by the broker with an error that is not retried.
+    pub refused: u64,
+    /// Without a response in time. They may have been stored.
+    pub given_up: u64,
+    /// Those of `given_up` whose `delivery.timeout.ms` has passed.
+    pub expired: u64,
+    /// Still in the client when its process ended. They may have been stored.
+    pub stranded: u64,
+    /// Still without an answer at the end of the run.
+    pub waiting: u64,
+    /// The age of the oldest of those.
+    #[serde(serialize_with = "seconds")]
+    pub oldest_waiting: u64,
+    /// Those of `acknowledged` that were sent with acks=0, and that the cluster does not have.
+    pub never_arrived: u64,
+    /// Acknowledged, and lost later.
+    pub lost: u64,
+    /// Consumed, each counted once.
+    pub read: u64,
+    /// Stored or consumed more than once.
+    pub duplicated: u64,
+    /// The longest time from `send` to the answer, or from the storage of a record to its
+    /// consumption.
+    #[serde(serialize_with = "seconds")]
+    pub longest_wait: u64,
+}
+
+/// Acknowledged records that were lost by a rule of Kafka, as the scenario allows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct AllowedLoss {
+    pub topic: String,
+    /// The rule (`E2`, `acks=1`).
+    pub allowed_by: String,
+    /// 0 if no records were lost.
+    pub records: u64,
+}
+
+/// What became of the metadata in a scenario that may destroy it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct AllowedMetadataLoss {
+    /// When a leader first served without committed metadata; `None` if none did.
+    #[serde(serialize_with = "optional_seconds")]
+    pub at: Option<u64>,
+    /// The checks that would have failed because of it.
+    pub excused_checks: Vec<String>,
+}
+
+/// A step of the scenario that was executed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ExecutedStep {
+    pub id: String,
+    #[serde(serialize_with = "seconds")]
+    pub at: u64,
+    /// A description with the affected nodes (`kill zk-1`).
+    pub action: String,
+    /// The nodes to which the step was applied.
+    pub nodes: Vec<String>,
+    pub effect: StepEffect,
+}
+
+/// What a step has changed, with the reason if that is less than it says.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", content = "reason", rename_all = "kebab-case")]
+pub enum StepEffect {
+    Full,
+    /// It changed only some of its nodes.
+    Partial(String),
+    /// Its admin tool failed or did not end. The cluster may have acted on its request.
+    Unknown(String),
+    None(String),
+}
+
+impl ExecutedStep {
+    /// Whether it may have changed anything.
+    pub fn had_effect(&self) -> bool {
+        !matches!(self.effect, StepEffect::None(_))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Expectation {
+    pub condition: String,
+    /// `None` if it could not be evaluated.
+    pub held: Option<bool>,
+    /// How far into its window an `eventually` became true.
+    pub after: Option<u64>,
+    /// When the expectation was met, or the reason why it was not.
+    pub explanation: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Table {
+    pub columns: Vec<String>,
+    pub rows: Vec<Vec<String>>,
+}
+
+/// The size and the cost of the simulation. Only the first two fields are deterministic.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Statistics {
+    pub simulated_seconds: f64,
+    /// The number of inputs processed by all nodes.
+    pub events: u64,
+    pub cpu_seconds: f64,
+    pub events_per_cpu_second: f64,
+    pub simulated_seconds_per_cpu_second: f64,
+    /// The peak resident set size of the process so far.
+    pub peak_memory_bytes: u64,
+}
+
+impl Run {
+    /// The scenario, with the platform if one was asked for.
+    pub fn title(&self) -> String {
+        match &self.platform {
+            Some(platform) => format!("{} on {platform}", self.scenario),
+            None => self.scenario.clone(),
+        }
+    }
+
+    /// The timeline as text, which is the same on every machine.
+    pub fn timeline(&self) -> String {
+        crate::timeline::to_text(&self.timeline, &Style { colour: false, width: 160 })
+    }
+
+    /// Whether its seed gives this run again: not with an application on the real clock.
+    pub fn is_repeatable(&self) -> bool {
+        self.application.as_ref().is_none_or(|application| !application.has_real_clock)
+    }
+
+    pub fn diagnosis(&self, subject: Subject) -> Option<&Diagnosis> {
+        self.diagnoses.iter().find(|one| one.subject == subject)
+    }
+
+    /// What a reader wants explained first: the first failure, or else the interruption that
+    /// lasts, or else the longest one. Kafka's clients come before ZooKeeper's.
+    pub fn main_subject(&self) -> Option<Subject> {
+        let mut violations = self.violations.iter();
+        let main = violations.clone().position(|one| Some(one) == self.main_violation());
+        let main = main.filter(|index| !self.violations[*index].is_about_outages());
+        let violation = main.or_else(|| violations.position(|one| !one.is_about_outages()));
+        let outages = self.outages.iter().enumerate().rev();
+        let outage = outages.max_by_key(|(_, one)| {
+            (self.is_failure(one), one.to.is_none(), one.topic.is_some(), self.length_of(one))
+        });
+        violation.map(Subject::Violation).or(outage.map(|(index, _)| Subject::Outage(index)))
+    }
+
+    /// The run as one line of JSON, without a line break.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("text, numbers and lists of them are always JSON")
+    }
+
+    /// The violation to look at first: the earliest that fails the run, but an unexplained one
+    /// before a known one. In a run that does not fail, the earliest accepted one.
+    pub fn main_violation(&self) -> Option<&Violation> {
+        let first = self.violations.first().or(self.accepted.first())?;
+        if first.kind.known().is_none() {
+            return Some(first);
+        }
+        self.violations.iter().find(|one| one.kind == ViolationKind::Unexplained).or(Some(first))
+    }
+
+    /// The known behaviours that the run has shown, each once.
+    pub fn known_behaviours(&self) -> Vec<&KnownBehaviourInfo> {
+        let mut found = Vec::new();
+        for violation in self.violations.iter().chain(&self.accepted) {
+            found.extend(violation.kind.known().filter(|known| !found.contains(known)));
+        }
+        found
+    }
+
+    /// Whether the scenario accepts a known behaviour that the run has shown.
+    pub fn accepts(&self, behaviour: &KnownBehaviourInfo) -> bool {
+        self.accepted.iter().any(|one| one.kind.known() == Some(behaviour))
+    }
+
+    /// The command with which to report the run, if it has an unexplained violation.
+    pub fn report_command(&self) -> Option<&str> {
+        let command = self.shrink.as_deref().unwrap_or("rehearsal shrink FILE --seed N");
+        self.violations.iter().any(|one| one.kind == ViolationKind::Unexplained).then_some(command)
+    }
+
+    /// Whether an interruption is a failure. It is not in a scenario without expectations.
+    pub fn is_failure(&self, outage: &Outage) -> bool {
+        outage.expected.is_none()
+            && self.violations.iter().any(|one| one.is_about_outages() && one.at <= outage.from)
+    }
+
+    pub fn length_of(&self, outage: &Outage) -> u64 {
+        outage.to.unwrap_or(self.end()).saturating_sub(outage.from)
+    }
+
+    /// When the run ended.
+    pub fn end(&self) -> u64 {
+        (self.statistics.simulated_seconds * 1e6).round() as u64
+    }
+}
+
+fn optional_seconds<S: Serializer>(micros: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
+    micros.map(|micros| micros as f64 / 1e6).serialize(serializer)
+}

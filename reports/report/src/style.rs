@@ -1,0 +1,141 @@
+//! Text layout for terminals: colours, width, wrapping and numbers. Colours never carry information
+//! that is not in the text.
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Style {
+    /// Whether to add colour (ANSI escapes).
+    pub colour: bool,
+    /// How many columns a line may have, at least 40.
+    pub width: usize,
+}
+
+impl Default for Style {
+    fn default() -> Self {
+        Self { colour: false, width: 100 }
+    }
+}
+
+/// The role of a piece of text, which determines its colour.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Paint {
+    Success,
+    Failure,
+    Warning,
+    /// Less important.
+    Dim,
+    Bold,
+    Plain,
+}
+
+impl Style {
+    pub fn columns(&self) -> usize {
+        self.width.max(40)
+    }
+
+    pub fn paint(&self, paint: Paint, text: &str) -> String {
+        let code = match paint {
+            Paint::Success => "1;32",
+            Paint::Failure => "1;31",
+            Paint::Warning => "1;33",
+            Paint::Dim => "2",
+            Paint::Bold => "1",
+            Paint::Plain => return text.to_owned(),
+        };
+        if self.colour && !text.is_empty() {
+            format!("\u{1b}[{code}m{text}\u{1b}[0m")
+        } else {
+            text.to_owned()
+        }
+    }
+
+    /// Wraps `text`. The first line starts with `first`, the others are indented by the same width.
+    pub fn wrap_after(&self, first: &str, text: &str) -> String {
+        let indent = first.chars().count();
+        let room = self.columns().saturating_sub(indent).max(20);
+        let mut lines = wrap_words(text, room).into_iter();
+        let mut text = format!("{first}{}\n", lines.next().unwrap_or_default());
+        lines.for_each(|line| text.push_str(&format!("{:indent$}{line}\n", "")));
+        text
+    }
+
+    /// Formats an error and, if there is one, a suggestion.
+    pub fn error(&self, message: &str, help: Option<&str>) -> String {
+        let help = help.map(|help| self.wrap_after("help: ", help)).unwrap_or_default();
+        self.wrap_after("error: ", message) + &help
+    }
+}
+
+/// Writes µs as seconds in JSON. An `f64` has microsecond precision for the first 285 years.
+pub fn seconds<S: serde::Serializer>(micros: &u64, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_f64(*micros as f64 / 1e6)
+}
+
+/// Wraps `text` into lines of at most `room` characters. Longer words are not split.
+pub fn wrap_words(text: &str, room: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split_whitespace() {
+        let word = escape_control_chars(word);
+        let length = word.chars().count();
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + 1 + length <= room => {
+                line.push(' ');
+                line.push_str(&word);
+            }
+            _ => lines.push(word),
+        }
+    }
+    lines
+}
+
+/// Escapes control characters in `text`, so that names from users' files cannot send control
+/// sequences to the terminal.
+pub fn escape_control_chars(text: &str) -> String {
+    let escape = |letter: char| {
+        if letter.is_control() { letter.escape_default().to_string() } else { letter.to_string() }
+    };
+    text.chars().map(escape).collect()
+}
+
+pub fn pad_to(text: &str, width: usize) -> String {
+    format!("{text:width$}")
+}
+
+/// Formats µs as `12.345 s`, rounded down.
+pub fn format_seconds(micros: u64) -> String {
+    format!("{}.{:03} s", micros / 1_000_000, micros / 1_000 % 1_000)
+}
+
+/// Formats `12345` as `12,345`.
+pub fn group_digits(number: u64) -> String {
+    let digits = number.to_string();
+    let groups = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
+    groups.collect::<Vec<_>>().join(",")
+}
+
+/// Formats `1 run`, `2 runs`.
+pub fn pluralize(number: u64, one: &str, many: &str) -> String {
+    format!("{} {}", group_digits(number), if number == 1 { one } else { many })
+}
+
+/// `66 s`, `4.5 s`, `0 s`, from µs
+pub fn format_length(micros: u64) -> String {
+    let tenths = (micros + 50_000) / 100_000;
+    match (tenths / 10, tenths % 10) {
+        (0, 0) => "0 s".to_owned(),
+        (seconds, _) if seconds >= 10 => format!("{} s", (micros + 500_000) / 1_000_000),
+        (seconds, tenth) => format!("{seconds}.{tenth} s"),
+    }
+}
+
+/// `a, b and 7 more`
+pub fn first_names<T: AsRef<str>>(names: &[T], max: usize) -> String {
+    let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
+    match &names[..] {
+        [] => String::new(),
+        [only] => (*only).to_owned(),
+        _ if names.len() > max + 1 => {
+            format!("{} and {} more", names[..max].join(", "), names.len() - max)
+        }
+        [others @ .., last] => format!("{} and {last}", others.join(", ")),
+    }
+}

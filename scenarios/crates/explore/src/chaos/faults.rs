@@ -1,0 +1,675 @@
+//! Draws the single faults. Each has random streams of its own: taking one away changes no other.
+
+use cluster::Cluster;
+use machine::{Duration, Rng, RngKey, SortedSet};
+use scenario::ScenarioNames;
+use scenario::build::{
+    Step, add_members, add_partitions, add_voter, alter_config, bit_rot, clock_drift, clock_jump,
+    corrupt_packet, create_topic, cut, delete_group, delete_topic, describe_quorum, describe_topic,
+    elect_leaders, fail_disk, force_standalone, full_disk, isolate, kill, latency, list_topics,
+    lose_renames, loss, lying_fsync, pause, power_loss, read_back, reassign_partitions,
+    remove_voter, restart, service_time, slow_fsync, stall_disk, stop, torn_tail, wipe,
+};
+use scenario::chaos::ChaosFault;
+
+use super::{FIRST_FAULT_AT, LOST, Swarm, aimed};
+
+/// The kinds of faults in [`FaultGenerator::maintenance_steps`].
+pub const MAINTENANCE_FAULTS: [ChaosFault; 6] = [
+    ChaosFault::Kill,
+    ChaosFault::Stop,
+    ChaosFault::Isolate,
+    ChaosFault::CreateTopic,
+    ChaosFault::AlterConfig,
+    ChaosFault::ReassignPartitions,
+];
+
+/// What a scenario has to allow for [`FaultGenerator::coordinator_faults`].
+pub const COORDINATOR_FAULTS: [ChaosFault; 4] =
+    [ChaosFault::ClientFailure, ChaosFault::Cut, ChaosFault::Stop, ChaosFault::ElectLeaders];
+
+/// A step of the random timeline, and the keyword of its fault.
+pub struct DrawnFault {
+    pub kind: &'static str,
+    pub step: Step,
+}
+
+pub struct FaultGenerator<'a> {
+    swarm: &'a Swarm,
+    names: &'a ScenarioNames,
+    cluster: &'a Cluster,
+    healed_at: Duration,
+}
+
+/// The keyword of a fault, and the step that makes it.
+type LossStep = (&'static str, fn(&str) -> Step);
+
+/// The time in which a node is broken.
+struct BrokenNode {
+    node: String,
+    from: Duration,
+    to: Duration,
+}
+
+impl<'a> FaultGenerator<'a> {
+    pub fn new(
+        swarm: &'a Swarm,
+        names: &'a ScenarioNames,
+        cluster: &'a Cluster,
+        healed_at: Duration,
+    ) -> Self {
+        Self { swarm, names, cluster, healed_at }
+    }
+
+    /// All faults, ordered by time. `lost` are the nodes that never come back.
+    pub fn draw(&self, lost: &[String]) -> Vec<DrawnFault> {
+        let mut times = self.draw_times(lost.len());
+        let mut broken: Vec<BrokenNode> = Vec::new();
+        let mut drawn = Vec::new();
+        for (number, node) in lost.iter().enumerate() {
+            let at = times.swap_remove(number % times.len());
+            let mut rng = self.rng(number, "loss");
+            let losses: [LossStep; 4] = [
+                ("kill", kill),
+                ("power-loss", power_loss),
+                ("pause", pause),
+                ("isolate", isolate),
+            ];
+            let (kind, step) = *rng.choose(&losses).expect("there are four");
+            broken.push(BrokenNode { node: node.clone(), from: at, to: self.healed_at });
+            let step = step(node).id(format!("{LOST}{}", number + 1)).at(at.to_string());
+            drawn.push((at, DrawnFault { kind, step }));
+        }
+        let mut has_replaced_disk = false;
+        for (number, at) in times.into_iter().enumerate() {
+            let kind = *self.rng(number, "kind").choose(&self.swarm.faults).expect("not empty");
+            let lasts = self.draw_length(number, at);
+            let busy = |one: &BrokenNode| one.from < at + lasts && at < one.to;
+            let busy: SortedSet<_> =
+                broken.iter().filter(|one| busy(one)).map(|one| one.node.clone()).collect();
+            let mut nodes = self.swarm.nodes.clone();
+            if busy.len() as u64 >= self.swarm.at_once {
+                nodes.retain(|node| busy.contains(node) && !lost.contains(node));
+            } else {
+                nodes.retain(|node| !lost.contains(node));
+            }
+            let Some(node) = self.rng(number, "node").choose(&nodes).cloned() else { continue };
+            if kind == ChaosFault::ReplaceDisk && std::mem::replace(&mut has_replaced_disk, true) {
+                continue;
+            }
+            let mut steps = self.steps(number, kind, &node, lost, at, lasts);
+            steps.splice(..0, self.uncommitted_operation(number, kind, lost, at));
+            for peer in self.draw_peers(number, kind, &node, lost) {
+                steps.extend(self.steps(number, kind, peer, lost, at, lasts));
+            }
+            broken.push(BrokenNode { node, from: at, to: at + lasts });
+            let keyword = kind.keyword();
+            drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step })));
+        }
+        if self.swarm.splits_successors && lost.is_empty() {
+            drawn.extend(self.successor_faults().into_iter().map(|fault| (FIRST_FAULT_AT, fault)));
+        }
+        if self.swarm.hits_controller && lost.is_empty() {
+            let steps = self.controller_steps().into_iter();
+            drawn.extend(steps.map(|step| (FIRST_FAULT_AT, DrawnFault { kind: "cut", step })));
+        }
+        if self.swarm.has_maintenance {
+            for (at, kind, step) in self.maintenance_steps(lost) {
+                drawn.push((at, DrawnFault { kind, step: step.at(at.to_string()) }));
+            }
+        }
+        if let (Some((client, coordinator)), []) = (&self.swarm.client_and_coordinator, lost) {
+            drawn.extend(self.coordinator_faults(client, coordinator));
+        }
+        if self.swarm.is_aimed {
+            drawn.extend(self.aimed_faults(lost));
+        }
+        if let (Some((topic, clients)), []) = (&self.swarm.deleted_topic, lost) {
+            drawn.extend(self.topic_deletion(topic, clients));
+        }
+        drawn.extend(self.retirement());
+        drawn.extend(self.quiet_read_back(&broken));
+        drawn.sort_by_key(|(at, _)| *at);
+        drawn.into_iter().map(|(_, fault)| fault).collect()
+    }
+
+    fn aimed_faults(&self, lost: &[String]) -> Vec<(Duration, DrawnFault)> {
+        let marks = aimed::marks(self.swarm, self.names, self.cluster.is_kraft());
+        let count = self.rng(0, "aimed-count").between(1, 4) as usize;
+        let faults = (1..=count).filter_map(|number| {
+            let rng = &mut self.rng(number, "aimed");
+            let marks = rng.choose(&marks)?;
+            let id = format!("aimed-{number}");
+            let (at, kind, step) = aimed::draw(&id, marks, self.swarm, lost, self.healed_at, rng)?;
+            Some((at, DrawnFault { kind: kind.keyword(), step }))
+        });
+        faults.collect()
+    }
+
+    /// Stops all members of a group for good, if the run is long enough for its offsets to expire.
+    fn retirement(&self) -> Option<(Duration, DrawnFault)> {
+        let mut rng = self.rng(0, "retirement");
+        let groups: Vec<_> = self.swarm.groups.values().collect();
+        let step = stop(&rng.choose(&groups)?.join(", ")).at(self.healed_at.to_string());
+        let is_drawn = self.swarm.goes_on && self.swarm.may_fail_clients && rng.random_ratio(1, 2);
+        is_drawn.then_some((self.healed_at, DrawnFault { kind: "client-failure", step }))
+    }
+
+    /// Reads everything back at the end of the longest time without a fault, if there is one.
+    fn quiet_read_back(&self, broken: &[BrokenNode]) -> Option<(Duration, DrawnFault)> {
+        let quiet_time = |at: Duration| {
+            let earlier = broken.iter().filter(|one| one.from < at).map(|one| one.to).max()?;
+            (earlier < at).then(|| at.saturating_sub(earlier))
+        };
+        let starts = broken.iter().map(|one| one.from).chain([self.healed_at]);
+        let (_, end) = starts.filter_map(|at| Some((quiet_time(at)?, at))).max()?;
+        let at = end.saturating_sub(Duration::from_millis(50));
+        let fault = DrawnFault { kind: "read-back", step: read_back().at(at.to_string()) };
+        (!self.names.brokers.is_empty()).then_some((at, fault))
+    }
+
+    /// Deletes a topic and creates it again, in half of the seeds while a broker is away. Its
+    /// clients are stopped meanwhile, or restarted in the end: they would go on with the epochs,
+    /// sequence numbers and positions of the old topic (KAFKA-12257).
+    fn topic_deletion(
+        &self,
+        topic: &cluster::Topic,
+        clients: &[String],
+    ) -> Vec<(Duration, DrawnFault)> {
+        let mut rng = self.rng(0, "topic-deletion");
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        let is_missed = rng.random_ratio(1, 2);
+        let are_clients_stopped = rng.random_ratio(1, 3);
+        let mut percent = |min: u64, max: u64| {
+            Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
+        };
+        let deleted_at = FIRST_FAULT_AT + percent(10, 40);
+        let create = create_topic(&topic.name)
+            .partitions(topic.partitions)
+            .replication_factor(i32::from(topic.replication_factor));
+        let mut steps =
+            vec![(deleted_at, delete_topic(&topic.name)), (deleted_at + percent(0, 40), create)];
+        if is_missed && self.names.brokers.len() > 1 {
+            let away = kill("any 1 of brokers").lasting(percent(40, 90).to_string());
+            steps.push((FIRST_FAULT_AT, away));
+        }
+        if !clients.is_empty() && are_clients_stopped {
+            let stopped_at = deleted_at.saturating_sub(percent(2, 8));
+            let lasts = self.healed_at.saturating_sub(stopped_at);
+            steps.push((stopped_at, stop(&clients.join(", ")).lasting(lasts.to_string())));
+        } else if !clients.is_empty() {
+            let restarted = kill(&clients.join(", ")).lasting("10ms");
+            steps.push((self.healed_at.saturating_sub(Duration::from_millis(20)), restarted));
+        }
+        let fault = |(at, step): (Duration, Step)| {
+            (at, DrawnFault { kind: "delete-topic", step: step.at(at.to_string()) })
+        };
+        steps.into_iter().map(fault).collect()
+    }
+
+    /// A member leaves its group and returns, another one joins, or the group is deleted.
+    fn group_steps(
+        &self,
+        kind: ChaosFault,
+        rng: &mut Rng,
+        at: Duration,
+        lasts: Duration,
+    ) -> Vec<Step> {
+        let groups: Vec<_> = self.swarm.groups.iter().collect();
+        let Some((group, members)) = rng.choose(&groups) else { return Vec::new() };
+        let away = |members: &str| stop(members).at(at.to_string()).lasting(lasts.to_string());
+        if kind == ChaosFault::DeleteGroup {
+            let deleted_at = at + Duration::from_millis(rng.between(0, lasts.as_millis() / 2));
+            let delete = delete_group(group).at(deleted_at.to_string());
+            // With members, the deletion must be refused.
+            return if rng.random_ratio(1, 4) {
+                vec![delete]
+            } else {
+                vec![away(&members.join(", ")), delete]
+            };
+        }
+        if rng.random_ratio(1, 3) {
+            return vec![add_members(group).at(at.to_string())];
+        }
+        Vec::from_iter(rng.choose(members).map(|member| away(member)))
+    }
+
+    /// TCP retransmits after 6.2, 12.6, 25.4 and 51 s. So what was sent into a cut arrives long
+    /// after its end, also if the process has closed the connection and is gone.
+    fn delay_steps(&self, rng: &mut Rng, node: &str, other: &str, at: Duration) -> Vec<Step> {
+        let room = self.healed_at.saturating_sub(at);
+        let lasts = [7, 13, 26].map(Duration::from_secs)[rng.below(3) as usize].min(room);
+        let (sender, receiver) = match rng.choose(&self.swarm.coordinated_clients) {
+            Some(client) if rng.random_ratio(1, 2) => (client.as_str(), node),
+            _ => (node, other),
+        };
+        let held_up =
+            cut(sender, receiver).one_way(true).at(at.to_string()).lasting(lasts.to_string());
+        let third = lasts.divided_by(3);
+        if rng.random_ratio(1, 2) || third < Duration::from_millis(1) {
+            return vec![held_up];
+        }
+        vec![held_up, stop(sender).at((at + third).to_string()).lasting(third.to_string())]
+    }
+
+    /// Makes a broker the leader of a follower that is registered, but cannot fetch from it.
+    fn successor_faults(&self) -> Vec<DrawnFault> {
+        let mut brokers = self.names.brokers.clone();
+        self.rng(0, "successors").shuffle(&mut brokers);
+        let [stopped, one, other, ..] = &brokers[..] else { return Vec::new() };
+        let lasts = self.healed_at.saturating_sub(FIRST_FAULT_AT);
+        let fault = |kind, step: Step| DrawnFault {
+            kind,
+            step: step.at(FIRST_FAULT_AT.to_string()).lasting(lasts.to_string()),
+        };
+        vec![fault("cut", cut(one, other)), fault("stop", stop(stopped))]
+    }
+
+    /// Holds up a request of the controller to one broker, and may let another controller take over
+    /// before it arrives. Independent faults hardly ever meet like this.
+    fn controller_steps(&self) -> Vec<Step> {
+        let mut rng = self.rng(0, "controller");
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT);
+        let at = FIRST_FAULT_AT;
+        let later = FIRST_FAULT_AT + room.divided_by(10);
+        let lasts = Duration::from_millis(rng.between(1, room.as_millis().max(1)));
+        let held_up = cut("controller", "any 1 of brokers - controller").id("held-up");
+        let replicas = self.names.brokers.len().min(3) as u32;
+        let mut steps = vec![
+            held_up.at(at.to_string()).lasting(lasts.to_string()),
+            create_topic("news").replication_factor(replicas).at(at.to_string()),
+        ];
+        if rng.random_ratio(1, 2) {
+            let rest = self.healed_at.saturating_sub(later).to_string();
+            let quorum = if self.cluster.is_kraft() { "controllers" } else { "zk.servers" };
+            steps.push(cut("victims(held-up)", quorum).at(later.to_string()).lasting(rest));
+        }
+        steps
+    }
+
+    /// Deletes a topic, or moves and configures it, while one of its brokers is away. Otherwise
+    /// such operations are over before a cancellation or a failover can meet them.
+    fn maintenance_steps(&self, lost: &[String]) -> Vec<(Duration, &'static str, Step)> {
+        const TOPIC: &str = "maintained";
+        let mut rng = self.rng(0, "maintenance");
+        let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
+        let brokers = brokers.filter(|broker| broker.release.has_reassignment_api());
+        let mut brokers: Vec<_> =
+            brokers.filter_map(|it| Some((it.name.as_str(), it.id()?))).collect();
+        rng.shuffle(&mut brokers);
+        let [(victim, away), (_, other), ..] = brokers[..] else { return Vec::new() };
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        let part = |percent: u64| Duration::from_millis((room * percent / 100).max(1));
+        let at = |percent| FIRST_FAULT_AT + part(percent);
+        let create = create_topic(TOPIC).replicas([vec![other], vec![away]]);
+        let (kind, outage) = if rng.random_ratio(1, 2) {
+            ("kill", kill(victim))
+        } else {
+            ("isolate", isolate(victim))
+        };
+        let mut steps = vec![
+            (at(0), "create-topic", create.config("retention.ms", 600_000u32)),
+            (at(5), kind, outage.lasting(part(rng.between(20, 80)).to_string())),
+        ];
+        let meanwhile = at(rng.between(10, 50));
+        if rng.random_ratio(1, 3) {
+            steps.push((meanwhile, "create-topic", delete_topic(TOPIC)));
+            return steps;
+        }
+        let reassign = || reassign_partitions(TOPIC).admin_client(true);
+        steps.push((at(6), "reassign-partitions", reassign().replicas([vec![away]])));
+        match rng.below(3) {
+            0 => steps.push((meanwhile, "reassign-partitions", reassign().cancel(true))),
+            // The restart must not bring back a node that is lost.
+            1 if lost.is_empty() => {
+                steps.push((meanwhile, "stop", stop("controller").lasting(part(10).to_string())))
+            }
+            _ => {}
+        }
+        let alter = alter_config(TOPIC).config("retention.ms", 900_000u32);
+        steps.push((at(rng.between(60, 99)), "alter-config", alter));
+        steps
+    }
+
+    /// Interrupts a client, and moves its coordinator away and back in the middle of the rebalance
+    /// or the transaction. A cut from other brokers keeps the coordinator's writes unfinished.
+    fn coordinator_faults(&self, client: &str, coordinator: &str) -> Vec<(Duration, DrawnFault)> {
+        let mut rng = self.rng(0, "coordinator");
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        let [is_cut, is_stopped, is_killed] = [4, 6, 5].map(|it| rng.random_ratio(it, 8));
+        let peers = if rng.random_ratio(1, 2) { "any 1 of brokers" } else { "brokers" };
+        // A whole group expires, or a batch arrives after its transaction has timed out.
+        let unreachable = if rng.random_ratio(1, 2) {
+            "brokers".to_owned()
+        } else {
+            format!("brokers - {coordinator}")
+        };
+        let clients = self.swarm.coordinated_clients.join(", ");
+        let mut percent = |min: u64, max: u64| {
+            Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
+        };
+        let mut faults = Vec::new();
+        let mut add = |kind, step: Step, after: Duration| {
+            let at = FIRST_FAULT_AT + after;
+            faults.push((at, DrawnFault { kind, step: step.at(at.to_string()) }));
+        };
+        if is_cut {
+            let step = cut(coordinator, &format!("{peers} - {coordinator}"));
+            add("cut", step.lasting(percent(30, 80).to_string()), percent(0, 15));
+        }
+        if is_stopped {
+            add("stop", stop(coordinator).lasting(percent(3, 15).to_string()), percent(15, 40));
+            add("elect-leaders", elect_leaders(), percent(50, 70));
+        }
+        let (step, after, lasts) = if is_killed {
+            (kill(client), percent(30, 55), percent(1, 20))
+        } else {
+            (cut(&clients, &unreachable), percent(0, 20), percent(30, 80))
+        };
+        add("client-failure", step.lasting(lasts.to_string()), after);
+        faults
+    }
+
+    /// Now and then, the active controller of KRaft loses its quorum just before an operation. It
+    /// writes the records, and has to take them back.
+    fn uncommitted_operation(
+        &self,
+        number: usize,
+        kind: ChaosFault,
+        lost: &[String],
+        at: Duration,
+    ) -> Option<Step> {
+        use ChaosFault::*;
+        let mut rng = self.rng(number, "uncommitted");
+        let is_drawn = matches!(
+            kind,
+            ChangeVoters | CreateTopic | AddPartitions | AlterConfig | ReassignPartitions
+        ) && self.cluster.is_kraft()
+            && self.swarm.faults.contains(&Cut)
+            && self.swarm.is_aimed
+            && lost.is_empty()
+            && rng.random_ratio(1, 2);
+        let lasts =
+            Duration::from_millis(rng.between(3_000, 8_000)).min(self.healed_at.saturating_sub(at));
+        let step = cut("controller.leader", "controller.followers");
+        is_drawn.then(|| step.at(at.to_string()).lasting(lasts.to_string()))
+    }
+
+    /// The other nodes of the same sort that a correlated fault hits.
+    fn draw_peers(
+        &self,
+        number: usize,
+        kind: ChaosFault,
+        node: &String,
+        lost: &[String],
+    ) -> Vec<&'a String> {
+        use ChaosFault::{Isolate, Kill, Pause, PowerLoss, StallDisk};
+        if !self.swarm.is_correlated
+            || !matches!(kind, Isolate | Kill | Pause | PowerLoss | StallDisk)
+        {
+            return Vec::new();
+        }
+        let is_broker = |name| self.names.brokers.contains(name);
+        let mut rng = self.rng(number, "peers");
+        let others = self.swarm.nodes.iter().filter(|one| *one != node && !lost.contains(one));
+        others.filter(|one| is_broker(*one) == is_broker(node) && rng.random_ratio(1, 2)).collect()
+    }
+
+    fn rng(&self, number: usize, purpose: &'static str) -> Rng {
+        let key = RngKey { component: number as u64 + 1, purpose };
+        Rng::for_key(self.swarm.seed, "chaos", 0, key)
+    }
+
+    /// The times of the faults, at least as many as there are lost nodes.
+    fn draw_times(&self, lost: usize) -> Vec<Duration> {
+        let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
+        let count = (self.swarm.count as usize).max(lost);
+        let mut times: Vec<Duration> = Vec::new();
+        for number in 0..count {
+            let mut rng = self.rng(number, "at");
+            let anywhere = FIRST_FAULT_AT + Duration::from_millis(rng.below(room.max(1)));
+            let soon = Duration::from_millis(rng.between(1, 400));
+            // A burst follows the previous fault closely.
+            let at = match times.last() {
+                Some(before) if self.swarm.is_burst && rng.random_ratio(3, 4) => *before + soon,
+                _ => anywhere,
+            };
+            times.push(at.min(self.healed_at.saturating_sub(Duration::from_millis(20))));
+        }
+        times
+    }
+
+    /// How long a fault lasts: until the cluster is healed at most.
+    fn draw_length(&self, number: usize, at: Duration) -> Duration {
+        let (min, max) = self.swarm.lasts;
+        let room = self.healed_at.saturating_sub(at).as_millis().max(1);
+        let min = min.as_millis().min(room);
+        let max = max.as_millis().min(room);
+        // Each order of magnitude is as likely as the others.
+        let mut rng = self.rng(number, "lasts");
+        let mut max = max.max(min);
+        while max / 4 > min && rng.random_ratio(1, 2) {
+            max /= 4;
+        }
+        Duration::from_millis(rng.between(min, max))
+    }
+
+    fn steps(
+        &self,
+        number: usize,
+        kind: ChaosFault,
+        node: &str,
+        lost: &[String],
+        at: Duration,
+        lasts: Duration,
+    ) -> Vec<Step> {
+        let mut rng = self.rng(number, "how");
+        let millis = |value: u64| Duration::from_millis(value).to_string();
+        let timed = |step: Step| step.at(at.to_string());
+        let lasting = |step: Step| step.at(at.to_string()).lasting(lasts.to_string());
+        // When a fault of a connection ends, the connection works again: one to a lost node would
+        // bring that node back.
+        let remaining = |nodes: &'a [String]| nodes.iter().filter(|one| !lost.contains(one));
+        let servers = &self.names.servers;
+        let brokers = &self.names.brokers;
+        let others: Vec<&String> =
+            remaining(servers).chain(remaining(brokers)).filter(|one| *one != node).collect();
+        let other = rng.choose(&others).map_or(node, |other| other.as_str());
+        // With more partitions, an internal topic would lose track of what it stores.
+        let topics = self.names.topics.keys().filter(|it| !broker::topic_names::is_internal(it));
+        let deleted = self.swarm.deleted_topic.as_ref().map(|(topic, _)| &topic.name);
+        let topics: Vec<&String> = topics.filter(|topic| Some(*topic) != deleted).collect();
+        let topic = rng.choose(&topics).map(|topic| topic.as_str());
+        let is_broker = self.names.brokers.iter().any(|broker| broker == node);
+        vec![match kind {
+            ChaosFault::Kill => lasting(kill(node)),
+            ChaosFault::Stop => lasting(stop(node)),
+            ChaosFault::PowerLoss if rng.random_ratio(1, 2) => {
+                return vec![timed(torn_tail(node)), lasting(power_loss(node))];
+            }
+            ChaosFault::PowerLoss => lasting(power_loss(node)),
+            ChaosFault::Pause => lasting(pause(node)),
+            ChaosFault::Isolate => lasting(isolate(node)),
+            ChaosFault::Cut => lasting(cut(node, other)),
+            ChaosFault::OneWayCut => lasting(cut(node, other).one_way(true)),
+            ChaosFault::Loss => lasting(loss(node, other).percent(rng.between(1, 40) as u32)),
+            ChaosFault::Latency => {
+                let max = rng.between(5, 3_000);
+                lasting(latency(node, other).min(millis(max / 4)).max(millis(max)))
+            }
+            ChaosFault::SlowFsync => {
+                let max = rng.between(20, 5_000);
+                lasting(slow_fsync(node).min(millis(max / 4)).max(millis(max)))
+            }
+            ChaosFault::StallDisk => lasting(stall_disk(node)),
+            ChaosFault::FullDisk => lasting(full_disk(node).free_bytes(rng.below(20_000) as u32)),
+            ChaosFault::FailDisk => {
+                let what = if rng.random_ratio(1, 2) { "writes" } else { "syncs" };
+                lasting(fail_disk(node).operations(what))
+            }
+            ChaosFault::ClockJump => {
+                let sign = if rng.random_ratio(1, 2) { '+' } else { '-' };
+                let by = rng.between(1, 100) * [100, 1_000, 60_000][rng.below(3) as usize];
+                lasting(clock_jump(node).by(format!("{sign}{}", millis(by))))
+            }
+            ChaosFault::ClockDrift => {
+                let ppm = rng.between(100, 200_000) as i32;
+                lasting(clock_drift(node).ppm(if rng.random_ratio(1, 2) { ppm } else { -ppm }))
+            }
+            ChaosFault::ChangeVoters => {
+                let controllers = remaining(servers).map(String::as_str).collect::<Vec<_>>();
+                let one = rng.choose(&controllers).copied().unwrap_or(node);
+                let add = || add_voter("any 1 of controller.observers");
+                // After a removal, the voters that are lost could be half of the quorum.
+                let may_remove = controllers.len() == servers.len();
+                let (first, second) = match rng.below(if may_remove { 4 } else { 1 }) {
+                    0 => (add(), add()),
+                    1 => (add(), remove_voter(one)),
+                    2 => (remove_voter("controller.leader"), add()),
+                    _ => (remove_voter(one), add_voter(one)),
+                };
+                return vec![timed(first), second.at((at + lasts).to_string())];
+            }
+            ChaosFault::ExpireSession | ChaosFault::ElectLeaders if brokers.is_empty() => {
+                return Vec::new();
+            }
+            ChaosFault::ExpireSession => {
+                let others = remaining(if is_broker { servers } else { brokers });
+                let others = others.map(String::as_str).collect::<Vec<_>>().join(", ");
+                lasting(cut(node, &others))
+            }
+            ChaosFault::ElectLeaders => timed(elect_leaders()),
+            ChaosFault::AlterConfig => match topic {
+                Some(topic) => {
+                    let replicas = self.replication_factor(topic);
+                    let step = alter_config(topic);
+                    timed(match rng.below(6) {
+                        0 => step.config("retention.bytes", rng.between(100_000, 1_000_000) as u32),
+                        1 => step.config("retention.ms", rng.between(5_000, 60_000) as u32),
+                        2 => step.config("flush.messages", rng.between(1, 100) as u32),
+                        _ => {
+                            let min = rng.between(1, replicas + 1).min(replicas.max(1));
+                            step.config("min.insync.replicas", min as u32)
+                        }
+                    })
+                }
+                None => return Vec::new(),
+            },
+            ChaosFault::CreateTopic if !self.names.brokers.is_empty() => {
+                let name = format!("extra-{}", number + 1);
+                let replicas = rng.between(1, self.names.brokers.len().min(3) as u64);
+                let create = create_topic(&name).id(format!("create-{}", number + 1));
+                let create = create.partitions(rng.between(1, 4) as u32);
+                let create = timed(create.replication_factor(replicas as u32));
+                let delete = delete_topic(&name).at((at + lasts).to_string());
+                return if rng.random_ratio(1, 2) { vec![create, delete] } else { vec![create] };
+            }
+            ChaosFault::AddPartitions => match topic {
+                Some(topic) => {
+                    let known = self.names.topics.get(topic).copied().flatten().unwrap_or(1);
+                    let more = rng.between(1, 3) as i32;
+                    timed(add_partitions(topic).partitions(known + more))
+                }
+                None => return Vec::new(),
+            },
+            ChaosFault::ReassignPartitions => {
+                return self.reassignment_steps(&mut rng, lost, at, lasts);
+            }
+            ChaosFault::ClientFailure => match rng.choose(&self.swarm.coordinated_clients) {
+                Some(client) if rng.random_ratio(1, 3) => lasting(pause(client)),
+                Some(client) if rng.random_ratio(1, 2) => lasting(kill(client)),
+                Some(client) => timed(kill(client)),
+                None => return Vec::new(),
+            },
+            ChaosFault::CreateTopic => return Vec::new(),
+            ChaosFault::Wipe => timed(wipe(node)),
+            ChaosFault::LyingFsync => lasting(lying_fsync(node)),
+            ChaosFault::BitRot => {
+                timed(bit_rot(node).path(if is_broker || self.cluster.is_kraft() {
+                    ".log"
+                } else {
+                    "log."
+                }))
+            }
+            ChaosFault::CorruptPacket => timed(corrupt_packet(node, other)),
+            ChaosFault::LoseRenames => {
+                return vec![timed(lose_renames(node)), lasting(power_loss(node))];
+            }
+            ChaosFault::ServiceTime => {
+                lasting(service_time(node).per_input(millis(rng.between(1, 30))))
+            }
+            ChaosFault::ChangeMembers | ChaosFault::DeleteGroup => {
+                return self.group_steps(kind, &mut rng, at, lasts);
+            }
+            ChaosFault::DelayRequests => return self.delay_steps(&mut rng, node, other, at),
+            ChaosFault::Describe | ChaosFault::UncleanElection if brokers.is_empty() => {
+                return Vec::new();
+            }
+            ChaosFault::Describe => timed(match rng.below(3) {
+                0 => list_topics(),
+                1 if self.cluster.is_kraft() => describe_quorum(),
+                _ => describe_topic(),
+            }),
+            ChaosFault::UncleanElection => match topic {
+                Some(topic) if rng.random_ratio(1, 2) => {
+                    timed(alter_config(topic).config("unclean.leader.election.enable", true))
+                }
+                _ => timed(elect_leaders().unclean(true)),
+            },
+            ChaosFault::ReplaceDisk
+                if is_broker && !servers.iter().any(|server| server == node) =>
+            {
+                return vec![timed(wipe(node)), restart(node).at((at + lasts).to_string())];
+            }
+            ChaosFault::ForceStandalone if self.cluster.is_kraft() && !is_broker => {
+                timed(force_standalone(node))
+            }
+            ChaosFault::ReplaceDisk | ChaosFault::ForceStandalone => return Vec::new(),
+            ChaosFault::DeleteTopic => unreachable!("it is drawn once for a run"),
+        }]
+    }
+
+    /// Gives a partition other replicas, at least as many as it has.
+    fn reassignment_steps(
+        &self,
+        rng: &mut Rng,
+        lost: &[String],
+        at: Duration,
+        lasts: Duration,
+    ) -> Vec<Step> {
+        // With ZooKeeper, a broker that misses its removal keeps the log, and takes that for one
+        // of the next topic with this name (KIP-550).
+        let deleted =
+            if self.cluster.is_kraft() { None } else { self.swarm.deleted_topic.as_ref() };
+        let topics = self.cluster.user_topics();
+        let topics: Vec<_> =
+            topics.filter(|topic| deleted.is_none_or(|(it, _)| it.name != topic.name)).collect();
+        let Some(topic) = rng.choose(&topics) else { return Vec::new() };
+        let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
+        let brokers = brokers.filter(|broker| broker.release.has_reassignment_api());
+        let mut ids: Vec<i32> = brokers.filter_map(cluster::Broker::id).collect();
+        let fewest = self.replication_factor(&topic.name) as usize;
+        if ids.len() < fewest {
+            return Vec::new();
+        }
+        rng.shuffle(&mut ids);
+        ids.truncate(fewest + usize::from(rng.random_ratio(1, 4)));
+        let partition = rng.below(topic.partitions.unsigned_abs().into()) as u32;
+        // The tool would refuse a broker that is down.
+        let start = reassign_partitions(&topic.name)
+            .admin_client(true)
+            .partition(partition)
+            .replicas([ids])
+            .at(at.to_string());
+        let cancel = reassign_partitions(&topic.name)
+            .admin_client(true)
+            .cancel(true)
+            .at((at + lasts).to_string());
+        if rng.random_ratio(1, 4) { vec![start, cancel] } else { vec![start] }
+    }
+
+    fn replication_factor(&self, topic: &str) -> u64 {
+        let topic = self.cluster.topics.iter().find(|one| one.name == topic);
+        topic.map_or(1, |topic| u64::try_from(topic.replication_factor).unwrap_or(1))
+    }
+}

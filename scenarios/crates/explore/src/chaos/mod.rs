@@ -1,0 +1,417 @@
+//! Random faults: replaces the timeline of a scenario by one that a seed draws.
+//!
+//! ```text
+//! 0s      10s                              40s                          at most 90s later
+//! |-start-|-faults, one after another------|-healed: everything that is not lost for good
+//!                                            must work again, then the run ends
+//! ```
+//!
+//! Seeds differ in more than the order of faults ("swarm testing", Groce et al., ISSTA 2012): the
+//! seed first decides which kinds of faults exist at all, how many nodes they hit, and how long
+//! they last. A run with nothing but short pauses finds what a mixture of everything hides.
+//!
+//! The result is an ordinary scenario file, which can be run, changed and shrunk like any other.
+
+mod aimed;
+mod faults;
+mod migration;
+mod workload;
+
+use cluster::Cluster;
+use machine::{Duration, Rng, RngKey, SortedMap, SortedSet};
+use scenario::build::{self, Builder, Table, restart};
+use scenario::chaos::{ChaosFault, ChaosSection};
+use scenario::client::{Acks, ClientEntry};
+use scenario::cluster_section::ServerSource;
+use scenario::expect::ALL_KNOWN;
+use scenario::platform::Platform;
+use scenario::{ScenarioError, ScenarioFile, ScenarioNames, TargetCluster};
+
+use crate::runbook::FINISHED;
+use faults::{COORDINATOR_FAULTS, FaultGenerator, MAINTENANCE_FAULTS};
+use workload::default_scenario;
+
+/// When the first fault may happen: clients have started by then.
+const FIRST_FAULT_AT: Duration = Duration::from_secs(10);
+/// How long the cluster may take until everything works again.
+const RECOVERY_TIME: Duration = Duration::from_secs(90);
+/// How often dead processes are restarted after the faults, as a service manager does.
+const RESTART_INTERVAL: Duration = Duration::from_secs(5);
+/// How often that is tried.
+const RESTARTS: u32 = 14;
+const RESTARTS_BEFORE_ROLLBACK: u32 = 5;
+
+/// For a migration and its rollback, per broker.
+const MIGRATION_TIME: Duration = Duration::from_secs(200);
+/// The step after which no more faults are injected.
+const HEALED: &str = "healed";
+/// How the names of the steps begin that take a node away for good.
+pub(crate) const LOST: &str = "lost-";
+
+/// What random scenarios are drawn for.
+#[derive(Clone, Debug)]
+pub enum ChaosSource {
+    /// The cluster and the clients of a scenario.
+    Scenario(Box<ScenarioFile>, Box<Cluster>),
+    /// The cluster that these files describe, with clients that the seed draws.
+    Files(Vec<String>, Box<Cluster>, Option<Platform>),
+    /// Three ZooKeeper servers and three brokers, with clients that the seed draws.
+    Default,
+    /// The same on this platform. On KRaft the seed also draws the kind and size of the quorum.
+    Platform(Platform),
+}
+
+impl ChaosSource {
+    /// The random scenario that `seed` draws, and its cluster.
+    ///
+    /// # Errors
+    /// The `[chaos]` table does not fit the cluster, or a topic of the files does not.
+    pub fn draw(&self, seed: u64) -> Result<(ScenarioFile, Cluster), ScenarioError> {
+        let (base, cluster) = match self {
+            Self::Scenario(base, cluster) => (base.clone(), cluster.clone()),
+            Self::Files(files, imported, platform) => {
+                let text = default_scenario(files, Some(imported), *platform, seed);
+                let base = scenario::parse(&text, "chaos")?;
+                let cluster = TargetCluster::Cluster(imported.clone()).resolve(&base)?;
+                (Box::new(base), Box::new(cluster))
+            }
+            Self::Default | Self::Platform(_) => {
+                let platform = if let Self::Platform(it) = self { Some(*it) } else { None };
+                let base = scenario::parse(&default_scenario(&[], None, platform, seed), "chaos")?;
+                let cluster = TargetCluster::FromScenario.resolve(&base)?;
+                (Box::new(base), Box::new(cluster))
+            }
+        };
+        let mut section = base.chaos.clone().unwrap_or_default();
+        if matches!(self, Self::Default | Self::Platform(_)) {
+            section.faults.extend(workload::destructive_operations(seed));
+        }
+        let text = draw_text(&base, section, &cluster, seed);
+        let script = scenario::parse(&text, &base.file)?;
+        let problems = script.check(&cluster);
+        if problems.is_empty() { Ok((script, *cluster)) } else { Err(problems.into()) }
+    }
+}
+
+fn draw_text(
+    base: &ScenarioFile,
+    mut section: ChaosSection,
+    cluster: &Cluster,
+    seed: u64,
+) -> String {
+    let is_static =
+        cluster.all_controllers().all(|it| it.list("controller.quorum.voters").next().is_some());
+    if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
+        section.faults.retain(|fault| *fault != ChaosFault::ChangeVoters);
+    }
+    if base.application.is_some() && base.chaos.is_none() {
+        // These let Kafka lose acknowledged records, whatever the program does.
+        section.faults.retain(|it| ![ChaosFault::PowerLoss, ChaosFault::ReplaceDisk].contains(it));
+    }
+    // The topics that steps create are gone with the timeline.
+    let mut without_steps = base.clone();
+    without_steps.steps.clear();
+    let names = ScenarioNames::new(&without_steps, cluster);
+    let healed_at = FIRST_FAULT_AT + section.lasts;
+    let swarm = Swarm::new(base, &section, &names, seed);
+    let voters = match base.cluster_section.source {
+        ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
+        _ => names.servers.len(),
+    };
+    // An application can only be judged on a cluster that comes back, and only that can migrate.
+    let lost = if base.application.is_some() || cluster.is_migrating() {
+        Vec::new()
+    } else {
+        swarm.draw_lost_nodes(&names, voters)
+    };
+    let generator = FaultGenerator::new(&swarm, &names, cluster, healed_at);
+    let faults = generator.draw(&lost);
+    let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
+    let kinds = kinds.into_iter().collect::<Vec<_>>().join(", ");
+    let mut scenario = Builder::from_toml(&base.source)
+        .without_story()
+        .about(&format!("Random faults, drawn by seed {seed}: {kinds}."))
+        .with("seed", build::Value::Scalar(seed.to_string()))
+        .duration((healed_at + RECOVERY_TIME + RESTART_INTERVAL).to_string());
+    let replaced_disk = faults.iter().find(|fault| {
+        fault.kind == ChaosFault::ReplaceDisk.keyword()
+            && fault.step.table.text("do") == Some("wipe")
+    });
+    let formatted = replaced_disk.and_then(|it| it.step.table.text("nodes")).map(str::to_owned);
+    // Faults are drawn without knowing the state that they will meet.
+    for fault in faults {
+        scenario = scenario.step(fault.step.best_effort(true));
+    }
+    let nodes = names.cluster_nodes().filter(|node| !lost.contains(node));
+    let nodes = nodes.cloned().collect::<Vec<_>>().join(", ");
+    let restart_dead = restart(&nodes).best_effort(true);
+    let restarted = restart_dead.clone().id("restarted").every(RESTART_INTERVAL.to_string());
+    scenario = scenario.step(restart_dead.id(HEALED).at(healed_at.to_string())).step(
+        restarted
+            .starting(format!("{HEALED} + {RESTART_INTERVAL}"))
+            .times(if cluster.is_migrating() { RESTARTS_BEFORE_ROLLBACK } else { RESTARTS }),
+    );
+    if !cluster.is_migrating() {
+        return add_expectations(scenario, base, &swarm, &nodes, HEALED).to_toml();
+    }
+    let duration =
+        healed_at + MIGRATION_TIME.saturating_mul(names.brokers.len() as u64) + RECOVERY_TIME;
+    let steps =
+        migration::steps(cluster, HEALED, formatted.as_deref(), &mut stream(seed, "migration"));
+    scenario = steps.into_iter().fold(scenario, Builder::step).duration(duration.to_string());
+    add_expectations(scenario, base, &swarm, "zk.servers, brokers", FINISHED).to_toml()
+}
+
+/// Clients may be interrupted at any time, and may lose what Kafka's rules allow after these
+/// faults. In the end everything works again. Known behaviours are reported, and fail nothing.
+fn add_expectations(
+    mut scenario: Builder,
+    base: &ScenarioFile,
+    swarm: &Swarm,
+    nodes: &str,
+    last_step: &str,
+) -> Builder {
+    let mut operations: SortedSet<String> = SortedSet::new();
+    let mut losses: SortedSet<(String, &str)> = SortedSet::new();
+    for client in &base.clients {
+        operations.insert(format!("{}(*)", client.work.keyword()));
+        let Some(topic) = client.work.topic() else {
+            operations.insert("session(*)".to_owned());
+            continue;
+        };
+        let is_loose = client.work.producer().is_some_and(|it| it.acks != Acks::All);
+        let acks_one = is_loose.then_some("acks=1");
+        for rule in swarm.allowed_losses().into_iter().chain(acks_one) {
+            let offsets = client.work.group().map(|_| broker::topic_names::CONSUMER_OFFSETS);
+            let topics = client.work.written_topics().chain([topic]).chain(offsets);
+            losses.extend(topics.map(|topic| (format!("acked({topic})"), rule)));
+        }
+    }
+    for operation in &operations {
+        scenario = scenario.expect(build::outage(operation).may_begin("0s..end"));
+    }
+    for (records, rule) in &losses {
+        scenario = scenario.expect(build::allowed_loss(records, rule));
+    }
+    if [ChaosFault::Wipe, ChaosFault::ForceStandalone].iter().any(|it| swarm.faults.contains(it)) {
+        scenario = scenario.expect(build::allowed_loss("metadata", "E5"));
+    }
+    let mut recovery = Table::default();
+    recovery.set("within", format!("{RECOVERY_TIME} after {last_step}"));
+    recovery.set("nodes", nodes);
+    recovery.set("ends-run", !swarm.goes_on);
+    scenario.expect.set("recovers", recovery);
+    scenario.expect.push("known", ALL_KNOWN);
+    scenario
+}
+
+/// What a seed has decided about all of its faults.
+struct Swarm {
+    seed: u64,
+    /// The kinds of faults that this seed uses.
+    faults: Vec<ChaosFault>,
+    /// The nodes that can be hit.
+    nodes: Vec<String>,
+    /// The clients whose failure a coordinator has to handle.
+    coordinated_clients: Vec<String>,
+    /// One of them that fails at about the same time as its coordinator, and a selector for that.
+    client_and_coordinator: Option<(String, String)>,
+    /// The consumer groups, each with the members that run from the start.
+    groups: SortedMap<String, Vec<String>>,
+    has_transactions: bool,
+    may_fail_clients: bool,
+    /// The topic that is deleted, if one is, and the clients that use it.
+    deleted_topic: Option<(cluster::Topic, Vec<String>)>,
+    /// Whether faults are also aimed at moments that matter.
+    is_aimed: bool,
+    /// The maximum number of broken nodes.
+    at_once: u64,
+    /// The number of faults.
+    count: u64,
+    /// The minimum and maximum duration of a fault.
+    lasts: (Duration, Duration),
+    /// Whether a broker also stops while two others do not reach each other.
+    splits_successors: bool,
+    /// Whether faults come in quick succession, so that they hit unfinished transitions.
+    is_burst: bool,
+    /// Whether a fault may hit several servers or brokers at once, as that of a rack does.
+    is_correlated: bool,
+    /// Whether the controller is also cut off while it has something to tell.
+    hits_controller: bool,
+    /// Whether the run goes on after the recovery, for the checks that have long time limits.
+    goes_on: bool,
+    /// Whether an operator also changes a topic while one of its brokers is away.
+    has_maintenance: bool,
+}
+
+impl Swarm {
+    fn new(base: &ScenarioFile, section: &ChaosSection, names: &ScenarioNames, seed: u64) -> Self {
+        let rng = |purpose| stream(seed, purpose);
+        let mut faults = subset(&mut rng("kinds"), &section.faults);
+        let deleted_topic = deleted_topic(base, &faults);
+        faults.retain(|fault| *fault != ChaosFault::DeleteTopic);
+        if faults.is_empty() {
+            faults.push(ChaosFault::Describe);
+        }
+        let selected = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes));
+        let all = || names.cluster_nodes().cloned().collect();
+        let mut nodes: Vec<String> = selected.unwrap_or_else(all);
+        let mut nodes_rng = rng("nodes");
+        // Repeated faults on the same few nodes reach states that spread ones do not.
+        if nodes_rng.random_ratio(1, 2) && nodes.len() > 1 {
+            nodes_rng.shuffle(&mut nodes);
+            nodes.truncate(nodes_rng.between(1, nodes.len() as u64 - 1) as usize);
+        }
+        let most = section.at_once.unwrap_or(nodes.len() as u64).max(1);
+        let lasts = match rng("lasts").below(3) {
+            0 => (Duration::from_millis(10), Duration::from_secs(2)),
+            1 => (Duration::from_secs(2), section.lasts),
+            _ => (Duration::from_millis(10), section.lasts),
+        };
+        // Combinations of faults choose their own nodes, so a limited budget rules them out.
+        let may_combine = |needed: &[ChaosFault], allowed: &[ChaosFault]| {
+            needed.iter().all(|fault| allowed.contains(fault))
+                && names.brokers.len() > 1
+                && section.nodes.is_none()
+                && section.at_once.is_none()
+        };
+        let may_split_successors = may_combine(&[ChaosFault::Cut, ChaosFault::Stop], &faults);
+        let may_hit_controller = may_combine(&[ChaosFault::Cut, ChaosFault::CreateTopic], &faults);
+        let goes_on = goes_on(seed);
+        let is_transactional = |client: &&ClientEntry| {
+            client.work.producer().is_some_and(|it| it.transactions.is_some())
+        };
+        let coordinated = base.clients.iter().filter(|client| {
+            // Members that a step adds are gone with the timeline.
+            client.start.is_some()
+                && section.nodes.is_none()
+                && (is_transactional(client) || client.work.group().is_some())
+        });
+        let coordinated: Vec<_> = coordinated.collect();
+        let hits_coordinator = may_combine(&COORDINATOR_FAULTS, &section.faults)
+            && rng("coordinator").random_ratio(2, 3);
+        let client = rng("coordinated-client").choose(&coordinated);
+        let client = if hits_coordinator { client } else { None };
+        let mut groups: SortedMap<_, Vec<_>> = SortedMap::new();
+        for client in &coordinated {
+            if let Some(group) = client.work.group() {
+                groups.entry(group.to_owned()).or_default().push(client.id.value.clone());
+            }
+        }
+        Self {
+            client_and_coordinator: client.map(|client| {
+                let coordinator = match client.work.group() {
+                    Some(group) => format!("coordinator({group})"),
+                    None => format!("leader({}-0)", broker::topic_names::TRANSACTION_STATE),
+                };
+                (client.id.value.clone(), coordinator)
+            }),
+            coordinated_clients: coordinated
+                .iter()
+                .map(|client| client.id.value.clone())
+                .chain(names.copies.iter().cloned())
+                .collect(),
+            hits_controller: may_hit_controller && rng("controller").random_ratio(1, 3),
+            goes_on,
+            groups,
+            has_transactions: coordinated.iter().any(is_transactional),
+            may_fail_clients: COORDINATOR_FAULTS.iter().all(|it| section.faults.contains(it)),
+            deleted_topic,
+            is_aimed: section.nodes.is_none()
+                && section.at_once.is_none()
+                && rng("aimed").random_ratio(1, 2),
+            has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
+                && goes_on
+                && rng("maintenance").random_ratio(3, 4),
+            seed,
+            faults,
+            at_once: rng("at-once").between(1, most),
+            nodes,
+            count: rng("count").between(1, 12),
+            lasts,
+            splits_successors: may_split_successors && rng("successors").random_ratio(1, 6),
+            is_burst: rng("burst").random_ratio(1, 3),
+            is_correlated: section.at_once.is_none() && rng("correlated").random_ratio(1, 4),
+        }
+    }
+
+    /// Nodes that are lost for good: in one of three seeds some, but never a majority of the
+    /// initial voters, nor all brokers.
+    fn draw_lost_nodes(&self, names: &ScenarioNames, voters: usize) -> Vec<String> {
+        let mut rng = stream(self.seed, "lost");
+        if !rng.random_ratio(1, 3) {
+            return Vec::new();
+        }
+        let servers_max = voters.saturating_sub(1) / 2;
+        let brokers_max = names.brokers.len().saturating_sub(1);
+        let mut candidates = self.nodes.clone();
+        rng.shuffle(&mut candidates);
+        let mut lost: Vec<String> = Vec::new();
+        for node in candidates.into_iter().take(rng.between(1, 2) as usize) {
+            let has_room = |group: &[String], max| {
+                !group.contains(&node)
+                    || lost.iter().filter(|one| group.contains(one)).count() < max
+            };
+            if has_room(&names.servers, servers_max) && has_room(&names.brokers, brokers_max) {
+                lost.push(node);
+            }
+        }
+        lost
+    }
+
+    /// The rules by which Kafka may lose records of acks=all after these faults.
+    fn allowed_losses(&self) -> Vec<&'static str> {
+        let has = |fault| self.faults.contains(&fault);
+        let is_damaged =
+            has(ChaosFault::ReplaceDisk) || self.faults.iter().any(|it| it.damages_disks());
+        let mut rules = Vec::new();
+        if has(ChaosFault::UncleanElection) {
+            rules.push("E1");
+        }
+        // Kafka does not sync records before it acknowledges them.
+        if is_damaged || has(ChaosFault::PowerLoss) {
+            rules.push("E2");
+        }
+        if is_damaged {
+            rules.push("E5");
+        }
+        rules
+    }
+}
+
+fn deleted_topic(
+    base: &ScenarioFile,
+    faults: &[ChaosFault],
+) -> Option<(cluster::Topic, Vec<String>)> {
+    if !faults.contains(&ChaosFault::DeleteTopic) {
+        return None;
+    }
+    let topic = &base.cluster_section.topics.last()?.value;
+    let users = base.clients.iter().filter(|client| {
+        let mut used = client.work.written_topics().chain(client.work.topic());
+        client.start.is_some() && used.any(|name| name == topic.name)
+    });
+    Some((topic.clone(), users.map(|client| client.id.value.clone()).collect()))
+}
+
+/// Whether the run of this seed goes on after the recovery.
+fn goes_on(seed: u64) -> bool {
+    stream(seed, "goes-on").random_ratio(1, 12)
+}
+
+/// The random stream for one kind of decision.
+fn stream(seed: u64, purpose: &'static str) -> Rng {
+    Rng::for_key(seed, "chaos", 0, RngKey { component: 0, purpose })
+}
+
+/// A random subset that is not empty.
+fn subset<T: Copy>(rng: &mut Rng, all: &[T]) -> Vec<T> {
+    let parts = rng.between(1, 3);
+    let mut chosen = Vec::new();
+    for one in all {
+        if rng.random_ratio(parts, 4) {
+            chosen.push(*one);
+        }
+    }
+    if chosen.is_empty() { rng.choose(all).copied().into_iter().collect() } else { chosen }
+}

@@ -1,0 +1,575 @@
+//! The clusters and clients of random runs that have no scenario of their own.
+
+use cluster::Cluster;
+use kafka_client::GroupProtocol;
+use machine::Rng;
+use scenario::build::{
+    self, Builder, Client, WorkloadEntry, client, cluster, consume, lock, multi, produce, read,
+    sequence, topic, watch, write,
+};
+use scenario::chaos::ChaosFault;
+use scenario::platform::Platform;
+
+use super::{goes_on, stream};
+
+/// Adds the settings and topics of some clients to a cluster, and returns these clients. They may
+/// use the given topic.
+type AddWorkload = fn(build::Cluster, &str, &Protocols, &mut Rng) -> (build::Cluster, Vec<Client>);
+
+/// Settings that go together, each with its smallest and its largest value.
+type SettingRanges = &'static [(&'static str, u64, u64)];
+
+/// The workloads that some seeds have beside plain producers and consumers: their random stream,
+/// and one in how many seeds has them.
+const WORKLOADS: [(&str, u64, AddWorkload); 4] = [
+    ("group", 4, consumer_group),
+    ("transactions", 5, transactional_clients),
+    ("pipeline", 6, pipeline),
+    ("compaction", 5, compacted_topic),
+];
+
+/// What an operator does to our own clusters in some seeds. Other people's must ask for it.
+pub fn destructive_operations(seed: u64) -> Vec<ChaosFault> {
+    let rng = &mut stream(seed, "destructive-operations");
+    let mut operations = vec![ChaosFault::DeleteGroup];
+    for operation in [ChaosFault::DeleteTopic, ChaosFault::UncleanElection] {
+        if rng.random_ratio(1, 5) {
+            operations.push(operation);
+        }
+    }
+    operations
+}
+
+/// A scenario for random faults, with clients that `seed` draws: on the cluster of these files, or
+/// mostly on three brokers with three ZooKeeper servers or with KRaft controllers.
+///
+/// `imported` is the cluster that the files describe.
+pub fn default_scenario(
+    files: &[String],
+    imported: Option<&Cluster>,
+    platform: Option<Platform>,
+    seed: u64,
+) -> String {
+    let is_kraft = platform.map_or(imported.is_some_and(Cluster::is_kraft), |it| it.is_kraft);
+    let mut scenario = Builder::new("chaos").duration("60s");
+    let mut topics: Vec<String> = Vec::new();
+    let mut rng = stream(seed, "cluster");
+    let mut section = cluster();
+    let mut broker_count = 3;
+    if let Some(imported) = imported {
+        section = section.from(files.to_vec());
+        topics.extend(imported.user_topics().map(|topic| topic.name.clone()));
+        if let Some(platform) = platform {
+            section = section.with("platform", platform.to_string());
+        }
+    } else {
+        let brokers_rng = &mut stream(seed, "brokers");
+        if brokers_rng.random_ratio(1, 5) {
+            broker_count = brokers_rng.between(4, 5) as u32;
+            if brokers_rng.random_ratio(1, 2) {
+                section = section.racks(brokers_rng.between(2, 3) as u32);
+            }
+        }
+        section = if is_kraft {
+            with_controllers(section, broker_count, &mut stream(seed, "quorum"))
+        } else {
+            let servers: u32 = [1, 5, 3, 3, 3, 3, 3, 3][stream(seed, "quorum").below(8) as usize];
+            section.zookeepers(servers).brokers(broker_count)
+        };
+        if let Some(platform) = platform {
+            section = section.kafka_version(platform.version.name());
+        }
+        section = with_settings(section, is_kraft, &mut rng);
+        section = with_unusual_settings(section, &mut stream(seed, "unusual-settings"));
+        if goes_on(seed) {
+            section = with_some_of(section, &EXPIRATIONS, 2, &mut stream(seed, "expirations"));
+        }
+    }
+    let brokers = imported.map_or(broker_count as usize, |cluster| cluster.brokers.len());
+    if topics.is_empty() && brokers > 0 {
+        let replicas = brokers.min(3) as u64;
+        for name in ["orders", "payments"].into_iter().take(1 + rng.below(4) as usize / 3) {
+            // Now and then not every broker has a replica.
+            let replicas = if rng.random_ratio(1, 4) { replicas.min(2) } else { replicas };
+            let mut topic = topic(name)
+                .partitions(rng.between(1, 3) as u32)
+                .replication_factor(replicas as u32)
+                .min_insync_replicas(rng.between(1, replicas) as u32);
+            if rng.random_ratio(1, 3) {
+                topic = topic.config("segment.bytes", rng.between(2_000, 10_000) as u32);
+                if rng.random_ratio(1, 2) {
+                    topic = topic.config("retention.ms", rng.between(3_000, 30_000) as u32);
+                } else if rng.random_ratio(1, 4) {
+                    topic = topic.config("retention.bytes", rng.between(4_000, 20_000) as u32);
+                }
+            }
+            section = section.topic(topic);
+            topics.push(name.to_owned());
+        }
+    }
+    // Other people's clusters may have too few brokers for the internal topics.
+    if let (None, Some(topic)) = (imported, topics.first()) {
+        let protocols = Protocols::draw(platform, &mut stream(seed, "protocols"));
+        section = protocols.configure(section);
+        for (purpose, one_in, add) in WORKLOADS {
+            let rng = &mut stream(seed, purpose);
+            // Long runs are rare, and have more to show with these.
+            if rng.random_ratio(1, if goes_on(seed) { 2 } else { one_in }) {
+                let clients;
+                (section, clients) = add(section, topic, &protocols, rng);
+                scenario = clients.into_iter().fold(scenario, Builder::client);
+            }
+        }
+        if destructive_operations(seed).contains(&ChaosFault::DeleteTopic) {
+            let clients;
+            (section, clients) =
+                short_lived_topic(section, &protocols, &mut stream(seed, "deleted-topic"));
+            scenario = clients.into_iter().fold(scenario, Builder::client);
+        }
+    }
+    scenario = scenario.cluster(section);
+    if stream(seed, "idle-topic").random_ratio(1, 12)
+        && let Some(topic) = topics.pop()
+    {
+        scenario = idle_clients(&topic).into_iter().fold(scenario, Builder::client);
+    }
+    for client in kafka_clients(&mut stream(seed, "kafka-clients"), &topics) {
+        scenario = scenario.client(client);
+    }
+    if !is_kraft {
+        for client in zookeeper_clients(seed) {
+            scenario = scenario.client(client);
+        }
+    }
+    scenario.to_toml()
+}
+
+/// One, three or five voters: dedicated or combined, static or dynamic. Some seeds have short
+/// timeouts, and some a metadata log so short that nodes need snapshots to catch up.
+fn with_controllers(mut section: build::Cluster, brokers: u32, rng: &mut Rng) -> build::Cluster {
+    let mut controllers: u32 = [1, 3, 3, 3, 3, 5][rng.below(6) as usize];
+    section = section.controllers(controllers);
+    if rng.random_ratio(1, 2) {
+        let spares = rng.below(3) as u32;
+        section = section.voters("dynamic").spare_controllers(spares);
+        controllers += spares;
+    }
+    section = if rng.random_ratio(1, 3) {
+        section.combined(true).brokers(controllers.max(brokers))
+    } else {
+        section.brokers(brokers)
+    };
+    let groups: [SettingRanges; 4] = [
+        &[
+            ("broker.heartbeat.interval.ms", 500, 1_000),
+            ("broker.session.timeout.ms", 2_500, 6_000),
+        ],
+        &[
+            ("controller.quorum.election.timeout.ms", 200, 1_500),
+            ("controller.quorum.fetch.timeout.ms", 1_000, 4_000),
+        ],
+        &[("controller.quorum.append.linger.ms", 0, 100)],
+        &[
+            ("metadata.log.max.record.bytes.between.snapshots", 500, 5_000),
+            ("metadata.log.segment.ms", 1_000, 10_000),
+            ("metadata.max.retention.bytes", 1, 3_000),
+        ],
+    ];
+    with_some_of(section, &groups, 2, rng)
+}
+
+/// Settings that let more happen in half a minute: short timeouts, frequent checkpoints, checks of
+/// the preferred leaders, retention. A quarter of the seeds keep the defaults.
+fn with_settings(mut section: build::Cluster, is_kraft: bool, rng: &mut Rng) -> build::Cluster {
+    if !is_kraft && rng.random_ratio(1, 3) {
+        section = section.zookeeper_config("snapCount", rng.between(20, 200) as u32);
+    }
+    if rng.random_ratio(1, 4) {
+        return section;
+    }
+    // Each with its smallest value, and how much larger it can be.
+    let settings = [
+        ("zookeeper.session.timeout.ms", 4_000, 3),
+        ("replica.lag.time.max.ms", 1_500, 8),
+        ("replica.socket.timeout.ms", 3_000, 4),
+        ("controller.socket.timeout.ms", 3_000, 4),
+        ("leader.imbalance.check.interval.seconds", 2, 10),
+        ("log.retention.check.interval.ms", 1_000, 10),
+        ("log.flush.offset.checkpoint.interval.ms", 500, 20),
+        ("replica.high.watermark.checkpoint.interval.ms", 500, 10),
+    ];
+    for (key, smallest, factor) in settings {
+        if !(is_kraft && key.starts_with("zookeeper.")) && rng.random_ratio(3, 4) {
+            let value = rng.between(smallest, smallest * factor);
+            section = section.kafka_config(key, value as u32);
+        }
+    }
+    if rng.random_ratio(1, 8) {
+        section = section.kafka_config("log.flush.interval.messages", 1u32);
+    }
+    if !is_kraft && rng.random_ratio(1, 2) {
+        section = section.zookeeper_config("tickTime", rng.between(500, 2_000) as u32);
+    }
+    section
+}
+
+/// Settings that few operators change, but that lead into other code: small buffers and responses,
+/// short timeouts. Half of the seeds have some.
+fn with_unusual_settings(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+    let groups: [SettingRanges; 10] = [
+        &[
+            ("replica.fetch.max.bytes", 100, 3_000),
+            ("replica.fetch.response.max.bytes", 100, 6_000),
+        ],
+        &[("fetch.max.bytes", 1_024, 4_000)],
+        &[("log.index.interval.bytes", 100, 1_000)],
+        &[("log.roll.ms", 2_000, 20_000), ("log.segment.delete.delay.ms", 0, 5_000)],
+        &[("log.flush.interval.ms", 500, 5_000), ("log.flush.scheduler.interval.ms", 500, 5_000)],
+        &[("log.flush.start.offset.checkpoint.interval.ms", 1_000, 10_000)],
+        &[
+            ("offsets.load.buffer.size", 100, 1_000),
+            ("transaction.state.log.load.buffer.size", 100, 1_000),
+        ],
+        &[("offsets.commit.timeout.ms", 500, 3_000)],
+        &[("group.initial.rebalance.delay.ms", 0, 500)],
+        &[
+            ("controlled.shutdown.max.retries", 1, 2),
+            ("controlled.shutdown.retry.backoff.ms", 100, 2_000),
+        ],
+    ];
+    if rng.random_ratio(1, 2) {
+        section = with_some_of(section, &groups, 4, rng);
+    }
+    section
+}
+
+/// Offsets and transactional ids that expire within a long run.
+const EXPIRATIONS: [SettingRanges; 2] = [
+    &[("offsets.retention.minutes", 1, 1), ("offsets.retention.check.interval.ms", 1_000, 10_000)],
+    &[
+        ("transactional.id.expiration.ms", 35_000, 45_000),
+        ("transaction.remove.expired.transaction.cleanup.interval.ms", 1_000, 5_000),
+    ],
+];
+
+/// Draws values for one in so many of these groups of settings.
+fn with_some_of(
+    mut section: build::Cluster,
+    groups: &[SettingRanges],
+    one_in: u64,
+    rng: &mut Rng,
+) -> build::Cluster {
+    for group in groups {
+        if rng.random_ratio(1, one_in) {
+            for (key, min, max) in *group {
+                section = section.kafka_config(key, rng.between(*min, *max) as u32);
+            }
+        }
+    }
+    section
+}
+
+/// For each topic a producer that waits for all replicas, another one with drawn settings in some
+/// runs, and a consumer.
+fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
+    let mut clients = Vec::new();
+    for (number, topic) in (1..).zip(topics) {
+        let rate = format!("{}/s", [1, 2, 2, 5, 5, 15][rng.below(6) as usize]);
+        let mut strict = produce(topic).rate(rate.clone()).acks("all");
+        if rng.random_ratio(1, 2) {
+            strict = strict.in_flight(1u32);
+        }
+        if rng.random_ratio(1, 3) {
+            // Requests with records for several partitions.
+            strict = strict.linger(format!("{}ms", rng.between(50, 500)));
+        }
+        if rng.random_ratio(1, 3) {
+            strict = strict.request_timeout(format!("{}s", rng.between(2, 10)));
+        }
+        if rng.random_ratio(1, 3) {
+            strict = strict.with("idempotent", true);
+        }
+        if rng.random_ratio(1, 6) {
+            // Batches expire, and an idempotent producer has to begin a new epoch.
+            strict =
+                strict.request_timeout("2s").delivery_timeout(format!("{}s", rng.between(3, 10)));
+        }
+        clients.push(client(&format!("producer-{number}")).does(strict));
+        if rng.random_ratio(1, 3) {
+            let loose = produce(topic)
+                .rate(rate)
+                .acks(rng.between(0, 1) as u32)
+                .records(rng.between(1, 10) as u32)
+                .linger(format!("{}ms", rng.below(50)));
+            clients.push(client(&format!("loose-producer-{number}")).does(loose));
+        }
+        clients.push(client(&format!("consumer-{number}")).does(consume(topic).from("beginning")));
+        if rng.random_ratio(1, 3) {
+            let late = client(&format!("late-consumer-{number}")).does(consume(topic).from("end"));
+            clients.push(late.start(format!("{}s", rng.between(10, 40))));
+        }
+        if rng.random_ratio(1, 2) {
+            // Reads everything again, from whichever replica leads after the faults.
+            let again = client(&format!("final-consumer-{number}")).does(consume(topic));
+            clients.push(again.start("41s"));
+        }
+    }
+    clients
+}
+
+/// So few records that timeouts of consumers and followers pass between them.
+fn idle_clients(topic: &str) -> [Client; 2] {
+    let producer = produce(topic).every("13s").acks("all").with("idempotent", false);
+    let consumer = consume(topic).request_timeout("5s");
+    [client("idle-producer").does(producer), client("idle-consumer").does(consumer)]
+}
+
+/// One or two partitions for the offsets of groups. In half of the seeds they are compacted soon.
+fn with_offsets_topic(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+    section = section.kafka_config("offsets.topic.num.partitions", rng.between(1, 2) as u32);
+    if rng.random_ratio(1, 2) {
+        section = with_busy_cleaner(section, rng)
+            .kafka_config("offsets.topic.segment.bytes", rng.between(2_000, 4_000) as u32);
+    }
+    section
+}
+
+fn with_transaction_log(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+    section = section
+        .kafka_config("transaction.state.log.num.partitions", 1u32)
+        .kafka_config("transaction.abort.timed.out.transaction.cleanup.interval.ms", 2_000u32);
+    if rng.random_ratio(1, 2) {
+        section = with_busy_cleaner(section, rng)
+            .kafka_config("transaction.state.log.segment.bytes", rng.between(2_000, 8_000) as u32);
+    }
+    section
+}
+
+fn with_busy_cleaner(section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+    section.kafka_config("log.cleaner.backoff.ms", rng.between(500, 4_000) as u32)
+}
+
+/// The protocols that the groups and the transactional producers of one seed speak.
+struct Protocols {
+    group: GroupProtocol,
+    /// With the consumer protocol, the brokers have these settings.
+    session_timeout_ms: u32,
+    heartbeat_interval_ms: u32,
+    /// Whether producers use transactions of version 1 although the brokers have version 2.
+    has_old_producers: bool,
+}
+
+impl Protocols {
+    fn draw(platform: Option<Platform>, rng: &mut Rng) -> Self {
+        let has_new_protocols =
+            platform.is_some_and(|it| it.version.coordinators.is_new_group_coordinator);
+        let group = if has_new_protocols && rng.random_ratio(3, 5) {
+            GroupProtocol::Consumer { assignor: rng.random_ratio(1, 3).then(|| "range".to_owned()) }
+        } else if rng.random_ratio(1, 3)
+            && platform.is_some_and(|it| it.version.clients.reads_without_coordinator)
+        {
+            GroupProtocol::Cooperative
+        } else {
+            GroupProtocol::Eager
+        };
+        Self {
+            group,
+            session_timeout_ms: rng.between(6_000, 10_000) as u32,
+            heartbeat_interval_ms: rng.between(500, 3_000) as u32,
+            has_old_producers: has_new_protocols && rng.random_ratio(1, 5),
+        }
+    }
+
+    fn configure(&self, section: build::Cluster) -> build::Cluster {
+        if !matches!(self.group, GroupProtocol::Consumer { .. }) {
+            return section;
+        }
+        section
+            .kafka_config("group.consumer.min.session.timeout.ms", self.session_timeout_ms)
+            .kafka_config("group.consumer.session.timeout.ms", self.session_timeout_ms)
+            .kafka_config("group.consumer.min.heartbeat.interval.ms", self.heartbeat_interval_ms)
+            .kafka_config("group.consumer.heartbeat.interval.ms", self.heartbeat_interval_ms)
+    }
+}
+
+fn members(group: &str, topic: &str, protocols: &Protocols, rng: &mut Rng) -> WorkloadEntry {
+    let members = consume(topic)
+        .group(group)
+        .members(rng.between(1, 3) as u32)
+        .static_membership(rng.random_ratio(2, 5));
+    let session_timeout = format!("{}s", rng.between(6, 10));
+    match &protocols.group {
+        GroupProtocol::Eager => members.session_timeout(session_timeout),
+        GroupProtocol::Cooperative => {
+            members.session_timeout(session_timeout).assignor("cooperative-sticky")
+        }
+        GroupProtocol::Consumer { assignor: None } => members.protocol("consumer"),
+        GroupProtocol::Consumer { assignor: Some(name) } => {
+            members.protocol("consumer").assignor(name.as_str())
+        }
+    }
+}
+
+fn in_transactions(producer: WorkloadEntry, protocols: &Protocols, rng: &mut Rng) -> WorkloadEntry {
+    let producer =
+        if protocols.has_old_producers { producer.transaction_version(1u32) } else { producer };
+    producer
+        .commit_after(format!("{}ms", rng.between(100, 600)))
+        .transaction_timeout(format!("{}s", rng.between(4, 20)))
+        .abort_every(rng.between(2, 10) as u32)
+        .request_timeout(format!("{}s", [3, 8, 30][rng.below(3) as usize]))
+}
+
+fn replicated_topic(name: &str, rng: &mut Rng) -> build::Topic {
+    topic(name)
+        .partitions(rng.between(1, 2) as u32)
+        .replication_factor(rng.between(2, 3) as u32)
+        .min_insync_replicas(rng.between(1, 2) as u32)
+}
+
+fn consumer_group(
+    section: build::Cluster,
+    topic: &str,
+    protocols: &Protocols,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
+    let members = members("workers", topic, protocols, rng)
+        .commit_interval(format!("{}s", rng.between(1, 5)));
+    (with_offsets_topic(section, rng), vec![client("worker").does(members)])
+}
+
+/// A transactional producer, and consumers of what it commits: at once, and after the faults.
+fn transactional_clients(
+    section: build::Cluster,
+    topic: &str,
+    protocols: &Protocols,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
+    let producer =
+        in_transactions(produce(topic).rate("3/s").transactional_id("shop"), protocols, rng);
+    let consumer = consume(topic).isolation_level("read_committed");
+    let mut clients = vec![
+        client("transactional-producer").does(producer.clone()),
+        client("committed-consumer").does(consumer.clone()),
+        client("final-committed-consumer").does(consumer).start("41s"),
+    ];
+    if rng.random_ratio(1, 4) {
+        // It fences the first one, wherever that is.
+        clients.push(client("successor").does(producer).start(format!("{}s", rng.between(12, 38))));
+    }
+    (with_transaction_log(section, rng), clients)
+}
+
+/// A group that writes a record for each one that it reads, mostly in transactions.
+fn pipeline(
+    mut section: build::Cluster,
+    topic: &str,
+    protocols: &Protocols,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
+    const OUTPUT: &str = "invoices";
+    section = with_offsets_topic(section, rng).topic(replicated_topic(OUTPUT, rng));
+    let mut output = produce(OUTPUT).acks("all");
+    if rng.random_ratio(5, 6) {
+        output = in_transactions(output.transactional(true), protocols, rng);
+        section = with_transaction_log(section, rng);
+    }
+    let members =
+        members("billing", topic, protocols, rng).isolation_level("read_committed").output(output);
+    (section, vec![client("biller").does(members)])
+}
+
+/// A few keys that are written all the time, and more that are written and deleted for a while.
+fn compacted_topic(
+    section: build::Cluster,
+    _: &str,
+    protocols: &Protocols,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
+    const NAME: &str = "accounts";
+    let mut topic = replicated_topic(NAME, rng)
+        .config("cleanup.policy", "compact")
+        .config("segment.ms", rng.between(1_000, 5_000) as u32)
+        .config("min.cleanable.dirty.ratio", format!("0.{}", rng.between(1, 5)));
+    if rng.random_ratio(1, 4) {
+        topic = topic.config("min.compaction.lag.ms", rng.between(1_000, 20_000) as u32);
+    }
+    let mut section = with_busy_cleaner(section, rng);
+    let mut steady = produce(NAME).rate("4/s").acks("all").keys(rng.between(2, 7) as u32);
+    let mut passing = produce(NAME)
+        .rate("5/s")
+        .acks("all")
+        .records(rng.between(1, 3) as u32)
+        .keys(rng.between(10, 30) as u32)
+        .tombstone_every(rng.between(2, 7) as u32)
+        .batches(rng.between(30, 120) as u32);
+    if rng.random_ratio(1, 3) {
+        let producer = if rng.random_ratio(1, 2) { &mut steady } else { &mut passing };
+        *producer = in_transactions(producer.clone().transactional(true), protocols, rng);
+        section = with_transaction_log(section, rng);
+        // Longer than any absence: a replica that misses a marker could show anything.
+        topic = topic.config("delete.retention.ms", rng.between(50_000, 60_000) as u32);
+    } else if rng.random_ratio(2, 3) {
+        topic = topic.config("delete.retention.ms", rng.between(2_000, 30_000) as u32);
+    }
+    let clients = vec![
+        client("account-producer").does(steady),
+        client("deleting-producer").does(passing),
+        client("account-consumer").does(consume(NAME)).start(format!("{}s", rng.between(0, 41))),
+    ];
+    (section.topic(topic), clients)
+}
+
+/// The topic that `delete-topic` deletes. If the operator is late, its clients create it again.
+fn short_lived_topic(
+    section: build::Cluster,
+    protocols: &Protocols,
+    rng: &mut Rng,
+) -> (build::Cluster, Vec<Client>) {
+    const NAME: &str = "sessions";
+    let mut section = section
+        .kafka_config("num.partitions", 2u32)
+        .kafka_config("default.replication.factor", rng.between(2, 3) as u32);
+    let mut producer = produce(NAME).rate("3/s").acks("all");
+    let mut consumer = consume(NAME);
+    if rng.random_ratio(1, 2) {
+        section = with_offsets_topic(section, rng);
+        consumer = members("visitors", NAME, protocols, rng).commit_interval("1s");
+    }
+    if rng.random_ratio(1, 4) {
+        section = with_transaction_log(section, rng);
+        producer = in_transactions(producer.transactional(true), protocols, rng);
+    }
+    section = section.topic(replicated_topic(NAME, rng));
+    let clients =
+        vec![client("session-producer").does(producer), client("session-consumer").does(consumer)];
+    (section, clients)
+}
+
+/// Up to five of ZooKeeper's usual clients, and in some runs one that watches an ephemeral znode.
+fn zookeeper_clients(seed: u64) -> Vec<Client> {
+    let rng = &mut stream(seed, "zookeeper-clients");
+    let interval = format!("{}ms", [40, 200, 200, 500, 500, 500][rng.below(6) as usize]);
+    let is_queued = rng.random_ratio(1, 2);
+    let mut all = vec![
+        client("writer").does(write("/chaos").every(interval)),
+        client("checked-writer").does(write("/chaos").every("500ms").checked(true)),
+        client("reader").does(read("/chaos").every("400ms").sync(rng.random_ratio(1, 2))),
+        client("lock-1").does(lock("/chaos-lock").queued(is_queued)),
+        client("lock-2").does(lock("/chaos-lock").queued(is_queued)),
+        client("watcher").does(watch("/chaos").children(true)),
+        client("sequence").does(sequence("/chaos-sequence").every("700ms")),
+        client("multi").does(multi("/chaos-multi").every("700ms")),
+    ];
+    rng.shuffle(&mut all);
+    all.truncate(rng.below(6) as usize);
+    let rng = &mut stream(seed, "zookeeper-sessions");
+    if rng.random_ratio(1, 3) {
+        // Shorter than syncLimit: a session can expire while its client is connected.
+        all = all.into_iter().map(|client| client.session_timeout("3s")).collect();
+    }
+    if rng.random_ratio(1, 4) {
+        all.push(client("controller-watcher").does(watch("/controller")));
+    }
+    all
+}

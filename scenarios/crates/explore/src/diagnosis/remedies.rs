@@ -1,0 +1,297 @@
+//! Proposes changes for what stood in the way, and offers those with which the run is better.
+
+use cluster::{Cluster, Origin, Property};
+use history::waits::INTERRUPTION_MIN;
+use invariants::obstacles::Obstacle;
+use machine::Duration;
+use report::diagnosis::{Diagnosis, Outcome, Remedy, Subject};
+use report::run::ExecutedStep;
+use runner::check_list::EXPECT;
+use scenario::action::ActionKind;
+use scenario::client::{Acks, ClientWorkload};
+use scenario::plan::Plan;
+use scenario::selector::Selector;
+
+use super::reruns::{Rerun, Reruns};
+use super::rules::{self, Hindrance, MIN_IN_SYNC, REPLICA_LAG, Setting, UNCLEAN_ELECTION};
+
+/// Something that an operator can change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Change {
+    /// The step stops its nodes instead of killing them.
+    StopInOrder {
+        step: String,
+    },
+    /// The step hits only these nodes.
+    Spare {
+        step: String,
+        spared: String,
+        others: Vec<String>,
+    },
+    BrokerSetting {
+        key: &'static str,
+        value: u64,
+    },
+    TopicSetting {
+        topic: String,
+        key: &'static str,
+        value: String,
+    },
+    ReplicationFactor {
+        topic: String,
+        factor: i16,
+    },
+    RequestTimeout(Duration),
+    AcksAll,
+    NoDnsCache,
+}
+
+/// A remedy has to save this part of an interruption: less may be the luck of a timer.
+const SAVED_PART: u64 = 5;
+
+pub(super) fn find(
+    diagnosis: &Diagnosis,
+    hindrances: &[Hindrance],
+    reruns: &mut Reruns<'_>,
+) -> Vec<Remedy> {
+    let run = reruns.run;
+    let steps: Vec<_> = diagnosis.steps().into_iter().map(|index| &run.steps[index]).collect();
+    let mut hindrances: Vec<_> = hindrances.iter().collect();
+    hindrances.sort_by_key(|hindrance| std::cmp::Reverse(hindrance.lasted));
+    let mut changes: Vec<Change> = Vec::new();
+    if reruns.plan.steps.iter().flat_map(|it| &it.action.change).any(|it| it.has_new_address) {
+        changes.push(Change::NoDnsCache);
+    }
+    for hindrance in hindrances {
+        for change in proposals(hindrance, &steps, reruns.plan, reruns.cluster) {
+            if !changes.contains(&change) {
+                changes.push(change);
+            }
+        }
+    }
+    let original = Rerun::of(run);
+    if matches!(diagnosis.subject, Subject::Violation(_)) && original.lost > 0 {
+        changes.extend(proposals_against_losses(reruns.plan));
+    }
+
+    let outcome = |rerun: &Rerun| Outcome {
+        interrupted: match diagnosis.subject {
+            Subject::Outage(index) => rerun.interrupted(&run.outages[index], run).unwrap_or(0),
+            Subject::Violation(_) => 0,
+        },
+        lost: rerun.lost,
+    };
+    let before = outcome(&original);
+    let mut remedies = Vec::new();
+    for change in changes {
+        let words = change.to_string();
+        let Some(rerun) = reruns.with(&words, |plan, cluster| change.apply(plan, cluster)) else {
+            continue;
+        };
+        let after = outcome(&rerun);
+        let is_better = match diagnosis.subject {
+            Subject::Violation(_) => {
+                rerun.is_free_of(diagnosis.subject, run) && after.lost < before.lost
+            }
+            Subject::Outage(_) => {
+                let needed =
+                    (before.interrupted / SAVED_PART).max(INTERRUPTION_MIN.as_micros() / 2);
+                after.interrupted + needed <= before.interrupted
+                    && rerun.all_interruptions() < original.all_interruptions()
+            }
+        };
+        let is_whole = !rerun.fails_before(diagnosis.subject, run);
+        if is_better && is_whole && !breaks_more(&rerun, &original, &change) {
+            remedies.push(Remedy { change: words, before, after, price: change.price() });
+        }
+    }
+    remedies
+}
+
+/// Whether a guarantee fails only with the change. An unclean election is expected to lose
+/// records, and says so.
+fn breaks_more(rerun: &Rerun, original: &Rerun, change: &Change) -> bool {
+    let may_lose = matches!(change, Change::TopicSetting { key: UNCLEAN_ELECTION, .. });
+    let mut failed =
+        rerun.violations.iter().filter(|it| !it.is_about_outages() && it.check != EXPECT.name);
+    !(may_lose && rerun.lost > original.lost)
+        && failed.any(|new| original.violations.iter().all(|old| old.check != new.check))
+}
+
+fn proposals(
+    hindrance: &Hindrance,
+    steps: &[&ExecutedStep],
+    plan: &Plan,
+    cluster: &Cluster,
+) -> Vec<Change> {
+    let halved = |setting: Setting| {
+        let value = setting.value.parse::<u64>().ok()? / 2;
+        Some(Change::BrokerSetting { key: setting.key, value })
+    };
+    let topic = plan.topics.iter().find(|topic| Some(&topic.name) == hindrance.topic.as_ref());
+    let topic_setting = |key, value: String| {
+        topic.map(|topic| Change::TopicSetting { topic: topic.name.clone(), key, value })
+    };
+    let changes = match hindrance.obstacle {
+        Obstacle::BrokerSession(_) => {
+            let is_kill = |step: &&&ExecutedStep| {
+                let mut planned = plan.steps.iter();
+                planned.any(|it| it.id == step.id && it.action.kind == ActionKind::Kill)
+                    && step.nodes.iter().any(|node| plan.brokers.contains(node))
+            };
+            let stop =
+                steps.iter().find(is_kill).map(|it| Change::StopInOrder { step: it.id.clone() });
+            vec![stop, halved(rules::session_setting(cluster, None))]
+        }
+        Obstacle::ReplicaLag => {
+            vec![halved(rules::broker_setting(REPLICA_LAG, &cluster.brokers[0]))]
+        }
+        Obstacle::NotEnoughReplicas { in_sync, .. } => {
+            vec![topic_setting(MIN_IN_SYNC, in_sync.to_string())]
+        }
+        Obstacle::NoInSyncReplica => vec![topic_setting(UNCLEAN_ELECTION, "true".to_owned())],
+        Obstacle::OnlyReplica if cluster.brokers.len() > 1 => {
+            let factor = cluster.brokers.len().min(3) as i16;
+            vec![topic.map(|topic| Change::ReplicationFactor { topic: topic.name.clone(), factor })]
+        }
+        Obstacle::RequestTimeout if hindrance.topic.is_some() => {
+            vec![Some(Change::RequestTimeout(Duration::from_secs(10)))]
+        }
+        Obstacle::NoQuorum { .. } => steps.iter().map(|step| spare_a_voter(step, plan)).collect(),
+        _ => Vec::new(),
+    };
+    changes.into_iter().flatten().collect()
+}
+
+fn spare_a_voter(step: &ExecutedStep, plan: &Plan) -> Option<Change> {
+    let mut planned = plan.steps.iter().filter(|it| it.id == step.id);
+    let is_simple = planned.next()?.action.peers.is_none() && planned.next().is_none();
+    let spared = step.nodes.iter().rfind(|node| plan.servers.contains(node))?.clone();
+    let others: Vec<_> = step.nodes.iter().filter(|node| **node != spared).cloned().collect();
+    (is_simple && !others.is_empty()).then(|| Change::Spare {
+        step: step.id.clone(),
+        spared,
+        others,
+    })
+}
+
+fn proposals_against_losses(plan: &Plan) -> Vec<Change> {
+    let mut changes = Vec::new();
+    let mut producers = plan.clients.iter().filter_map(|client| client.work.producer());
+    if producers.any(|producer| producer.acks != Acks::All) {
+        changes.push(Change::AcksAll);
+    }
+    for topic in &plan.topics {
+        if topic.config.get(UNCLEAN_ELECTION).is_some_and(|value| value == "true") {
+            let topic = topic.name.clone();
+            let value = "false".to_owned();
+            changes.push(Change::TopicSetting { topic, key: UNCLEAN_ELECTION, value });
+        }
+    }
+    changes
+}
+
+impl Change {
+    fn apply(&self, plan: &mut Plan, cluster: &mut Cluster) {
+        match self {
+            Self::StopInOrder { step } => {
+                for planned in plan.steps.iter_mut().filter(|it| it.id == *step) {
+                    planned.action.kind = ActionKind::Stop;
+                }
+            }
+            Self::Spare { step, others, .. } => {
+                for planned in plan.steps.iter_mut().filter(|it| it.id == *step) {
+                    planned.action.targets = Selector::Nodes(others.clone());
+                }
+            }
+            Self::BrokerSetting { key, value } => {
+                for node in cluster.kafka_nodes_mut() {
+                    let origin = Origin::Derived("a remedy".to_owned());
+                    node.properties.push(Property {
+                        key: (*key).to_owned(),
+                        value: value.to_string(),
+                        origin,
+                    });
+                }
+            }
+            Self::TopicSetting { topic, key, value } => {
+                for one in plan.topics.iter_mut().filter(|it| it.name == *topic) {
+                    one.config.insert((*key).to_owned(), value.clone());
+                }
+            }
+            Self::ReplicationFactor { topic, factor } => {
+                let ids: Vec<_> = cluster.brokers.iter().filter_map(|broker| broker.id()).collect();
+                for one in plan.topics.iter_mut().filter(|it| it.name == *topic) {
+                    one.replication_factor = *factor;
+                    for replicas in one.assignment.values_mut() {
+                        let others = ids.iter().filter(|id| !replicas.contains(id));
+                        let missing = (*factor as usize).saturating_sub(replicas.len());
+                        let added: Vec<_> = others.take(missing).copied().collect();
+                        replicas.extend(added);
+                    }
+                }
+            }
+            Self::RequestTimeout(timeout) => {
+                for client in &mut plan.clients {
+                    match &mut client.work {
+                        ClientWorkload::Produce(it) => it.request_timeout = Some(*timeout),
+                        ClientWorkload::Consume(it) => it.request_timeout = Some(*timeout),
+                        _ => {}
+                    }
+                }
+            }
+            Self::NoDnsCache => cluster.hardware.dns_cache = Duration::ZERO,
+            Self::AcksAll => {
+                for client in &mut plan.clients {
+                    if let ClientWorkload::Produce(producer) = &mut client.work {
+                        producer.acks = Acks::All;
+                    }
+                }
+            }
+        }
+        cluster.topics.clone_from(&plan.topics);
+    }
+
+    fn price(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::StopInOrder { .. } | Self::Spare { .. } | Self::ReplicationFactor { .. } => {
+                return None;
+            }
+            Self::BrokerSetting { key: REPLICA_LAG, .. } => "slow followers leave the ISR sooner",
+            Self::BrokerSetting { .. } => "a shorter pause then counts as the death of a broker",
+            Self::TopicSetting { key: MIN_IN_SYNC, .. } => {
+                "records are acknowledged with fewer copies, and are lost if those are"
+            }
+            Self::TopicSetting { value, .. } if value == "true" => {
+                "acknowledged records that the new leader lacks are lost for good"
+            }
+            Self::TopicSetting { .. } => {
+                "a partition stays offline until an in-sync replica returns"
+            }
+            Self::RequestTimeout(_) => "slow requests are sent again, which can duplicate records",
+            Self::NoDnsCache => "every connection needs a lookup",
+            Self::AcksAll => "writes wait for the followers",
+        })
+    }
+}
+
+impl std::fmt::Display for Change {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::StopInOrder { step } => {
+                write!(f, "an orderly stop instead of the kill in step `{step}`")
+            }
+            Self::Spare { step, spared, .. } => write!(f, "keeping {spared} out of step `{step}`"),
+            Self::BrokerSetting { key, value } => write!(f, "{key}={value}"),
+            Self::TopicSetting { topic, key, value } => write!(f, "{key}={value} for {topic}"),
+            Self::ReplicationFactor { topic, factor } => {
+                write!(f, "replication-factor={factor} for {topic}")
+            }
+            Self::RequestTimeout(timeout) => {
+                write!(f, "request.timeout.ms={} for clients", timeout.as_millis())
+            }
+            Self::NoDnsCache => f.write_str("dns-cache=0s"),
+            Self::AcksAll => f.write_str("acks=all"),
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Repeats a run with changes, within a budget, and measures what is left of an interruption or a
+//! violation. Each variant is run once, whoever asks for it.
+
+use std::rc::Rc;
+
+use cluster::Cluster;
+use history::waits::INTERRUPTION_MIN;
+use machine::SortedMap;
+use report::diagnosis::Subject;
+use report::run::{Outage, Run, Violation};
+use runner::RunObserver;
+use runner::check_list::EXPECT;
+use scenario::plan::Plan;
+
+/// The events of all repetitions together: some ten seconds of CPU time.
+const EVENTS_MAX: u64 = 20_000_000;
+
+/// So many repetitions are made of a run of any size, and no more than so many of a small one.
+const RERUNS: std::ops::RangeInclusive<u64> = 3..=200;
+
+/// With the processes of an application, each takes seconds.
+const APPLICATION_RERUNS: u64 = 6;
+
+pub(super) struct Reruns<'a> {
+    pub run: &'a Run,
+    pub plan: &'a Plan,
+    pub cluster: &'a Cluster,
+    left: u64,
+    done: SortedMap<String, Rc<Rerun>>,
+}
+
+/// What is kept of a repetition.
+pub(super) struct Rerun {
+    outages: Vec<Outage>,
+    /// Including those that the scenario accepts.
+    pub violations: Vec<Violation>,
+    /// Acknowledged records.
+    pub lost: u64,
+    end: u64,
+}
+
+impl<'a> Reruns<'a> {
+    pub fn new(run: &'a Run, plan: &'a Plan, cluster: &'a Cluster) -> Self {
+        let left = match run.application {
+            _ if !run.is_repeatable() => 0,
+            Some(_) => APPLICATION_RERUNS,
+            None => {
+                (EVENTS_MAX / run.statistics.events.max(1)).clamp(*RERUNS.start(), *RERUNS.end())
+            }
+        };
+        Self { run, plan, cluster, left, done: SortedMap::new() }
+    }
+
+    /// The run in which the steps with these ids do nothing; `None` if the budget is spent.
+    pub fn without(&mut self, ids: &[&str]) -> Option<Rc<Rerun>> {
+        let mut ids: Vec<_> = ids.iter().map(|id| (*id).to_owned()).collect();
+        ids.sort();
+        self.with(&format!("without {ids:?}"), |plan, _| plan.left_out.extend(ids))
+    }
+
+    /// The run with a change, which `name` identifies; `None` if the budget is spent.
+    pub fn with(
+        &mut self,
+        name: &str,
+        change: impl FnOnce(&mut Plan, &mut Cluster),
+    ) -> Option<Rc<Rerun>> {
+        if let Some(rerun) = self.done.get(name) {
+            return Some(rerun.clone());
+        }
+        self.left = self.left.checked_sub(1)?;
+        let mut plan = self.plan.clone();
+        let mut cluster = self.cluster.clone();
+        change(&mut plan, &mut cluster);
+        let rerun = Rc::new(Rerun::of(&runner::run(&plan, &cluster, &mut RunObserver::default())));
+        self.done.insert(name.to_owned(), rerun.clone());
+        Some(rerun)
+    }
+}
+
+impl Rerun {
+    pub fn of(run: &Run) -> Self {
+        Self {
+            outages: run.outages.clone(),
+            violations: [&run.violations[..], &run.accepted].concat(),
+            lost: run.clients.iter().map(|client| client.lost).sum(),
+            end: run.end(),
+        }
+    }
+
+    /// The interruptions of the same client that touch the time from `from` to `to`.
+    fn touching(&self, outage: &Outage, from: u64, to: u64) -> impl Iterator<Item = (u64, u64)> {
+        let own = self.outages.iter().filter(|one| one.operation == outage.operation);
+        let times = own.map(|one| (one.from, one.to.unwrap_or(self.end)));
+        times.filter(move |(begins, ends)| *begins <= to && from <= *ends)
+    }
+
+    /// For how long the client of an outage of `run` is interrupted from its beginning on, by
+    /// interruptions that begin before its end. `None` if there is none.
+    pub fn interrupted(&self, outage: &Outage, run: &Run) -> Option<u64> {
+        let times = self.touching(outage, outage.from, outage.to.unwrap_or(run.end()));
+        times.map(|(from, to)| to - from.max(outage.from)).reduce(|sum, length| sum + length)
+    }
+
+    /// Whether the client is also interrupted when the outage begins.
+    pub fn has_beginning_of(&self, outage: &Outage) -> bool {
+        let to = (outage.from + INTERRUPTION_MIN.as_micros()).min(outage.to.unwrap_or(u64::MAX));
+        self.touching(outage, outage.from, to).next().is_some()
+    }
+
+    /// The time for which all clients together are interrupted.
+    pub fn all_interruptions(&self) -> u64 {
+        self.outages.iter().map(|one| one.to.unwrap_or(self.end) - one.from).sum()
+    }
+
+    /// Whether a failure has ended it before the subject could show.
+    pub fn fails_before(&self, subject: Subject, run: &Run) -> bool {
+        let at = match subject {
+            Subject::Outage(index) => run.outages[index].to.unwrap_or(run.end()),
+            Subject::Violation(index) => run.violations[index].at,
+        };
+        self.end < at && self.violations.iter().any(|one| !one.is_about_outages())
+    }
+
+    /// Whether nothing is left of an interruption or a violation of `run`.
+    pub fn is_free_of(&self, subject: Subject, run: &Run) -> bool {
+        match subject {
+            _ if self.fails_before(subject, run) => false,
+            Subject::Outage(index) => self.interrupted(&run.outages[index], run).is_none(),
+            Subject::Violation(index) => {
+                let Violation { check, message, kind, .. } = &run.violations[index];
+                let is_same = |one: &Violation| {
+                    one.check == *check
+                        && one.kind.known() == kind.known()
+                        && (check != EXPECT.name || one.message == *message)
+                };
+                !self.violations.iter().any(is_same)
+            }
+        }
+    }
+}

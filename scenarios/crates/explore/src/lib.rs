@@ -1,0 +1,11 @@
+//! Analyses that generate scenarios and read their runs: random faults ([`chaos`]), reduction of a
+//! failing run ([`shrink`]), causes and mitigations ([`diagnosis`]), and the fault search for an
+//! application ([`search`]).
+
+pub mod accept;
+pub mod chaos;
+pub mod diagnosis;
+pub mod parallel;
+pub mod runbook;
+pub mod search;
+pub mod shrink;

@@ -1,0 +1,526 @@
+//! An operation as stages: each is one step of a scenario, which begins when the one before it is
+//! done and its gate is open.
+
+use broker::config::PROTOCOL_VERSION;
+use cluster::migration::{FilesPhase, MetadataMode};
+use cluster::{Broker, Cluster};
+use kafka_wire::release::KafkaRelease;
+use scenario::build::{self, Step};
+
+/// What is to be done to a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Operation {
+    Restart,
+    /// Keys of `server.properties` with their new values.
+    Set(Vec<(String, String)>),
+    Upgrade(&'static KafkaRelease),
+    /// This node comes back with an empty disk.
+    Replace(String),
+    /// This broker gives its replicas to the others.
+    Remove(String),
+    Migrate,
+}
+
+/// A gate of a runbook, or a step that is only there for safety.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Safeguard {
+    InSync,
+    Moved,
+    ControllerFlag,
+    Copied,
+    NoZkBrokers,
+    NoWriteLag,
+    RaisedEpoch,
+    ForgottenMigration,
+    OldDiskFormat,
+}
+
+impl Safeguard {
+    pub const ALL: [Self; 9] = [
+        Self::InSync,
+        Self::Moved,
+        Self::ControllerFlag,
+        Self::Copied,
+        Self::NoZkBrokers,
+        Self::NoWriteLag,
+        Self::RaisedEpoch,
+        Self::ForgottenMigration,
+        Self::OldDiskFormat,
+    ];
+    /// Those that the documentation of Kafka 3.9.2 has.
+    pub const DOCUMENTED: [Self; 4] =
+        [Self::InSync, Self::Moved, Self::Copied, Self::ForgottenMigration];
+
+    /// What has to hold, and the command that shows it.
+    pub fn describe(self) -> (&'static str, String) {
+        let metric = |name| {
+            format!(
+                "kafka-jmx.sh --jmx-url $ACTIVE_CONTROLLER_JMX --one-time true --object-name \
+                 kafka.controller:type=KafkaController,name={name}"
+            )
+        };
+        let shell = |command| format!("zookeeper-shell.sh $ZOOKEEPER {command}");
+        match self {
+            Self::InSync => (
+                "before each node, all others run, no partition is under-replicated, and no \
+                 voter lags",
+                "kafka-topics.sh --bootstrap-server $BROKERS --describe \
+                 --under-replicated-partitions\n\
+                 kafka-metadata-quorum.sh --bootstrap-controller $CONTROLLERS describe \
+                 --replication  # with KRaft"
+                    .to_owned(),
+            ),
+            Self::Moved => (
+                "no reassignment is in progress, and no partition has a replica on this broker",
+                "kafka-reassign-partitions.sh --bootstrap-server $BROKERS --list\n\
+                 kafka-topics.sh --bootstrap-server $BROKERS --describe"
+                    .to_owned(),
+            ),
+            Self::ControllerFlag => (
+                "until the last step, no controller starts without the flag of the migration",
+                "grep -x zookeeper.metadata.migration.enable=true controller.properties".to_owned(),
+            ),
+            Self::Copied => (
+                "the copy is done: kraft_metadata_offset is above 0, and grows. If it does not \
+                 begin though all brokers have registered, restart the active controller",
+                shell("get /migration"),
+            ),
+            Self::NoZkBrokers => (
+                "no broker is in ZooKeeper mode: the metric is 0",
+                metric("MigratingZkBrokerCount"),
+            ),
+            Self::NoWriteLag => (
+                "ZooKeeper has every change: the metric is 0. If it only grows, restart the \
+                 active controller",
+                metric("ZkWriteBehindLag"),
+            ),
+            Self::RaisedEpoch => (
+                "/controller_epoch is not below kraft_controller_epoch in /migration",
+                format!("{}\n{}", shell("get /migration"), shell("get /controller_epoch")),
+            ),
+            Self::ForgottenMigration => {
+                ("/migration is gone before another attempt", shell("ls /"))
+            }
+            Self::OldDiskFormat => (
+                "every broker has version 0 in meta.properties. Empty the disk of one that has \
+                 not, but only while all of its partitions have other replicas in sync",
+                "grep -x version=0 $LOG_DIR/meta.properties".to_owned(),
+            ),
+        }
+    }
+
+    fn condition(self) -> Option<&'static str> {
+        match self {
+            Self::Moved => Some("reassigning-partitions = 0"),
+            Self::Copied => Some("migration is dual-write"),
+            Self::NoZkBrokers => Some("zk-brokers = 0"),
+            Self::NoWriteLag => Some("(zk-write-lag = 0 or not migration is dual-write)"),
+            _ => None,
+        }
+    }
+}
+
+/// The ids of the stages of a migration, and of the step that ends every runbook.
+pub const START_CONTROLLERS: &str = "start-controllers";
+pub const TO_MIGRATION: &str = "brokers-to-migration";
+pub const COPY: &str = "copy";
+pub const TO_KRAFT: &str = "brokers-to-kraft";
+pub const DUAL_WRITE: &str = "dual-write";
+pub const FINALIZE: &str = "finalize";
+pub const FINISHED: &str = "finished";
+
+/// Brokers would reject the controller of a lower epoch, so it never writes one.
+const RAISE_EPOCH: &str = r#"zk() { zookeeper-shell.sh "$ZOOKEEPER" "$@"; }
+old=$(zk get /controller_epoch | grep -xE '[0-9]+')
+kraft=$(zk get /migration | sed -nE 's/.*"kraft_controller_epoch":([0-9]+).*/\1/p')
+[ "${kraft:?}" -ge "${old:?}" ] && zk set /controller_epoch $((kraft + 1))"#;
+
+const MOVE_REPLICAS: &str = r#"tool="kafka-reassign-partitions.sh --bootstrap-server $BROKERS"
+# topics.json has every topic on this broker, Kafka's own too: {"topics": [{"topic": "NAME"}]}
+$tool --generate --topics-to-move-json-file topics.json --broker-list "${OTHER_BROKER_IDS:?}" |
+    tail -n 1 > moves.json
+$tool --execute --reassignment-json-file moves.json --throttle "${BYTES_PER_SECOND:?}"
+$tool --verify --reassignment-json-file moves.json  # until it is done, which lifts the throttle"#;
+
+#[derive(Clone, Debug)]
+pub struct Stage {
+    pub id: String,
+    /// Empty if it continues the stage before it.
+    pub title: String,
+    pub step: Step,
+    pub safeguards: Vec<Safeguard>,
+    /// What it waits for in any case.
+    pub condition: Option<String>,
+    /// The nodes that it restarts, one after the other.
+    pub rolled: Vec<String>,
+    pub command: Option<String>,
+}
+
+impl Stage {
+    pub fn new(id: &str, title: &str, step: Step) -> Self {
+        Self {
+            id: id.to_owned(),
+            title: title.to_owned(),
+            step,
+            safeguards: Vec::new(),
+            condition: None,
+            rolled: Vec::new(),
+            command: None,
+        }
+    }
+
+    pub fn once(self, condition: &str) -> Self {
+        Self { condition: Some(condition.to_owned()), ..self }
+    }
+
+    pub fn with(self, change: impl FnOnce(Step) -> Step) -> Self {
+        Self { step: change(self.step), ..self }
+    }
+
+    fn guarded_by(mut self, safeguard: Safeguard) -> Self {
+        self.safeguards.push(safeguard);
+        self
+    }
+
+    fn command(self, command: &str) -> Self {
+        Self { command: Some(command.to_owned()), ..self }
+    }
+}
+
+#[derive(Clone, Copy)]
+pub struct Runbook<'a> {
+    pub operation: &'a Operation,
+    /// Its topics have explicit replicas.
+    pub cluster: &'a Cluster,
+    /// One of [`scenario::roll::TOOLS`].
+    pub tool: &'a str,
+    pub safeguards: &'a [Safeguard],
+}
+
+impl Runbook<'_> {
+    pub fn has(&self, safeguard: Safeguard) -> bool {
+        self.safeguards.contains(&safeguard)
+    }
+
+    /// The steps of these stages. The first one waits for the condition `start`.
+    pub fn chain(&self, start: &str, stages: &[Stage]) -> Vec<Step> {
+        let mut previous = start.to_owned();
+        let step = |stage: &Stage| {
+            let gates =
+                stage.safeguards.iter().filter(|it| self.has(**it)).filter_map(|it| it.condition());
+            let mut conditions =
+                vec![std::mem::replace(&mut previous, format!("done({})", stage.id))];
+            conditions.extend(gates.map(str::to_owned).chain(stage.condition.clone()));
+            stage.step.clone().id(&*stage.id).when(conditions.join(" and ")).best_effort(true)
+        };
+        stages.iter().map(step).collect()
+    }
+
+    /// What the operator does whenever it is needed.
+    pub fn standing_steps(&self) -> Vec<Step> {
+        if !self.cluster.is_migrating() || !self.has(Safeguard::NoWriteLag) {
+            return Vec::new();
+        }
+        let restart = build::stop("controller.leader").lasting("6s").best_effort(true);
+        let all_registered = format!("zk-brokers = {}", self.cluster.brokers.len());
+        vec![
+            build::nothing().id("overdue").when(all_registered).after("120s").best_effort(true),
+            restart.clone().id("wake-driver").when("done(overdue) and migration is on-zookeeper"),
+            restart
+                .id("restart-driver")
+                .when("migration is dual-write and zk-write-lag > 40 and zk.quorum")
+                .times(5),
+        ]
+    }
+
+    pub fn stages(&self) -> Vec<Stage> {
+        match self.operation {
+            Operation::Restart => self.roll_all("roll", "Restart", &|step, _| step),
+            Operation::Set(lines) => self.roll_all("roll", "Change", &|step, _| {
+                lines.iter().fold(step, |step, (key, value)| step.kafka_config(key, &**value))
+            }),
+            Operation::Upgrade(release) => self.upgrade(release),
+            Operation::Replace(node) => self.replacement(node),
+            Operation::Remove(broker) => self.removal(broker),
+            Operation::Migrate => self.migration(),
+        }
+    }
+
+    /// What undoes the stages up to this one. `None` if there is nothing to try.
+    pub fn way_back(&self, stage: &str, formatted_broker: Option<&str>) -> Option<Vec<Stage>> {
+        let mut stages = match self.operation {
+            Operation::Restart | Operation::Replace(_) | Operation::Remove(_) => return None,
+            Operation::Migrate => return Some(self.rollback(stage, formatted_broker)),
+            // Kafka changes formats on disk then, which is not simulated.
+            Operation::Upgrade(_) if stage == FINALIZE && !self.cluster.is_kraft() => return None,
+            Operation::Upgrade(_) => self
+                .roll_all("undo", "Downgrade", &|step, node| self.with_release(step, node.release)),
+            Operation::Set(lines) => self.roll_all("undo", "Restore", &|step, node| {
+                restore(step, node, lines.iter().map(|(key, _)| &**key))
+            }),
+        };
+        stages.reverse();
+        Some(stages)
+    }
+
+    fn roll<'n>(
+        &self,
+        id: &str,
+        title: &str,
+        nodes: impl IntoIterator<Item = &'n Broker>,
+    ) -> Stage {
+        let rolled: Vec<_> = nodes.into_iter().map(|node| node.name.clone()).collect();
+        let tool = if self.has(Safeguard::InSync) { self.tool } else { "shell" };
+        let mut step = build::roll(&rolled.join(", ")).by(tool);
+        if matches!(tool, "statefulset" | "strimzi" | "drain") {
+            step = step.new_address(true);
+        }
+        Stage { rolled, ..Stage::new(id, title, step) }.guarded_by(Safeguard::InSync)
+    }
+
+    /// `change` also gets the first of the nodes.
+    fn roll_all(&self, id: &str, verb: &str, change: &dyn Fn(Step, &Broker) -> Step) -> Vec<Stage> {
+        let groups =
+            [("controllers", &self.cluster.controllers), ("brokers", &self.cluster.brokers)];
+        let stages = groups.into_iter().filter_map(|(group, nodes)| {
+            let first = nodes.first()?;
+            Some(
+                self.roll(&format!("{id}-{group}"), &format!("{verb} the {group}"), nodes)
+                    .with(|step| change(step, first)),
+            )
+        });
+        stages.collect()
+    }
+
+    fn with_release(&self, step: Step, release: &KafkaRelease) -> Step {
+        let step = step.kafka_version(release.name());
+        if self.cluster.is_kraft() {
+            step
+        } else {
+            step.kafka_config(PROTOCOL_VERSION, self.cluster.brokers[0].release.name())
+        }
+    }
+
+    fn upgrade(&self, release: &'static KafkaRelease) -> Vec<Stage> {
+        let mut stages =
+            self.roll_all("roll", "Upgrade", &|step, _| self.with_release(step, release));
+        stages.push(if self.cluster.is_kraft() {
+            Stage::new(
+                FINALIZE,
+                "Raise the features",
+                build::upgrade_features(release.name()).all(true).with("timeout", "10m"),
+            )
+            .command(&format!(
+                "kafka-features.sh --bootstrap-server $BROKERS upgrade --release-version {release}"
+            ))
+        } else {
+            self.roll(FINALIZE, "Raise the protocol", &self.cluster.brokers)
+                .with(|step| step.kafka_config(PROTOCOL_VERSION, release.name()))
+        });
+        stages
+    }
+
+    fn replacement(&self, name: &str) -> Vec<Stage> {
+        let node = self.cluster.kafka_nodes().find(|node| node.name == name);
+        let mut replace = self
+            .roll("replace", &format!("Give {name} an empty disk"), node)
+            .with(|step| step.wipe(true));
+        if let Some(node) = node.filter(|node| node.is_kraft()) {
+            let is_dynamic = node.property("controller.quorum.voters").is_none();
+            let joins = if is_dynamic { " --no-initial-controllers" } else { "" };
+            replace.command = Some(format!(
+                "# On the empty disk, before the start:\n\
+                 kafka-storage.sh format --cluster-id $CLUSTER_ID --config server.properties{joins}"
+            ));
+        }
+        if node.is_none_or(|it| {
+            !it.is_controller() || it.property("controller.quorum.voters").is_some()
+        }) {
+            return vec![replace];
+        }
+        let tool = "kafka-metadata-quorum.sh --bootstrap-controller $CONTROLLERS";
+        vec![
+            Stage::new(
+                "remove",
+                "Remove the voter",
+                build::remove_voter(name).with("timeout", "10m"),
+            )
+            .command(&format!("{tool} remove-controller -i $ID -d $DIRECTORY_ID"))
+            .guarded_by(Safeguard::InSync),
+            replace,
+            Stage::new(
+                "add",
+                "Add the voter",
+                build::add_voter(name).after("10s").with("timeout", "10m"),
+            )
+            .command(&format!("{tool} --command-config controller.properties add-controller")),
+        ]
+    }
+
+    fn removal(&self, name: &str) -> Vec<Stage> {
+        let brokers = &self.cluster.brokers;
+        let Some(removed) = brokers.iter().find(|it| it.name == name) else { return Vec::new() };
+        let mut stages = Vec::new();
+        for topic in &self.cluster.topics {
+            let moved = (0..).zip(topic.assignment.values()).map(|(number, replicas)| {
+                let mut free: Vec<_> = brokers
+                    .iter()
+                    .filter(|it| it.id().is_some_and(|id| !replicas.contains(&id)))
+                    .collect();
+                let turn = number % free.len().max(1);
+                free.rotate_left(turn);
+                let heir = free
+                    .into_iter()
+                    .min_by_key(|it| it.rack() != removed.rack())
+                    .and_then(Broker::id);
+                Vec::from_iter(
+                    replicas
+                        .iter()
+                        .filter_map(|id| if Some(*id) == removed.id() { heir } else { Some(*id) }),
+                )
+            });
+            let step = build::reassign_partitions(&topic.name)
+                .with("replicas", Vec::from_iter(moved))
+                .with("admin-client", true);
+            let title = if stages.is_empty() { "Move its replicas" } else { "" };
+            stages.push(
+                Stage::new(
+                    &format!("move-{}", stages.len() + 1),
+                    title,
+                    step.with("timeout", "10m"),
+                )
+                .command(MOVE_REPLICAS),
+            );
+        }
+        stages.push(
+            Stage::new("stop", &format!("Stop {name}"), build::stop(name))
+                .guarded_by(Safeguard::Moved),
+        );
+        if self.cluster.is_kraft() {
+            let id = removed.id().unwrap_or(-1);
+            stages.push(
+                Stage::new(
+                    "unregister",
+                    "Unregister it",
+                    build::unregister_broker(name).with("timeout", "10m"),
+                )
+                .once(&format!("{name} is down"))
+                .command(&format!(
+                    "kafka-cluster.sh unregister --bootstrap-server $BROKERS --id {id}"
+                )),
+            );
+        }
+        stages
+    }
+
+    /// Without the stages that the files are past.
+    fn migration(&self) -> Vec<Stage> {
+        let Cluster { brokers, controllers, new_nodes, .. } = self.cluster;
+        let roll_to = |id, title, nodes: &[Broker], mode: MetadataMode| {
+            let stage = self.roll(id, title, nodes.iter().filter(|it| MetadataMode::of(it) < mode));
+            (!stage.rolled.is_empty()).then(|| stage.with(|step| step.mode(mode.name())))
+        };
+        let start = build::restart("controllers");
+        let start = Stage::new(START_CONTROLLERS, "Start the controllers", start).command(
+            "zookeeper-shell.sh $ZOOKEEPER get /cluster/id\n\
+             kafka-storage.sh format --cluster-id $CLUSTER_ID --config controller.properties",
+        );
+        let copy = Stage::new(COPY, "The copy (by itself)", build::nothing());
+        let stages = [
+            (!new_nodes.is_empty()).then(|| start.guarded_by(Safeguard::ControllerFlag)),
+            roll_to(TO_MIGRATION, "Brokers to migration mode", brokers, MetadataMode::Migration),
+            (FilesPhase::of(self.cluster) == Some(FilesPhase::BeforeCopy)).then_some(copy),
+            roll_to(TO_KRAFT, "Brokers to KRaft", brokers, MetadataMode::KRaft)
+                .map(|it| it.guarded_by(Safeguard::Copied)),
+            Some(Stage::new(DUAL_WRITE, "Wait in dual write", build::nothing())),
+            roll_to(FINALIZE, "Finalize", controllers, MetadataMode::KRaft)
+                .map(|it| it.guarded_by(Safeguard::NoZkBrokers)),
+        ];
+        stages.into_iter().flatten().collect()
+    }
+
+    fn rollback(&self, stage: &str, formatted_broker: Option<&str>) -> Vec<Stage> {
+        let Cluster { brokers, controllers, .. } = self.cluster;
+        let roll_to = |id, title, nodes: &[Broker], mode: MetadataMode| {
+            self.roll(id, title, nodes).with(|step| step.mode(mode.name()))
+        };
+        let delete = |id, path| {
+            Stage::new(id, &format!("Delete {path}"), build::delete_znode(path))
+                .command(&format!("zookeeper-shell.sh $ZOOKEEPER delete {path}"))
+        };
+        let mut stages = Vec::new();
+        if stage == FINALIZE {
+            stages.push(roll_to(
+                "undo-finalize",
+                "Controllers to migration mode",
+                controllers,
+                MetadataMode::Migration,
+            ));
+        }
+        if matches!(stage, TO_KRAFT | DUAL_WRITE | FINALIZE) {
+            stages.push(roll_to(
+                "undo-kraft",
+                "KRaft brokers back to migration mode",
+                brokers,
+                MetadataMode::Migration,
+            ));
+        }
+        stages.push(
+            Stage::new("stop-controllers", "Stop all controllers", build::kill("controllers"))
+                .guarded_by(Safeguard::NoWriteLag),
+        );
+        if stage == START_CONTROLLERS {
+            return stages;
+        }
+        if self.has(Safeguard::RaisedEpoch) {
+            stages.push(
+                Stage::new(
+                    "raise-epoch",
+                    "Raise /controller_epoch if it is too low",
+                    build::raise_controller_epoch(),
+                )
+                .command(RAISE_EPOCH),
+            );
+        }
+        stages.push(delete("delete-controller", "/controller").guarded_by(Safeguard::RaisedEpoch));
+        if self.has(Safeguard::ForgottenMigration) {
+            stages.push(delete("delete-migration", "/migration"));
+        }
+        let formatted = brokers
+            .iter()
+            .filter(|it| Some(&*it.name) == formatted_broker && self.has(Safeguard::OldDiskFormat));
+        let wipe =
+            self.roll("empty-disk", "", formatted).with(|step| step.wipe(true).mode("zookeeper"));
+        stages.extend((!wipe.rolled.is_empty()).then_some(wipe));
+        stages.push(
+            roll_to(
+                "undo-migration",
+                "Brokers to ZooKeeper mode",
+                brokers,
+                MetadataMode::ZooKeeper,
+            )
+            .guarded_by(Safeguard::OldDiskFormat),
+        );
+        stages.push(
+            Stage::new(
+                "remove-controllers",
+                "Empty the disks of the controllers",
+                build::wipe("controllers"),
+            )
+            .guarded_by(Safeguard::ForgottenMigration),
+        );
+        stages
+    }
+}
+
+/// Lets a step give these keys the values in the file of `node`.
+pub fn restore<'k>(mut step: Step, node: &Broker, keys: impl Iterator<Item = &'k str>) -> Step {
+    let mut removed = Vec::new();
+    for key in keys {
+        match node.property(key) {
+            Some(line) => step = step.kafka_config(key, &*line.value),
+            None => removed.push(key),
+        }
+    }
+    step.remove_config(removed)
+}

@@ -1,0 +1,175 @@
+//! A cluster with both sources of [`super::metadata`]. KRaft owns it while its log has the copy and
+//! one of its controllers was the last to take `/controller`; otherwise ZooKeeper does.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use broker::migration_event::{DriverState, MigrationEvent};
+use broker::zk::znode::{self, MigrationZnode, TopicPartitionState};
+use bytes::Bytes;
+use kafka_wire::id::{ControllerEpoch, Offset, TopicPartition};
+use kraft::metadata::{MetadataImage, ZkMigrationState};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use scenario::cluster_query::MigrationPhase;
+use world::NodeId;
+
+/// A driver that is further behind than this is blocked.
+const WRITE_TIME_MAX: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Debug, Default)]
+pub struct ObservedMigration {
+    /// The data and the version of each znode, by its path below the chroot.
+    pub znodes: BTreeMap<Arc<str>, (Bytes, i32)>,
+    pub is_controller_ephemeral: bool,
+    /// Whether a KRaft controller was the last to create `/controller`.
+    pub is_claimed: bool,
+    /// Whether `/migration` has got a later offset since then.
+    pub is_dual_writing: bool,
+    /// The last committed record, and the last that was no NoOp.
+    pub committed: Offset,
+    pub last_change: Offset,
+    /// A committed record that `/migration` has not reached, and since when.
+    pub unwritten: Option<(Offset, Instant)>,
+    /// The brokers whose last process was in ZooKeeper mode.
+    pub zk_brokers: SortedSet<NodeId>,
+    /// Brokers that have formatted a new disk in KRaft mode.
+    pub formatted_brokers: SortedSet<NodeId>,
+    /// What drivers have reported since one last began with dual write.
+    pub has_failed_event: bool,
+    pub is_copy_unrecorded: bool,
+    /// Whether the last takeover from a broker has found a `/migration` with a position.
+    pub has_skipped_copy: bool,
+    /// How the copy differed from the znodes, before any later record of the same commit.
+    pub copy_difference: Option<String>,
+    /// The topics that KRaft has deleted while brokers were in ZooKeeper mode.
+    pub hybrid_deletions: SortedSet<Arc<str>>,
+    /// How often the disks of all controllers were emptied while ZooKeeper was in charge.
+    pub replaced_quorums: u64,
+    /// The partitions whose epoch has jumped in a rollback.
+    pub jumped_partitions: SortedSet<TopicPartition>,
+    /// The brokers that have not started again since then.
+    pub brokers_of_rollback: SortedSet<NodeId>,
+}
+
+impl ObservedMigration {
+    fn data(&self, path: &str) -> &[u8] {
+        self.znodes.get(path).map_or(&[], |(data, _)| data)
+    }
+
+    pub fn znode(&self) -> Option<MigrationZnode> {
+        MigrationZnode::from_json(self.data(znode::MIGRATION))
+    }
+
+    /// `/controller_epoch`
+    pub fn zk_epoch(&self) -> Option<ControllerEpoch> {
+        znode::parse_controller_epoch(self.data(znode::CONTROLLER_EPOCH))
+    }
+
+    pub fn stored_state(&self, name: &TopicPartition) -> Option<TopicPartitionState> {
+        TopicPartitionState::from_json(self.data(&znode::state_path(name)))
+    }
+
+    pub fn phase(&self, image: &MetadataImage) -> MigrationPhase {
+        if !self.is_claimed {
+            MigrationPhase::ZooKeeper
+        } else if image.zk_migration_state == ZkMigrationState::PostMigration {
+            MigrationPhase::Finalized
+        } else if self.is_dual_writing {
+            MigrationPhase::DualWrite
+        } else {
+            MigrationPhase::Copying
+        }
+    }
+
+    /// The number of committed records after the one in `/migration`.
+    pub fn write_lag(&self) -> Option<u64> {
+        u64::try_from(self.committed.0 - self.znode()?.kraft_metadata_offset).ok()
+    }
+
+    /// Whether there are brokers in ZooKeeper mode to which no controller tells everything.
+    pub fn neglects_zk_brokers(&self, now: Instant) -> bool {
+        let is_blocked = self.unwritten.is_some_and(|(_, since)| since + WRITE_TIME_MAX < now);
+        self.is_claimed
+            && !self.zk_brokers.is_empty()
+            && (is_blocked || self.has_failed_event || !self.is_dual_writing)
+    }
+
+    pub(crate) fn on_event(&mut self, event: &MigrationEvent) {
+        match event {
+            MigrationEvent::Failed(_) => self.has_failed_event = true,
+            MigrationEvent::CopyUnrecorded => self.is_copy_unrecorded = true,
+            MigrationEvent::Transitioned(DriverState::DualWrite) => {
+                self.has_failed_event = false;
+                self.is_copy_unrecorded = false;
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn batch_committed(&mut self, last: Offset, now: Instant) {
+        self.committed = last;
+        self.unwritten.get_or_insert((last, now));
+    }
+
+    pub(super) fn znode_written(&mut self, path: &str, data: Bytes) {
+        if path == znode::MIGRATION
+            && let Some(now) = MigrationZnode::from_json(&data)
+        {
+            let offset = now.kraft_metadata_offset;
+            self.is_dual_writing |= self
+                .znode()
+                .is_some_and(|was| was.is_copied() && was.kraft_metadata_offset != offset);
+            self.unwritten.take_if(|(first, _)| first.0 <= offset);
+        } else if path == znode::CONTROLLER {
+            let was_claimed = std::mem::replace(
+                &mut self.is_claimed,
+                znode::kraft_epoch_from_json(&data).is_some(),
+            );
+            self.is_dual_writing = false;
+            if self.is_claimed && !was_claimed {
+                self.has_skipped_copy = self
+                    .znode()
+                    .is_some_and(|it| it.kraft_controller_id.is_some() && it.is_copied());
+            }
+        }
+        let version = self.znodes.get(path).map_or(0, |(_, version)| version + 1);
+        self.znodes.insert(path.into(), (data, version));
+    }
+
+    /// The first difference between the znodes and the image.
+    pub fn difference(&self, image: &MetadataImage) -> Option<String> {
+        let names = self.znodes.keys().filter_map(|path| path.strip_prefix("/brokers/topics/"));
+        for name in names.filter(|name| !name.contains('/') && !image.topics.contains_key(*name)) {
+            if !self.znodes.contains_key(&znode::delete_path(name)) {
+                return Some(format!("only ZooKeeper has the topic {name}"));
+            }
+        }
+        for (name, topic) in &image.topics {
+            let json = self.data(&znode::topic_path(name));
+            let replicas: SortedMap<_, _> =
+                topic.partitions.iter().map(|it| (it.partition_id, it.replicas.clone())).collect();
+            let config = znode::config_from_json(self.data(&znode::config_path(name)));
+            if znode::topic_id_from_json(json) != topic.id {
+                return Some(format!("only KRaft has the topic {name}"));
+            } else if znode::topic_from_json(json) != Some(replicas) {
+                return Some(format!("{name} has other replicas in ZooKeeper than in KRaft"));
+            } else if config.unwrap_or_default() != topic.config {
+                return Some(format!("{name} has another config in ZooKeeper than in KRaft"));
+            }
+        }
+        for (topic, known) in image.partitions() {
+            let name = TopicPartition::new(topic.clone(), known.partition_id);
+            let stored = self.stored_state(&name).map(|it| (it.leader, it.leader_epoch, it.isr));
+            if stored.is_some_and(|it| it != (known.leader, known.leader_epoch, known.isr.clone()))
+            {
+                return Some(format!(
+                    "{name} has another leader or ISR in ZooKeeper than in KRaft"
+                ));
+            }
+        }
+        let next_id =
+            znode::next_producer_id_block_start(self.data(znode::LATEST_PRODUCER_ID_BLOCK));
+        (next_id.unwrap_or(0) < image.next_producer_id)
+            .then(|| "ZooKeeper lacks producer ids that KRaft has given out".to_owned())
+    }
+}

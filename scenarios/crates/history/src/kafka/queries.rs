@@ -1,0 +1,397 @@
+//! Read-only queries about a Kafka cluster by names and ids.
+
+use std::ops::Range;
+
+use broker::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE, partition_for};
+use kafka_client::Command;
+use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use scenario::cluster_query::GroupMetric;
+use world::NodeId;
+
+use super::partition::{ObservedPartition, ObservedReplica};
+use super::readers::{ReadPartition, Reader, ReaderCounts};
+use super::{
+    BatchOutcome, BrokerKey, ClientKey, KafkaState, MetadataOwner, NodeRole, ObservedBroker,
+    ObservedController, ObservedKafkaClient, PartitionKey,
+};
+use crate::waits::INTERRUPTION_MIN;
+
+/// The expected output of `kafka-topics --describe`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicSummary {
+    pub name: String,
+    pub config: SortedMap<String, String>,
+    pub partitions: Vec<PartitionSummary>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionSummary {
+    pub number: i32,
+    /// [`BrokerId::NONE`] if there is no leader.
+    pub leader: BrokerId,
+    pub epoch: LeaderEpoch,
+    /// The first one is the preferred leader.
+    pub replicas: Vec<BrokerId>,
+    pub isr: Vec<BrokerId>,
+}
+
+/// How long a connected broker may take to apply a changed config.
+const CONFIG_CHANGE_TIME: Duration = Duration::from_secs(30);
+
+impl KafkaState {
+    // -- in ZooKeeper or the metadata log
+
+    pub fn metadata_owner(&self) -> MetadataOwner {
+        self.metadata_owned_since().1
+    }
+
+    /// Since when the metadata has had its present owner, and who that is.
+    pub fn metadata_owned_since(&self) -> (Instant, MetadataOwner) {
+        self.owners.last().copied().unwrap_or((Instant::ZERO, MetadataOwner::ZooKeeper))
+    }
+
+    pub fn leader(&self, topic: &str, partition: i32) -> Option<BrokerId> {
+        let state = self.find_partition(topic, partition)?.state.as_ref()?;
+        Some(state.leader).filter(|leader| leader.is_some())
+    }
+
+    pub fn leader_epoch(&self, topic: &str, partition: i32) -> Option<LeaderEpoch> {
+        Some(self.find_partition(topic, partition)?.state.as_ref()?.leader_epoch)
+    }
+
+    pub fn isr(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
+        let state = self.find_partition(topic, partition).and_then(|one| one.state.as_ref());
+        state.map(|state| state.isr.clone()).unwrap_or_default()
+    }
+
+    /// The eligible leader replicas (KIP-966).
+    pub fn elr(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
+        let partition = self.metadata.partition(&TopicPartition::new(topic, partition));
+        partition.map(|one| one.elr.clone()).unwrap_or_default()
+    }
+
+    pub fn last_known_elr(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
+        let partition = self.metadata.partition(&TopicPartition::new(topic, partition));
+        partition.map(|one| one.last_known_elr.clone()).unwrap_or_default()
+    }
+
+    pub fn replicas(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
+        let partition = self.find_partition(topic, partition);
+        partition.map(|one| one.assigned_replicas.clone()).unwrap_or_default()
+    }
+
+    /// The partition of the offsets topic whose leader coordinates a group.
+    pub fn offsets_partition(&self, group: &str) -> Option<&ObservedPartition> {
+        let count = i32::try_from(self.topics.get(CONSUMER_OFFSETS)?.assignment.len()).ok()?;
+        self.find_partition(CONSUMER_OFFSETS, partition_for(group, count))
+    }
+
+    /// The partition whose leader coordinates the transactions of a client.
+    pub fn transaction_partition(
+        &self,
+        client: &ObservedKafkaClient,
+    ) -> Option<&ObservedPartition> {
+        let id = client.transactional_id.as_ref()?;
+        let count = self.topics.get(TRANSACTION_STATE)?.assignment.len();
+        let count = i32::try_from(count).ok().filter(|count| *count > 0)?;
+        self.find_partition(TRANSACTION_STATE, partition_for(id, count))
+    }
+
+    /// Whether a reassignment no longer needs this replica. As in Kafka, the leader stops waiting
+    /// for it a moment before it leaves the ISR. Nor is it needed if its topic is being deleted.
+    pub fn is_being_removed(&self, partition: &ObservedPartition, broker: BrokerKey) -> bool {
+        if self.topics_to_be_deleted.contains(&partition.name.topic) {
+            return true;
+        }
+        let (Some(target), Some(state)) = (&partition.reassignment_target, &partition.state) else {
+            return false;
+        };
+        let id = self.broker(broker).id;
+        !target.contains(&id)
+            && (!state.isr.contains(&id) || target.iter().all(|it| state.isr.contains(it)))
+    }
+
+    pub fn topic_exists(&self, topic: &str) -> bool {
+        self.topics.get(topic).is_some_and(|topic| topic.exists)
+    }
+
+    pub fn controller(&self) -> Option<BrokerId> {
+        match self.metadata_owner() {
+            MetadataOwner::ZooKeeper => self.ephemerals.controller.map(|(id, _)| id),
+            MetadataOwner::KRaft => Some(self.active_controller()?.id),
+        }
+    }
+
+    pub fn controller_node(&self) -> Option<NodeId> {
+        match self.metadata_owner() {
+            MetadataOwner::ZooKeeper => self.node_of(self.controller()?),
+            MetadataOwner::KRaft => Some(self.active_controller()?.node),
+        }
+    }
+
+    /// The KRaft controller of the latest epoch that has committed records, while it is active.
+    fn active_controller(&self) -> Option<&ObservedController> {
+        self.controllers.iter().find(|it| it.active_epoch == Some(self.controller_epoch()))
+    }
+
+    /// The epoch of a node that believes that it is the controller.
+    pub fn active_epoch_on(&self, node: NodeId) -> Option<ControllerEpoch> {
+        match self.controllers.iter().find(|it| it.node == node) {
+            Some(controller) => controller.active_epoch,
+            None => self.broker_on(node)?.controller_epoch,
+        }
+    }
+
+    pub fn controller_epoch(&self) -> ControllerEpoch {
+        self.controller_epoch.unwrap_or_default()
+    }
+
+    /// Whether a broker is registered, both in its own view and in ZooKeeper.
+    pub fn is_registered(&self, node: NodeId) -> bool {
+        let broker = self.broker_on(node);
+        broker.is_some_and(|one| one.broker_epoch.is_some() && self.is_id_registered(one.id))
+    }
+
+    pub fn is_id_registered(&self, id: BrokerId) -> bool {
+        self.registered_brokers.contains(&id)
+    }
+
+    /// With ZooKeeper: whether the broker was registered, and is no longer.
+    pub fn is_fenced(&self, id: BrokerId) -> bool {
+        self.racks.contains_key(&id) && !self.is_id_registered(id)
+    }
+
+    pub fn allows_unclean_election(&self, partition: &TopicPartition) -> bool {
+        let own = self.topic_config(&partition.topic, "unclean.leader.election.enable");
+        let is_requested = self.unclean_requests.iter().any(|(_, command)| {
+            matches!(&**command, Command::ElectLeaders { partitions, .. }
+                if partitions.as_ref().is_none_or(|named| named.contains(partition)))
+        });
+        is_requested || own.map_or(self.limits.unclean_leader_election, |value| value == "true")
+    }
+
+    pub fn min_insync_replicas(&self, topic: &str) -> usize {
+        self.min_insync_replicas_or(topic, self.limits.min_insync_replicas.1)
+    }
+
+    /// The same as [`Self::effective_min_isr`], unless the defaults of the brokers differ.
+    pub fn lowest_min_isr(&self, partition: &ObservedPartition) -> usize {
+        let (lowest, _) = self.limits.min_insync_replicas;
+        let configured = self.min_insync_replicas_or(&partition.name.topic, lowest);
+        configured.min(self.effective_min_isr(partition))
+    }
+
+    fn min_insync_replicas_or(&self, topic: &str, default: u32) -> usize {
+        let own = self.topic_config(topic, "min.insync.replicas");
+        let own = own.or_else(|| Some(self.metadata.cluster_config.get("min.insync.replicas")?));
+        let own = own.and_then(|value| value.parse().ok());
+        own.unwrap_or(default) as usize
+    }
+
+    /// How many in-sync replicas a partition needs for acks=all.
+    pub fn effective_min_isr(&self, partition: &ObservedPartition) -> usize {
+        let configured = self.min_insync_replicas(&partition.name.topic);
+        if self.limits.is_min_isr_capped {
+            configured.min(partition.assigned_replicas.len())
+        } else {
+            configured
+        }
+    }
+
+    /// Whether records are on the disks of all in-sync replicas when they are acknowledged with
+    /// acks=all (`flush.messages=1`).
+    pub fn flushes_every_batch(&self, topic: &str) -> bool {
+        let own = self.topic_config(topic, "flush.messages");
+        self.limits.flushes_every_batch && own.is_none_or(|value| value == "1")
+    }
+
+    /// After how much time records of a topic expire; `None` if they also expire by size, or never.
+    pub fn retention(&self, topic: &str) -> Option<Duration> {
+        let own = self.topic_config(topic, "retention.ms");
+        let own = own.and_then(|value| value.parse().ok()).map(Duration::from_millis);
+        let by_size =
+            self.topic_config(topic, "retention.bytes").is_some_and(|value| value != "-1");
+        if by_size { None } else { own.or(self.limits.retention) }
+    }
+
+    /// Whether a broker must know the current config of a topic: it learns of changes through
+    /// ZooKeeper, or from the metadata log.
+    pub fn knows_topic_config(&self, broker: BrokerKey, topic: &str) -> bool {
+        let is_old = |since: Instant| self.now.duration_since(since) > CONFIG_CHANGE_TIME;
+        let changed_at = self.topics.get(topic).and_then(|topic| topic.config_changed_at);
+        if let Some(offset) = changed_at.and_then(|_| self.topics[topic].config_offset) {
+            return self.broker(broker).metadata_offset >= offset;
+        }
+        let connected_at = self.broker(broker).zk_connected_at;
+        changed_at.is_none_or(|at| is_old(at) && connected_at.is_some_and(is_old))
+    }
+
+    pub fn topic_config(&self, topic: &str, key: &str) -> Option<&str> {
+        self.topics.get(topic)?.config.as_ref()?.get(key).map(|value| value.trim())
+    }
+
+    pub fn describe_topics(&self) -> Vec<TopicSummary> {
+        let existing = self.topics.iter().filter(|(_, topic)| topic.exists);
+        let summaries = existing.map(|(name, topic)| TopicSummary {
+            name: name.to_string(),
+            config: topic.config.clone().unwrap_or_default(),
+            partitions: topic
+                .assignment
+                .iter()
+                .map(|(&number, replicas)| PartitionSummary {
+                    number,
+                    leader: self.leader(name, number).unwrap_or(BrokerId::NONE),
+                    epoch: self.leader_epoch(name, number).unwrap_or(LeaderEpoch::UNKNOWN),
+                    replicas: replicas.clone(),
+                    isr: self.isr(name, number),
+                })
+                .collect(),
+        });
+        summaries.collect()
+    }
+
+    // -- logs of confirmed leaders
+
+    /// Whether a topic was deleted while the current process of a client was running.
+    pub fn has_outlived(&self, client: NodeId, topic: &str) -> bool {
+        let deleted_at = self.topics.get(topic).and_then(|topic| topic.deleted_at);
+        self.clients.iter().any(|one| one.node == client && Some(one.started_at) < deleted_at)
+    }
+
+    pub fn high_watermark(&self, topic: &str, partition: i32) -> Option<Offset> {
+        Some(self.find_partition(topic, partition)?.leader_replica()?.high_watermark)
+    }
+
+    pub fn log_end(&self, topic: &str, partition: i32) -> Option<Offset> {
+        Some(self.find_partition(topic, partition)?.leader_replica()?.log.end())
+    }
+
+    // -- readers
+
+    pub fn group_metric(&self, group: &str, metric: GroupMetric) -> Option<u64> {
+        if metric != GroupMetric::Skipped {
+            return self.groups.metric(group, metric, &self.partitions);
+        }
+        let readers = self.readers.iter().filter(|it| it.is_group && *it.name == *group);
+        Some(readers.map(|reader| self.skipped_records(reader)).sum())
+    }
+
+    pub fn reader_counts(&self, reader: &Reader) -> ReaderCounts {
+        let mut counts =
+            ReaderCounts { skipped: self.skipped_records(reader), ..ReaderCounts::default() };
+        let untouched = ReadPartition::default();
+        for key in self.partitions_of(reader) {
+            let books = reader.partition(key).unwrap_or(&untouched);
+            let records = |offsets: &Range<Offset>| {
+                self.committed_records(reader, key, offsets.start.max(books.start)..offsets.end)
+            };
+            let end = self.partition(key).committed.end();
+            let compacted: u64 = books.compacted.0.iter().map(records).sum();
+            counts.committed += records(&(books.start..end)) - compacted;
+            counts.read += books.passed.0.iter().map(records).sum::<u64>() - compacted;
+            counts.unread += records(&(books.reached..end));
+            if reader.partition(key).is_none() {
+                counts.unnoticed += records(&(books.reached..end));
+            }
+        }
+        counts
+    }
+
+    /// The records that a producer has sent with acks=0 more than a second before `now`, and that
+    /// are neither committed nor on the leader.
+    pub fn never_arrived(&self, client: &ObservedKafkaClient, now: Instant) -> u64 {
+        let mut missing = 0;
+        for (key, batches) in client.unanswered_batches() {
+            let partition = self.partition(key);
+            let logs = partition.leader_replica().map(|it| &it.log).into_iter();
+            let stored = logs.chain([&partition.committed]).flat_map(|log| log.from_index(0));
+            let stored: SortedSet<u32> = stored.map(|batch| batch.crc).collect();
+            let old = batches.iter().filter(|batch| batch.sent_at + INTERRUPTION_MIN < now);
+            let absent = old.filter(|batch| !stored.contains(&batch.crc));
+            missing += absent.map(|batch| u64::from(batch.records)).sum::<u64>();
+        }
+        missing
+    }
+
+    fn skipped_records(&self, reader: &Reader) -> u64 {
+        let mut skipped = 0;
+        for key in self.partitions_of(reader) {
+            let Some(books) = reader.partition(key) else { continue };
+            for gap in books.passed.gaps(books.start..books.reached) {
+                skipped += self.committed_records(reader, key, gap);
+            }
+        }
+        skipped
+    }
+
+    /// The existing partitions that a reader is meant to read.
+    pub(super) fn partitions_of(&self, reader: &Reader) -> Vec<PartitionKey> {
+        let topic = self.topics.get(&reader.topic);
+        let numbers = topic.into_iter().flat_map(|topic| topic.assignment.keys());
+        let only = reader.only_partitions.as_ref();
+        let numbers = numbers.filter(|number| only.is_none_or(|only| only.contains(number)));
+        numbers.filter_map(|number| self.find_partition_key(&reader.topic, *number)).collect()
+    }
+
+    /// The number of committed records at these offsets that are meant for a reader.
+    fn committed_records(&self, reader: &Reader, key: PartitionKey, offsets: Range<Offset>) -> u64 {
+        let partition = self.partition(key);
+        let batches = partition.committed.from_index(partition.committed.index_of(offsets.start));
+        let mut records = 0;
+        for batch in batches.iter().take_while(|batch| batch.base_offset < offsets.end) {
+            let outcome = self.transactions.outcome((key, batch.base_offset, batch.crc), partition);
+            let is_meant = match outcome {
+                BatchOutcome::Committed => true,
+                BatchOutcome::Open | BatchOutcome::Aborted => !reader.reads_committed,
+                BatchOutcome::Marker => false,
+            };
+            let from = batch.base_offset.max(offsets.start);
+            let to = batch.next_offset().min(offsets.end);
+            if is_meant && from < to {
+                records += to.0.abs_diff(from.0);
+            }
+        }
+        records
+    }
+
+    // -- nodes and partitions
+
+    pub fn replica_on(
+        &self,
+        node: NodeId,
+        topic: &str,
+        partition: i32,
+    ) -> Option<&ObservedReplica> {
+        let NodeRole::Broker(key) = self.role_of(node) else { return None };
+        self.find_partition(topic, partition)?.replica(key)
+    }
+
+    pub fn broker_on(&self, node: NodeId) -> Option<&ObservedBroker> {
+        let NodeRole::Broker(key) = self.role_of(node) else { return None };
+        Some(self.broker(key))
+    }
+
+    pub fn client_on(&self, node: NodeId) -> Option<&ObservedKafkaClient> {
+        let NodeRole::Client(key) = self.role_of(node) else { return None };
+        Some(self.client(key))
+    }
+
+    /// All clients with their keys.
+    pub fn keyed_clients(&self) -> impl Iterator<Item = (ClientKey, &ObservedKafkaClient)> {
+        (0..).map(ClientKey).zip(&self.clients)
+    }
+
+    pub fn node_of(&self, id: BrokerId) -> Option<NodeId> {
+        let broker = self.broker_by_id(id).map(|key| self.broker(key).node);
+        broker.or_else(|| Some(self.controllers.iter().find(|it| it.id == id)?.node))
+    }
+
+    pub fn find_partition(&self, topic: &str, partition: i32) -> Option<&ObservedPartition> {
+        Some(self.partition(self.find_partition_key(topic, partition)?))
+    }
+
+    pub fn find_partition_key(&self, topic: &str, partition: i32) -> Option<PartitionKey> {
+        self.partition_keys.get_by_name(topic, partition).copied()
+    }
+}

@@ -1,0 +1,152 @@
+//! What is known of the logs of real Kafka: where that of each leader ends, what was acknowledged,
+//! and after the run what they contain. Only then are records found to be lost or duplicated.
+//!
+//! A real producer does not tell how it has batched its records, so each is a batch of its own.
+
+use kafka_client::cluster_contents::{ClusterContents, FetchedLog};
+use kafka_wire::id::{BrokerEpoch, Offset, TopicPartition};
+use machine::SortedMap;
+use world::NodeId;
+use zookeeper::txn::TxnLogEntry;
+
+use super::batches::{AckLevel, BatchInfo};
+use super::partition::LostRange;
+use super::{BrokerKey, KafkaState, NodeRole, PartitionKey, ReceivedAck, StateChange};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct RealLogs {
+    /// Of the leaders.
+    ends: SortedMap<PartitionKey, Offset>,
+    /// Each with the leader epoch at that time.
+    acks: SortedMap<PartitionKey, Vec<(ReceivedAck, BatchInfo)>>,
+}
+
+impl KafkaState {
+    /// From now on, the events are those of real Kafka.
+    pub fn begin_real_run(&mut self) {
+        self.real_logs = Some(RealLogs::default());
+    }
+
+    fn real_logs(&mut self) -> &mut RealLogs {
+        self.real_logs.as_mut().expect("this is a real run")
+    }
+
+    pub(crate) fn real_broker_serves(&mut self, node: NodeId) {
+        if let NodeRole::Broker(key) = self.role_of(node) {
+            let broker = &mut self.brokers[key.index()];
+            broker.is_serving = true;
+            broker.broker_epoch = Some(BrokerEpoch::UNKNOWN);
+        }
+    }
+
+    /// A simulated controller tells when it begins a reassignment. Here only its znode does.
+    pub(crate) fn real_txn_committed(&mut self, entry: &TxnLogEntry) {
+        self.apply_committed(entry);
+        let mut started = Vec::new();
+        for change in &self.changes {
+            let StateChange::AssignmentChanged { topic, was, now } = change else { continue };
+            let known = &self.topics[topic];
+            for (number, replicas) in now.iter() {
+                let Some(before) = was.get(number).filter(|before| *before != replicas) else {
+                    continue;
+                };
+                let change = known.reassignments.get(number).cloned();
+                // Otherwise it has only been given another order, has ended, or was cancelled.
+                if change.is_some() || replicas.iter().all(|id| before.contains(id)) {
+                    started.push(StateChange::ReassignmentStarted {
+                        at: self.find_partition_key(topic, *number).expect("it is assigned"),
+                        target: known.target_replicas(*number).into(),
+                        change: change.unwrap_or_default().into(),
+                    });
+                }
+            }
+        }
+        self.changes.splice(0..0, started);
+    }
+
+    pub(crate) fn real_log_end_moved(&mut self, partition: &TopicPartition, end: Offset) {
+        let key = self.key_or_insert(partition);
+        let now = self.moment();
+        if self.real_logs().ends.insert(key, end).unwrap_or_default() < end {
+            self.clients.iter_mut().for_each(|client| client.appended(key, end, now.at));
+            self.note_orphan(key);
+        } else {
+            self.clients.iter_mut().for_each(|client| client.truncated(key, end, now));
+        }
+    }
+
+    pub(super) fn real_ack_received(&mut self, ack: ReceivedAck, acks: i16) {
+        let key = ack.batch.partition;
+        let Some(state) = self.partition(key).state.clone() else { return };
+        let mut batch = BatchInfo::new(ack.batch.base, ack.batch.base, ack.crc, state.leader_epoch);
+        batch.acked = AckLevel::from_acks(acks, state.isr.len() as u32);
+        self.real_logs().acks.entry(key).or_default().push((ack, batch));
+    }
+
+    /// If the broker is elected before it has left the ISR, that explains a loss.
+    pub(super) fn real_disk_wiped(&mut self, broker: BrokerKey) {
+        for partition in self.partitions.iter_mut().filter(|it| it.is_electable(broker)) {
+            partition.replica_mut(broker).lost_range = Some(LostRange {
+                from: Offset::ZERO,
+                to: Offset(i64::MAX),
+                is_disk_corrupted: false,
+                is_disk_replaced: true,
+                still_in_isr: true,
+            });
+        }
+    }
+
+    pub(crate) fn real_logs_read(&mut self, contents: &ClusterContents) {
+        for (name, log) in &contents.logs {
+            let key = self.key_or_insert(name);
+            let acks = self.real_logs().acks.remove(&key).unwrap_or_default();
+            // Nobody can tell to which of the topics with this name an offset belongs.
+            if self.partition(key).deletions > 0 {
+                continue;
+            }
+            let policy = contents.configs.get(&name.topic).and_then(|it| it.get("cleanup.policy"));
+            let is_compacted = policy.is_none_or(|policy| policy.contains("compact"));
+            self.find_lost_records(key, log, &acks, is_compacted);
+            self.find_copies(log, acks);
+        }
+    }
+
+    fn find_lost_records(
+        &mut self,
+        key: PartitionKey,
+        log: &FetchedLog,
+        acks: &[(ReceivedAck, BatchInfo)],
+        is_compacted: bool,
+    ) {
+        // Records above the high watermark cannot be read, but are there.
+        let log_end = self.real_logs().ends.get(&key).map_or(log.end, |end| log.end.max(*end));
+        let is_lost = |batch: &BatchInfo| {
+            let offset = batch.base_offset;
+            match log.batches.binary_search_by_key(&offset, |found| found.base) {
+                Ok(index) if log.batches[index].records > 0 => log.batches[index].crc != batch.crc,
+                _ => offset >= log_end || !is_compacted && (log.start..log.end).contains(&offset),
+            }
+        };
+        let lost = acks.iter().map(|(_, batch)| *batch).filter(is_lost).collect();
+        let leader = self.partition(key).state.as_ref().and_then(|it| self.broker_by_id(it.leader));
+        let partition = &mut self.partitions[key.index()];
+        partition.deleted_before = log.start;
+        let lost = partition.batches_lost(lost, false);
+        self.record_losses(key, leader.expect("its leader was read"), lost);
+    }
+
+    fn find_copies(&mut self, log: &FetchedLog, acks: Vec<(ReceivedAck, BatchInfo)>) {
+        let mut copies: SortedMap<u32, u64> = SortedMap::new();
+        for batch in &log.batches {
+            *copies.entry(batch.crc).or_default() += 1;
+        }
+        for (mut ack, _) in acks {
+            ack.copies = copies.get(&ack.crc).copied().unwrap_or(1);
+            self.clients[usize::from(ack.batch.client.0)].counts.duplicated += ack.copies - 1;
+            // A retry that is recognised as a duplicate of an old batch is not told its offset.
+            if ack.batch.base != Offset::UNKNOWN {
+                self.changes.push(StateChange::AckReceived(ack));
+            }
+        }
+    }
+}

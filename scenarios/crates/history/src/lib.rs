@@ -1,0 +1,505 @@
+//! The history of a run: what the events of all nodes and the faults add up to, with the times in
+//! which it held. It is updated after every step.
+//!
+//! Nodes cannot access it, and it is never built from their internal state. Checks, conditions,
+//! diagnoses and reports ask it. It does not judge.
+
+pub mod committed_state;
+pub mod data_transfers;
+mod event_rules;
+pub mod faults;
+pub mod kafka;
+pub mod metadata_wipes;
+mod node_event;
+pub mod raft;
+mod real_event;
+mod real_run;
+pub mod waits;
+mod zk_client;
+pub mod zk_server;
+
+use std::borrow::Cow;
+
+use broker::event::BrokerEvent;
+use kraft::raft::RaftEvent;
+use machine::{Instant, SortedMap, SortedSet, WallTime};
+use world::{DiskFault, Fault, NodeId};
+use zookeeper::event::QuorumPeerEvent;
+use zookeeper::id::{ServerId, SessionId};
+use zookeeper::quorum::Voters;
+
+pub use committed_state::CommittedState;
+pub use faults::Faults;
+pub use kafka::{DiskDamage, KafkaState, MetadataOwner};
+use metadata_wipes::{MetadataStore, MetadataWipes};
+pub use node_event::NodeEvent;
+pub use raft::RaftState;
+pub use real_event::{RealEvent, ZkServerMode};
+use waits::{Interruption, Moment, Wait, WaitLog};
+pub use zk_client::ObservedZkClient;
+pub use zk_server::{ObservedServerState, ObservedZkServer};
+
+/// Queries about the simulated world.
+pub trait WorldQuery {
+    /// Whether the process is running and not paused.
+    fn is_up(&self, node: NodeId) -> bool;
+    /// Whether packets arrive in this direction.
+    fn can_reach(&self, from: NodeId, to: NodeId) -> bool;
+    /// Whether the node is up, its disk works and its CPU is not slowed down.
+    fn is_healthy(&self, node: NodeId) -> bool {
+        self.is_up(node)
+    }
+    /// Whether the latency is low and hardly any packets are lost, in this direction.
+    fn has_healthy_link(&self, from: NodeId, to: NodeId) -> bool {
+        self.can_reach(from, to)
+    }
+    /// [`Self::has_healthy_link`] in both directions.
+    fn has_healthy_connection(&self, a: NodeId, b: NodeId) -> bool {
+        self.has_healthy_link(a, b) && self.has_healthy_link(b, a)
+    }
+    /// Whether a connection between them still waits to retransmit what a cut has lost.
+    fn is_retransmitting(&self, _a: NodeId, _b: NodeId) -> bool {
+        false
+    }
+    /// Whether `from` cannot open a connection to `to`, because it uses a former address of that.
+    fn has_old_address(&self, _from: NodeId, _to: NodeId) -> bool {
+        false
+    }
+    /// Whether a step drops, delays or refuses requests of this client now.
+    fn has_request_fault(&self, _node: NodeId) -> bool {
+        false
+    }
+    /// The number of bytes of a file that would survive a power loss; `None` if the file does not
+    /// exist.
+    fn durable_len(&self, node: NodeId, path: &str) -> Option<u64>;
+    /// Whether a power loss would shorten this file.
+    fn has_unsynced_data(&self, _node: NodeId, _path: &str) -> bool {
+        false
+    }
+    /// The node's monotonic clock, which may drift; `None` if it shows the true time.
+    fn clock(&self, _node: NodeId) -> Option<Instant> {
+        None
+    }
+    /// The node's wall clock; `None` if it is unknown.
+    fn wall_time(&self, _node: NodeId) -> Option<WallTime> {
+        None
+    }
+}
+
+/// What a client needs from the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Service {
+    /// Whatever its workload does: it produces, consumes, writes, or runs a command.
+    Operations,
+    /// The connection of a ZooKeeper client.
+    Session,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct History {
+    /// The time of the last step.
+    pub now: Instant,
+    /// The number of the last step of the simulated world that had events.
+    pub step: u32,
+    pub faults: Faults,
+    pub transfers: data_transfers::DataTransfers,
+    pub servers: SortedMap<NodeId, ObservedZkServer>,
+    /// ZooKeeper's clients.
+    pub clients: SortedMap<NodeId, ObservedZkClient>,
+    /// The ZooKeeper sessions of processes that have ended.
+    pub abandoned_sessions: SortedSet<SessionId>,
+    pub ensembles: Vec<CommittedState>,
+    pub raft: RaftState,
+    pub kafka: KafkaState,
+    pub metadata_wipes: MetadataWipes,
+    /// Whether a test's own programs take part. They have no events.
+    pub has_guests: bool,
+}
+
+impl History {
+    /// A Kafka node is about to start with other settings, or another release.
+    pub fn node_reconfigured(&mut self, node: NodeId, config: &broker::config::KafkaConfig) {
+        self.kafka.limits.add_broker_config(config);
+        if let Some(broker) = self.kafka.brokers.iter_mut().find(|it| it.node == node) {
+            broker.metadata_version_max = config.release.kraft.map(|it| it.metadata_versions.1);
+        }
+        if let Some(controller) = self.kafka.controllers.iter_mut().find(|it| it.node == node) {
+            controller.session_timeout = config.broker_session_timeout;
+        }
+        let has_metadata_log = config.roles.is_some() || config.migration.is_some();
+        self.raft.node_reconfigured(node, has_metadata_log.then(|| config.raft_config()));
+    }
+
+    /// A process of a broker is about to start with this config.
+    pub fn broker_starts(&mut self, node: NodeId, config: &broker::config::KafkaConfig) {
+        let Some(broker) = self.kafka.brokers.iter_mut().find(|it| it.node == node) else { return };
+        broker.catch_up_time = config.catch_up_time;
+        let Some(migration) = &mut self.kafka.migration else { return };
+        migration.brokers_of_rollback.remove(&node);
+        if config.roles.is_some() {
+            migration.zk_brokers.remove(&node);
+            if broker.disk_damage == DiskDamage::Wiped {
+                migration.formatted_brokers.insert(node);
+            }
+        } else {
+            migration.zk_brokers.insert(node);
+            // It deletes its metadata log.
+            if config.migration.is_some() {
+                self.raft.add_node(node, &config.raft_config());
+            }
+        }
+    }
+
+    /// Controllers that lose all their disks while ZooKeeper is in charge begin a new history.
+    fn maybe_replace_quorum(&mut self) {
+        let kafka = &mut self.kafka;
+        if let Some(migration) = kafka.migration.as_mut().filter(|it| !it.is_claimed)
+            && kafka.controllers.iter().all(|it| self.metadata_wipes.has_empty_disk(it.node))
+        {
+            migration.replaced_quorums += 1;
+            migration.unwritten = None;
+            kafka.metadata = Default::default();
+            self.raft.begin_anew();
+        }
+    }
+
+    /// Only counts once KRaft is in charge.
+    fn note_lost_metadata_log(&mut self) {
+        self.kafka.may_have_lost_metadata |=
+            self.raft.has_lost_metadata() && self.kafka.metadata_owner() == MetadataOwner::KRaft;
+    }
+
+    /// Must be called for every event, in order and before the checks.
+    pub fn apply_event(&mut self, now: Instant, node: NodeId, event: &NodeEvent) {
+        self.now = now;
+        self.kafka.begin_event(self.moment());
+        match event {
+            NodeEvent::ZooKeeper(event) => self.apply_server_event(node, event),
+            NodeEvent::ZooKeeperClient(event) => {
+                if let Some(client) = self.clients.get_mut(&node) {
+                    client.apply_event(Moment { at: now, step: self.step }, event);
+                }
+            }
+            NodeEvent::Broker(BrokerEvent::Raft(event)) => self.apply_raft_event(node, event),
+            NodeEvent::Broker(BrokerEvent::Controller(event)) => {
+                self.kafka.on_controller_event(node, event);
+            }
+            NodeEvent::Broker(BrokerEvent::Migration(event)) => {
+                if let Some(migration) = &mut self.kafka.migration {
+                    migration.on_event(event);
+                }
+            }
+            NodeEvent::Broker(event) => {
+                self.transfers.apply(now, node, event, &self.kafka);
+                self.kafka.on_broker_event(node, event);
+            }
+            NodeEvent::KafkaClient(event) => self.kafka.on_client_event(node, event),
+            NodeEvent::Guest(_) | NodeEvent::Proxy(_) => {}
+            NodeEvent::Real(event) => self.apply_real_event(node, event),
+        }
+    }
+
+    #[inline(never)]
+    fn apply_raft_event(&mut self, node: NodeId, event: &RaftEvent) {
+        if let Some(log) = self.raft.apply(self.now, node, event) {
+            if log.is_rewritten {
+                self.kafka.metadata_rewritten(log.batches);
+                self.metadata_wipes.history_replaced(MetadataStore::KRaft, node, self.now);
+            } else {
+                self.kafka.metadata_committed(log.batches);
+            }
+            self.metadata_wipes.end(MetadataStore::KRaft, self.now);
+        }
+        if self.metadata_wipes.has_empty_disk(node)
+            && matches!(event, RaftEvent::HighWatermarkMoved(_))
+        {
+            self.metadata_wipes.caught_up(node);
+        }
+        if let RaftEvent::ImageUsed { end, checksum } = *event {
+            self.kafka.changes.push(kafka::StateChange::ImageUsed { node, end, checksum });
+        }
+        self.note_lost_metadata_log();
+    }
+
+    #[inline(never)]
+    fn apply_server_event(&mut self, node: NodeId, event: &QuorumPeerEvent) {
+        let Some(ensemble) = self.servers.get(&node).map(|server| server.ensemble) else { return };
+        let installed = match event {
+            QuorumPeerEvent::SnapshotInstalled { leader, zxid, .. } => {
+                let leader = self.node_by_server_id(ensemble, *leader);
+                let leader = leader.and_then(|leader| self.servers.get(&leader));
+                let history = leader.map(|leader| leader.history.as_snapshot(*zxid));
+                Some((*zxid, history.unwrap_or_default()))
+            }
+            _ => None,
+        };
+        let server = self.servers.get_mut(&node).expect("looked up above");
+        if let Some((zxid, history)) = installed {
+            server.install_snapshot(zxid, history);
+        }
+        server.apply_event(event);
+        let begins_to_lead = matches!(
+            event,
+            QuorumPeerEvent::LeaderEstablished { .. } | QuorumPeerEvent::StandaloneStarted
+        );
+        if begins_to_lead {
+            self.adopt_history_after_wipe(node);
+        }
+        let server = &self.servers[&node];
+        let committed = &mut self.ensembles[ensemble];
+        let known = committed.txns.len();
+        committed.apply_event(node, event, server);
+        if ensemble == self.kafka.ensemble {
+            for (zxid, _) in &committed.txns[known..] {
+                let record = committed.record(*zxid).expect("committed with its content");
+                self.kafka.apply_committed(record);
+            }
+        }
+        if begins_to_lead || matches!(event, QuorumPeerEvent::FollowerServing { .. }) {
+            self.metadata_wipes.caught_up(node);
+            let store = MetadataStore::Ensemble(ensemble);
+            if self.metadata_wipes.is_ongoing(store) && self.has_one_history(ensemble) {
+                self.metadata_wipes.end(store, self.now);
+            }
+        }
+    }
+
+    /// After the disks of a quorum were wiped, ZooKeeper has only what its new leader has.
+    #[cold]
+    fn adopt_history_after_wipe(&mut self, node: NodeId) {
+        let leader = &self.servers[&node];
+        let store = MetadataStore::Ensemble(leader.ensemble);
+        let committed = &mut self.ensembles[leader.ensemble];
+        if !self.metadata_wipes.is_ongoing(store)
+            || leader.history.fingerprint_at(committed.last_zxid()) == committed.fingerprint()
+        {
+            return;
+        }
+        committed.replace_with_history_of(leader);
+        self.metadata_wipes.history_replaced(store, node, self.now);
+        if leader.ensemble == self.kafka.ensemble {
+            let records = committed.txns.iter().filter_map(|(zxid, _)| committed.record(*zxid));
+            self.kafka.znodes_replaced(records.map(|record| &**record));
+        }
+    }
+
+    /// Whether no member has a transaction that is not committed.
+    fn has_one_history(&self, ensemble: usize) -> bool {
+        let committed = &self.ensembles[ensemble];
+        let mut entries = self.members(ensemble).flat_map(|(_, server)| server.history.iter());
+        entries.all(|entry| committed.digest(entry.zxid) == Some(entry.digest))
+    }
+
+    /// Notes when the servers with empty disks have become a quorum.
+    fn metadata_disk_wiped(&mut self, node: NodeId) {
+        self.metadata_wipes.disk_wiped(node);
+        let is_empty = |node: NodeId| self.metadata_wipes.has_empty_disk(node);
+        if let Some(ensemble) = self.servers.get(&node).map(|server| server.ensemble) {
+            let empty = self.members(ensemble).filter(|(node, _)| is_empty(*node));
+            if self.voters(ensemble).is_quorum(empty.map(|(_, server)| server.sid)) {
+                self.metadata_wipes.begin(MetadataStore::Ensemble(ensemble), self.now);
+            }
+        } else if self.kafka.metadata_owner() == MetadataOwner::KRaft
+            && self.raft.is_majority(self.raft.voter_keys(), &|node, _| is_empty(node))
+        {
+            self.metadata_wipes.begin(MetadataStore::KRaft, self.now);
+        }
+    }
+
+    fn moment(&self) -> Moment {
+        Moment { at: self.now, step: self.step }
+    }
+
+    /// Must be called for every fault, after the processes that it ends have been reported.
+    pub fn apply_fault(&mut self, fault: &Fault, world: &dyn WorldQuery) {
+        let now = self.moment();
+        self.kafka.begin_event(now);
+        self.faults.apply(now.at, fault);
+        match *fault {
+            Fault::Pause { node } | Fault::Resume { node } => {
+                let is_paused = !world.is_up(node);
+                self.kafka.set_paused(node, is_paused);
+                match self.clients.get_mut(&node) {
+                    Some(client) if is_paused => client.paused(now),
+                    Some(client) => client.resumed(now.at),
+                    None => {}
+                }
+            }
+            Fault::Wipe { node } => self.disk_damaged(node, DiskDamage::Wiped, ""),
+            Fault::PowerLoss { host } => {
+                for node in self.faults.nodes_on(host) {
+                    let has_lied =
+                        self.faults.has_ignored_syncs(node, self.has_data_since(node), now.at);
+                    let how = if has_lied { DiskDamage::Corrupted } else { DiskDamage::PowerLoss };
+                    self.disk_damaged(node, how, "");
+                    if let Some(server) = self.servers.get_mut(&node) {
+                        server.has_lost_power = true;
+                    }
+                }
+            }
+            Fault::Disk { node, fault: DiskFault::BitRot { ref path_contains } } => {
+                self.disk_damaged(node, DiskDamage::Corrupted, path_contains);
+            }
+            _ => {}
+        }
+    }
+
+    /// For what a client is waiting now.
+    pub fn open_waits(&self, node: NodeId, service: Service) -> Vec<Wait> {
+        match (self.clients.get(&node), service) {
+            (Some(client), Service::Operations) => client.open_waits(),
+            (Some(client), Service::Session) => client.open_session_waits(),
+            (None, Service::Operations) => {
+                self.kafka.client_on(node).map(|it| it.open_waits(self.now)).unwrap_or_default()
+            }
+            (None, Service::Session) => Vec::new(),
+        }
+    }
+
+    /// `None` if the node is no client with this service.
+    pub fn wait_log(&self, node: NodeId, service: Service) -> Option<&WaitLog> {
+        match (self.clients.get(&node), service) {
+            (Some(client), Service::Operations) => Some(&client.waits),
+            (Some(client), Service::Session) => Some(&client.session_waits),
+            (None, Service::Operations) => Some(&self.kafka.client_on(node)?.waits),
+            (None, Service::Session) => None,
+        }
+    }
+
+    /// All waits of a client so far.
+    pub fn waits(&self, node: NodeId, service: Service) -> impl Iterator<Item = Wait> {
+        let ended = self.wait_log(node, service).into_iter().flat_map(WaitLog::ended);
+        ended.copied().chain(self.open_waits(node, service))
+    }
+
+    pub fn interruptions(&self, node: NodeId, service: Service) -> Vec<Interruption> {
+        waits::interruptions(self.waits(node, service), &self.faults, self.now)
+    }
+
+    pub fn process_started(&mut self, node: NodeId) {
+        self.kafka.begin_event(self.moment());
+        if let Some(client) = self.clients.get_mut(&node) {
+            client.process_started(self.now);
+        }
+        self.kafka.client_started(node);
+        if let Some(server) = self.servers.get_mut(&node) {
+            server.state = ObservedServerState::Recovering;
+            server.incarnation += 1;
+        }
+        self.kafka.process_started(node);
+    }
+
+    pub fn process_exited(&mut self, node: NodeId) {
+        let now = self.moment();
+        self.kafka.begin_event(now);
+        self.faults.process_exited(now.at, node);
+        self.transfers.process_exited(node);
+        if let Some(server) = self.servers.get_mut(&node) {
+            // What a power loss has taken is found by the first recovery that succeeds.
+            server.has_lost_power &= server.state == ObservedServerState::Recovering
+                || server.state == ObservedServerState::Down
+                || server.startup_failure.is_some();
+            server.state = ObservedServerState::Down;
+        }
+        if let Some(client) = self.clients.get_mut(&node) {
+            self.abandoned_sessions.insert(client.session);
+            client.process_exited(now);
+        }
+        if let Some(broker) = self.kafka.brokers.iter().find(|broker| broker.node == node) {
+            self.abandoned_sessions.insert(broker.zk_session);
+        }
+        self.raft.process_exited(node);
+        self.kafka.process_exited(node);
+    }
+
+    /// From when on a node has had something to lose. A broker without a metadata log has only
+    /// its records.
+    fn has_data_since(&self, node: NodeId) -> Instant {
+        if self.raft.replica(node).is_some() {
+            return Instant::ZERO;
+        }
+        let broker = self.kafka.broker_on(node);
+        broker.map_or(Instant::ZERO, |broker| broker.first_append_at.unwrap_or(self.now))
+    }
+
+    /// A disk may have lost data, in the files whose paths contain `path`.
+    pub fn disk_damaged(&mut self, node: NodeId, how: DiskDamage, path: &str) {
+        if how == DiskDamage::Wiped {
+            if let Some(server) = self.servers.get_mut(&node) {
+                server.disk_wiped();
+            }
+            self.metadata_disk_wiped(node);
+            let ensemble = self.kafka.ensemble;
+            let wiped = self
+                .members(ensemble)
+                .filter(|(node, _)| self.metadata_wipes.has_empty_disk(*node));
+            let wiped = wiped.map(|(_, one)| one.sid);
+            self.kafka.may_have_lost_metadata |= self.voters(ensemble).is_quorum(wiped);
+        }
+
+        if how >= DiskDamage::Corrupted {
+            self.raft.disk_damaged(node, how);
+            self.maybe_replace_quorum();
+            self.note_lost_metadata_log();
+        }
+        self.kafka.disk_damaged(node, how, path);
+    }
+
+    /// The committed state of a server's ensemble.
+    pub fn committed_state(&self, server: &ObservedZkServer) -> &CommittedState {
+        &self.ensembles[server.ensemble]
+    }
+
+    pub fn members(&self, ensemble: usize) -> impl Iterator<Item = (NodeId, &ObservedZkServer)> {
+        let members = self.servers.iter().filter(move |(_, server)| server.ensemble == ensemble);
+        members.map(|(node, server)| (*node, server))
+    }
+
+    /// The voting members of an ensemble: all members if their configuration is unknown.
+    pub fn voters(&self, ensemble: usize) -> Cow<'_, Voters> {
+        let configured = self.members(ensemble).map(|(_, one)| &one.ensemble_config.voters);
+        match configured.max_by_key(|voters| voters.len()).filter(|voters| !voters.is_empty()) {
+            Some(voters) => Cow::Borrowed(voters),
+            None => Cow::Owned(Voters::majority(self.members(ensemble).map(|(_, one)| one.sid))),
+        }
+    }
+
+    /// The leader of an ensemble that serves and is connected to a quorum, regardless of what other
+    /// nodes believe. A standalone server is its own leader.
+    pub fn leader(&self, ensemble: usize, world: &dyn WorldQuery) -> Option<NodeId> {
+        let members: Vec<_> = self.members(ensemble).collect();
+        let voters = self.voters(ensemble);
+        let leads = |node: NodeId, server: &ObservedZkServer| match server.state {
+            ObservedServerState::Standalone => world.is_up(node),
+            ObservedServerState::Leading { epoch, established: true } => {
+                let following = ObservedServerState::Following { leader: server.sid, epoch };
+                let followers = members.iter().filter(|(other, member)| {
+                    member.state == following
+                        && world.is_up(*other)
+                        && world.can_reach(node, *other)
+                        && world.can_reach(*other, node)
+                });
+                let followers = followers.map(|(_, follower)| follower.sid);
+                world.is_up(node) && voters.is_quorum(followers.chain([server.sid]))
+            }
+            _ => false,
+        };
+        // If two servers claim to be the leader, only the one with the higher epoch can have a
+        // quorum.
+        let leaders = members.iter().filter(|(node, server)| leads(*node, server));
+        leaders.max_by_key(|(_, server)| server.current_epoch).map(|(node, _)| *node)
+    }
+
+    /// The leader of the quorum that owns Kafka's metadata.
+    pub fn quorum_leader(&self, world: &dyn WorldQuery) -> Option<NodeId> {
+        match self.kafka.metadata_owner() {
+            MetadataOwner::ZooKeeper => self.leader(self.kafka.ensemble, world),
+            MetadataOwner::KRaft => self.raft.leader(world),
+        }
+    }
+
+    /// The member with this `myid`.
+    pub fn node_by_server_id(&self, ensemble: usize, sid: ServerId) -> Option<NodeId> {
+        self.members(ensemble).find(|(_, server)| server.sid == sid).map(|(node, _)| node)
+    }
+}

@@ -1,0 +1,425 @@
+//! The KRaft quorum as its events show it: every replica, all batches that leaders have written,
+//! and which of them are committed.
+//!
+//! The batches form a tree, because each epoch continues the log of its leader. The log of a
+//! replica is the path from the root to its last batch, so its end is all that has to be stored.
+
+use std::sync::Arc;
+
+use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+use kraft::raft::{
+    Batch, ElectionState, OffsetAndEpoch, RaftConfig, RaftEvent, RaftRole, ReplicaKey,
+};
+use machine::{Instant, SortedMap};
+use world::NodeId;
+
+use super::{DiskDamage, WorldQuery};
+
+/// A controller or a broker. All but its state is kept while it is down.
+#[derive(Clone, Debug)]
+pub struct RaftReplica {
+    pub config: Arc<RaftConfig>,
+    pub id: BrokerId,
+    pub directory_id: Uuid,
+    /// `None` while it is down or reads its files.
+    pub state: Option<RaftRole>,
+    pub epoch: LeaderEpoch,
+    pub leader: Option<BrokerId>,
+    pub voted: Option<BrokerId>,
+    pub voters: Arc<[ReplicaKey]>,
+    pub log_end: Offset,
+    last_epoch: LeaderEpoch,
+    pub flushed: OffsetAndEpoch,
+    pub high_watermark: Option<Offset>,
+    /// When it entered its state.
+    pub state_since: Instant,
+    /// When it first appended records in its state.
+    pub appends_since: Option<Instant>,
+    /// Whether its disk was corrupted, or was replaced and lacks committed records since.
+    pub is_damaged: bool,
+    is_corrupted: bool,
+    /// Whether its timer stands still because its clock was set back.
+    pub is_timer_stalled: bool,
+}
+
+impl RaftReplica {
+    pub fn end(&self) -> OffsetAndEpoch {
+        OffsetAndEpoch { epoch: self.last_epoch, offset: self.log_end }
+    }
+
+    fn set_end(&mut self, end: OffsetAndEpoch) {
+        self.last_epoch = end.epoch;
+        self.log_end = end.offset;
+        self.flushed = self.flushed.min(end);
+    }
+
+    pub fn leads(&self) -> bool {
+        self.state == Some(RaftRole::Leader)
+    }
+
+    pub fn is_one_of(&self, voters: &[ReplicaKey]) -> bool {
+        let key = ReplicaKey { id: self.id, directory_id: self.directory_id };
+        self.config.is_controller && voters.iter().any(|voter| voter.matches(key))
+    }
+}
+
+/// Batches that have just been committed.
+pub struct CommittedMetadata<'a> {
+    /// Committed batches were lost. These begin at offset 0 and replace all earlier ones.
+    pub is_rewritten: bool,
+    pub batches: &'a [Batch],
+}
+
+#[derive(Clone, Debug, Default)]
+struct EpochHistory {
+    /// The end of the log that the epoch continues.
+    parent: OffsetAndEpoch,
+    batches: Vec<Batch>,
+    checksums: Vec<u32>,
+}
+
+impl EpochHistory {
+    /// The number of batches below this offset.
+    fn count_below(&self, offset: Offset) -> usize {
+        self.batches.partition_point(|batch| batch.last_offset < offset)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct RaftState {
+    replicas: SortedMap<NodeId, RaftReplica>,
+    /// The replica of the last event as it was before it; `None` once no rule of Raft applies.
+    pub before: Option<RaftReplica>,
+    epochs: SortedMap<LeaderEpoch, EpochHistory>,
+    committed: OffsetAndEpoch,
+    newly_committed: Vec<Batch>,
+    /// A second leader of a committed epoch has replaced its batches.
+    is_committed_replaced: bool,
+    last_leader: Option<(LeaderEpoch, NodeId)>,
+    has_lost_metadata: bool,
+}
+
+impl RaftState {
+    pub(super) fn begin_anew(&mut self) {
+        for (node, replica) in std::mem::take(self).replicas {
+            self.add_node(node, &replica.config);
+        }
+    }
+
+    pub(super) fn node_reconfigured(&mut self, node: NodeId, config: Option<RaftConfig>) {
+        match (self.replicas.get_mut(&node), config) {
+            (Some(replica), Some(config)) => replica.config = config.into(),
+            (None, Some(config)) => self.add_node(node, &config),
+            (_, None) => _ = self.replicas.remove(&node),
+        }
+    }
+
+    pub fn add_node(&mut self, node: NodeId, config: &RaftConfig) {
+        let voters = config.quorum.voters.iter();
+        let replica = RaftReplica {
+            config: Arc::new(config.clone()),
+            id: config.node_id,
+            directory_id: Uuid::ZERO,
+            state: None,
+            epoch: LeaderEpoch(0),
+            leader: None,
+            voted: None,
+            voters: voters
+                .map(|(id, _)| ReplicaKey { id: *id, directory_id: Uuid::ZERO })
+                .collect(),
+            log_end: Offset::ZERO,
+            last_epoch: LeaderEpoch(0),
+            flushed: OffsetAndEpoch::default(),
+            high_watermark: None,
+            state_since: Instant::ZERO,
+            appends_since: None,
+            is_damaged: false,
+            is_corrupted: false,
+            is_timer_stalled: false,
+        };
+        self.replicas.insert(node, replica);
+    }
+
+    /// Returns each batch once, when the high watermark of a leader passes it.
+    pub(crate) fn apply(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        event: &RaftEvent,
+    ) -> Option<CommittedMetadata<'_>> {
+        let replica = self.replicas.get_mut(&node)?;
+        self.before = (!self.has_lost_metadata).then(|| replica.clone());
+        let end = replica.end();
+        match event {
+            RaftEvent::Recovered(recovered) => {
+                // An only voter commits records before it has flushed them.
+                self.has_lost_metadata |= replica.voters.len() == 1
+                    && replica.leader == Some(replica.id)
+                    && (replica.flushed..self.committed).contains(&recovered.log_end)
+                    && end == self.committed;
+                replica.set_end(recovered.log_end);
+                replica.directory_id = recovered.directory_id;
+                replica.high_watermark = None;
+            }
+            RaftEvent::Transitioned { role, election, .. } => {
+                if replica.state != Some(*role) || replica.epoch != election.epoch {
+                    replica.state_since = now;
+                    replica.appends_since = None;
+                }
+                replica.state = Some(*role);
+                replica.epoch = election.epoch;
+                replica.leader = election.leader;
+                replica.voted = election.voted.map(|it| it.id);
+                if replica.leads() {
+                    replica.high_watermark = None;
+                    self.last_leader = self.last_leader.max(Some((election.epoch, node)));
+                }
+            }
+            RaftEvent::AppendedAsLeader { batch, crc } => {
+                replica.set_end(batch.end());
+                replica.appends_since.get_or_insert(now);
+                self.add_batch(end, batch, *crc);
+            }
+            RaftEvent::AppendedAsFollower { end, .. } => {
+                replica.set_end(*end);
+                replica.appends_since.get_or_insert(now);
+            }
+            RaftEvent::Flushed => {
+                replica.flushed = end;
+                let has_caught_up = end >= self.committed && end.offset > Offset::ZERO;
+                replica.is_damaged &= replica.is_corrupted || !has_caught_up;
+            }
+            RaftEvent::Truncated { end } => replica.set_end(*end),
+            RaftEvent::SnapshotFetched(id) => {
+                replica.flushed = *id;
+                replica.set_end(*id);
+            }
+            RaftEvent::HighWatermarkMoved(offset) => {
+                replica.high_watermark = Some(*offset);
+                if replica.leads() {
+                    return self.commit(node, self.prefix(end, *offset));
+                }
+            }
+            RaftEvent::VotersChanged { voters, .. } => replica.voters = voters[..].into(),
+            RaftEvent::ForcedStandalone => {
+                self.has_lost_metadata |= !self.contains(end, self.committed);
+            }
+            RaftEvent::TimerStalled(time) => replica.is_timer_stalled = time.is_some(),
+            _ => {}
+        }
+        None
+    }
+
+    fn add_batch(&mut self, parent: OffsetAndEpoch, batch: &Batch, crc: u32) {
+        let history = self.epochs.entry(batch.epoch).or_default();
+        let mut kept = history.count_below(parent.offset);
+        if parent.epoch < batch.epoch {
+            history.parent = parent;
+            kept = 0;
+            self.is_committed_replaced |=
+                !history.batches.is_empty() && batch.epoch <= self.committed.epoch;
+        }
+        history.batches.truncate(kept);
+        history.batches.push(batch.clone());
+        history.checksums.truncate(kept);
+        history.checksums.push(crc);
+    }
+
+    fn commit(&mut self, leader: NodeId, end: OffsetAndEpoch) -> Option<CommittedMetadata<'_>> {
+        let is_replaced = std::mem::take(&mut self.is_committed_replaced);
+        if !is_replaced && self.is_committed(end) {
+            return None;
+        }
+        let is_rewritten = is_replaced || !self.contains(end, self.committed);
+        if is_rewritten {
+            self.committed = OffsetAndEpoch::default();
+            self.has_lost_metadata = true;
+            self.last_leader = Some((end.epoch, leader));
+        }
+        self.newly_committed.clear();
+        let from = self.committed.offset;
+        let mut to = end;
+        while to.offset > from
+            && let Some(history) = self.epochs.get(&to.epoch)
+        {
+            let range = history.count_below(from)..history.count_below(to.offset);
+            self.newly_committed.extend(history.batches[range].iter().rev().cloned());
+            to = history.parent;
+        }
+        self.newly_committed.reverse();
+        self.committed = end;
+        Some(CommittedMetadata { is_rewritten, batches: &self.newly_committed })
+    }
+
+    /// Returns whether the real controller leads.
+    pub(super) fn real_election_state_changed(
+        &mut self,
+        node: NodeId,
+        state: ElectionState,
+        voters: &[BrokerId],
+    ) -> bool {
+        let replica = self.replicas.get_mut(&node).expect("it is a controller");
+        let role = match state.leader {
+            Some(leader) if leader != replica.id => RaftRole::Follower,
+            // After a restart, the file of a former leader still names it.
+            Some(_) if replica.state.is_none() && replica.epoch == state.epoch => {
+                RaftRole::Resigned
+            }
+            Some(_) => RaftRole::Leader,
+            None => RaftRole::Unattached,
+        };
+        replica.state = Some(role);
+        replica.epoch = state.epoch;
+        replica.leader = state.leader;
+        let key = |id: &BrokerId| ReplicaKey { id: *id, directory_id: Uuid::ZERO };
+        replica.voters = voters.iter().map(key).collect();
+        replica.high_watermark =
+            (self.committed.epoch == state.epoch).then_some(self.committed.offset);
+        if replica.leads() {
+            self.last_leader = self.last_leader.max(Some((state.epoch, node)));
+        }
+        replica.leads()
+    }
+
+    pub(super) fn real_batch_committed(&mut self, batch: &Batch) {
+        self.committed = batch.end();
+        for replica in self.replicas.values_mut().filter(|it| it.epoch == batch.epoch) {
+            replica.high_watermark = Some(self.committed.offset);
+        }
+    }
+
+    pub(crate) fn process_exited(&mut self, node: NodeId) {
+        if let Some(replica) = self.replicas.get_mut(&node) {
+            replica.state = None;
+            replica.appends_since = None;
+            replica.is_timer_stalled = false;
+        }
+    }
+
+    /// Nobody promises anything once the disks of a majority are damaged.
+    pub(crate) fn disk_damaged(&mut self, node: NodeId, how: DiskDamage) {
+        if let Some(replica) = self.replicas.get_mut(&node) {
+            replica.is_damaged = true;
+            replica.is_corrupted = how == DiskDamage::Corrupted;
+            self.has_lost_metadata |= self.is_majority(self.voter_keys(), &|_, it| it.is_damaged);
+        }
+    }
+
+    /// The end of the first `offset` records of a log.
+    pub fn prefix(&self, mut log: OffsetAndEpoch, offset: Offset) -> OffsetAndEpoch {
+        while let Some(history) = self.epochs.get(&log.epoch)
+            && history.parent.offset >= offset
+        {
+            log = history.parent;
+        }
+        OffsetAndEpoch { epoch: log.epoch, offset: offset.min(log.offset) }
+    }
+
+    /// Whether a log begins with all records of another one.
+    pub fn contains(&self, log: OffsetAndEpoch, other: OffsetAndEpoch) -> bool {
+        self.prefix(log, other.offset) == other
+    }
+
+    pub fn is_committed(&self, log: OffsetAndEpoch) -> bool {
+        self.contains(self.committed, log)
+    }
+
+    /// What precedes the batch that ends here in the log of its leader, and its checksum.
+    pub fn written_batch(&self, end: OffsetAndEpoch) -> Option<(OffsetAndEpoch, u32)> {
+        let history = self.epochs.get(&end.epoch)?;
+        let index = history.count_below(end.offset).checked_sub(1)?;
+        Some((self.prefix(end, history.batches[index].base_offset), history.checksums[index]))
+    }
+
+    pub fn replica(&self, node: NodeId) -> Option<&RaftReplica> {
+        self.replicas.get(&node)
+    }
+
+    pub fn controllers(&self) -> impl Iterator<Item = (NodeId, &RaftReplica)> {
+        let controllers = self.replicas.iter().filter(|(_, replica)| replica.config.is_controller);
+        controllers.map(|(node, replica)| (*node, replica))
+    }
+
+    /// Whether the condition holds for the nodes of more than half of these voters.
+    pub fn is_majority(
+        &self,
+        voters: &[ReplicaKey],
+        condition: &dyn Fn(NodeId, &RaftReplica) -> bool,
+    ) -> bool {
+        let counts = |voter: &&ReplicaKey| {
+            self.controllers().any(|(node, one)| one.id == voter.id && condition(node, one))
+        };
+        2 * voters.iter().filter(counts).count() > voters.len()
+    }
+
+    /// The leader that has committed in its epoch and is connected to a majority that follows it.
+    pub fn leader(&self, world: &dyn WorldQuery) -> Option<NodeId> {
+        let (epoch, node) = self.last_leader?;
+        let leader = self.replica(node).filter(|it| it.leads() && it.high_watermark.is_some())?;
+        let follows = |other, replica: &RaftReplica| {
+            other == node
+                || ((replica.state, replica.epoch) == (Some(RaftRole::Follower), epoch)
+                    && replica.is_one_of(&leader.voters)
+                    && world.is_up(other)
+                    && world.can_reach(node, other)
+                    && world.can_reach(other, node))
+        };
+        (world.is_up(node) && self.is_majority(&leader.voters, &follows)).then_some(node)
+    }
+
+    /// Why these controllers need not elect a leader, even if they are healthy and connected.
+    pub fn election_obstacle(&self, takes_part: &dyn Fn(NodeId) -> bool) -> Option<&'static str> {
+        let members = || self.controllers().filter(|(node, _)| takes_part(*node)).map(|it| it.1);
+        let can_win = |candidate: &RaftReplica, compares_logs: bool| {
+            self.is_majority(&candidate.voters, &|node, voter| {
+                takes_part(node)
+                    && voter.is_one_of(&candidate.voters)
+                    && (!compares_logs || voter.end() <= candidate.end())
+            })
+        };
+        if !members().max_by_key(|it| it.end()).is_some_and(|it| can_win(it, false)) {
+            Some("a majority of the voters is lost")
+        } else if !members().any(|it| it.is_one_of(&it.voters) && can_win(it, true)) {
+            Some("the controller with the longest log is no longer a voter, and cannot be elected")
+        } else if members().any(|it| it.is_timer_stalled) {
+            Some("a controller's clock was set back, and its timer stands still for as long")
+        } else {
+            None
+        }
+    }
+
+    /// The epoch of the last leader.
+    pub fn epoch(&self) -> LeaderEpoch {
+        self.last_leader.map_or(LeaderEpoch(0), |(epoch, _)| epoch)
+    }
+
+    pub fn committed(&self) -> OffsetAndEpoch {
+        self.committed
+    }
+
+    pub fn high_watermark(&self) -> Offset {
+        self.committed.offset
+    }
+
+    /// The voters of the last leader, or else of the first controller that knows any.
+    pub(super) fn voter_keys(&self) -> &[ReplicaKey] {
+        let leader = self.last_leader.and_then(|(_, node)| self.replica(node));
+        let mut sources = leader.into_iter().chain(self.controllers().map(|(_, replica)| replica));
+        sources.find(|replica| !replica.voters.is_empty()).map_or(&[], |replica| &replica.voters)
+    }
+
+    pub fn voter_count(&self) -> usize {
+        self.voter_keys().len()
+    }
+
+    /// In a dynamic quorum, a controller with a new disk is not one of them.
+    pub fn voters(&self) -> Vec<NodeId> {
+        let keys = self.voter_keys();
+        self.controllers().filter(|(_, one)| one.is_one_of(keys)).map(|(node, _)| node).collect()
+    }
+
+    /// Whether committed metadata was lost, or a majority of the voters had damaged disks.
+    pub fn has_lost_metadata(&self) -> bool {
+        self.has_lost_metadata
+    }
+}

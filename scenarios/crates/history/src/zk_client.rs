@@ -1,0 +1,219 @@
+//! The state of one ZooKeeper client, derived from its events.
+use std::sync::Arc;
+
+use machine::{Duration, Instant, SortedMap};
+use report::run::Symptom;
+use world::NodeId;
+use zookeeper::client::SessionState;
+use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome};
+use zookeeper::id::SessionId;
+
+use super::waits::{Moment, Wait, WaitLog};
+
+#[derive(Clone, Debug)]
+pub struct ObservedZkClient {
+    pub name: String,
+    pub session: SessionId,
+    /// The negotiated session timeout.
+    pub timeout_ms: u64,
+    pub state: SessionState,
+    /// The server it is connected to (`host:port`).
+    pub server: Option<Arc<str>>,
+    /// The node of this server; `None` if no server has this address.
+    pub server_node: Option<NodeId>,
+    /// The server to which it last tried to connect.
+    pub last_tried: Option<NodeId>,
+    /// The servers at the addresses of its connect string.
+    pub server_addresses: SortedMap<Arc<str>, NodeId>,
+    /// The last completed operation, with its number.
+    pub last_completed: Option<(u64, PendingOperation)>,
+    /// Pending operations by number.
+    pub pending: SortedMap<u64, PendingOperation>,
+    pub holds_lock: bool,
+    /// The number of completed operations, including those that failed with an error of the data
+    /// model.
+    pub acked: u64,
+    /// The number of operations that ended with a lost connection or session.
+    pub failed: u64,
+    /// The longest time that a completed operation took.
+    longest_wait: Duration,
+    pub watch_events: u64,
+    pub expirations: u64,
+    /// The waits for operations, and for the connection.
+    pub waits: WaitLog,
+    pub session_waits: WaitLog,
+    /// Since when the process waits for its first connection.
+    starting_since: Option<Instant>,
+    /// When it began its first operation, until one succeeds.
+    first_attempt_at: Option<Instant>,
+    /// When an operation was lost since the last one that succeeded.
+    failing_since: Option<Instant>,
+    disconnected_since: Option<Instant>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PendingOperation {
+    pub operation: Arc<Operation>,
+    pub invoked_at: Instant,
+}
+
+impl ObservedZkClient {
+    pub fn new(name: &str, server_addresses: SortedMap<Arc<str>, NodeId>) -> Self {
+        Self {
+            name: name.to_owned(),
+            session: SessionId::NONE,
+            timeout_ms: 0,
+            state: SessionState::New,
+            server: None,
+            server_node: None,
+            last_tried: None,
+            server_addresses,
+            last_completed: None,
+            pending: SortedMap::new(),
+            holds_lock: false,
+            acked: 0,
+            failed: 0,
+            longest_wait: Duration::ZERO,
+            watch_events: 0,
+            expirations: 0,
+            waits: WaitLog::default(),
+            session_waits: WaitLog::default(),
+            starting_since: None,
+            first_attempt_at: None,
+            failing_since: None,
+            disconnected_since: None,
+        }
+    }
+
+    /// The time since which it has been waiting for a reply.
+    pub fn waiting_since(&self) -> Option<Instant> {
+        self.pending.values().map(|pending| pending.invoked_at).min()
+    }
+
+    /// The longest time that an operation has taken, including those that are pending at `now`.
+    pub fn longest_wait(&self, now: Instant) -> Duration {
+        let pending = self.waiting_since().map(|since| now.duration_since(since));
+        pending.unwrap_or(Duration::ZERO).max(self.longest_wait)
+    }
+
+    pub fn open_waits(&self) -> Vec<Wait> {
+        let since = [
+            (
+                Symptom::NoAnswer,
+                self.starting_since.or(self.first_attempt_at).or(self.waiting_since()),
+            ),
+            (Symptom::Fails, self.failing_since),
+        ];
+        let open = |(symptom, since): (_, Option<_>)| self.waits.open(None, symptom, since?);
+        since.into_iter().filter_map(open).collect()
+    }
+
+    pub fn open_session_waits(&self) -> Vec<Wait> {
+        let open = |since| self.session_waits.open(None, Symptom::Disconnected, since);
+        self.disconnected_since.and_then(open).into_iter().collect()
+    }
+
+    pub(super) fn process_started(&mut self, now: Instant) {
+        self.starting_since = Some(now);
+        self.resumed(now);
+    }
+
+    pub(super) fn paused(&mut self, now: Moment) {
+        self.waits.stops(self.open_waits(), now);
+        self.session_waits.stops(self.open_session_waits(), now);
+    }
+
+    pub(super) fn resumed(&mut self, now: Instant) {
+        self.waits.runs(now);
+        self.session_waits.runs(now);
+    }
+
+    pub(super) fn process_exited(&mut self, now: Moment) {
+        self.paused(now);
+        self.waits.process_exited();
+        self.session_waits.process_exited();
+        *self = Self {
+            waits: std::mem::take(&mut self.waits),
+            session_waits: std::mem::take(&mut self.session_waits),
+            acked: self.acked,
+            failed: self.failed,
+            longest_wait: self.longest_wait,
+            watch_events: self.watch_events,
+            expirations: self.expirations,
+            ..Self::new(&self.name, std::mem::take(&mut self.server_addresses))
+        };
+    }
+
+    pub(super) fn apply_event(&mut self, moment: Moment, event: &ClientCnxnEvent) {
+        let now = moment.at;
+        match event {
+            ClientCnxnEvent::Connecting { server } => {
+                self.last_tried = self.server_addresses.get(server).copied();
+            }
+            ClientCnxnEvent::Connected { session, timeout_ms, server, .. } => {
+                self.session = *session;
+                self.timeout_ms = *timeout_ms;
+                self.state = SessionState::Connected;
+                self.server = Some(server.clone());
+                self.server_node = self.server_addresses.get(server).copied();
+                self.session_waits.succeeded(now);
+                if let Some(since) = self.disconnected_since.take() {
+                    self.session_waits.end(None, Symptom::Disconnected, since, moment);
+                }
+                if let Some(since) = self.starting_since.take() {
+                    self.waits.end(None, Symptom::NoAnswer, since, moment);
+                }
+            }
+            ClientCnxnEvent::Disconnected(_) => {
+                self.state = SessionState::Disconnected;
+                if self.session_waits.has_worked() {
+                    self.disconnected_since.get_or_insert(now);
+                }
+                self.server = None;
+                self.server_node = None;
+            }
+            ClientCnxnEvent::SessionExpired { .. } => {
+                self.state = SessionState::Expired;
+                self.server = None;
+                self.server_node = None;
+                self.expirations += 1;
+            }
+            ClientCnxnEvent::Invoked { op_id, operation, .. } => {
+                let pending = PendingOperation { operation: operation.clone(), invoked_at: now };
+                self.pending.insert(*op_id, pending);
+                if !self.waits.has_worked() {
+                    self.first_attempt_at.get_or_insert(now);
+                }
+            }
+            ClientCnxnEvent::Completed { op_id, outcome, .. } => {
+                self.last_completed = self.pending.remove(op_id).map(|pending| (*op_id, pending));
+                if let Some((_, completed)) = &self.last_completed {
+                    let waited = now.duration_since(completed.invoked_at);
+                    self.longest_wait = self.longest_wait.max(waited);
+                    self.waits.end(None, Symptom::NoAnswer, completed.invoked_at, moment);
+                }
+                match outcome {
+                    OperationOutcome::ConnectionLoss | OperationOutcome::SessionExpired => {
+                        self.failed += 1;
+                        if self.waits.has_worked() {
+                            self.failing_since.get_or_insert(now);
+                        }
+                    }
+                    _ => {
+                        self.acked += 1;
+                        if let Some(since) = self.first_attempt_at.take() {
+                            self.waits.end(None, Symptom::NoAnswer, since, moment);
+                        }
+                        self.waits.succeeded(now);
+                        if let Some(since) = self.failing_since.take() {
+                            self.waits.end(None, Symptom::Fails, since, moment);
+                        }
+                    }
+                }
+            }
+            ClientCnxnEvent::WatchFired { .. } => self.watch_events += 1,
+            ClientCnxnEvent::LockAcquired { .. } => self.holds_lock = true,
+            ClientCnxnEvent::LockReleased { .. } => self.holds_lock = false,
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! The last step of an import: checks all nodes together and builds the cluster.
+
+use broker::config::MIGRATION_ENABLE;
+use cluster::migration::FilesPhase;
+use cluster::{Broker, Cluster, DOCKER_HOST, Host, PublishedPort};
+use machine::SortedSet;
+use report::inspect::Severity::Warning;
+
+use super::brokers::{self, CheckedBrokers};
+use super::connect_string::{
+    ImportedConnectString, check_connect_string, is_reachable_from_docker_host, split_chroot,
+};
+use super::ensembles::{check_ensembles, connect_string_of_all};
+use super::imported::{ImportedBroker, ImportedZooKeeper};
+use super::importer::Importer;
+use super::name_resolution::NameResolver;
+
+/// The nodes described by the files.
+#[derive(Default)]
+pub(super) struct ImportedNodes {
+    pub hosts: Vec<Host>,
+    pub published_ports: Vec<PublishedPort>,
+    pub zookeepers: Vec<ImportedZooKeeper>,
+    pub brokers: Vec<ImportedBroker>,
+    pub not_deployed: Vec<String>,
+}
+
+/// `client_connect` is used if no broker has a connect string. `help` is shown for host names that
+/// do not resolve.
+pub(super) fn build_cluster(
+    importer: &mut Importer<'_>,
+    mut nodes: ImportedNodes,
+    client_connect: Option<ImportedConnectString>,
+    help: &str,
+) -> Cluster {
+    if importer.selection.is_some() {
+        nodes.retain(&|name| importer.is_selected(name));
+    }
+    let migrates = |one: &&ImportedBroker| {
+        one.broker.has_migration_flag()
+            && !one.broker.is_broker()
+            && one.broker.release.has_zookeeper
+            && !nodes.zookeepers.is_empty()
+    };
+    let migration =
+        nodes.brokers.iter().find(migrates).map(|one| one.location_of(&[MIGRATION_ENABLE]).clone());
+    if migration.is_none() {
+        leave_out_migration(importer, &mut nodes);
+    }
+    let has_zookeeper_brokers = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
+    if nodes.has_kraft() && !has_zookeeper_brokers && migration.is_none() {
+        let unused = nodes.zookeepers.iter().map(|one| one.zookeeper.name.clone()).collect();
+        nodes.leave_out(unused, "KRaft nodes keep their metadata without it");
+    }
+    let names = NameResolver { hosts: &nodes.hosts, published: &nodes.published_ports, help };
+    let endpoints = check_ensembles(importer, &mut nodes.zookeepers, &names);
+    let CheckedBrokers { connect, topics, clusters } =
+        brokers::check_brokers(importer, &mut nodes.brokers, &nodes.zookeepers, &endpoints, &names);
+    let all = connect_string_of_all(&nodes.zookeepers, &endpoints);
+    let connect_string = match connect {
+        // The `localhost` of a container cannot be used by the clients of scenarios.
+        Some(connect) if !is_reachable_from_docker_host(&connect, &endpoints, &names) => {
+            format!("{}{}", all.text, split_chroot(&connect).1)
+        }
+        Some(connect) => connect,
+        None if nodes.zookeepers.is_empty() => String::new(),
+        None => {
+            let connect = client_connect.unwrap_or(all);
+            check_connect_string(importer, &endpoints, &names, &connect)
+        }
+    };
+    if has_zookeeper_brokers && !nodes.zookeepers.is_empty() && migration.is_none() {
+        nodes.leave_out(nodes.kraft_names(), "part of another cluster, which `--only` chooses");
+    }
+    let all = nodes.brokers.into_iter().map(|one| Broker {
+        given_cluster_id: one.format.cluster_id_setting(),
+        stated_version: one.version.stated(),
+        ..one.broker
+    });
+    let (brokers, controllers) = all.partition(|one| one.is_broker());
+    let cluster = Cluster {
+        hosts: nodes.hosts,
+        published_ports: nodes.published_ports,
+        zookeepers: nodes.zookeepers.into_iter().map(|server| server.zookeeper).collect(),
+        connect_string,
+        controllers,
+        brokers,
+        topics,
+        kafka_clusters: clusters,
+        not_deployed: nodes.not_deployed,
+        ..Cluster::default()
+    };
+    if let Some((location, phase)) = migration.zip(FilesPhase::of(&cluster)) {
+        let message = format!("the migration to KRaft is {}", phase.describe());
+        let help = "`rehearsal plan migrate` plays the rest; ACLs, quotas and SCRAM are left out";
+        importer.report(Warning, "F04", &location, "", message, help);
+    }
+    cluster
+}
+
+/// F04: without a dedicated controller and ZooKeeper in the files, a migration (KIP-866) is
+/// simulated as before its beginning if a broker still uses ZooKeeper, and else as after its end.
+fn leave_out_migration(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
+    let Some(first) = nodes.brokers.iter().find(|one| one.broker.has_migration_flag()) else {
+        return;
+    };
+    let is_before = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
+    let what = if is_before { "the brokers that still use ZooKeeper" } else { "its KRaft nodes" };
+    let message = format!("the migration to KRaft is not simulated, only {what}");
+    let help = "for that, give the files of ZooKeeper, the dedicated controllers and the brokers";
+    importer.report(Warning, "F04", first.location_of(&[MIGRATION_ENABLE]), "", message, help);
+    for one in &mut nodes.brokers {
+        one.broker.properties.retain(|line| line.key != MIGRATION_ENABLE);
+    }
+    if is_before {
+        nodes.leave_out(nodes.kraft_names(), "a KRaft node in a migration");
+        for one in &mut nodes.brokers {
+            one.broker.properties.retain(|line| line.key != "controller.listener.names");
+        }
+    }
+}
+
+impl ImportedNodes {
+    pub fn has_kraft(&self) -> bool {
+        self.brokers.iter().any(|one| one.broker.is_kraft())
+    }
+
+    /// Whether there is no ZooKeeper, although the brokers need one or there is nothing else.
+    pub fn lacks_zookeeper(&self) -> bool {
+        self.zookeepers.is_empty()
+            && (!self.has_kraft() || self.brokers.iter().any(ImportedBroker::uses_zookeeper))
+    }
+
+    fn kraft_names(&self) -> Vec<String> {
+        let nodes = self.brokers.iter().filter(|one| one.broker.is_kraft());
+        nodes.map(|one| one.name().to_owned()).collect()
+    }
+
+    fn leave_out(&mut self, names: Vec<String>, reason: &str) {
+        if !names.is_empty() {
+            self.retain(&|name| names.iter().all(|other| other != name));
+            self.not_deployed.extend(names.into_iter().map(|name| format!("{name}: {reason}")));
+        }
+    }
+
+    /// Keeps the nodes with these names, and their hosts.
+    fn retain(&mut self, is_kept: &dyn Fn(&str) -> bool) {
+        self.zookeepers.retain(|one| is_kept(&one.zookeeper.name));
+        self.brokers.retain(|one| is_kept(one.name()));
+        let servers = self.zookeepers.iter().map(|one| one.zookeeper.host.clone());
+        let brokers = self.brokers.iter().map(|one| one.broker.host.clone());
+        let used: SortedSet<String> = servers.chain(brokers).collect();
+        let machines = self.hosts.iter().filter(|host| used.contains(&host.name));
+        let machines: SortedSet<String> =
+            machines.filter_map(|host| host.machine.clone()).collect();
+        let is_used = |name: &String| used.contains(name) || machines.contains(name);
+        self.hosts.retain(|host| host.name == DOCKER_HOST || is_used(&host.name));
+        self.published_ports.retain(|port| used.contains(&port.host));
+    }
+}

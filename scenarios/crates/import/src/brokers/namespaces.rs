@@ -1,0 +1,285 @@
+//! The ZooKeeper namespaces of brokers. Brokers with the same ensemble and chroot form a cluster,
+//! which generates ids for brokers that have none. KRaft nodes form one with the controllers that
+//! they list.
+
+use cluster::Property;
+use machine::{SortedMap, SortedSet};
+use report::inspect::Severity::{Error, Information, Warning};
+use report::origin::Origin;
+
+use crate::connect_string::{ZooKeeperEndpoint, endpoint_at, server_addresses, split_chroot};
+use crate::imported::{ImportedBroker, QUORUM_KEYS};
+use crate::importer::{Importer, join_names};
+use crate::name_resolution::NameResolver;
+use crate::storage_tool::ClusterIdArgument;
+
+const CONNECT: &[&str] = &["zookeeper.connect", QUORUM_KEYS[0], QUORUM_KEYS[1]];
+
+/// The ensemble and chroot, or the KRaft quorum, in which a broker registers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Namespace {
+    chroot: String,
+    /// The ensembles in the broker's connect string. If there are several, it connects to a random
+    /// one.
+    ensembles: SortedSet<usize>,
+    /// The same number for all nodes of a KRaft cluster.
+    quorum: Option<usize>,
+}
+
+impl Namespace {
+    /// Whether the broker may have its session there.
+    pub fn contains(&self, endpoint: &ZooKeeperEndpoint) -> bool {
+        self.ensembles.contains(&endpoint.ensemble)
+    }
+
+    pub fn may_share_cluster(&self, other: &Self) -> bool {
+        let overlap = !self.ensembles.is_disjoint(&other.ensembles);
+        self.quorum == other.quorum
+            && self.chroot == other.chroot
+            && (overlap || self.ensembles == other.ensembles)
+    }
+}
+
+/// K16, K17, K21. Returns the namespace of each broker, and the clusters if there are several on
+/// purpose.
+pub(super) fn find_namespaces(
+    importer: &mut Importer<'_>,
+    brokers: &[ImportedBroker],
+    endpoints: &[ZooKeeperEndpoint],
+    names: &NameResolver<'_>,
+) -> (Vec<Namespace>, Vec<Vec<String>>) {
+    let mut namespaces = Vec::new();
+    let quorums = find_quorums(brokers, names);
+    for (broker, &quorum) in brokers.iter().zip(&quorums) {
+        // The quorum of a migration belongs to the cluster in its ZooKeeper.
+        let migrating = brokers.iter().zip(&quorums).find(|(one, number)| {
+            **number == quorum && one.broker.is_controller() && one.broker.has_migration_flag()
+        });
+        if quorum.is_some() && migrating.is_none() {
+            namespaces.push(Namespace { quorum, ..Namespace::default() });
+            continue;
+        }
+        let broker = migrating.map_or(broker, |(controller, _)| controller);
+        let (list, chroot) = split_chroot(broker.setting("zookeeper.connect").unwrap_or_default());
+        let endpoint = |(name, port): (&str, &str)| {
+            let place = names.destination_from(&broker.broker.host, name, port.parse().ok()?);
+            endpoint_at(endpoints, place).filter(|endpoint| endpoint.has_quorum)
+        };
+        let ensembles = server_addresses(list).filter_map(endpoint).map(|one| one.ensemble);
+        let chroot = chroot.trim_end_matches('/').to_owned();
+        namespaces.push(Namespace { chroot, ensembles: ensembles.collect(), quorum: None });
+    }
+    let clusters = check_one_cluster(importer, brokers, &namespaces, endpoints);
+    for (broker, namespace) in brokers.iter().zip(&namespaces) {
+        check_ensemble_changes(importer, broker, namespace);
+        check_single_server(importer, broker, namespace, endpoints);
+    }
+    (namespaces, clusters)
+}
+
+/// Numbers the KRaft clusters. Nodes that reach no controller count as part of the first one.
+fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Option<usize>> {
+    let controllers = || nodes.iter().enumerate().filter(|(_, one)| one.broker.is_controller());
+    let any = || nodes.iter().position(|one| one.broker.is_kraft());
+    let Some(first) = controllers().next().map(|(index, _)| index).or_else(any) else {
+        return vec![None; nodes.len()];
+    };
+    let mut numbers: Vec<usize> = (0..nodes.len()).collect();
+    for (index, one) in nodes.iter().enumerate().filter(|(_, one)| !one.uses_zookeeper()) {
+        let listed = one.listed_controllers();
+        let places = listed
+            .iter()
+            .filter_map(|at| names.destination_from(&one.broker.host, at.host, at.port));
+        let places: Vec<_> = places.collect();
+        let is_listed = |other: &ImportedBroker| {
+            let binds =
+                |port| other.broker.list("listeners").any(|at| at.ends_with(&format!(":{port}")));
+            let mut there = places.iter().filter(|place| place.host == other.broker.host);
+            there.any(|place| !other.uses_host_network || binds(place.port))
+                || (listed.len() > 1 && listed == other.listed_controllers())
+        };
+        let mut joined: Vec<usize> = controllers()
+            .filter(|(_, other)| is_listed(other))
+            .map(|(at, _)| numbers[at])
+            .collect();
+        if joined.is_empty() {
+            joined.push(numbers[first]);
+        }
+        let own = numbers[index];
+        numbers
+            .iter_mut()
+            .filter(|number| joined.contains(number))
+            .for_each(|number| *number = own);
+    }
+    nodes
+        .iter()
+        .zip(numbers)
+        .map(|(one, number)| (!one.uses_zookeeper()).then_some(number))
+        .collect()
+}
+
+/// K21: a broker that may connect to a different ensemble after a restart.
+fn check_ensemble_changes(
+    importer: &mut Importer<'_>,
+    broker: &ImportedBroker,
+    namespace: &Namespace,
+) {
+    let count = namespace.ensembles.len();
+    if count < 2 || broker.broker.startup_failure.is_some() {
+        return;
+    }
+    let effect = if broker.version.is_at_least(2, 4) {
+        "with another one than before it exits (InconsistentClusterIdException)"
+    } else {
+        "with another one than before it joins another cluster with its old logs; in the \
+                  simulation it stays with the first"
+    };
+    let message =
+        format!("at every start it connects to one of {count} ensembles at random: {effect}");
+    let location = broker.location_of(CONNECT);
+    let help = "give all ZooKeepers the same server list";
+    importer.report(Error, "K21", location, broker.name(), message, help);
+}
+
+/// K17
+fn check_single_server(
+    importer: &mut Importer<'_>,
+    broker: &ImportedBroker,
+    namespace: &Namespace,
+    endpoints: &[ZooKeeperEndpoint],
+) {
+    let (list, _) = split_chroot(broker.setting("zookeeper.connect").unwrap_or_default());
+    let servers: Vec<_> = server_addresses(list).collect();
+    let count = endpoints.iter().filter(|one| namespace.ensembles.contains(&one.ensemble)).count();
+    if let [(name, _)] = servers.as_slice()
+        && count > 1
+    {
+        let message = format!(
+            "it knows only {name} of {count} ZooKeeper servers: without that one it loses its \
+             session, even if the ensemble works"
+        );
+        let location = broker.location_of(CONNECT);
+        let help = "name all servers of the ensemble";
+        importer.report(Warning, "K17", location, broker.name(), message, help);
+    }
+}
+
+/// K16: brokers that form more than one cluster. That is a mistake, unless each cluster has its own
+/// ZooKeeper: mirroring and user interfaces are tried out like this. Returns the nodes of these
+/// clusters.
+fn check_one_cluster(
+    importer: &mut Importer<'_>,
+    brokers: &[ImportedBroker],
+    namespaces: &[Namespace],
+    endpoints: &[ZooKeeperEndpoint],
+) -> Vec<Vec<String>> {
+    let mut clusters: Vec<(&Namespace, Vec<&ImportedBroker>)> = Vec::new();
+    for (broker, namespace) in brokers.iter().zip(namespaces) {
+        match clusters.iter_mut().find(|(other, _)| other.may_share_cluster(namespace)) {
+            Some((_, members)) => members.push(broker),
+            None => clusters.push((namespace, vec![broker])),
+        }
+    }
+    let [_, (_, second), ..] = clusters.as_slice() else { return Vec::new() };
+    let location = second[0].location_of(CONNECT);
+    let names = |members: &[&ImportedBroker]| -> Vec<String> {
+        members.iter().map(|broker| broker.name().to_owned()).collect()
+    };
+    if are_separate_on_purpose(&clusters) {
+        let groups: Vec<String> =
+            clusters.iter().map(|(_, members)| join_names(&names(members))).collect();
+        let message = format!("{} Kafka clusters: {}", clusters.len(), groups.join("; "));
+        let help = format!("`--only {}` chooses one of them", clusters[0].1[0].name());
+        importer.report(Information, "K16", location, "", message, help);
+        let nodes = |(namespace, members): &(&Namespace, Vec<&ImportedBroker>)| {
+            let servers = endpoints.iter().filter(|endpoint| namespace.contains(endpoint));
+            let servers = servers.map(|endpoint| endpoint.server.clone());
+            names(members).into_iter().chain(servers).collect()
+        };
+        return clusters.iter().map(nodes).collect();
+    }
+    let groups = clusters.iter().map(|(namespace, members)| {
+        let names = join_names(&names(members));
+        match namespace.chroot.as_str() {
+            _ if namespace.quorum.is_some() => names,
+            "" => format!("{names} without a chroot"),
+            chroot => format!("{names} below {chroot}"),
+        }
+    });
+    let groups = groups.collect::<Vec<_>>().join("; ");
+    let message = format!("the brokers form {} separate clusters: {groups}", clusters.len());
+    let help = if second[0].broker.is_kraft() {
+        "list all controllers in `controller.quorum.voters` of every node"
+    } else {
+        "give all brokers of a cluster the same `zookeeper.connect`, chroot included"
+    };
+    importer.report(Error, "K16", location, "", message, help);
+    Vec::new()
+}
+
+/// Whether each cluster has its own ensemble under its own name, and none is a single broker with
+/// an id that continues those of another cluster.
+fn are_separate_on_purpose(clusters: &[(&Namespace, Vec<&ImportedBroker>)]) -> bool {
+    let mut connects: SortedSet<&str> = SortedSet::new();
+    let mut ensembles: SortedSet<usize> = SortedSet::new();
+    let has_id = |members: &[&ImportedBroker], id: &str| {
+        members.iter().any(|broker| broker.setting("broker.id") == Some(id))
+    };
+    clusters.iter().all(|(namespace, members)| {
+        if namespace.quorum.is_some() {
+            let mut others =
+                clusters.iter().filter(|(one, _)| one.quorum.is_some() && one != namespace);
+            return others.all(|(_, others)| are_separate_quorums(members, others));
+        }
+        let own: SortedSet<&str> =
+            members.iter().filter_map(|broker| broker.setting("zookeeper.connect")).collect();
+        let is_separate = namespace.ensembles.len() == 1
+            && namespace.ensembles.iter().all(|ensemble| ensembles.insert(*ensemble))
+            && own.into_iter().all(|connect| connects.insert(connect));
+        let id = members[0].setting("broker.id").unwrap_or_default();
+        let mut larger =
+            clusters.iter().filter(|(of, others)| of.quorum.is_none() && others.len() > 1);
+        let is_stray = members.len() == 1 && larger.any(|(_, others)| !has_id(others, id));
+        is_separate && !is_stray
+    })
+}
+
+/// Whether two KRaft clusters have different cluster ids, or count their nodes separately.
+fn are_separate_quorums(one: &[&ImportedBroker], other: &[&ImportedBroker]) -> bool {
+    let ids = [one, other].map(|nodes| &nodes[0].format.cluster_id);
+    ids[0] != ids[1]
+        || *ids[0] == ClusterIdArgument::Random
+        || one.iter().any(|one| other.iter().any(|other| one.broker.id() == other.broker.id()))
+}
+
+/// K11. Ids are generated in file order. A real cluster assigns them in the order in which the
+/// brokers first start.
+pub(super) fn assign_broker_ids(
+    importer: &mut Importer<'_>,
+    brokers: &mut [ImportedBroker],
+    namespaces: &[Namespace],
+) {
+    let mut next: SortedMap<&Namespace, i32> = SortedMap::new();
+    for (one, namespace) in brokers.iter_mut().zip(namespaces) {
+        let is_generated = one.setting("broker.id").is_none_or(|id| id.parse::<i32>() == Ok(-1));
+        let is_enabled = one.setting("broker.id.generation.enable").unwrap_or("true") == "true";
+        let has_node_id = one.version.is_at_least(3, 0) && one.setting("node.id").is_some();
+        if has_node_id
+            || one.broker.is_kraft()
+            || !is_generated
+            || !is_enabled
+            || one.broker.startup_failure.is_some()
+        {
+            continue;
+        }
+        let reserved = one.setting("reserved.broker.max.id").and_then(|id| id.parse().ok());
+        let id = next.entry(namespace).or_insert_with(|| reserved.unwrap_or(1000));
+        *id += 1;
+        let message = format!("no broker.id: the cluster generates one, here {id}");
+        importer.remark(Information, "K11", one.location_of(&["broker.id"]), one.name(), message);
+        let origin = Origin::Derived("generated by the cluster".to_owned());
+        one.broker.properties.retain(|property| property.key != "broker.id");
+        one.broker.properties.push(Property::new("broker.id", &id.to_string(), origin));
+        one.broker.has_generated_id = true;
+    }
+}

@@ -1,0 +1,80 @@
+//! Changes that are planned for a cluster: the JSON that `kafka-reassign-partitions` takes, and
+//! scripts with `kafka-configs --alter`. The cluster is imported as it is after them.
+
+use cluster::Cluster;
+
+use super::Source;
+use super::declared::{read_ids, read_number};
+use super::importer::Importer;
+use super::yaml_syntax::parse_file;
+
+pub(super) fn apply_reassignment(
+    importer: &mut Importer<'_>,
+    source: &Source,
+    cluster: &mut Cluster,
+) {
+    let base = importer.add_file(&source.name, &source.text);
+    let Some(documents) = parse_file(importer, base) else { return };
+    let brokers: Vec<i32> = cluster.brokers.iter().filter_map(|broker| broker.id()).collect();
+    for entry in documents[0].items_of("partitions") {
+        let name = entry.text_at("topic").unwrap_or_default();
+        let number = read_number(importer, entry, "partition").unwrap_or(-1);
+        let mut topics = cluster.topics.iter();
+        let topic = topics.position(|one| one.name == name && one.assignment.contains_key(&number));
+        let is_valid = |ids: &Vec<i32>| {
+            let is_once = |id| ids.iter().filter(|other| *other == id).count() == 1;
+            !ids.is_empty() && ids.iter().all(|id| brokers.contains(id) && is_once(id))
+        };
+        let (message, help) = match (topic, read_ids(entry.items_of("replicas")).filter(is_valid)) {
+            (Some(topic), Some(replicas)) => {
+                cluster.reassign(topic, number, replicas);
+                continue;
+            }
+            (None, _) => ("is in no listing", "give a snapshot, or `kafka-topics --describe`"),
+            (_, None) => {
+                ("gets replicas that it cannot have", "name brokers of the cluster, each once")
+            }
+        };
+        return importer.refuse("F05", &entry.span, format!("{name}-{number} {message}"), "", help);
+    }
+}
+
+pub(super) fn apply_config_commands(
+    importer: &mut Importer<'_>,
+    source: &Source,
+    cluster: &mut Cluster,
+) {
+    let base = importer.add_file(&source.name, &source.text);
+    let script = source.text.replace("\\\n", "  ");
+    let mut start = base;
+    for line in script.split_inclusive('\n') {
+        let span = start..start + line.trim_end().len();
+        start += line.len();
+        if !line.contains("kafka-configs") || line.trim_start().starts_with('#') {
+            continue;
+        }
+        let words: Vec<&str> =
+            line.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect();
+        let option = |name: &str| words.windows(2).find(|pair| pair[0] == name).map(|pair| pair[1]);
+        let is_about_topics = option("--entity-type") == Some("topics");
+        let name =
+            option("--topic").or(if is_about_topics { option("--entity-name") } else { None });
+        let Some(topic) = cluster.topics.iter_mut().find(|topic| Some(&*topic.name) == name) else {
+            let message = "this command is about no topic in the files";
+            return importer.refuse(
+                "F05",
+                &span,
+                message,
+                "",
+                "only changes of topics are applied",
+            );
+        };
+        let added = option("--add-config").unwrap_or_default().split(',');
+        for (key, value) in added.filter_map(|pair| pair.split_once('=')) {
+            topic.config.insert(key.to_owned(), value.to_owned());
+        }
+        for key in option("--delete-config").unwrap_or_default().split(',') {
+            topic.config.remove(key);
+        }
+    }
+}

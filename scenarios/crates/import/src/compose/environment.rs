@@ -1,0 +1,152 @@
+//! The environment variables of a service: those of an image that is built, then `env_file`, then
+//! `environment`, as a mapping or a list. A variable without a value comes from the shell.
+
+use machine::SortedMap;
+use report::inspect::Severity::{Information, Warning};
+
+use super::Variable;
+use crate::importer::Importer;
+use crate::interpolate::{interpolate, parse_env_lines, text_of};
+use crate::yaml::{YamlNode, YamlValue};
+
+const NOT_IN_SHELL: &str = "no value: Compose takes it from the shell, where it is not set";
+
+/// In file order.
+pub(super) fn read_environment(
+    importer: &mut Importer<'_>,
+    service: &str,
+    node: &YamlNode,
+    of_image: Vec<Variable>,
+) -> Vec<Variable> {
+    let variables = of_image.into_iter().map(|variable| (variable.name.clone(), variable));
+    let mut variables: SortedMap<String, Variable> = variables.collect();
+    read_env_files(importer, service, node, &mut variables);
+    let mut set = |importer: &mut Importer<'_>, variable: Variable| {
+        if let Some(old) = variables.insert(variable.name.clone(), variable) {
+            let reason = "`environment` sets it again and wins";
+            importer.ignore(service, &old.name, &old.value, &old.span, reason);
+        }
+    };
+    for (key, value) in node.entries_of("environment") {
+        check_yaml_type(importer, service, value);
+        let name = key.text.to_string();
+        let span = key.span.clone();
+        if value.is_null() {
+            match importer.variable(&name) {
+                Some(value) => set(importer, Variable { name, value, span }),
+                None => importer.ignore(service, &name, "", &span, NOT_IN_SHELL),
+            }
+        } else if let Some(value) = text_of(importer, value) {
+            set(importer, Variable { name, value, span });
+        } else if value.text().is_none() {
+            let message = format!("the value of `{name}` is not text or a number");
+            let help = "write text, with quotes if necessary";
+            importer.refuse("Y05", &value.span, message, "a list or a mapping", help);
+        }
+    }
+    for item in node.items_of("environment") {
+        let Some(text) = text_of(importer, item) else { continue };
+        let Some((name, value)) = text.split_once('=') else {
+            match importer.variable(&text) {
+                Some(value) => {
+                    set(importer, Variable { name: text, value, span: item.span.clone() });
+                }
+                None => importer.ignore(service, &text, "", &item.span, NOT_IN_SHELL),
+            }
+            continue;
+        };
+        let quoted = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);
+        if let Some(bare) = quoted('"').or(quoted('\'')) {
+            let message = format!("the quotes in `{text}` are part of the value");
+            let help = format!("write `{name}={bare}`");
+            importer.report(Warning, "Y05", &item.span, service, message, help);
+        }
+        let name = name.trim().to_owned();
+        let value = value.to_owned();
+        let span = item.span.clone();
+        set(importer, Variable { name, value, span });
+    }
+    let mut variables: Vec<Variable> = variables.into_values().collect();
+    variables.sort_by_key(|variable| variable.span.start);
+    variables
+}
+
+/// Y05: unquoted text that YAML parses as another type.
+fn check_yaml_type(importer: &mut Importer<'_>, service: &str, node: &YamlNode) {
+    const BOOLEANS: [&str; 8] = ["yes", "no", "on", "off", "true", "false", "y", "n"];
+    let YamlValue::Scalar { text, plain: true } = &node.value else { return };
+    let is_digits = text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_hex = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if BOOLEANS.contains(&text.to_lowercase().as_str()) {
+        let message = format!("`{text}` without quotes is a boolean: Compose 1.x refuses it");
+        return importer.remark(Information, "Y05", &node.span, service, message);
+    }
+    let message = if text.len() > 1 && text.starts_with('0') && is_digits {
+        format!("`{text}` without quotes is a number in YAML and may lose its leading zeros")
+    } else if text.strip_prefix("0x").is_some_and(is_hex) {
+        format!("`{text}` without quotes is a hexadecimal number in YAML")
+    } else {
+        return;
+    };
+    importer.report(Warning, "Y05", &node.span, service, message, format!("write \"{text}\""));
+}
+
+fn read_env_files(
+    importer: &mut Importer<'_>,
+    service: &str,
+    node: &YamlNode,
+    variables: &mut SortedMap<String, Variable>,
+) {
+    let listed = node.get("env_file").filter(|files| !files.is_null());
+    for file in listed.map_or(&[][..], |files| files.one_or_many()) {
+        let path = file.get("path").unwrap_or(file);
+        let Some(name) = text_of(importer, path) else { continue };
+        let full_name = importer.path_beside(&name);
+        if let Some(text) = importer.read(&full_name) {
+            read_env_file(importer, service, &full_name, &text, variables);
+        } else if file.get_text("required") == Some("false") {
+            importer.ignore(service, "env_file", &name, &path.span, "missing, and not required");
+        } else {
+            let message = format!(
+                "`env_file: {name}` cannot be read: its variables are missing, and Compose would \
+                 not start the service"
+            );
+            let help = "put the file where the compose file looks for it";
+            importer.report(Warning, "Y06", &path.span, service, message, help);
+        }
+    }
+}
+
+fn read_env_file(
+    importer: &mut Importer<'_>,
+    service: &str,
+    name: &str,
+    text: &str,
+    variables: &mut SortedMap<String, Variable>,
+) {
+    let base = importer.add_file(name, text);
+    let mut known: SortedMap<String, String> = SortedMap::new();
+    for line in parse_env_lines(text) {
+        let span = line.span.start + base..line.span.end + base;
+        let Some(value) = line.value else {
+            match line.name.as_str() {
+                "" => importer.ignore(service, &text[line.span], "", &span, "not a variable"),
+                name => importer.ignore(service, name, "", &span, NOT_IN_SHELL),
+            }
+            continue;
+        };
+        let value = if line.is_literal {
+            value
+        } else {
+            // A dollar sign that does not start a variable is kept.
+            let known = |name: &str| known.get(name).cloned().or_else(|| importer.variable(name));
+            interpolate(&value, &known).map_or(value, |(text, _)| text)
+        };
+        known.insert(line.name.clone(), value.clone());
+        let variable = Variable { name: line.name.clone(), value, span };
+        if let Some(old) = variables.insert(line.name, variable) {
+            let reason = "a later line of an `env_file` wins";
+            importer.ignore(service, &old.name, &old.value, &old.span, reason);
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Checks the fields of a compose file: those without effect on the simulation, and those that
+//! Compose does not know. The known fields are listed in `fields.txt`.
+
+use cluster::did_you_mean;
+use report::inspect::Severity::Information;
+
+use super::Service;
+use crate::importer::Importer;
+use crate::yaml::YamlNode;
+
+/// The fields of a service, each with `read` or the reason why it has no effect.
+fn known_fields() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let lines = include_str!("fields.txt").lines().filter(|line| !line.starts_with('#'));
+    lines.filter_map(|line| line.split_once(' ')).map(|(name, reason)| (name, reason.trim()))
+}
+
+/// The fields that replace the start command of the image.
+const COMMANDS: [&str; 2] = ["command", "entrypoint"];
+
+const EXTENSION: &str = "an extension: Compose does not read it";
+
+/// Records the fields of a simulated service that have no effect. Reports unknown fields (Y03).
+pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Service) {
+    for (key, value) in service.node.entries() {
+        let name = &*key.text;
+        let known = known_fields().find(|(known, _)| *known == name).map(|(_, reason)| reason);
+        match known.or(name.starts_with("x-").then_some(EXTENSION)) {
+            Some("read") => {}
+            Some(_) if !service.script_starts.is_empty() && COMMANDS.contains(&name) => {}
+            Some(reason) if service.is_deployed() => {
+                importer.ignore(&service.name, name, single_word(value), &key.span, reason);
+            }
+            Some(_) => {}
+            None => {
+                let message = format!(
+                    "service `{}` has an unknown field `{name}`: Compose refuses it",
+                    service.name
+                );
+                let help = did_you_mean(name, known_fields().map(|(name, _)| name));
+                let help = help.unwrap_or("correct it, or start its name with `x-`".to_owned());
+                importer.refuse("Y03", &key.span, message, "additional property", help);
+            }
+        }
+    }
+    if !service.is_deployed() {
+        return;
+    }
+    if let Some(span) = &service.unknown_build
+        && !service.image.text.is_empty()
+    {
+        importer.ignore(&service.name, "build", "", span, "its Dockerfile cannot be read");
+    }
+    if service.script_starts.is_empty() {
+        for name in COMMANDS {
+            if let Some((key, _)) = service.node.entry(name).filter(|(_, value)| !value.is_null()) {
+                let message = format!("`{name}` is assumed to start the server as the image does");
+                importer.remark(Information, "F06", &key.span, &service.name, message);
+            }
+        }
+    }
+    for (key, value) in service.node.entries_of("deploy") {
+        if !matches!(&*key.text, "replicas" | "restart_policy") {
+            let name = format!("deploy.{}", key.text);
+            importer.ignore(&service.name, &name, single_word(value), &key.span, "not modelled");
+        }
+    }
+}
+
+/// The value for reports; empty if it is long or not a scalar.
+fn single_word(node: &YamlNode) -> &str {
+    let is_short = |text: &&str| !text.contains('\n') && text.chars().count() <= 80;
+    node.text().filter(is_short).unwrap_or_default()
+}
+
+/// Records the top-level keys that have no effect, and reports unknown ones. The usual mistake is a
+/// service outside of `services:`.
+pub(super) fn check_top_level(importer: &mut Importer<'_>, root: &YamlNode) {
+    for (key, value) in root.entries() {
+        let name = &*key.text;
+        let reason = match name {
+            "include" | "networks" | "services" | "volumes" => continue,
+            "version" => "obsolete: Compose does not read it",
+            "name" => "the project's name has no effect here",
+            "configs" | "secrets" | "models" => "not modelled",
+            _ if name.starts_with("x-") => {
+                "an extension: Compose reads it only where something refers to it"
+            }
+            _ => {
+                let is_service = value.get("image").or(value.get("build")).is_some();
+                let (message, help) = match (is_service, root.get("services")) {
+                    (true, Some(_)) => ("a service", "indent it below `services:`"),
+                    (true, None) => {
+                        ("a service", "write `services:` above the services and indent them")
+                    }
+                    (false, _) => ("an unknown key", "start its name with `x-` if it is your own"),
+                };
+                let message =
+                    format!("`{name}` is {message} at the top level: Compose refuses it there");
+                importer.refuse("Y03", &key.span, message, "additional property", help);
+                continue;
+            }
+        };
+        importer.ignore("", name, single_word(value), &key.span, reason);
+    }
+    for section in ["networks", "volumes"] {
+        for (name, settings) in root.entries_of(section) {
+            for (key, value) in settings.entries() {
+                let field = format!("{section}.{}.{}", name.text, key.text);
+                importer.ignore("", &field, single_word(value), &key.span, "not modelled");
+            }
+        }
+    }
+}

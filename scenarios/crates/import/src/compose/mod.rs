@@ -1,0 +1,272 @@
+//! Reads the services of a compose file: images, variables, networks, ports and mounts. Anything
+//! that Compose rejects ends the import. The effect of variables on an image is determined
+//! elsewhere.
+
+mod commands;
+mod container;
+mod dockerfile;
+mod environment;
+mod fields;
+mod merge;
+mod networking;
+mod relations;
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use cluster::Container;
+use report::inspect::Severity::Warning;
+
+use super::image::{Image, Server, Vendor};
+use super::importer::{Importer, Located};
+use super::interpolate::{empty_variable, located_text, text_of};
+use super::storage_tool::FormatArguments;
+use super::yaml::{YamlKey, YamlNode};
+
+pub(super) use merge::load_compose_files;
+
+#[derive(Clone, Debug)]
+pub(super) struct Service {
+    pub name: String,
+    /// The location of its name.
+    pub span: Range<usize>,
+    node: Rc<YamlNode>,
+    /// The image, or the one on which a service with `build:` is based; empty if neither is known.
+    pub image: Image,
+    /// The servers in the container.
+    pub server: Server,
+    /// The servers that its command starts directly, without the scripts of the image.
+    pub script_starts: Vec<ScriptStart>,
+    pub format_command: Option<FormatCommand>,
+    /// The location of `build:`, if its Dockerfile cannot be read.
+    pub unknown_build: Option<Range<usize>>,
+    /// The location of the image, or else of the name.
+    pub image_span: Range<usize>,
+    pub environment: Vec<Variable>,
+    /// Empty with `network_mode: host`.
+    pub networks: Vec<NetworkAttachment>,
+    /// `network_mode: host`
+    pub uses_host_network: bool,
+    pub container_name: Option<Located<String>>,
+    pub hostname: Option<Located<String>>,
+    pub ports: Vec<PortMapping>,
+    pub mounts: Vec<Mount>,
+    pub container: Container,
+    /// The reason why the service is not started by default: an inactive profile, or a scale of 0.
+    pub inactive: Option<String>,
+    /// The program that the service runs instead of the server in its image.
+    pub other_program: Option<String>,
+    /// The reason why Compose cannot start the container.
+    pub startup_failure: Option<String>,
+}
+
+/// A server that is started with a script of Kafka's distribution.
+#[derive(Clone, Debug)]
+pub(super) struct ScriptStart {
+    /// ZooKeeper or Kafka.
+    pub server: Server,
+    /// The configuration file in the container, as written.
+    pub config_file: String,
+    /// `--override KEY=VALUE`
+    pub overrides: Vec<(String, String)>,
+    /// The lines that the command writes to the file first; `None` if they are not known.
+    pub written_lines: Option<Vec<(String, String)>>,
+    /// Whether they replace its content.
+    pub replaces_file: bool,
+    /// The variables of the container that the command refers to.
+    pub variables: Vec<String>,
+    /// The location of the command.
+    pub span: Range<usize>,
+}
+
+/// A `kafka-storage format` in the command of a container.
+#[derive(Clone, Debug)]
+pub(super) struct FormatCommand {
+    pub arguments: FormatArguments,
+    pub config_file: String,
+    /// Whether the container ends if the disk is formatted already.
+    pub fails_if_formatted: bool,
+}
+
+/// An environment variable in the container.
+#[derive(Clone, Debug)]
+pub(super) struct Variable {
+    pub name: String,
+    pub value: String,
+    /// The location of its name.
+    pub span: Range<usize>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct NetworkAttachment {
+    pub network: String,
+    pub aliases: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PortMapping {
+    /// `None` if the file leaves it to Docker, until one is chosen.
+    pub host_port: Option<u16>,
+    pub container_port: u16,
+    pub is_chosen_by_docker: bool,
+    pub span: Range<usize>,
+}
+
+/// A volume or a file mounted into the container.
+#[derive(Clone, Debug)]
+pub(super) struct Mount {
+    /// A volume's name or a path; `None` for an anonymous volume.
+    pub source: Option<String>,
+    /// Without a trailing slash.
+    pub target: String,
+    pub span: Range<usize>,
+}
+
+impl Mount {
+    /// Whether the volume contains this folder of the container.
+    pub fn contains(&self, folder: &str) -> bool {
+        let rest = folder.strip_prefix(&*self.target);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
+}
+
+impl Service {
+    /// Returns a variable if it is set and not empty.
+    pub fn variable(&self, name: &str) -> Option<&Variable> {
+        self.environment.iter().find(|variable| variable.name == name && !variable.value.is_empty())
+    }
+
+    /// Returns the first of these variables that is set.
+    pub fn first_variable(&self, names: &[&str]) -> Option<&Variable> {
+        names.iter().find_map(|name| self.variable(name))
+    }
+
+    /// Whether it may start differently from its image, through a command, a Dockerfile or a
+    /// mounted script.
+    pub fn has_own_scripts(&self) -> bool {
+        let is_set = |field: &&str| self.node.get(field).is_some_and(|value| !value.is_null());
+        ["build", "command", "entrypoint"].iter().any(is_set)
+            || self.mounts.iter().any(|mount| mount.target.contains("/docker/"))
+    }
+
+    /// Whether the container contains ZooKeeper or Kafka.
+    fn has_server(&self) -> bool {
+        self.server != Server::Other
+    }
+
+    /// Whether a ZooKeeper server or broker of this service is simulated.
+    fn is_deployed(&self) -> bool {
+        self.has_server() && self.inactive.is_none() && self.other_program.is_none()
+    }
+}
+
+/// Reads all services. Anything that Compose rejects is added to `reading.errors`.
+pub(super) fn read_services(importer: &mut Importer<'_>, root: &YamlNode) -> Vec<Service> {
+    fields::check_top_level(importer, root);
+    let nodes = root.entries_of("services");
+    let mut services: Vec<Service> =
+        nodes.iter().map(|(key, node)| read_service(importer, root, key, node)).collect();
+    for index in 0..services.len() {
+        services[index].startup_failure =
+            relations::check_depends_on(importer, &services[index], &services);
+        relations::check_restart_policy(importer, &services[index]);
+        commands::check_commands(importer, &services[index]);
+        fields::check_service_fields(importer, &services[index]);
+    }
+    relations::apply_links(importer, &mut services);
+    let mut services = relations::expand_replicas(importer, services);
+    relations::check_conflicts(importer, &mut services);
+    relations::choose_host_ports(&mut services);
+    services
+}
+
+fn read_service(
+    importer: &mut Importer<'_>,
+    root: &YamlNode,
+    key: &YamlKey,
+    node: &Rc<YamlNode>,
+) -> Service {
+    let name = key.text.to_string();
+    if !node.is_null() && node.entries().is_empty() {
+        let message = format!("service `{name}` is not a mapping");
+        importer.refuse("Y03", &node.span, message, "here", "give it at least an `image:`");
+    }
+    let mode = node.get("network_mode").and_then(|mode| text_of(importer, mode));
+    let uses_host_network = mode.as_deref() == Some("host");
+    if let (Some(mode), false) = (&mode, uses_host_network) {
+        let message =
+            format!("`network_mode: {mode}` is not modelled: the default network is used");
+        let help = "use `networks:`, or `network_mode: host`";
+        importer.report(Warning, "N01", &key.span, &name, message, help);
+    }
+    let mut read = |field: &str| node.get(field).and_then(|node| located_text(importer, node));
+    let image = read("image");
+    let container_name = read("container_name");
+    let hostname = read("hostname");
+    let built = dockerfile::read_build(importer, node);
+    let build = node.entry("build").filter(|(_, build)| !build.is_null());
+    let unknown_build = if built.is_none() { build.map(|(key, _)| key.span.clone()) } else { None };
+    let image_span = match (&built, build, &image) {
+        (Some(_), Some((key, _)), _) => key.span.clone(),
+        (_, _, Some(image)) => image.span.clone(),
+        _ => key.span.clone(),
+    };
+    let image = match &built {
+        Some(built) => Image::parse(&built.base),
+        None => Image::parse(image.as_ref().map_or("", |image| &image.value)),
+    };
+    let of_image = built.map(|built| built.variables).unwrap_or_default();
+    let environment = environment::read_environment(importer, &name, node, of_image);
+    let script_starts = commands::script_starts(importer, node, &environment);
+    let service = Service {
+        format_command: commands::format_command(importer, node, &environment),
+        environment,
+        networks: if uses_host_network {
+            Vec::new()
+        } else {
+            networking::read_networks(importer, root, node)
+        },
+        ports: networking::read_ports(importer, &name, node),
+        mounts: networking::read_mounts(importer, root, node),
+        container: container::read_container(importer, &name, node),
+        inactive: relations::missing_profile(importer, node),
+        other_program: commands::other_program(importer, node),
+        server: match script_starts.as_slice() {
+            // The name of an image is not enough to know what is in it.
+            [] if image.vendor == Vendor::Unknown => Server::Other,
+            [] => image.server,
+            [only] => only.server,
+            _ => Server::Both,
+        },
+        script_starts,
+        unknown_build,
+        image,
+        image_span,
+        span: key.span.clone(),
+        node: node.clone(),
+        name,
+        uses_host_network,
+        container_name,
+        hostname,
+        startup_failure: None,
+    };
+    check_image(importer, &service);
+    service
+}
+
+/// Y06, V03: image references that Docker rejects, and images that cannot be pulled.
+fn check_image(importer: &mut Importer<'_>, service: &Service) {
+    let image = &service.image;
+    let span = &service.image_span;
+    if image.is_malformed() {
+        let message = format!("`{}` is not an image: invalid reference format", image.text);
+        let help = "a variable in it is empty: set it with `export`, with `--env`, or in `.env`";
+        let span = empty_variable(importer, span).unwrap_or(span.clone());
+        return importer.refuse("Y06", &span, message, "Docker refuses it", help);
+    }
+    if let Some((message, help)) = image.replacement()
+        && service.inactive.is_none()
+    {
+        importer.report_unsimulated("V03", span, &service.name, message, help);
+    }
+}

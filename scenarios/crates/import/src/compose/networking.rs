@@ -1,0 +1,185 @@
+//! Published ports, mounts and networks of a service, in all notations that Compose accepts.
+
+use std::ops::Range;
+
+use report::inspect::Severity::Warning;
+
+use super::{Mount, NetworkAttachment, PortMapping};
+use crate::importer::Importer;
+use crate::interpolate::text_of;
+use crate::yaml::{YamlNode, YamlValue};
+use crate::yaml_syntax::report_placeholder;
+
+/// Only the first ports of a range are read.
+const RANGE_MAX: u16 = 100;
+
+/// Short form (`8080:80`, `127.0.0.1:8080:80/tcp`, ranges) and long form.
+pub(super) fn read_ports(
+    importer: &mut Importer<'_>,
+    service: &str,
+    node: &YamlNode,
+) -> Vec<PortMapping> {
+    let mut ports = Vec::new();
+    for item in node.items_of("ports") {
+        let text = text_of(importer, item.get("target").unwrap_or(item));
+        let Some(text) = text else { continue };
+        let (host, container) = match text.split('/').next().unwrap_or_default().rsplit_once(':') {
+            _ if let Some(published) = item.get("published") => {
+                (text_of(importer, published), text.as_str())
+            }
+            Some((host, container)) => {
+                check_sexagesimal(importer, service, item, host, container);
+                let host = host.rsplit(':').next().filter(|host| !host.is_empty());
+                (host.map(str::to_owned), container)
+            }
+            None => (None, text.split('/').next().unwrap_or_default()),
+        };
+        match expand_port_range(host.as_deref(), container, &item.span) {
+            Some(range) => ports.extend(range),
+            None => {
+                let message = format!("`{text}` is not a port");
+                let help = "write `\"HOST:CONTAINER\"`, both numbers up to 65535";
+                importer.refuse("N05", &item.span, message, "here", help);
+            }
+        }
+    }
+    ports
+}
+
+/// A port, or a range: `9092-9094:9092-9094`. `None` if it is not a number.
+fn expand_port_range(
+    host: Option<&str>,
+    container: &str,
+    span: &Range<usize>,
+) -> Option<Vec<PortMapping>> {
+    let bounds = |text: &str| {
+        let (first, last) = text.split_once('-').unwrap_or((text, text));
+        Some((first.trim().parse::<u16>().ok()?, last.trim().parse::<u16>().ok()?))
+    };
+    let (first, last) = bounds(container)?;
+    let host = if let Some(host) = host { Some(bounds(host)?) } else { None };
+    let count = last.saturating_sub(first).min(RANGE_MAX);
+    let mapping = |offset: u16| PortMapping {
+        host_port: match host {
+            // A range of host ports for a single container port: Docker uses a free one.
+            Some((from, to)) if from != to && count == 0 => None,
+            host => host.map(|(from, _)| from.saturating_add(offset)),
+        },
+        container_port: first.saturating_add(offset),
+        is_chosen_by_docker: false,
+        span: span.clone(),
+    };
+    Some((0..=count).map(mapping).collect())
+}
+
+/// Y05: YAML 1.1 reads `22:22` as a number in base 60 if the right part is below 60.
+fn check_sexagesimal(
+    importer: &mut Importer<'_>,
+    service: &str,
+    item: &YamlNode,
+    host: &str,
+    container: &str,
+) {
+    let YamlValue::Scalar { text, plain: true } = &item.value else { return };
+    let is_digits = !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_digit());
+    if is_digits && container.parse::<u16>().is_ok_and(|port| port < 60) {
+        let message = format!("`{text}` without quotes is a number in base 60 in YAML 1.1");
+        importer.report(Warning, "Y05", &item.span, service, message, format!("write \"{text}\""));
+    }
+}
+
+/// Short form (`data:/data:ro`, `./data:/data`, `/data`) and long form.
+pub(super) fn read_mounts(
+    importer: &mut Importer<'_>,
+    root: &YamlNode,
+    node: &YamlNode,
+) -> Vec<Mount> {
+    let mut mounts = Vec::new();
+    for item in node.items_of("volumes") {
+        let span = item.span.clone();
+        let text = text_of(importer, item.get("target").unwrap_or(item));
+        let Some(text) = text else { continue };
+        let (source, target) = match item.get("target") {
+            Some(_) => (item.get("source").and_then(|source| text_of(importer, source)), &*text),
+            None => {
+                let (source, target) = split_mount(&text);
+                (source.map(str::to_owned), target)
+            }
+        };
+        if text.starts_with('<') {
+            report_placeholder(importer, &span);
+        }
+        let is_volume = |source: &&String| {
+            source.starts_with(|letter: char| letter.is_ascii_alphanumeric())
+                && !source.contains(['/', '\\'])
+        };
+        if let Some(volume) = source.as_ref().filter(is_volume) {
+            check_declared(importer, root, "volumes", volume, &span);
+        }
+        let target = target.trim_end_matches('/').to_owned();
+        mounts.push(Mount { source, target, span });
+    }
+    mounts
+}
+
+/// Source and target of the short form; a drive letter (`C:\data:/data`) is part of the source.
+fn split_mount(text: &str) -> (Option<&str>, &str) {
+    let is_drive = match text.as_bytes() {
+        // The name of a volume may have one letter; drives are capitals or have a backslash.
+        [letter, b':', b'\\', ..] => letter.is_ascii_alphabetic(),
+        [letter, b':', b'/', ..] => letter.is_ascii_uppercase(),
+        _ => false,
+    };
+    let from = if is_drive && text[2..].contains(':') { 2 } else { 0 };
+    match text[from..].find(':').map(|colon| from + colon) {
+        Some(colon) => {
+            let target = text[colon + 1..].split(':').next().unwrap_or_default();
+            (Some(&text[..colon]), target)
+        }
+        None => (None, text),
+    }
+}
+
+/// A list of names, or a mapping from names to aliases. The default is the default network.
+pub(super) fn read_networks(
+    importer: &mut Importer<'_>,
+    root: &YamlNode,
+    node: &YamlNode,
+) -> Vec<NetworkAttachment> {
+    let Some(listed) = node.get("networks").filter(|networks| !networks.is_null()) else {
+        return vec![NetworkAttachment { network: "default".to_owned(), aliases: Vec::new() }];
+    };
+    let mut attached = Vec::new();
+    for item in listed.items() {
+        if let Some(network) = text_of(importer, item) {
+            check_declared(importer, root, "networks", &network, &item.span);
+            attached.push(NetworkAttachment { network, aliases: Vec::new() });
+        }
+    }
+    for (key, settings) in listed.entries() {
+        check_declared(importer, root, "networks", &key.text, &key.span);
+        // A fixed address counts as an additional name, because it may appear in connect strings.
+        let names = settings.items_of("aliases").iter().chain(settings.get("ipv4_address"));
+        let aliases = names.filter_map(|alias| text_of(importer, alias)).collect();
+        attached.push(NetworkAttachment { network: key.text.to_string(), aliases });
+    }
+    attached
+}
+
+/// N01: a network or volume that is not declared in the file.
+fn check_declared(
+    importer: &mut Importer<'_>,
+    root: &YamlNode,
+    section: &str,
+    name: &str,
+    span: &Range<usize>,
+) {
+    let is_default = section == "networks" && name == "default";
+    if is_default || root.entries_of(section).iter().any(|(key, _)| &*key.text == name) {
+        return;
+    }
+    let kind = section.trim_end_matches('s');
+    let path = if kind == "volume" { format!(", or write `./{name}`") } else { String::new() };
+    let help = format!("add `{section}: {{ {name}: }}` at the top level{path}");
+    importer.refuse("N01", span, format!("{kind} `{name}` is not declared"), "undefined", help);
+}

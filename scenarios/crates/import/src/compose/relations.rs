@@ -1,0 +1,242 @@
+//! Checks services that refer to each other, use the same name or port, or have several replicas.
+use std::ops::Range;
+use std::rc::Rc;
+
+use cluster::RestartPolicy;
+use machine::{SortedMap, SortedSet};
+use report::inspect::Severity::{Error, Information, Warning};
+
+use super::Service;
+use crate::image::Server;
+use crate::importer::{Importer, join_names};
+use crate::interpolate::text_of;
+use crate::yaml::YamlNode;
+
+/// The maximum number of simulated replicas of a service.
+const REPLICAS_MAX: usize = 16;
+
+/// N01, N06. Returns the reason why Compose would not start the service.
+pub(super) fn check_depends_on(
+    importer: &mut Importer<'_>,
+    service: &Service,
+    services: &[Service],
+) -> Option<String> {
+    let depends = service.node.get("depends_on")?;
+    let mut failure = None;
+    let mut only_ordered = None;
+    let items = depends.items().iter().filter_map(|item| Some((item.text()?, &item.span, None)));
+    let keys = depends
+        .entries()
+        .iter()
+        .map(|(key, settings)| (&*key.text, &key.span, settings.get_text("condition")));
+    for (name, span, condition) in items.chain(keys) {
+        let Some(index) = find_service(importer, service, name, span, services) else { continue };
+        if condition != Some("service_healthy") {
+            only_ordered = only_ordered.or(services[index].has_server().then_some(span));
+        } else if !has_healthcheck(&services[index].node) {
+            let message = format!(
+                "it waits until {name} is healthy, and {name} has no healthcheck: Compose never \
+                 starts it"
+            );
+            let help = format!("give {name} a `healthcheck:`, or wait for `service_started`");
+            importer.report(Error, "N06", span, &service.name, message, help);
+            failure = Some(format!("dependency failed to start: {name} has no healthcheck"));
+        }
+    }
+    if let Some(span) = only_ordered
+        && service.is_deployed()
+    {
+        let message = "`depends_on` does not wait until the other services are ready";
+        importer.remark(Information, "N06", span, &service.name, message);
+    }
+    failure
+}
+
+/// N01: the location of a reference to another service.
+fn find_service(
+    importer: &mut Importer<'_>,
+    from: &Service,
+    name: &str,
+    span: &Range<usize>,
+    services: &[Service],
+) -> Option<usize> {
+    let found = services.iter().position(|service| service.name == name);
+    if found.is_none() {
+        let message = format!("service `{}` refers to `{name}`, which does not exist", from.name);
+        let known: Vec<&str> = services.iter().map(|service| &*service.name).collect();
+        let help = format!("the services are {}", join_names(&known));
+        importer.refuse("N01", span, message, "undefined service", help);
+    }
+    found
+}
+
+fn has_healthcheck(node: &YamlNode) -> bool {
+    let Some(check) = node.get("healthcheck") else { return false };
+    let is_none = check.items_of("test").first().and_then(|first| first.text()) == Some("NONE");
+    check.get_text("disable") != Some("true") && !is_none
+}
+
+/// N07
+pub(super) fn check_restart_policy(importer: &mut Importer<'_>, service: &Service) {
+    if service.server != Server::Kafka || !service.is_deployed() {
+        return;
+    }
+    if service.container.restart_policy == RestartPolicy::No {
+        let message = "stays down when it exits: no `restart:`";
+        importer.remark(Warning, "N07", &service.span, &service.name, message);
+    }
+}
+
+/// `links`: an additional name for the linked service, on the networks of both.
+pub(super) fn apply_links(importer: &mut Importer<'_>, services: &mut [Service]) {
+    for index in 0..services.len() {
+        let service = services[index].clone();
+        for item in service.node.items_of("links") {
+            let Some(text) = text_of(importer, item) else { continue };
+            let (name, alias) = text.split_once(':').unwrap_or((&text, &text));
+            let Some(linked) = find_service(importer, &service, name, &item.span, services) else {
+                continue;
+            };
+            for network in &mut services[linked].networks {
+                let is_shared = service.networks.iter().any(|own| own.network == network.network);
+                if is_shared && !network.aliases.iter().any(|known| known == alias) {
+                    network.aliases.push(alias.to_owned());
+                }
+            }
+            if alias != name {
+                let message = format!(
+                    "the link gives {name} the name `{alias}`; in the simulation all other \
+                     services can use it too"
+                );
+                let help = "use the name of the service instead of a link";
+                importer.report(Information, "N03", &item.span, &service.name, message, help);
+            }
+        }
+    }
+}
+
+/// Replaces each service by its replicas. N08 if the replicas would conflict.
+pub(super) fn expand_replicas(importer: &mut Importer<'_>, services: Vec<Service>) -> Vec<Service> {
+    let names: Vec<String> = services.iter().map(|service| service.name.clone()).collect();
+    let mut expanded = Vec::new();
+    for mut service in services {
+        match replica_count(importer, &service) {
+            0 => {
+                service.inactive.get_or_insert("it is scaled to 0".to_owned());
+                expanded.push(service);
+            }
+            1 => expanded.push(service),
+            count => expanded.extend((1..=count).map(|number| replica(&service, number, &names))),
+        }
+    }
+    expanded
+}
+
+fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
+    let deployed = service.node.get("deploy").and_then(|deploy| deploy.get("replicas"));
+    let Some(scale) = service.node.get("scale").or(deployed) else { return 1 };
+    let text = text_of(importer, scale).unwrap_or_default();
+    let count = match text.trim().parse::<usize>() {
+        Ok(count) if count < 2 || !service.has_server() => return count.min(1),
+        Ok(count) => count,
+        Err(_) => {
+            let message = format!("`{text}` is not a number of replicas");
+            importer.refuse("N08", &scale.span, message, "here", "write a number");
+            return 1;
+        }
+    };
+    let ids = ["KAFKA_BROKER_ID", "KAFKA_CFG_BROKER_ID", "BROKER_ID", "NODE_ID"];
+    let fixed_id = ids.iter().find_map(|name| service.variable(name)).filter(|id| id.value != "-1");
+    let is_for_swarm = |port: &Rc<YamlNode>| port.get_text("mode") == Some("host");
+    let (problem, help) = if service.node.items_of("ports").iter().any(is_for_swarm) {
+        let help = "give one file for each machine, with the id and addresses of its broker";
+        ("are for the machines of a swarm, which is not simulated".to_owned(), help)
+    } else if service.server != Server::Kafka {
+        (
+            "would all be the same server".to_owned(),
+            "define one service per server, each with its own id",
+        )
+    } else if let Some(id) = fixed_id {
+        let help = "define one service per broker, or remove its id";
+        (format!("would all be broker {}", id.value), help)
+    } else if service.container_name.is_some() {
+        ("would have the same `container_name`".to_owned(), "remove it")
+    } else if service.ports.iter().any(|port| port.host_port.is_some()) {
+        let help = "publish only the container's port: `\"9092\"`";
+        ("would publish the same port of the Docker host".to_owned(), help)
+    } else if count > REPLICAS_MAX {
+        (format!("cannot be simulated, at most {REPLICAS_MAX}"), "use fewer")
+    } else {
+        return count;
+    };
+    let message = format!("{count} replicas of `{}` {problem}", service.name);
+    importer.refuse("N08", &scale.span, message, "more than one", help);
+    1
+}
+
+/// A replica with its container name. All replicas also have the service's name on the network.
+fn replica(service: &Service, number: usize, names: &[String]) -> Service {
+    let mut name = format!("{}-{number}", service.name);
+    while names.contains(&name) {
+        name.push_str("-copy");
+    }
+    let mut copy = Service { name, ..service.clone() };
+    copy.networks.iter_mut().for_each(|one| one.aliases.push(service.name.clone()));
+    copy
+}
+
+/// N05, N08: a container whose host port or name is already in use does not start.
+pub(super) fn check_conflicts(importer: &mut Importer<'_>, services: &mut [Service]) {
+    let mut ports: SortedMap<u16, String> = SortedMap::new();
+    let mut names: SortedMap<String, String> = SortedMap::new();
+    for service in services.iter_mut().filter(|service| service.inactive.is_none()) {
+        for port in &service.ports {
+            let Some(host_port) = port.host_port else { continue };
+            let first = ports.entry(host_port).or_insert_with(|| service.name.clone());
+            if *first != service.name {
+                let message = format!("host port {host_port} is already allocated by {first}");
+                let help = format!("publish another one: `\"PORT:{}\"`", port.container_port);
+                importer.report(Error, "N05", &port.span, &service.name, message, help);
+                service.startup_failure = Some(format!("port is already allocated: {host_port}"));
+            }
+        }
+        let Some(name) = &service.container_name else { continue };
+        let first = names.entry(name.value.clone()).or_insert_with(|| service.name.clone());
+        if *first != service.name {
+            let message = format!("container name `{}` is already in use by {first}", name.value);
+            let help = "give each container its own name, or none";
+            importer.refuse("N08", &name.span, message, "again", help);
+        }
+    }
+}
+
+/// The first port of the Docker host that is published without a number in the file
+/// (`net.ipv4.ip_local_port_range`).
+const CHOSEN_PORT_MIN: u16 = 32_768;
+
+/// Ports without a port of the host (`"9092"`) get any free one, as from Docker.
+pub(super) fn choose_host_ports(services: &mut [Service]) {
+    let ports = services.iter().flat_map(|service| &service.ports);
+    let taken: SortedSet<u16> = ports.filter_map(|port| port.host_port).collect();
+    let mut free = (CHOSEN_PORT_MIN..u16::MAX).filter(|port| !taken.contains(port));
+    for service in services.iter_mut().filter(|service| service.inactive.is_none()) {
+        for port in service.ports.iter_mut().filter(|port| port.host_port.is_none()) {
+            port.host_port = free.next();
+            port.is_chosen_by_docker = true;
+        }
+    }
+}
+
+/// The reason why the service is not started by default. `COMPOSE_PROFILES` activates profiles.
+pub(super) fn missing_profile(importer: &Importer<'_>, node: &YamlNode) -> Option<String> {
+    let active = importer.variable("COMPOSE_PROFILES").unwrap_or_default();
+    let is_active =
+        |profile: &str| active.split(',').any(|one| ["*", profile].contains(&one.trim()));
+    let profiles: Vec<&str> =
+        node.items_of("profiles").iter().filter_map(|profile| profile.text()).collect();
+    let first = profiles.first()?;
+    if profiles.iter().any(|one| is_active(one)) {
+        return None;
+    }
+    Some(format!("it is only started with `--profile {first}`"))
+}

@@ -1,0 +1,318 @@
+//! Imports a cluster from the services of a compose file: its ZooKeeper servers, brokers, hosts and
+//! networks.
+
+use cluster::{Cluster, DOCKER_HOST, Host, Network, PublishedPort};
+use machine::{SortedMap, SortedSet};
+use report::inspect::Severity::Information;
+use report::origin::Location;
+
+use super::assembly::{ImportedNodes, build_cluster};
+use super::assumed_servers::{assume_controllers, assume_ensemble, assume_members};
+use super::compose::{self, NetworkAttachment, Service};
+use super::connect_string::ImportedConnectString;
+use super::images::{ContainerServers, UNKNOWN_BROKER_HELP, start_container};
+use super::imported::{ImportedBroker, ImportedZooKeeper};
+use super::importer::{Importer, join_names, sanitize_name};
+use super::interpolate::open_project;
+use super::name_resolution::{is_docker_host, is_loopback, is_wildcard};
+use super::yaml::YamlNode;
+use super::{Source, brokers};
+
+pub(super) const NAME_HELP: &str =
+    "a host has the names of its service and container, and its aliases on a shared network";
+
+/// Imports compose files. Later files override earlier ones.
+pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> Cluster {
+    open_project(importer, &files[0].name);
+    let Some(root) = compose::load_compose_files(importer, files) else {
+        return Cluster::default();
+    };
+    let services = compose::read_services(importer, &root);
+    let mut nodes = ImportedNodes::default();
+    services.iter().for_each(|service| add_service(importer, &mut nodes, service));
+    if nodes.lacks_zookeeper() && importer.errors.is_empty() {
+        assume_zookeepers(importer, &mut nodes, &services, &root);
+    }
+    if nodes.zookeepers.is_empty()
+        && nodes.brokers.is_empty()
+        && importer.errors.is_empty()
+        && let Some((name, reason, span)) = importer.unknown_broker.take()
+    {
+        let message = format!("{name} is a broker, and cannot be simulated: {reason}");
+        importer.refuse("F07", &span, message, "", UNKNOWN_BROKER_HELP);
+    }
+    // A broker without roles and without a connect string.
+    if nodes.lacks_zookeeper()
+        && importer.errors.is_empty()
+        && let Some(one) = nodes.brokers.first().filter(|one| !one.uses_zookeeper())
+        && let Some(error) = importer.first_error_of(one.name()).cloned()
+        && let Some(service) = services.iter().find(|service| service.name == one.name())
+    {
+        let message = format!("{}: {}", service.name, error.message);
+        importer.refuse(error.rule, &service.image_span, message, "", error.help);
+    }
+    if nodes.lacks_zookeeper() && importer.errors.is_empty() {
+        let span = services.first().map_or(0..0, |service| service.span.clone());
+        let connects =
+            nodes.brokers.iter().filter_map(|one| one.broker.property("zookeeper.connect"));
+        let mut written = connects.filter(|line| line.origin.location().is_some());
+        let connect = written.find(|line| !line.value.is_empty()).map(|line| &line.value);
+        let unset: Vec<&str> = importer.unset_variables.iter().map(|name| &**name).collect();
+        let help = match nodes.not_deployed.as_slice() {
+            _ if !unset.is_empty() => {
+                format!("these variables have no value: {}", join_names(&unset))
+            }
+            [] if let Some(connect) = connect => {
+                format!("the brokers expect it at `{connect}`: give its compose file too")
+            }
+            [] => "add services with an image `zookeeper` or `apache/kafka`".to_owned(),
+            reasons => format!("not simulated: {}", reasons.join("; ")),
+        };
+        let what = if nodes.brokers.is_empty() { "Kafka and no ZooKeeper" } else { "ZooKeeper" };
+        importer.refuse("F03", &span, format!("there is no {what} in this file"), "", help);
+    }
+    add_servers_elsewhere(importer, &mut nodes);
+    add_docker_host(importer, &mut nodes);
+    nodes.published_ports.extend(brokers::ports_on_docker_host(&nodes.brokers));
+    let connect = connect_string_of_client(importer, &services);
+    build_cluster(importer, nodes, connect, NAME_HELP)
+}
+
+/// The addresses that brokers advertise: those of their own machine, if they are not the names of
+/// containers.
+fn advertised_hosts(brokers: &[ImportedBroker]) -> SortedSet<String> {
+    let referenced = brokers.iter().flat_map(brokers::referenced_hosts);
+    let advertised = referenced.filter(|(_, key)| *key != "zookeeper.connect");
+    advertised.map(|(host, _)| host.to_owned()).collect()
+}
+
+pub(super) fn has_alias(hosts: &[Host], name: &str) -> bool {
+    let mut networks = hosts.iter().flat_map(|host| &host.networks);
+    networks.any(|network| network.aliases.iter().any(|alias| alias == name))
+}
+
+/// Adds a host on all networks of the cluster, for a server that is not in the files.
+pub(super) fn host_elsewhere(hosts: &mut Vec<Host>, address: &str) -> String {
+    if let Some(host) = hosts.iter().find(|host| has_alias(std::slice::from_ref(host), address)) {
+        return host.name.clone();
+    }
+    let label = if address.chars().any(|letter| letter.is_ascii_alphabetic()) {
+        address.split('.').next().unwrap_or_default()
+    } else {
+        address
+    };
+    let numbered = (2..).map(|number| format!("{label}-{number}"));
+    let mut names =
+        std::iter::once(label.to_owned()).chain(numbered).map(|one| sanitize_name(&one));
+    let name = names.find(|name| hosts.iter().all(|host| host.name != *name));
+    let name = name.expect("the numbers do not end");
+    let networks: SortedSet<String> =
+        hosts.iter().flat_map(|host| &host.networks).map(|network| network.name.clone()).collect();
+    let network = |network| Network { name: network, aliases: vec![address.to_owned()] };
+    let networks = networks.into_iter().map(network).collect();
+    hosts.push(Host { name: name.clone(), networks, machine: None });
+    name
+}
+
+/// F05: the ensemble of brokers whose ZooKeeper is in another project or on other machines, or has
+/// an unknown image.
+fn assume_zookeepers(
+    importer: &mut Importer<'_>,
+    nodes: &mut ImportedNodes,
+    services: &[Service],
+    root: &YamlNode,
+) {
+    let is_shared = |network: &NetworkAttachment| {
+        let mut networks = root.entries_of("networks").iter();
+        let settings = networks.find(|(key, _)| *key.text == *network.network);
+        settings.is_some_and(|(_, one)| one.get("external").or(one.get("name")).is_some())
+    };
+    let has_shared_network = services.iter().any(|service| service.networks.iter().any(is_shared));
+    let own = advertised_hosts(&nodes.brokers);
+    let mut hosts: Vec<&str> = Vec::new();
+    for (host, key) in nodes.brokers.iter().flat_map(brokers::referenced_hosts) {
+        if key == "zookeeper.connect" {
+            hosts.push(host);
+        }
+    }
+    let exists = |name: &&str| {
+        let is_service = services.iter().any(|service| service.name == **name);
+        let is_on_host = is_loopback(name) && nodes.brokers.iter().all(|one| one.uses_host_network);
+        let is_elsewhere = has_shared_network || name.contains('.');
+        is_service || is_on_host || (is_elsewhere && !is_loopback(name)) || is_docker_host(name)
+    };
+    if hosts.is_empty() || !hosts.iter().all(exists) {
+        return;
+    }
+    let place = &mut nodes.hosts;
+    nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
+        let is_machine = address == DOCKER_HOST
+            || (is_docker_host(address) && (own.contains(address) || address.contains("docker")));
+        if is_machine {
+            (DOCKER_HOST.to_owned(), "zookeeper".to_owned())
+        } else {
+            let host = host_elsewhere(place, address);
+            (host.clone(), host)
+        }
+    });
+}
+
+/// F05: a file for one of several machines, whose server or controller lists those on the others.
+pub(super) fn add_servers_elsewhere(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
+    let own = advertised_hosts(&nodes.brokers);
+    let known = nodes.hosts.clone();
+    let is_elsewhere =
+        |name: &str| name.contains('.') && !own.contains(name) && !has_alias(&known, name);
+    let hosts = &mut nodes.hosts;
+    assume_members(importer, &mut nodes.zookeepers, &is_elsewhere, &mut |address| {
+        let host = host_elsewhere(hosts, address);
+        (host.clone(), host)
+    });
+    assume_controllers(importer, &mut nodes.brokers, &is_elsewhere, &mut |address| {
+        let host = host_elsewhere(hosts, address);
+        (host.clone(), host)
+    });
+}
+
+fn add_service(importer: &mut Importer<'_>, nodes: &mut ImportedNodes, service: &Service) {
+    let ContainerServers { zookeeper, broker } = match start_container(importer, service) {
+        Ok(servers) => servers,
+        Err(reason) => {
+            importer.withdraw_findings(&service.name, &["F06", "N07"]);
+            if service.inactive.is_none() {
+                importer
+                    .ports_of_others
+                    .extend(service.ports.iter().filter_map(|port| port.host_port));
+            }
+            return nodes.not_deployed.push(format!("{}: {reason}", service.name));
+        }
+    };
+    let host = host_of_service(importer, service);
+    if let Some(mut zookeeper) = zookeeper {
+        zookeeper.zookeeper.host.clone_from(&host.name);
+        zookeeper.zookeeper.container = Some(service.container);
+        nodes.zookeepers.push(zookeeper);
+    }
+    if let Some(mut broker) = broker {
+        broker.broker.host.clone_from(&host.name);
+        broker.broker.container = Some(service.container);
+        nodes.brokers.push(broker);
+    }
+    if service.startup_failure.is_none() && !service.uses_host_network {
+        nodes.published_ports.extend(published_ports(service, DOCKER_HOST, &host.name));
+    }
+    if !nodes.hosts.contains(&host) {
+        nodes.hosts.push(host);
+    }
+}
+
+/// The ports of a service that its machine publishes.
+pub(super) fn published_ports(
+    service: &Service,
+    machine: &str,
+    container: &str,
+) -> impl Iterator<Item = PublishedPort> {
+    service.ports.iter().filter_map(move |port| {
+        Some(PublishedPort {
+            published_by: machine.to_owned(),
+            host_port: port.host_port?,
+            host: container.to_owned(),
+            container_port: port.container_port,
+            is_loopback: false,
+        })
+    })
+}
+
+pub(super) fn host_of_service(importer: &mut Importer<'_>, service: &Service) -> Host {
+    if service.uses_host_network {
+        let network = Network { name: "host".to_owned(), aliases: vec![DOCKER_HOST.to_owned()] };
+        return Host { name: DOCKER_HOST.to_owned(), networks: vec![network], machine: None };
+    }
+    let mut names = vec![service.name.clone()];
+    names.extend(service.container_name.as_ref().map(|name| name.value.clone()));
+    if let Some(hostname) = &service.hostname
+        && !names.contains(&hostname.value)
+    {
+        let message =
+            format!("`hostname: {}` is only certain to work in its own container", hostname.value);
+        importer.remark(Information, "N03", &hostname.span, &service.name, message);
+        names.push(hostname.value.clone());
+    }
+    let network = |attached: &NetworkAttachment| {
+        let mut known = SortedSet::new();
+        let aliases = names.iter().chain(&attached.aliases);
+        let aliases = aliases.filter(|alias| known.insert(*alias)).cloned().collect();
+        Network { name: attached.network.clone(), aliases }
+    };
+    let networks = service.networks.iter().map(network).collect();
+    Host { name: service.name.clone(), networks, machine: None }
+}
+
+/// The address in a server's own `server.N` line.
+pub(super) fn own_address(server: &ImportedZooKeeper) -> Option<&str> {
+    let id = server.zookeeper.myid.as_ref()?.value.trim();
+    let key = format!("server.{id}");
+    let line = server.zookeeper.properties.iter().find(|line| line.key == key)?;
+    line.value.split(':').next().filter(|host| !is_loopback(host) && !is_wildcard(host))
+}
+
+/// N03: adds the Docker host if nodes use its address.
+fn add_docker_host(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
+    let advertised = advertised_hosts(&nodes.brokers);
+    let mut addresses: SortedMap<String, Location> = SortedMap::new();
+    for broker in &nodes.brokers {
+        for (name, key) in brokers::referenced_hosts(broker) {
+            // If brokers advertise an address of this machine, others belong to other machines.
+            let is_own =
+                advertised.contains(name) || !advertised.iter().any(|one| is_docker_host(one));
+            if is_docker_host(name) && is_own && !has_alias(&nodes.hosts, name) {
+                let location = broker.location_of(&[key]).clone();
+                addresses.entry(name.to_owned()).or_insert(location);
+            }
+        }
+    }
+    for server in &nodes.zookeepers {
+        let is_of_docker_host = |name: &&str| {
+            let is_there = server.zookeeper.host == DOCKER_HOST || is_docker_host(name);
+            is_there && !has_alias(&nodes.hosts, name)
+        };
+        if let Some(address) = own_address(server).filter(is_of_docker_host) {
+            addresses.entry(address.to_owned()).or_insert(server.location.clone());
+        }
+    }
+    let is_needed = nodes.zookeepers.iter().any(|one| one.zookeeper.host == DOCKER_HOST)
+        && nodes.hosts.iter().all(|host| host.name != DOCKER_HOST);
+    if addresses.is_empty() && !is_needed {
+        return;
+    }
+    let is_number = |name: &str| !name.chars().any(|letter| letter.is_ascii_alphabetic());
+    for (name, location) in addresses.iter().filter(|(name, _)| is_number(name)) {
+        let message = format!("`{name}` is assumed to be the Docker host");
+        importer.remark(Information, "N03", location, "", message);
+    }
+    let networks = nodes.hosts.iter().flat_map(|host| &host.networks);
+    let names: SortedSet<String> = networks.map(|network| network.name.clone()).collect();
+    let aliases: Vec<String> = addresses.into_keys().chain([DOCKER_HOST.to_owned()]).collect();
+    let network = |name| Network { name, aliases: aliases.clone() };
+    let networks = names.into_iter().map(network).collect();
+    nodes.hosts.retain(|host| host.name != DOCKER_HOST);
+    nodes.hosts.push(Host { name: DOCKER_HOST.to_owned(), networks, machine: None });
+}
+
+/// The connect string of the first service that has one, even if that service is not simulated.
+fn connect_string_of_client(
+    importer: &Importer<'_>,
+    services: &[Service],
+) -> Option<ImportedConnectString> {
+    let names = ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT", "ZOOKEEPER_CONNECT"];
+    let variable =
+        |service: &&Service| names.iter().find_map(|name| service.variable(name).cloned());
+    let mut active = services.iter().filter(|service| service.inactive.is_none());
+    let (service, variable) = active.find_map(|service| Some((service, variable(&service)?)))?;
+    Some(ImportedConnectString {
+        text: variable.value.trim().to_owned(),
+        location: importer.location(&variable.span),
+        brokers: Vec::new(),
+        loopback_host: service.uses_host_network.then(|| DOCKER_HOST.to_owned()),
+    })
+}

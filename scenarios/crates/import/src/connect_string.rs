@@ -1,0 +1,141 @@
+//! Connect strings, and the ZooKeeper servers that are actually reached through them.
+
+use cluster::Host;
+use machine::SortedSet;
+use report::inspect::Severity::Error;
+use report::origin::Location;
+
+use super::importer::Importer;
+use super::name_resolution::{Destination, NameResolver, is_loopback};
+
+/// A connect string found in the files.
+pub(super) struct ImportedConnectString {
+    pub text: String,
+    pub location: Location,
+    /// The names and hosts of the brokers that use it.
+    pub brokers: Vec<(String, String)>,
+    /// The host that `localhost` refers to, if the brokers do not run in containers of their own.
+    pub loopback_host: Option<String>,
+}
+
+/// The client address of a ZooKeeper server.
+#[derive(Clone, Debug)]
+pub(super) struct ZooKeeperEndpoint {
+    pub server: String,
+    pub host: String,
+    pub port: u16,
+    /// The port for clients with TLS.
+    pub secure_port: Option<u16>,
+    /// The same for all servers of an ensemble.
+    pub ensemble: usize,
+    /// Whether enough servers of the ensemble can reach each other to form a quorum.
+    pub has_quorum: bool,
+}
+
+impl ZooKeeperEndpoint {
+    pub fn has_port(&self, port: u16) -> bool {
+        self.port == port || self.secure_port == Some(port)
+    }
+}
+
+/// N02, N03, N04, K16, Z02. Returns the connect string for clients in the simulation.
+pub(super) fn check_connect_string(
+    importer: &mut Importer<'_>,
+    endpoints: &[ZooKeeperEndpoint],
+    names: &NameResolver<'_>,
+    connect: &ImportedConnectString,
+) -> String {
+    let at = &connect.location;
+    let (list, chroot) = split_chroot(&connect.text);
+    if chroot.contains(',') {
+        let message = format!("the chroot must be after the last server: here it is `{chroot}`");
+        let help = "write the chroot once, after the last server: `a:2181,b:2181/kafka`";
+        importer.report(Error, "K16", at, "", message, help);
+    }
+    let mut ensembles: SortedSet<usize> = SortedSet::new();
+    let mut used = Vec::new();
+    for (name, port) in server_addresses(list) {
+        let name =
+            if is_loopback(name) { connect.loopback_host.as_deref().unwrap_or(name) } else { name };
+        let number = port.parse().unwrap_or_default();
+        used.push(format!("{name}:{port}"));
+        if is_loopback(name) {
+            for (broker, host) in &connect.brokers {
+                if !endpoints.iter().any(|one| one.host == *host && one.has_port(number)) {
+                    let message =
+                        format!("`{name}:{port}` is its own container, where no ZooKeeper runs");
+                    let help = "use the name of ZooKeeper's service: `zookeeper:2181`";
+                    importer.report(Error, "N03", at, broker, message, help);
+                }
+            }
+            continue;
+        }
+        let Some(place) = names.destination_anywhere(name, number) else {
+            let message = format!("no host is called `{name}`, as in the connect string");
+            importer.report(Error, "N03", at, "", message, names.help);
+            continue;
+        };
+        for (broker, broker_host) in &connect.brokers {
+            if names.resolve_from(broker_host, name).is_none() {
+                let message = format!("it shares no network with `{name}` of its connect string");
+                importer.report(Error, "N02", at, broker, message, "put both on one network");
+            }
+        }
+        let there = || endpoints.iter().filter(|one| one.host == place.host);
+        let carries = |host: &Host| host.machine.as_deref() == Some(place.host);
+        if let Some(endpoint) = there().find(|one| one.has_port(place.port)) {
+            if endpoint.has_quorum {
+                ensembles.insert(endpoint.ensemble);
+            }
+        } else if let Some(ZooKeeperEndpoint { port: actual, .. }) = there().next() {
+            let message = format!("nothing listens on {name}:{port}: the client port is {actual}");
+            let help = format!("containers reach it at {name}:{actual}, whatever `ports` says");
+            importer.report(Error, "N04", at, "", message, help);
+        } else if names.hosts.iter().any(carries) {
+            let message =
+                format!("nothing listens on {name}:{port}: no container publishes {port}");
+            let help = "publish the client port of ZooKeeper: `\"2181:2181\"`";
+            importer.report(Error, "N04", at, "", message, help);
+        }
+    }
+    if ensembles.len() > 1 {
+        let message = format!(
+            "the connect string lists servers of {} separate ensembles: each client connects to \
+             one of them at random",
+            ensembles.len()
+        );
+        importer.report(Error, "Z02", at, "", message, "give all servers the same server list");
+    }
+    format!("{}{chroot}", used.join(","))
+}
+
+pub(super) fn endpoint_at<'e>(
+    endpoints: &'e [ZooKeeperEndpoint],
+    place: Option<Destination<'_>>,
+) -> Option<&'e ZooKeeperEndpoint> {
+    let place = place?;
+    endpoints.iter().find(|one| one.host == place.host && one.has_port(place.port))
+}
+
+/// Whether a client on the Docker host can reach any of the servers.
+pub(super) fn is_reachable_from_docker_host(
+    connect: &str,
+    endpoints: &[ZooKeeperEndpoint],
+    names: &NameResolver<'_>,
+) -> bool {
+    server_addresses(split_chroot(connect).0).any(|(name, port)| {
+        let port = port.parse().unwrap_or_default();
+        endpoint_at(endpoints, names.destination_from_docker_host(name, port)).is_some()
+    })
+}
+
+/// Splits a connect string into servers and chroot. The chroot starts at the first slash.
+pub(super) fn split_chroot(connect: &str) -> (&str, &str) {
+    connect.split_at(connect.find('/').unwrap_or(connect.len()))
+}
+
+/// Splits the servers into names and ports.
+pub(super) fn server_addresses(list: &str) -> impl Iterator<Item = (&str, &str)> {
+    let all = list.split(',').map(str::trim).filter(|address| !address.is_empty());
+    all.map(|address| address.rsplit_once(':').unwrap_or((address, "2181")))
+}

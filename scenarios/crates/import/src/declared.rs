@@ -1,0 +1,332 @@
+//! A cluster of which the files declare the nodes and their settings, while an operator, a chart or
+//! a cloud does the wiring. Listeners, voters and connect strings are generated here, so mistakes
+//! in addresses are not found.
+
+use std::rc::Rc;
+use std::str::FromStr;
+
+use broker::config::is_broker_key;
+use cluster::{Broker, Cluster, Container, Host, MYID, Network, Property, ZooKeeper};
+use report::inspect::Severity::Information;
+use report::origin::{Location, Origin};
+
+use super::assembly::{ImportedNodes, build_cluster};
+use super::image::Version;
+use super::imported::{ImportedBroker, ImportedZooKeeper, Storage};
+use super::importer::Importer;
+use super::properties;
+use super::yaml::YamlNode;
+
+/// How to get a cluster in whose files cannot be read.
+pub(super) const SNAPSHOT_HELP: &str =
+    "ask the cluster itself: `rehearsal snapshot --bootstrap-server HOST:PORT --save cluster.yaml`";
+
+/// More nodes of one kind are taken for a mistake.
+pub(super) const NODES_MAX: usize = 1_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Broker,
+    Controller,
+    /// A broker that is a controller too.
+    Combined,
+    ZooKeeper,
+}
+
+impl Role {
+    /// Reads the entries of `process.roles`.
+    pub fn of<'r>(roles: impl Iterator<Item = &'r str>) -> Option<Self> {
+        let roles: Vec<&str> = roles.map(str::trim).collect();
+        match (roles.contains(&"broker"), roles.contains(&"controller")) {
+            (true, true) => Some(Self::Combined),
+            (true, false) => Some(Self::Broker),
+            (false, true) => Some(Self::Controller),
+            (false, false) => None,
+        }
+    }
+
+    pub fn is_controller(self) -> bool {
+        matches!(self, Self::Controller | Self::Combined)
+    }
+
+    pub fn is_broker(self) -> bool {
+        matches!(self, Self::Broker | Self::Combined)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct DeclaredNode {
+    pub name: String,
+    pub id: i32,
+    pub role: Role,
+    /// Of `server.properties` or `zoo.cfg`. Later ones override earlier ones.
+    pub settings: Vec<Property>,
+    pub zone: Option<String>,
+    pub container: Option<Container>,
+    pub location: Location,
+}
+
+impl DeclaredNode {
+    pub fn new(name: String, id: i32, role: Role, location: &Location) -> Self {
+        let location = location.clone();
+        Self { name, id, role, settings: Vec::new(), zone: None, container: None, location }
+    }
+
+    /// Makes its zone its `broker.rack`.
+    pub fn use_zone_as_rack(&mut self, origin: &Origin) {
+        if let Some(zone) = self.zone.as_ref().filter(|_| self.role.is_broker()) {
+            self.settings.push(Property::new("broker.rack", zone, origin.clone()));
+        }
+    }
+}
+
+/// It uses ZooKeeper if a node has that role, and otherwise KRaft.
+pub(super) struct DeclaredCluster {
+    pub nodes: Vec<DeclaredNode>,
+    pub version: Version,
+    pub has_dynamic_voters: bool,
+    pub location: Location,
+}
+
+/// Whether a setting is about the identity, the addresses or the security of a node.
+pub(super) fn is_generated_key(key: &str) -> bool {
+    let starts = [
+        "advertised.",
+        "authorizer.",
+        "control.plane.",
+        "controller.listener.",
+        "controller.quorum.bootstrap.",
+        "controller.quorum.voters",
+        "early.start.",
+        "inter.broker.listener",
+        "listener",
+        "log.dir",
+        "metadata.log.dir",
+        "sasl.",
+        "security.",
+        "ssl.",
+    ];
+    let keys = ["broker.id", "host.name", "node.id", "port", "process.roles", "zookeeper.connect"];
+    keys.contains(&key) || starts.iter().any(|start| key.starts_with(start))
+}
+
+/// Whether a snapshot keeps this setting of a broker: Kafka knows it, and it is neither about
+/// security nor about what tells the brokers apart. Those of plug-ins may contain anything.
+pub fn is_simulated_setting(key: &str) -> bool {
+    let others = [
+        "broker.rack",
+        "super.users",
+        "principal.",
+        "config.providers",
+        "delegation.",
+        "zookeeper.ssl.",
+    ];
+    is_broker_key(key)
+        && !is_generated_key(key)
+        && !others.iter().any(|start| key.starts_with(start))
+}
+
+impl DeclaredCluster {
+    pub fn new(version: Version, location: Location) -> Self {
+        Self { nodes: Vec::new(), version, has_dynamic_voters: false, location }
+    }
+
+    pub fn has_quorum(&self) -> bool {
+        self.nodes.iter().any(|node| node.role != Role::Broker)
+    }
+
+    /// Adds `zk-1`, … or dedicated controllers, which have the settings of the first broker.
+    pub fn add_quorum(&mut self, role: Role, count: usize) -> &mut [DeclaredNode] {
+        let before = self.nodes.len();
+        let mut settings = self.nodes.first().map(|one| one.settings.clone()).unwrap_or_default();
+        settings.retain(|line| role != Role::ZooKeeper && line.key != "broker.rack");
+        let highest = self.nodes.iter().map(|node| node.id).max().unwrap_or_default();
+        for number in (1..).take(count) {
+            let (name, id) = match role {
+                Role::ZooKeeper => (format!("zk-{number}"), number),
+                _ => (format!("controller-{number}"), highest.max(100).saturating_add(number)),
+            };
+            let node = DeclaredNode::new(name, id, role, &self.location);
+            self.nodes.push(DeclaredNode { settings: settings.clone(), ..node });
+        }
+        &mut self.nodes[before..]
+    }
+
+    fn with_role(&self, has_role: fn(Role) -> bool) -> impl Iterator<Item = &DeclaredNode> {
+        self.nodes.iter().filter(move |node| has_role(node.role))
+    }
+
+    fn zookeepers(&self) -> impl Iterator<Item = &DeclaredNode> {
+        self.with_role(|role| role == Role::ZooKeeper)
+    }
+
+    /// Wires the nodes together, and checks them like those of any other files.
+    pub fn build(mut self, importer: &mut Importer<'_>) -> Cluster {
+        let is_kraft = self.zookeepers().next().is_none();
+        if !is_kraft && self.version.is_at_least(4, 0) {
+            let message = format!("Kafka {} does not work with ZooKeeper", self.version);
+            let help = "use Kafka 3.9, as the simulation does";
+            importer.report_unsimulated("V04", &self.location, "", message, help);
+            self.version = Version::assumed(3, 9, 1);
+        }
+        let release =
+            if is_kraft { self.version.kraft_release() } else { self.version.kafka_release() };
+        if let Some(difference) = self.version.difference("Kafka", release.name()) {
+            importer.remark(Information, "V01", &self.location, "", difference);
+        }
+        let mut nodes = ImportedNodes::default();
+        for node in &self.nodes {
+            let name = node.name.clone();
+            let network = Network { name: "lan".to_owned(), aliases: vec![name.clone()] };
+            nodes.hosts.push(Host { name, networks: vec![network], machine: None });
+            if node.role == Role::ZooKeeper {
+                nodes.zookeepers.push(self.zookeeper(node));
+                continue;
+            }
+            let mut broker =
+                Broker { container: node.container, ..Broker::new(&node.name, release) };
+            for line in node.settings.iter().filter(|line| !is_generated_key(&line.key)) {
+                broker.set(line.clone());
+            }
+            self.wire(node, &mut broker, is_kraft);
+            let location = node.location.clone();
+            nodes.brokers.push(ImportedBroker::on_machine(broker, location, self.version));
+        }
+        let zones = self.nodes.iter().filter_map(|one| Some((one.name.clone(), one.zone.clone()?)));
+        Cluster { zones: zones.collect(), ..build_cluster(importer, nodes, None, "") }
+    }
+
+    fn wire(&self, node: &DeclaredNode, broker: &mut Broker, is_kraft: bool) {
+        let mut set = |key, value: &str| broker.set(Property::new(key, value, generated()));
+        let for_clients = format!("PLAINTEXT://{}:9092", node.name);
+        let for_voters = format!("CONTROLLER://{}:9093", node.name);
+        set("log.dirs", "/kafka");
+        if !is_kraft {
+            let servers = self.zookeepers().map(|one| format!("{}:2181", one.name));
+            set("broker.id", &node.id.to_string());
+            set("broker.id.generation.enable", "false");
+            set("listeners", &for_clients);
+            return set("zookeeper.connect", &servers.collect::<Vec<_>>().join(","));
+        }
+        let (roles, listeners) = match node.role {
+            Role::Combined => ("broker,controller", format!("{for_clients},{for_voters}")),
+            Role::Controller => ("controller", for_voters),
+            _ => ("broker", for_clients),
+        };
+        set("node.id", &node.id.to_string());
+        set("process.roles", roles);
+        set("listeners", &listeners);
+        set("controller.listener.names", "CONTROLLER");
+        let voters = self.with_role(Role::is_controller);
+        if self.has_dynamic_voters {
+            let addresses: Vec<_> = voters.map(|one| format!("{}:9093", one.name)).collect();
+            set("controller.quorum.bootstrap.servers", &addresses.join(","));
+        } else {
+            let entries: Vec<_> =
+                voters.map(|one| format!("{}@{}:9093", one.id, one.name)).collect();
+            set("controller.quorum.voters", &entries.join(","));
+        }
+    }
+
+    fn zookeeper(&self, node: &DeclaredNode) -> ImportedZooKeeper {
+        let mut properties = node.settings.clone();
+        let sample = [
+            ("tickTime", "2000"),
+            ("initLimit", "10"),
+            ("syncLimit", "5"),
+            ("dataDir", "/data"),
+            ("clientPort", "2181"),
+        ];
+        for (key, value) in sample {
+            if properties.iter().all(|line| line.key != key) {
+                properties.push(Property::new(key, value, generated()));
+            }
+        }
+        if self.zookeepers().count() > 1 {
+            properties.extend(self.zookeepers().map(|one| {
+                let address = format!("{}:2888:3888", one.name);
+                Property::new(&format!("server.{}", one.id), &address, generated())
+            }));
+        }
+        let version = self.version.bundled_zookeeper();
+        let zookeeper = ZooKeeper {
+            name: node.name.clone(),
+            host: node.name.clone(),
+            myid: Some(Property::new(MYID, &node.id.to_string(), generated())),
+            properties,
+            release: version.zookeeper_release(),
+            syntax: version.zoo_cfg_syntax(),
+            startup_failure: None,
+            container: node.container,
+        };
+        ImportedZooKeeper {
+            zookeeper,
+            location: node.location.clone(),
+            storage: Storage::default(),
+        }
+    }
+}
+
+fn generated() -> Origin {
+    Origin::Derived("generated for the simulation".to_owned())
+}
+
+/// The settings in a mapping, or in a text with the lines of a properties file.
+pub(super) fn read_settings(importer: &mut Importer<'_>, node: Option<&YamlNode>) -> Vec<Property> {
+    let Some(node) = node else { return Vec::new() };
+    let mut found = Vec::new();
+    for entry in properties::parse(node.text().unwrap_or_default()) {
+        let key = entry.key.trim();
+        let offset = importer.text_in(&node.span).find(key).unwrap_or_default();
+        found.push((key.to_owned(), entry.value.trim().to_owned(), node.span.start + offset));
+    }
+    for (key, value) in node.entries() {
+        let items: Vec<&str> = value.one_or_many().iter().filter_map(|one| one.text()).collect();
+        found.push((key.text.to_string(), items.join(","), key.span.start));
+    }
+    let mut settings = Vec::new();
+    for (key, value, start) in found {
+        if value.contains('$') && is_broker_key(&key) && !is_generated_key(&key) {
+            let message = format!("`{key}` is `{value}`, which is not known: it is left out");
+            importer.leave_out_setting(&(start..start), &key, message);
+        } else {
+            settings.push(Property::new(&key, &value, importer.origin(&(start..start))));
+        }
+    }
+    settings
+}
+
+/// The number at a path, if there is one. Anything else there ends the import.
+pub(super) fn read_number<T: FromStr>(
+    importer: &mut Importer<'_>,
+    node: &YamlNode,
+    path: &str,
+) -> Option<T> {
+    let value = node.at(path)?;
+    let number = value.text().and_then(|text| text.trim().parse().ok());
+    if number.is_none() {
+        let message = format!("`{path}` is not a number");
+        importer.refuse("Y06", &value.span, message, "here", "write the number itself");
+    }
+    number
+}
+
+/// As [`read_number`], for a number of nodes.
+pub(super) fn read_count(
+    importer: &mut Importer<'_>,
+    node: &YamlNode,
+    path: &str,
+) -> Option<usize> {
+    let count = read_number(importer, node, path)?;
+    if count > NODES_MAX {
+        let message = format!("`{path}`: more than {NODES_MAX} nodes cannot be simulated");
+        importer.refuse("F05", &node.at(path)?.span, message, "too many", "use fewer");
+        return None;
+    }
+    Some(count)
+}
+
+/// The broker ids in a list.
+pub(super) fn read_ids(items: &[Rc<YamlNode>]) -> Option<Vec<i32>> {
+    items.iter().map(|id| id.text()?.parse().ok()).collect()
+}

@@ -1,0 +1,144 @@
+//! Cuts files down to what a simulation needs, so that they can be passed on.
+//!
+//! Secrets come in too many forms to be found by their looks. But no run depends on one. So
+//! whatever can be erased without changing the simulated cluster is erased.
+
+use std::ops::Range;
+
+use cluster::setting_origins::modelled_keys;
+use cluster::{ClientSettings, Cluster};
+use machine::SortedSet;
+
+use super::{Source, import_sources};
+
+/// How many bytes are imported in all, at most. That takes some seconds.
+const WORK_MAX: usize = 100 << 20;
+/// What gives a file its structure. Everything else belongs to a word.
+const PUNCTUATION: &str = "\"'\\:=,;[]{}";
+
+/// The same cluster in files without their other lines, and with `x` for their other words.
+/// `None` if they are invalid, or too large for this.
+pub fn essentials(sources: &[Source]) -> Option<Vec<Source>> {
+    let keys = modelled_keys(&import_sources(sources).ok()?);
+    let cluster = simulated(sources, &keys)?;
+    let mut eraser = Eraser { cluster, keys, sources: sources.to_vec(), work: 0 };
+    for (file, source) in sources.iter().enumerate() {
+        let lines = pieces(&source.text, |letter| letter == '\n');
+        eraser.erase(file, &lines, ' ')?;
+        let is_between = |letter: char| letter.is_whitespace() || PUNCTUATION.contains(letter);
+        let words = pieces(&eraser.sources[file].text, is_between);
+        eraser.erase(file, &words, 'x')?;
+    }
+    for Source { text, .. } in &mut eraser.sources {
+        *text = text.lines().flat_map(|line| [line.trim_end(), "\n"]).collect();
+    }
+    Some(eraser.sources)
+}
+
+/// The cluster, without what is only said about it, and with no other settings than `keys`.
+fn simulated(sources: &[Source], keys: &SortedSet<String>) -> Option<Cluster> {
+    let mut cluster = import_sources(sources).ok()?;
+    cluster.findings.clear();
+    cluster.not_deployed.clear();
+    cluster.ignored_settings.clear();
+    // The playground has clients of its own.
+    cluster.clients = ClientSettings::default();
+    for server in &mut cluster.zookeepers {
+        server.properties.retain(|property| keys.contains(property.key.trim()));
+    }
+    for node in cluster.controllers.iter_mut().chain(&mut cluster.brokers) {
+        node.properties.retain(|property| keys.contains(property.key.trim()));
+    }
+    Some(cluster)
+}
+
+fn pieces(text: &str, is_between: impl Fn(char) -> bool) -> Vec<Range<usize>> {
+    let mut start = 0;
+    let mut found = Vec::new();
+    for (at, between) in text.match_indices(is_between).chain([(text.len(), "")]) {
+        found.extend((start < at).then_some(start..at));
+        start = at + between.len();
+    }
+    found
+}
+
+struct Eraser {
+    cluster: Cluster,
+    keys: SortedSet<String>,
+    sources: Vec<Source>,
+    work: usize,
+}
+
+impl Eraser {
+    /// Overwrites as many of the pieces as it can. Nothing moves: settings know their places.
+    fn erase(&mut self, file: usize, pieces: &[Range<usize>], filler: char) -> Option<()> {
+        self.work += self.sources.iter().map(|source| source.text.len()).sum::<usize>();
+        if self.work > WORK_MAX {
+            return None;
+        }
+        let text = &mut self.sources[file].text;
+        let before = text.clone();
+        for piece in pieces {
+            text.replace_range(piece.clone(), &filler.to_string().repeat(piece.len()));
+        }
+        if simulated(&self.sources, &self.keys).as_ref() == Some(&self.cluster) {
+            return Some(());
+        }
+        self.sources[file].text = before;
+        if pieces.len() > 1 {
+            // A key of YAML can only go after the lines below it.
+            let (first, second) = pieces.split_at(pieces.len() / 2);
+            self.erase(file, second, filler)?;
+            self.erase(file, first, filler)?;
+        }
+        Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const COMPOSE: &str = r#"services:
+  kafka: # LEAK
+    image: apache/kafka:4.1.0
+    labels: { authorization: "Bearer LEAK" }
+    healthcheck: { test: ["CMD", "curl", "-u", "admin:LEAK", "--password", "LEAK"] }
+    environment:
+      KAFKA_NODE_ID: 1
+      KAFKA_PROCESS_ROLES: broker,controller
+      KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
+      KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka:9093
+      KAFKA_METRICS_OTLP_HEADERS: 'Authorization: Bearer LEAK'
+      KAFKA_SSL_KEY_PASSWORD: 'ab''LEAK'
+      KAFKA_SASL_JAAS_CONFIG: "PlainLoginModule required password=\"LEAK\" \
+        user_admin=\"LEAK\";"
+  database: { image: postgres, environment: { WORD: LEAK } }
+"#;
+    const PROPERTIES: &str = "broker.id=1
+zookeeper.connect=zk:2181
+ssl.keystore.password:LEAK
+ssl.key.password LEAK
+rsm.config.storage.azure.connection.string=AccountName=a;AccountKey=LEAK
+sasl.oauthbearer.token.endpoint.url=https://a/?code=LEAK
+";
+    const ZOO_CFG: &str = "clientPort=2181\ndataDir=/data\nplugin.auth=LEAK\n";
+    const PRODUCER: &str = "acks=1\nplugin.auth=LEAK\n";
+
+    #[test]
+    fn the_cluster_stays_and_no_secret_does() {
+        let file = |name: &str, text: &str| Source { name: name.to_owned(), text: text.to_owned() };
+        for sources in [
+            [file("compose.yml", COMPOSE), file("producer.properties", PRODUCER)],
+            [file("server.properties", PROPERTIES), file("zoo.cfg", ZOO_CFG)],
+        ] {
+            let shared = essentials(&sources).expect("it is valid");
+            for Source { text, .. } in &shared {
+                assert!(!text.contains("LEAK"), "{text}");
+            }
+            let keys = modelled_keys(&import_sources(&sources).expect("it is valid"));
+            assert_eq!(simulated(&shared, &keys), simulated(&sources, &keys));
+        }
+    }
+}

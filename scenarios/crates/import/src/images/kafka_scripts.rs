@@ -1,0 +1,170 @@
+//! Servers that a command starts with the scripts of Kafka's distribution: `kafka-server-start.sh`
+//! and `zookeeper-server-start.sh`. Any image that contains Kafka can be used like this.
+//!
+//! Their configuration is the file in the command with its `--override` options. Variables of the
+//! container only become settings through the command, whatever the image usually makes of them.
+
+use report::inspect::Severity::{Error, Warning};
+
+use super::ContainerServers;
+use super::start_script::{StartScript, is_about_java};
+use crate::compose::{ScriptStart, Service};
+use crate::image::{Server, Version};
+use crate::imported::ImportedBroker;
+use crate::importer::Importer;
+use crate::storage_tool::VotersArgument;
+
+/// # Errors
+/// The reason why the service is not simulated.
+pub(super) fn start(
+    importer: &mut Importer<'_>,
+    service: &Service,
+) -> Result<ContainerServers, String> {
+    let mut servers = ContainerServers::default();
+    let is_with_other = service.script_starts.len() > 1;
+    for start in &service.script_starts {
+        let kafka = service.image.kafka_version();
+        if start.server == Server::ZooKeeper {
+            let version = kafka.bundled_zookeeper();
+            let mut script = StartScript::new(importer, service, version);
+            read_configuration(&mut script, start, "zookeeper.properties");
+            let folders: Vec<String> = ["dataDir", "dataLogDir"]
+                .iter()
+                .filter_map(|key| script.line(key).map(|line| line.value.clone()))
+                .collect();
+            let folders: Vec<&str> = folders.iter().map(|folder| &**folder).collect();
+            script.check_storage(&folders, &[]);
+            let mut server = script.into_zookeeper();
+            if is_with_other {
+                server.zookeeper.name.push_str("-zookeeper");
+            }
+            servers.zookeeper = Some(server);
+        } else if service.format_command.is_some()
+            || kafka.is_at_least(4, 0)
+            || start.config_file.contains("kraft/")
+        {
+            servers.broker = Some(start_kraft_node(importer, service, start)?);
+        } else {
+            let mut script = StartScript::new(importer, service, kafka);
+            read_configuration(&mut script, start, "server.properties");
+            servers.broker = Some(script.into_broker(&[]));
+        }
+    }
+    Ok(servers)
+}
+
+/// K30, K32. Returns the reason if the node is not simulated.
+fn start_kraft_node(
+    importer: &mut Importer<'_>,
+    service: &Service,
+    start: &ScriptStart,
+) -> Result<ImportedBroker, String> {
+    let file = start.config_file.as_str();
+    let span = &start.span;
+    let (folder, name) = file.rsplit_once('/').unwrap_or_default();
+    let is_in_kraft_folder = folder.ends_with("/kraft");
+    let version = match service.image.kafka_version() {
+        version if !version.is_assumed() => version,
+        _ if is_in_kraft_folder => Version::assumed(3, 9, 1),
+        _ => Version::LATEST_KAFKA,
+    };
+    let mut script = StartScript::new(importer, service, version);
+    if start.written_lines.is_none() {
+        return Err(format!("what its command writes to `{file}` is not known"));
+    }
+    if !start.replaces_file && !script.read_mounted_config(file) {
+        let names = ["server", "reconfig-server", "broker", "controller"];
+        let has_own_folder = !version.is_at_least(4, 0);
+        let is_shipped = names.contains(&name.trim_end_matches(".properties"))
+            && (is_in_kraft_folder || (!has_own_folder && folder.ends_with("config")));
+        if !is_shipped {
+            return Err(format!("the settings in `{file}` are not known"));
+        }
+        if is_in_kraft_folder && !has_own_folder {
+            let message = format!("Kafka {version} has no `{file}`");
+            script.fail("K30", span, &message, format!("since 4.0 it is config/{name}"));
+        }
+        script.copy_shipped_kraft_file(name);
+    }
+    write_lines(&mut script, start);
+    // `kafka-storage format` only sees the file.
+    let is_changed = |(key, value): &&(String, String)| {
+        matches!(&**key, "node.id" | "log.dirs" | "metadata.log.dir")
+            && script.line(key).is_some_and(|line| line.value != *value)
+    };
+    let changed = start.overrides.iter().find(is_changed);
+    let has_voters = script.has("controller.quorum.voters");
+    apply_overrides(&mut script, start);
+    if let Some(command) = &service.format_command {
+        script.format.clone_from(&command.arguments);
+        let help = "write the setting into the file: `kafka-storage format` has no --override";
+        let lacks_voters = !has_voters
+            && script.has("controller.quorum.voters")
+            && script.format.voters == VotersArgument::Missing
+            && name != "broker.properties";
+        let key =
+            changed.map(|(key, _)| &**key).or(lacks_voters.then_some("controller.quorum.voters"));
+        if let Some(key) = key
+            && command.config_file == file
+        {
+            let message = format!("`{key}` is overridden for the server, and not for formatting");
+            script.fail("K30", span, &message, help);
+        }
+        if command.fails_if_formatted {
+            let message = "the container only starts once: `kafka-storage format` fails on a \
+                           formatted disk. In the simulation it starts again";
+            let help = "add --ignore-formatted, with a cluster id that does not change";
+            script.importer.report(Warning, "K32", span, &service.name, message, help);
+        }
+    } else if service.mounts.is_empty() && !service.image.text.is_empty() {
+        let help = "run `kafka-storage.sh format` before `kafka-server-start.sh`";
+        script.fail("K30", span, "nothing formats its disk, which has no meta.properties", help);
+    }
+    Ok(script.into_broker(&[]))
+}
+
+fn read_configuration(
+    script: &mut StartScript<'_, '_>,
+    start: &ScriptStart,
+    shipped: &'static str,
+) {
+    let service = script.service;
+    let file = start.config_file.as_str();
+    if !start.replaces_file && !script.read_mounted_config(file) {
+        if !file.ends_with(shipped) {
+            let message = format!("`{file}` is in the image: its settings are not known");
+            let help = "mount the file, to simulate it";
+            script.importer.report(Error, "F07", &start.span, &service.name, message, help);
+        }
+        script.copy_shipped_file(shipped);
+    }
+    write_lines(script, start);
+    apply_overrides(script, start);
+}
+
+fn write_lines(script: &mut StartScript<'_, '_>, start: &ScriptStart) {
+    for (key, value) in start.written_lines.iter().flatten() {
+        script.set_at(key, value, &start.span);
+    }
+}
+
+fn apply_overrides(script: &mut StartScript<'_, '_>, start: &ScriptStart) {
+    let service = script.service;
+    for (key, value) in &start.overrides {
+        let mut used = start.variables.iter().filter_map(|name| service.variable(name));
+        let span = match (used.find(|one| one.value == *value), used.any(|one| one.value == *value))
+        {
+            (Some(only), false) => &only.span,
+            _ => &start.span,
+        };
+        script.set_at(key, value, span);
+    }
+    for variable in service.environment.iter().filter(|one| !start.variables.contains(&one.name)) {
+        let reason = if is_about_java(&variable.name) {
+            "Java options, time zone and logging are not modelled"
+        } else {
+            "the scripts of Kafka make no setting of it"
+        };
+        script.ignore(variable, reason);
+    }
+}

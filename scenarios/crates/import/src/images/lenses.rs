@@ -1,0 +1,81 @@
+//! `lensesio/fast-data-dev` (`landoop/fast-data-dev`): ZooKeeper and a broker in one container,
+//! simulated as two nodes on one host. Other services in the image are not simulated.
+//!
+//! `KAFKA_X_Y` becomes `x.y`, `ZOOKEEPER_key` becomes `key`. A port of 0 disables the server.
+
+use report::inspect::Severity::Information;
+
+use super::ContainerServers;
+use super::start_script::{StartScript, dotted_key};
+use crate::compose::Service;
+use crate::image::Version;
+use crate::imported::ImportedZooKeeper;
+use crate::importer::Importer;
+
+pub(super) fn start(importer: &mut Importer<'_>, service: &Service) -> ContainerServers {
+    let version = service.image.kafka_version();
+    let mut script = StartScript::new(importer, service, version);
+    let zookeeper = run_zookeeper(&mut script);
+    let zookeeper_port = script.value_or("ZK_PORT", "2181");
+    let port = script.value_or("BROKER_PORT", "9092");
+    run_broker(&mut script, &zookeeper_port, &port);
+    let broker = script.into_broker(&["/data"]);
+    ContainerServers {
+        zookeeper: (zookeeper_port != "0").then_some(zookeeper),
+        broker: (port != "0").then_some(broker),
+    }
+}
+
+fn run_zookeeper(script: &mut StartScript<'_, '_>) -> ImportedZooKeeper {
+    let service = script.service;
+    script.set_default("dataDir", "/data/zookeeper");
+    let port = script.variable("ZK_PORT");
+    script.set_from_or("clientPort", port, "2181");
+    script.set_prefixed("ZOOKEEPER_", |_| false, |name| name.replace('_', "."));
+    let version = if script.version.is_at_least(3, 0) {
+        Version::assumed(3, 6, 3)
+    } else {
+        Version::assumed(3, 5, 8)
+    };
+    let release = version.zookeeper_release();
+    if let Some(message) = version.difference("ZooKeeper", release.name()) {
+        script.importer.remark(Information, "V01", &service.image_span, &service.name, message);
+    }
+    script.check_storage(&["/data/zookeeper"], &["/data"]);
+    ImportedZooKeeper {
+        zookeeper: cluster::ZooKeeper {
+            name: format!("{}-zookeeper", service.name),
+            host: service.name.clone(),
+            myid: None,
+            properties: std::mem::take(&mut script.properties),
+            release,
+            syntax: version.zoo_cfg_syntax(),
+            startup_failure: service.startup_failure.clone(),
+            container: None,
+        },
+        location: script.importer.location(&service.image_span),
+        storage: std::mem::take(&mut script.storage),
+    }
+}
+
+fn run_broker(script: &mut StartScript<'_, '_>, zookeeper_port: &str, port: &str) {
+    script.set_from_table("lensesio/fast-data-dev");
+    script.set_default("zookeeper.connect", &format!("localhost:{zookeeper_port}"));
+    script.set_default("listeners", &format!("PLAINTEXT://:{port}"));
+    if let Some(host) = script.variable("ADV_HOST") {
+        let advertised = format!("PLAINTEXT://{}:{port}", host.value);
+        script.set_from("advertised.listeners", &advertised, host);
+    }
+    let is_other = |name: &str| {
+        let others = ["REST_", "CONNECT_", "PORT", "SCHEMA_REGISTRY_", "WEB_", "LENSES_"];
+        others.iter().any(|other| name.starts_with(other)) || name.starts_with("ELASTICSEARCH_")
+    };
+    for variable in &script.service.environment {
+        let name = &variable.name;
+        if is_other(name.strip_prefix("KAFKA_").unwrap_or(name)) {
+            script.ignore(variable, "for a part of the image that is not simulated");
+        }
+    }
+    script.set_prefixed("KAFKA_", is_other, dotted_key);
+    script.report_unused_variables(&[]);
+}

@@ -1,0 +1,506 @@
+//! The state of a simulated start script: the configuration written so far, the variables read, and
+//! the reason for its exit.
+use std::ops::Range;
+
+use broker::config::is_broker_key;
+use cluster::{Broker, MYID, Property, Topic, ZooKeeper, misspelt_key};
+use machine::{SortedMap, SortedSet};
+use report::inspect::Severity::{Error, Information, Warning};
+use report::origin::{Location, Origin};
+
+use crate::compose::{Mount, Service, Variable};
+use crate::image::{Server, Vendor, Version};
+use crate::imported::{AutoCreateTopic, ImportedBroker, ImportedZooKeeper, Storage};
+use crate::importer::Importer;
+use crate::properties;
+use crate::storage_tool::{ClusterIdArgument, FormatArguments, VotersArgument};
+
+pub(super) struct StartScript<'r, 'a> {
+    pub importer: &'r mut Importer<'a>,
+    pub service: &'r Service,
+    pub version: Version,
+    pub properties: Vec<Property>,
+    pub myid: Option<Property>,
+    /// How long the script waits for ZooKeeper.
+    pub zookeeper_wait_ms: Option<u64>,
+    /// Whether the broker advertises the IP address of the container.
+    pub advertises_container_address: bool,
+    /// Where a ZooKeeper server keeps its data.
+    pub storage: Storage,
+    pub format: FormatArguments,
+    topics: Vec<AutoCreateTopic>,
+    read_variables: SortedSet<&'r str>,
+    exit: Option<String>,
+}
+
+/// A line of `variables.txt`, which explains the format.
+struct TableRow {
+    key: &'static str,
+    default: Option<String>,
+    variables: Vec<&'static str>,
+}
+
+fn table(section: &str) -> impl Iterator<Item = TableRow> {
+    let sections = include_str!("variables.txt").split("\n[").skip(1);
+    let found =
+        sections.filter_map(|text| text.split_once("]\n")).find(|(name, _)| *name == section);
+    let (_, lines) = found.unwrap_or_else(|| panic!("variables.txt has no section {section}"));
+    lines.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(|line| {
+        let mut words = line.split_whitespace();
+        let target = words.next().unwrap_or_default();
+        let (key, default) = match target.split_once('=') {
+            Some((key, default)) => (key, Some(default.replace('~', " "))),
+            None => (target, None),
+        };
+        TableRow { key, default, variables: words.collect() }
+    })
+}
+
+/// The lines of the shipped `server.properties` that give the internal topics one replica.
+pub(crate) fn shipped_replication_settings(origin: &Origin) -> Vec<Property> {
+    let is_about_them = |key: &str| key.starts_with("offsets.") || key.starts_with("transaction.");
+    let rows = table("server.properties").filter(|row| is_about_them(row.key));
+    rows.map(|row| Property::new(row.key, &row.default.unwrap_or_default(), origin.clone()))
+        .collect()
+}
+
+/// Converts `LOG_DIRS` to `log.dirs`.
+pub(crate) fn dotted_key(name: &str) -> String {
+    name.to_lowercase().replace('_', ".")
+}
+
+pub(super) fn is_yes(variable: Option<&Variable>) -> bool {
+    variable.is_some_and(|one| matches!(&*one.value.to_lowercase(), "yes" | "true" | "1"))
+}
+
+impl<'r, 'a> StartScript<'r, 'a> {
+    pub fn new(importer: &'r mut Importer<'a>, service: &'r Service, version: Version) -> Self {
+        Self {
+            importer,
+            service,
+            version,
+            properties: Vec::new(),
+            myid: None,
+            zookeeper_wait_ms: None,
+            advertises_container_address: false,
+            storage: Storage::default(),
+            format: FormatArguments::default(),
+            topics: Vec::new(),
+            read_variables: SortedSet::new(),
+            exit: None,
+        }
+    }
+
+    /// Returns the variable if it is set and not empty, and marks it as read.
+    pub fn variable(&mut self, name: &str) -> Option<&'r Variable> {
+        let variable = self.service.environment.iter().find(|variable| variable.name == name)?;
+        self.read_variables.insert(&variable.name);
+        Some(variable).filter(|variable| !variable.value.is_empty())
+    }
+
+    /// Returns the first of these variables that is set.
+    pub fn first_variable(&mut self, names: &[&str]) -> Option<&'r Variable> {
+        names.iter().find_map(|name| self.variable(name))
+    }
+
+    /// Returns the value of a variable or its default.
+    pub fn value_or(&mut self, name: &str, default: &str) -> String {
+        self.variable(name).map_or(default, |variable| variable.value.trim()).to_owned()
+    }
+
+    /// The line written for a key.
+    pub fn line(&self, key: &str) -> Option<&Property> {
+        self.properties.iter().find(|line| line.key == key)
+    }
+
+    fn set(&mut self, key: &str, value: &str, origin: Origin) {
+        let new = Property::new(key, value, origin);
+        match self.properties.iter_mut().find(|line| line.key == key) {
+            Some(line) => *line = new,
+            None => self.properties.push(new),
+        }
+    }
+
+    fn image_origin(&self, file: Option<&'static str>) -> Origin {
+        Origin::Image { name: self.service.image.text.clone(), file }
+    }
+
+    /// Writes a line that does not depend on a variable.
+    pub fn set_default(&mut self, key: &str, value: &str) {
+        self.set(key, value, self.image_origin(None));
+    }
+
+    /// Writes a line with a value from this location.
+    pub fn set_at(&mut self, key: &str, value: &str, span: &Range<usize>) {
+        self.set(key, value, self.importer.origin(span));
+    }
+
+    /// Writes a line with the value of a variable, and marks it as read.
+    pub fn set_from(&mut self, key: &str, value: &str, variable: &'r Variable) {
+        self.read_variables.insert(&variable.name);
+        self.set(key, value, self.importer.origin(&variable.span));
+    }
+
+    /// Writes a line with the value of the variable if it is set, or else with the default.
+    pub fn set_from_or(&mut self, key: &str, variable: Option<&'r Variable>, default: &str) {
+        match variable {
+            Some(variable) => self.set_from(key, &variable.value, variable),
+            None => self.set_default(key, default),
+        }
+    }
+
+    /// Writes the lines of a section of `variables.txt`.
+    pub fn set_from_table(&mut self, section: &str) {
+        for TableRow { key, default, variables } in table(section).filter(|row| row.key != "-") {
+            match (self.first_variable(&variables), default) {
+                (None, None) => {}
+                (variable, default) => {
+                    self.set_from_or(key, variable, &default.unwrap_or_default());
+                }
+            }
+        }
+    }
+
+    /// Whether a section of `variables.txt` contains this variable, or it configures Java.
+    pub fn knows(&self, section: &str, name: &str) -> bool {
+        is_about_java(name) || table(section).any(|row| row.variables.contains(&name))
+    }
+
+    /// Starts with the `server.properties` that Kafka ships.
+    pub fn copy_shipped_properties(&mut self) {
+        self.copy_shipped_file("server.properties");
+    }
+
+    /// Starts with a file that Kafka ships: `server.properties` or `zookeeper.properties`.
+    pub fn copy_shipped_file(&mut self, name: &'static str) {
+        for row in table(name) {
+            let origin = self.image_origin(Some(name));
+            self.set(row.key, &row.default.unwrap_or_default(), origin);
+        }
+        if name == "server.properties" && !self.version.is_at_least(2, 5) {
+            let origin = self.image_origin(Some("server.properties"));
+            self.set("zookeeper.connection.timeout.ms", "6000", origin);
+        }
+    }
+
+    /// Starts with a file that Kafka ships for KRaft: `server.properties`, `broker.properties` or
+    /// `controller.properties`. Up to 3.9 they are in `config/kraft`.
+    pub fn copy_shipped_kraft_file(&mut self, name: &str) {
+        self.copy_shipped_properties();
+        self.remove_keys(&["broker.id", "group.initial.", "zookeeper."]);
+        self.copy_shipped_file("kraft/server.properties");
+        match name {
+            "broker.properties" => self.copy_shipped_file("kraft/broker.properties"),
+            "controller.properties" => {
+                self.remove_keys(&["advertised.", "inter.broker.", "listener."]);
+                self.copy_shipped_file("kraft/controller.properties");
+            }
+            _ => {}
+        }
+        let (major, minor) = if name == "server.properties" { (4, 0) } else { (3, 9) };
+        if self.version.is_at_least(major, minor) {
+            self.remove_keys(&["controller.quorum.voters"]);
+            self.set_default("controller.quorum.bootstrap.servers", "localhost:9093");
+        }
+    }
+
+    /// Removes the lines whose keys begin like one of these.
+    pub fn remove_keys(&mut self, prefixes: &[&str]) {
+        self.properties.retain(|line| !prefixes.iter().any(|one| line.key.starts_with(one)));
+    }
+
+    /// Whether a line with this key has a value.
+    pub fn has(&self, key: &str) -> bool {
+        self.line(key).is_some_and(|line| !line.value.trim().is_empty())
+    }
+
+    /// Formats the storage for a static quorum, with the cluster id in one of these variables or
+    /// else the default. The service's own scripts may do it differently.
+    pub fn format_storage(&mut self, names: &[&str], default: ClusterIdArgument) {
+        let variable = self.first_variable(names);
+        if let Some(command) = &self.service.format_command {
+            return self.format.clone_from(&command.arguments);
+        }
+        if !self.service.has_own_scripts() {
+            self.format.cluster_id = default;
+            self.format.voters = VotersArgument::Missing;
+        }
+        if let Some(variable) = variable {
+            self.format.cluster_id = ClusterIdArgument::Given(variable.value.trim().to_owned());
+            self.format.location = Some(self.importer.location(&variable.span));
+        }
+    }
+
+    /// Writes a line for each variable with this prefix, except for those that only concern the
+    /// script or the Java virtual machine.
+    pub fn set_prefixed(
+        &mut self,
+        prefix: &str,
+        is_excluded: impl Fn(&str) -> bool,
+        to_key: impl Fn(&str) -> String,
+    ) {
+        for variable in &self.service.environment {
+            let Some(name) = variable.name.strip_prefix(prefix) else { continue };
+            let key = to_key(name);
+            if !is_excluded(name) && (is_broker_key(&key) || !is_about_java(&variable.name)) {
+                self.set_from(&key, &variable.value, variable);
+            }
+        }
+    }
+
+    /// Reads `myid` from a variable, or uses the default.
+    pub fn set_myid(&mut self, name: &str, default: Option<&str>) {
+        let variable = self.variable(name);
+        let value = variable.map(|variable| &*variable.value).or(default);
+        let origin = match variable {
+            Some(variable) => self.importer.origin(&variable.span),
+            None => self.image_origin(None),
+        };
+        self.myid = value.map(|value| Property::new(MYID, value, origin));
+    }
+
+    /// Reads `myid` from a mounted file, if there is one.
+    pub fn read_mounted_myid(&mut self, path: &str) {
+        if let Some((name, Some(text), _)) = self.mounted_file(path) {
+            let value = text.lines().next().unwrap_or_default();
+            let origin = Origin::File(Location::line(&name, 1));
+            self.myid = Some(Property::new(MYID, value, origin));
+        }
+    }
+
+    /// Reads the whole configuration from a mounted file. Returns `false` if none is mounted.
+    pub fn read_mounted_config(&mut self, path: &str) -> bool {
+        let Some((name, text, span)) = self.mounted_file(path) else { return false };
+        let Some(text) = text else {
+            let message = format!("`{name}` is mounted over {path} and cannot be read");
+            let help = "put the file where it is mounted from";
+            self.importer.refuse("F01", &span, message, "this mount", help);
+            return true;
+        };
+        let line = |entry: properties::Entry| {
+            let origin = Origin::File(Location::line(&name, entry.line));
+            Property::new(entry.key.trim(), entry.value.trim(), origin)
+        };
+        self.properties = properties::parse(&text).into_iter().map(line).collect();
+        true
+    }
+
+    /// The file mounted at a path of the container, directly or as part of a folder. Returns its
+    /// name, its content and the location of the mount.
+    fn mounted_file(&self, path: &str) -> Option<(String, Option<String>, Range<usize>)> {
+        let (folder, file) = path.rsplit_once('/')?;
+        // A relative path is below the folder in which the command runs.
+        let is_at = |target: &str, path: &str| {
+            let is_below = !path.starts_with('/') && target.ends_with(&format!("/{path}"));
+            target == path || is_below
+        };
+        let source = |mount: &Mount| {
+            let source = mount.source.as_deref().filter(|source| source.contains('/'))?;
+            let source = match &*mount.target {
+                target if is_at(target, path) => source.to_owned(),
+                target if is_at(target, folder) => {
+                    format!("{}/{file}", source.trim_end_matches('/'))
+                }
+                _ => return None,
+            };
+            Some((self.importer.path_beside(&source), mount.span.clone()))
+        };
+        let (name, span) = self.service.mounts.iter().find_map(source)?;
+        let text = self.importer.read(&name);
+        Some((name, text, span))
+    }
+
+    /// Ends the script with exit code 1 and this message. Later calls have no effect.
+    pub fn fail(
+        &mut self,
+        rule: &'static str,
+        span: &Range<usize>,
+        message: &str,
+        help: impl Into<String>,
+    ) {
+        if self.exit.is_none() {
+            let finding = format!("the container exits with code 1: {message}");
+            self.importer.report(Error, rule, span, &self.service.name, finding, help);
+            self.exit = Some(format!("exit 1: {message}"));
+        }
+    }
+
+    /// K20: parses `name:partitions:replicas[:cleanup.policy]` items.
+    pub fn read_create_topics(&mut self, variable: &Variable, separator: &str, port: &str) {
+        let items = variable.value.split(|letter| separator.contains(letter)).map(str::trim);
+        for item in items.filter(|item| !item.is_empty()) {
+            let mut parts = item.split(':').map(str::trim);
+            let name = parts.next().unwrap_or_default().to_owned();
+            let partitions = parts.next().and_then(|count| count.parse().ok());
+            let replicas = parts.next().and_then(|count| count.parse().ok());
+            let (Some(partitions), Some(replication_factor)) = (partitions, replicas) else {
+                let message = format!("`{item}` is not a topic: kafka-topics.sh refuses it");
+                let help = "write name:partitions:replicas, as `orders:3:2`";
+                let service = &self.service.name;
+                self.importer.report(Warning, "K20", &variable.span, service, message, help);
+                continue;
+            };
+            let policy = parts.next().filter(|policy| !policy.is_empty());
+            let policy = policy.map(|policy| ("cleanup.policy".to_owned(), policy.to_owned()));
+            let assignment = SortedMap::new();
+            let config = policy.into_iter().collect();
+            let sizes = SortedMap::new();
+            let topic = Topic { name, partitions, replication_factor, assignment, sizes, config };
+            let span = variable.span.clone();
+            let required_port = port.to_owned();
+            let needs_zookeeper = self.service.image.vendor == Vendor::Wurstmeister;
+            self.topics.push(AutoCreateTopic { topic, span, required_port, needs_zookeeper });
+        }
+    }
+
+    /// Records a variable that has no effect, and marks it as read.
+    pub fn ignore(&mut self, variable: &'r Variable, reason: &str) {
+        self.read_variables.insert(&variable.name);
+        let Variable { name, value, span } = variable;
+        self.importer.ignore(&self.service.name, name, value, span, reason);
+    }
+
+    /// Records the variables that the script has not read. Warns about those that were probably
+    /// meant as settings (Z08, K18). The variables known to the image are listed in
+    /// `variables.txt`.
+    pub fn report_unused_variables(&mut self, sections: &[&str]) {
+        let rows = sections.iter().flat_map(|section| table(section));
+        let known: Vec<&str> = rows.flat_map(|row| row.variables).collect();
+        let repository = &self.service.image.repository;
+        for variable in &self.service.environment {
+            let name = variable.name.as_str();
+            if self.read_variables.contains(name) {
+                continue;
+            }
+            if is_about_java(name) {
+                self.ignore(variable, "Java options, time zone and logging are not modelled");
+                continue;
+            }
+            if known.contains(&name) {
+                self.ignore(variable, "read by the scripts of the image, not modelled");
+                continue;
+            }
+            self.ignore(variable, &format!("{repository} does not read it"));
+            let is_for_zookeeper = name.starts_with("ZOO")
+                || name.starts_with("ZK_")
+                || matches!(name, "SERVER_ID" | "MYID");
+            let (rule, help) = match self.service.image.server {
+                Server::ZooKeeper if is_for_zookeeper => {
+                    let meant = misspelt_key(name, known.iter().copied());
+                    let help = meant.map(|meant| format!("did you mean `{meant}`?"));
+                    ("Z08", help.unwrap_or("remove it, or mount a configuration file".to_owned()))
+                }
+                Server::Kafka if is_broker_key(&dotted_key(name)) => {
+                    ("K18", format!("did you mean `KAFKA_{name}`?"))
+                }
+                _ => continue,
+            };
+            let message = format!("{repository} does not read `{name}`: it has no effect");
+            self.importer.report(Warning, rule, &variable.span, &self.service.name, message, help);
+        }
+    }
+
+    /// Determines whether these folders of a ZooKeeper server outlive the container.
+    /// `image_volumes` are the folders that the image declares as volumes.
+    pub fn check_storage(&mut self, folders: &[&str], image_volumes: &[&str]) {
+        let importer = &*self.importer;
+        self.storage = Storage::of(folders, &self.service.mounts, image_volumes, |mount| {
+            importer.location(&mount.span)
+        });
+    }
+
+    /// V01: the files do not specify the version, or a different one is simulated.
+    fn report_version(&mut self, software: &str, simulated: &str) {
+        if let Some(message) = self.version.difference(software, simulated) {
+            let Service { image_span, name, .. } = self.service;
+            self.importer.remark(Information, "V01", image_span, name, message);
+        }
+    }
+
+    pub fn into_zookeeper(mut self) -> ImportedZooKeeper {
+        self.report_version("ZooKeeper", self.version.zookeeper_release().name());
+        let zookeeper = ZooKeeper {
+            name: self.service.name.clone(),
+            host: self.service.name.clone(),
+            myid: self.myid,
+            properties: self.properties,
+            release: self.version.zookeeper_release(),
+            syntax: self.version.zoo_cfg_syntax(),
+            startup_failure: self.service.startup_failure.clone().or(self.exit),
+            container: None,
+        };
+        let location = self.importer.location(&self.service.image_span);
+        ImportedZooKeeper { zookeeper, location, storage: self.storage }
+    }
+
+    pub fn into_broker(mut self, image_volumes: &'static [&'static str]) -> ImportedBroker {
+        self.remove_outdated_keys();
+        let mut release = self.version.kafka_release();
+        if !self.version.is_at_least(2, 8) {
+            self.remove_keys(&["process.roles"]);
+        } else if self.has("process.roles") {
+            release = self.version.kraft_release();
+        }
+        self.report_version("Kafka", release.name());
+        let service = self.service;
+        let broker = Broker {
+            properties: self.properties,
+
+            zookeeper_wait_ms: self.zookeeper_wait_ms,
+            advertises_container_address: self.advertises_container_address,
+            startup_failure: service.startup_failure.clone().or(self.exit),
+            ..Broker::new(&service.name, release)
+        };
+        ImportedBroker {
+            broker,
+            location: self.importer.location(&service.image_span),
+            version: self.version,
+            format: self.format,
+            ports: service.ports.clone(),
+            mounts: service.mounts.clone(),
+            image_volumes,
+            storage: Storage::default(),
+            uses_host_network: service.uses_host_network,
+            is_container: true,
+            auto_create_topics: self.topics,
+        }
+    }
+
+    /// K19: keys that were removed in Kafka 3.0 or later.
+    fn remove_outdated_keys(&mut self) {
+        if !self.version.is_at_least(3, 0) {
+            return;
+        }
+        let version = self.version;
+        let outdated = ["host.name", "port", "advertised.host.name", "advertised.port"];
+        for key in outdated {
+            let variable = format!("KAFKA_{}", key.to_uppercase().replace('.', "_"));
+            if self.line(key).is_some()
+                && let Some(variable) = self.variable(&variable)
+            {
+                self.ignore(variable, &format!("Kafka {version} does not have it any more"));
+                // The listeners took precedence before, too.
+                let is_advertised = key.starts_with("advertised");
+                let replacement = if is_advertised { "advertised.listeners" } else { "listeners" };
+                if self.line(replacement).is_some() {
+                    continue;
+                }
+                let message = format!(
+                    "Kafka {version} does not have `{key}` any more: the broker advertises the \
+                     name of its container"
+                );
+                let help = "use KAFKA_LISTENERS and KAFKA_ADVERTISED_LISTENERS";
+                let service = &self.service.name;
+                self.importer.report(Error, "K19", &variable.span, service, message, help);
+            }
+        }
+        self.properties.retain(|line| !outdated.contains(&&*line.key));
+    }
+}
+
+/// Variables for the Java virtual machine, its logs and the process environment.
+pub(super) fn is_about_java(name: &str) -> bool {
+    let parts = ["OPTS", "JMX", "JVM", "LOG4J", "HEAP", "DEBUG", "JAVA", "LOG_LEVEL", "LOGLEVEL"];
+    parts.iter().any(|part| name.contains(part))
+        || ["TZ", "LANG", "LC_ALL", "LOG_DIR"].contains(&name)
+}

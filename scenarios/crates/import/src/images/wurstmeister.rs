@@ -1,0 +1,190 @@
+//! `wurstmeister/zookeeper` and `wurstmeister/kafka`.
+//!
+//! The ZooKeeper image reads no variables. Its `zoo.cfg` is ZooKeeper's sample file with autopurge,
+//! without `server.N` and `myid`, so it is always standalone. An ensemble requires a mounted
+//! `zoo.cfg` and `myid`, whose paths contain the version.
+//!
+//! The Kafka image modifies the file that Kafka ships: each `KAFKA_X_Y` becomes `x.y`. It exits if
+//! there are advertised listeners but no listeners, which is the most common mistake.
+
+use cluster::DOCKER_HOST;
+use report::inspect::Severity::{Error, Information, Warning};
+
+use super::start_script::{StartScript, dotted_key};
+use crate::compose::{Service, Variable};
+
+pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
+    let service = script.service;
+    let home = format!("/opt/zookeeper-{}", script.version);
+    for mount in &service.mounts {
+        if mount.target.starts_with("/opt/zookeeper-") && !mount.target.starts_with(&home) {
+            let message =
+                format!("the image does not read {}: the mount has no effect", mount.target);
+            let help = format!("mount below {home}: the version is part of the path");
+            script.importer.report(Error, "Z01", &mount.span, &service.name, message, help);
+        }
+    }
+    if !script.read_mounted_config(&format!("{home}/conf/zoo.cfg")) {
+        script.set_from_table("wurstmeister/zookeeper");
+        script.set_default("dataDir", &format!("{home}/data"));
+    }
+    let data = script.line("dataDir").map_or(format!("{home}/data"), |line| line.value.clone());
+    script.read_mounted_myid(&format!("{data}/myid"));
+    if let Some(first) = service.environment.iter().find(|one| is_for_ensemble(one)) {
+        let message = "wurstmeister/zookeeper reads no variables: it is a standalone server, \
+                       whatever they say";
+        let help =
+            "use the image `zookeeper` with ZOO_MY_ID and ZOO_SERVERS, or mount zoo.cfg and myid";
+        script.importer.report(Error, "Z01", &first.span, &service.name, message, help);
+    }
+    let is_port = |one: &&Variable| one.name.ends_with("CLIENT_PORT") && one.value != "2181";
+    if let Some(port) = service.environment.iter().find(is_port) {
+        let message = format!("`{}` has no effect: the client port stays 2181", port.name);
+        script.importer.remark(Warning, "Z08", &port.span, &service.name, message);
+    }
+    for variable in &service.environment {
+        script.ignore(variable, "wurstmeister/zookeeper reads no variables");
+    }
+    script.check_storage(&[&data], &[&format!("{home}/data")]);
+}
+
+/// Whether a variable is about an ensemble of several servers. Those that describe a standalone
+/// server do no harm.
+fn is_for_ensemble(variable: &Variable) -> bool {
+    let Variable { name, value, .. } = variable;
+    let is_id = ["ZOO_MY_ID", "ZOOKEEPER_ID", "ZOOKEEPER_SERVER_ID", "SERVER_ID", "MYID"];
+    let is_list = (name.starts_with("ZOO") || name.starts_with("ZK_"))
+        && (value.contains(":2888") || (name.contains("SERVER_") && !name.ends_with("_ID")));
+    is_list || (is_id.contains(&&**name) && !matches!(&**value, "" | "0" | "1"))
+}
+
+pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
+    let service = script.service;
+    script.copy_shipped_properties();
+    if script.variable("KAFKA_ZOOKEEPER_CONNECT").is_none() {
+        let message = "ERROR: missing mandatory config: KAFKA_ZOOKEEPER_CONNECT";
+        script.fail("K02", &service.image_span, message, "set KAFKA_ZOOKEEPER_CONNECT");
+    }
+    let port = script.value_or("KAFKA_PORT", "9092");
+    script.set_default("port", &port);
+    let separator = script.variable("KAFKA_CREATE_TOPICS_SEPARATOR").map_or(",", |one| &one.value);
+    if let Some(topics) = script.variable("KAFKA_CREATE_TOPICS") {
+        script.read_create_topics(topics, separator, &port);
+    }
+    set_advertised_port(script, &port);
+    let command = script.variable("BROKER_ID_COMMAND");
+    if script.variable("KAFKA_BROKER_ID").is_none() {
+        if let Some(command) = command {
+            let message = "BROKER_ID_COMMAND is not executed: the cluster generates the id";
+            let help = "set KAFKA_BROKER_ID to simulate with the real id";
+            script.importer.report(Warning, "K11", &command.span, &service.name, message, help);
+        }
+        script.set_default("broker.id", "-1");
+    }
+    if script.variable("KAFKA_LOG_DIRS").is_none() {
+        let hostname = service.hostname.as_ref().map_or("$HOSTNAME", |name| &name.value);
+        script.set_default("log.dirs", &format!("/kafka/kafka-logs-{hostname}"));
+    }
+    let command_outputs = substitute_commands(script, &port);
+    check_listeners(script);
+    let others = ["CREATE_TOPICS", "CREATE_TOPICS_SEPARATOR", "HOME", "LOG", "VERSION"];
+    script.set_prefixed("KAFKA_", |name| others.contains(&name), dotted_key);
+    for line in &mut script.properties {
+        for (pattern, output) in &command_outputs {
+            line.value = line.value.replace(pattern, output);
+        }
+    }
+    script.report_unused_variables(&[]);
+}
+
+/// K08: without a variable for listeners, and with Docker's socket mounted, the published port is
+/// advertised.
+fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
+    let service = script.service;
+    let names = ["KAFKA_ADVERTISED_PORT", "KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"];
+    let socket = service.mounts.iter().find(|mount| mount.target == "/var/run/docker.sock");
+    let Some(socket) = socket else { return };
+    if script.first_variable(&names).is_some() {
+        return;
+    }
+    let mut ports = service.ports.iter();
+    let mapping = ports.find(|mapping| mapping.container_port.to_string() == port);
+    if let Some(mapping) = mapping.filter(|mapping| mapping.is_chosen_by_docker) {
+        let chosen = mapping.host_port.unwrap_or_default();
+        let message = format!("it advertises the port that Docker picks for {port}, here {chosen}");
+        script.importer.remark(Information, "K08", &mapping.span, &service.name, message);
+    }
+    let published = published_port(script, port).unwrap_or_else(|| {
+        let message = format!("it advertises the port that Docker publishes for {port}: none is");
+        let help = format!("publish it: `\"{port}:{port}\"`, or `\"{port}\"`");
+        script.importer.report(Warning, "K08", &socket.span, &service.name, message, help);
+        port.to_owned()
+    });
+    script.set_default("advertised.port", &published);
+}
+
+fn published_port(script: &StartScript<'_, '_>, port: &str) -> Option<String> {
+    let mut ports =
+        script.service.ports.iter().filter(|one| one.container_port.to_string() == port);
+    ports.find_map(|port| port.host_port).map(|port| port.to_string())
+}
+
+/// Y06: the output of commands that are not executed in the simulation, by the pattern that it
+/// replaces.
+fn substitute_commands(
+    script: &mut StartScript<'_, '_>,
+    port: &str,
+) -> Vec<(&'static str, String)> {
+    let service = script.service;
+    // It asks Docker for the port that it publishes, as in `docker port $(hostname) 9094`.
+    let command = service.variable("PORT_COMMAND").map_or("", |command| &command.value);
+    let mut numbers = command.split(|letter: char| !letter.is_ascii_digit()).chain([port]);
+    let published = numbers.find_map(|port| published_port(script, port));
+    let published = published.unwrap_or_else(|| port.to_owned());
+    let host = output_of_hostname_command(service);
+    let mut outputs = Vec::new();
+    for (name, pattern, output) in [
+        ("HOSTNAME_COMMAND", "_{HOSTNAME_COMMAND}", &host),
+        ("PORT_COMMAND", "_{PORT_COMMAND}", &published),
+        ("RACK_COMMAND", "_{RACK_COMMAND}", &String::new()),
+    ] {
+        let Some(command) = script.variable(name) else { continue };
+        let message = match output.as_str() {
+            "" => format!("{name} is not executed: the broker has no rack"),
+            output => format!("{name} is not executed: `{output}` is used as its output"),
+        };
+        let help = "write the value itself to simulate with it";
+        script.importer.report(Warning, "Y06", &command.span, &service.name, message, help);
+        outputs.push((pattern, output.clone()));
+    }
+    outputs
+}
+
+/// `hostname` prints the name of the container. Other commands ask for the address of the Docker
+/// host: `docker info`, `route`, the metadata service of a cloud.
+fn output_of_hostname_command(service: &Service) -> String {
+    let command = service.variable("HOSTNAME_COMMAND");
+    let is_container = command.is_some_and(|one| one.value.trim_start().starts_with("hostname"));
+    if is_container { service.name.clone() } else { DOCKER_HOST.to_owned() }
+}
+
+/// K01, K02
+fn check_listeners(script: &mut StartScript<'_, '_>) {
+    let service = script.service;
+    if script.first_variable(&["KAFKA_ADVERTISED_HOST_NAME", "KAFKA_LISTENERS"]).is_some() {
+        return;
+    }
+    if let Some(advertised) = script.variable("KAFKA_ADVERTISED_LISTENERS") {
+        let message = "ERROR: Missing environment variable KAFKA_LISTENERS. Must be specified when \
+                       using KAFKA_ADVERTISED_LISTENERS";
+        let help = "add KAFKA_LISTENERS, the addresses that the broker binds: `PLAINTEXT://:9092`";
+        script.fail("K01", &advertised.span, message, help);
+    } else if script.variable("HOSTNAME_COMMAND").is_some() {
+        script.set_default("advertised.host.name", &output_of_hostname_command(service));
+    } else {
+        let message =
+            "ERROR: No listener or advertised hostname configuration provided in environment.";
+        let help = "set KAFKA_LISTENERS and KAFKA_ADVERTISED_LISTENERS";
+        script.fail("K02", &service.image_span, message, help);
+    }
+}

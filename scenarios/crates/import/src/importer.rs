@@ -1,0 +1,386 @@
+//! Collects the results of an import: errors that end it, and findings and ignored settings that
+//! become part of the cluster.
+//!
+//! The texts of all files are concatenated, so that a single byte range identifies both the file
+//! and the location in it.
+
+use std::cell::RefCell;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use cluster::Topic;
+use cluster::diagnostic::Diagnostic;
+use cluster::secrets::{mask_text, mask_value};
+use machine::{SortedMap, SortedSet};
+use report::inspect::{Finding, IgnoredSetting, Severity};
+use report::origin::{Location, Origin};
+
+/// A value with its location.
+#[derive(Clone, Debug)]
+pub(super) struct Located<T> {
+    pub value: T,
+    pub span: Range<usize>,
+}
+
+/// Anything that has a location for findings.
+pub(super) trait Place {
+    fn locate(&self, importer: &Importer<'_>) -> Location;
+}
+
+impl Place for Location {
+    fn locate(&self, _: &Importer<'_>) -> Location {
+        self.clone()
+    }
+}
+
+impl Place for Range<usize> {
+    fn locate(&self, importer: &Importer<'_>) -> Location {
+        importer.location(self)
+    }
+}
+
+/// Reads something by its name; `None` if it does not exist.
+pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// What an import reads besides the given files.
+#[derive(Clone, Copy)]
+pub(super) struct Surroundings<'a> {
+    /// The content of a file, by path.
+    pub file: Lookup<'a>,
+    /// A variable of the shell.
+    pub variable: Lookup<'a>,
+}
+
+pub(super) struct Importer<'a> {
+    files: Vec<SourceFile>,
+    surroundings: Surroundings<'a>,
+    /// The files that were requested.
+    requested: RefCell<SortedSet<String>>,
+    /// The variables of the file `.env`. Those of the shell take precedence.
+    pub env_file: SortedMap<String, String>,
+    /// Paths in compose files are relative to the folder of this file.
+    pub main_file: String,
+    /// Precedes the names of services: files of several machines may use the same ones.
+    pub name_prefix: String,
+    /// Keep only these nodes.
+    pub selection: Option<SortedSet<String>>,
+    /// The first broker that cannot be simulated: its name, the reason and a location.
+    pub unknown_broker: Option<(String, String, Range<usize>)>,
+    /// Variables without a value that the files use.
+    pub unset_variables: SortedSet<String>,
+    /// Whether some servers of the cluster have no files, so that there may be more brokers too.
+    pub is_incomplete: bool,
+    /// Errors that end the import.
+    pub errors: Vec<Diagnostic>,
+    /// Findings with the name of their node. The name is empty if they concern the whole cluster.
+    findings: Vec<(String, Finding)>,
+    /// Topics created by commands in the files.
+    pub created_topics: Vec<Located<Topic>>,
+    /// Where each topic of a listing or a resource is described.
+    pub topic_locations: SortedMap<String, Location>,
+    /// Ports that containers publish which are not part of the cluster, such as proxies.
+    pub ports_of_others: SortedSet<u16>,
+    pub ignored: Vec<IgnoredSetting>,
+}
+
+struct SourceFile {
+    /// The offset of its text.
+    base: usize,
+    name: String,
+    text: Arc<str>,
+    /// The offset of each line in the text.
+    line_starts: Vec<usize>,
+}
+
+impl<'a> Importer<'a> {
+    pub fn new(surroundings: Surroundings<'a>) -> Self {
+        Self {
+            files: Vec::new(),
+            surroundings,
+            requested: RefCell::default(),
+            env_file: SortedMap::new(),
+            main_file: String::new(),
+            name_prefix: String::new(),
+            selection: None,
+            unknown_broker: None,
+            unset_variables: SortedSet::new(),
+            is_incomplete: false,
+            errors: Vec::new(),
+            findings: Vec::new(),
+            created_topics: Vec::new(),
+            topic_locations: SortedMap::new(),
+            ports_of_others: SortedSet::new(),
+            ignored: Vec::new(),
+        }
+    }
+
+    /// Adds a file. Returns the offset of its text.
+    pub fn add_file(&mut self, name: &str, text: &str) -> usize {
+        let base = self.files.last().map_or(0, |last| last.base + last.text.len() + 1);
+        let line_ends = text.match_indices('\n').map(|(newline, _)| newline + 1);
+        let line_starts = std::iter::once(0).chain(line_ends).collect();
+        self.files.push(SourceFile { base, name: name.to_owned(), text: text.into(), line_starts });
+        base
+    }
+
+    /// The content of a file. The path is relative to the working directory of the user.
+    pub fn read(&self, path: &str) -> Option<String> {
+        self.requested.borrow_mut().insert(normalize_path(path));
+        (self.surroundings.file)(path)
+    }
+
+    /// A variable for `${NAME}`: from the shell, or else from the file `.env`.
+    pub fn variable(&self, name: &str) -> Option<String> {
+        (self.surroundings.variable)(name).or_else(|| self.env_file.get(name).cloned())
+    }
+
+    /// Resolves a path relative to the folder of the compose file.
+    pub fn path_beside(&self, path: &str) -> String {
+        join_path(&self.main_file, path)
+    }
+
+    /// Whether a node is part of the requested cluster.
+    pub fn is_selected(&self, node: &str) -> bool {
+        self.selection.as_ref().is_none_or(|nodes| nodes.contains(node))
+    }
+
+    /// The name of a service among those of all machines.
+    fn full_name(&self, service: &str) -> String {
+        match service {
+            "" => String::new(),
+            service => format!("{}{service}", self.name_prefix),
+        }
+    }
+
+    /// Whether another file refers to this one.
+    pub fn is_requested(&self, path: &str) -> bool {
+        self.requested.borrow().contains(&normalize_path(path))
+    }
+
+    fn file_at(&self, place: usize) -> &SourceFile {
+        let file = self.files.iter().rfind(|file| file.base <= place);
+        file.expect("a place is in a file that was added")
+    }
+
+    /// The content of the file at offset `base`.
+    pub fn text_at(&self, base: usize) -> Arc<str> {
+        self.file_at(base).text.clone()
+    }
+
+    /// The text in a range of a file.
+    pub fn text_in(&self, span: &Range<usize>) -> &str {
+        let file = self.file_at(span.start);
+        file.text.get(span.start - file.base..span.end - file.base).unwrap_or_default()
+    }
+
+    /// Whether reports would mask this word in the lines of a span.
+    pub fn is_masked(&self, word: &str, span: &Range<usize>) -> bool {
+        let file = self.file_at(span.start);
+        let before = file.text.get(..span.start - file.base).unwrap_or_default();
+        let key = before.rsplit('\n').next().unwrap_or_default();
+        !cluster::secrets::mask_source(&format!("{key}{}", self.text_in(span))).contains(word)
+    }
+
+    pub fn location(&self, span: &Range<usize>) -> Location {
+        let file = self.file_at(span.start);
+        let offset = file.text.floor_char_boundary(span.start - file.base);
+        let line = file.line_starts.partition_point(|start| *start <= offset);
+        let column = file.text[file.line_starts[line - 1]..offset].chars().count() + 1;
+        Location { path: file.name.clone(), line, column }
+    }
+
+    pub fn origin(&self, span: &Range<usize>) -> Origin {
+        Origin::File(self.location(span))
+    }
+
+    /// Reports an error that ends the import.
+    pub fn refuse(
+        &mut self,
+        code: &'static str,
+        span: &Range<usize>,
+        message: impl Into<String>,
+        label: &str,
+        help: impl Into<String>,
+    ) {
+        let file = self.file_at(span.start);
+        let start = span.start - file.base;
+        let end = (span.end - file.base).min(file.text.len()).max(start);
+        let message = mask_text(&message.into());
+        let error = Diagnostic::error(code, (&file.name, file.text.clone()), start..end, message);
+        let label = label.to_owned();
+        let help = Some(mask_text(&help.into()));
+        self.errors.push(Diagnostic { label, help, ..error });
+    }
+
+    /// Adds a finding about a node, or about the whole cluster if `node` is empty.
+    pub fn report(
+        &mut self,
+        severity: Severity,
+        rule: &'static str,
+        place: &impl Place,
+        node: &str,
+        message: impl Into<String>,
+        help: impl Into<String>,
+    ) {
+        let location = place.locate(self);
+        let [message, help] = [message.into(), help.into()].map(|text: String| mask_text(&text));
+        let finding = Finding { rule, severity, location, message, help, is_simulated: true };
+        self.findings.push((self.full_name(node), finding));
+    }
+
+    /// Adds an error that does not show in a simulation.
+    pub fn report_unsimulated(
+        &mut self,
+        rule: &'static str,
+        place: &impl Place,
+        node: &str,
+        message: impl Into<String>,
+        help: impl Into<String>,
+    ) {
+        self.report(Severity::Error, rule, place, node, message, help);
+        if let Some((_, finding)) = self.findings.last_mut() {
+            finding.is_simulated = false;
+        }
+    }
+
+    /// Adds a finding that most files have. It takes one line.
+    pub fn remark(
+        &mut self,
+        severity: Severity,
+        rule: &'static str,
+        place: &impl Place,
+        node: &str,
+        message: impl Into<String>,
+    ) {
+        self.report(severity, rule, place, node, message, "");
+    }
+
+    /// F08: adds something that the files do not tell, and on which answers rest.
+    pub fn assume(&mut self, place: &impl Place, message: impl Into<String>) {
+        self.remark(Severity::Information, "F08", place, "", message);
+    }
+
+    /// F09: zones that are guessed, so that no gate about zones passes.
+    pub fn guess_zones(&mut self, place: &impl Place, message: impl Into<String>) {
+        self.remark(Severity::Warning, "F09", place, "", message);
+    }
+
+    /// F10: something that may decide what is survived is not read, so that no gate passes.
+    pub fn leave_out(&mut self, place: &impl Place, message: impl Into<String>) {
+        self.remark(Severity::Warning, "F10", place, "", message);
+    }
+
+    /// F05, or F10 if it may decide what is survived: the value of a setting is not known.
+    pub fn leave_out_setting(&mut self, place: &impl Place, key: &str, message: String) {
+        let words = ["replica", "isr", "unclean", "session.timeout", "broker.rack"];
+        if words.iter().any(|word| key.contains(word)) {
+            self.leave_out(place, message);
+        } else {
+            self.report(Severity::Warning, "F05", place, "", message, "write its value");
+        }
+    }
+
+    /// Records a setting that has no effect.
+    pub fn ignore(
+        &mut self,
+        node: &str,
+        name: &str,
+        value: &str,
+        span: &Range<usize>,
+        reason: &str,
+    ) {
+        let location = self.location(span);
+        let node = self.full_name(node);
+        let value = mask_value(name, value);
+        let [name, reason] = [name, reason].map(mask_text);
+        let ignored = IgnoredSetting { node, name, value, location, reason };
+        if !self.ignored.contains(&ignored) {
+            self.ignored.push(ignored);
+        }
+    }
+
+    /// Withdraws what was said about a service on the assumption that it is a server.
+    pub fn withdraw_findings(&mut self, node: &str, rules: &[&str]) {
+        let node = self.full_name(node);
+        self.findings.retain(|(of, finding)| *of != node || !rules.contains(&finding.rule));
+    }
+
+    /// The first error about the settings of this Kafka node.
+    pub fn first_error_of(&self, node: &str) -> Option<&Finding> {
+        let mut own = self.findings.iter().filter(|(of, _)| of == node).map(|(_, one)| one);
+        own.find(|one| one.severity == Severity::Error && one.is_simulated)
+    }
+
+    /// All findings, the most severe first. Identical findings about several nodes are merged.
+    pub fn take_findings(&mut self) -> Vec<Finding> {
+        let mut groups: Vec<(Vec<String>, Finding)> = Vec::new();
+        let findings = std::mem::take(&mut self.findings);
+        let selected = |(node, _): &(String, Finding)| node.is_empty() || self.is_selected(node);
+        for (node, finding) in findings.into_iter().filter(selected) {
+            let is_same = |(_, first): &&mut (Vec<String>, Finding)| {
+                first.rule == finding.rule
+                    && first.message == finding.message
+                    && first.help == finding.help
+            };
+            match groups.iter_mut().find(is_same) {
+                Some((nodes, _)) if nodes.contains(&node) => {}
+                Some((nodes, _)) => nodes.push(node),
+                None => groups.push((vec![node], finding)),
+            }
+        }
+        groups.sort_by_key(|(_, finding)| finding.severity);
+        let name = |(nodes, finding): (Vec<String>, Finding)| match join_names(&nodes).as_str() {
+            "" => finding,
+            names => Finding { message: format!("{names}: {}", finding.message), ..finding },
+        };
+        groups.into_iter().map(name).collect()
+    }
+}
+
+/// Longer lists are shortened.
+const NAMES_MAX: usize = 12;
+
+/// `a`, `a and b`, `a, b and c`
+pub fn join_names<S: AsRef<str>>(names: &[S]) -> String {
+    let names: Vec<&str> =
+        names.iter().map(AsRef::as_ref).filter(|name| !name.is_empty()).collect();
+    match names.as_slice() {
+        [] => String::new(),
+        [only] => (*only).to_owned(),
+        [first @ .., _, _, _] if names.len() > NAMES_MAX => {
+            let shown = &first[..NAMES_MAX - 2];
+            format!("{} and {} others", shown.join(", "), names.len() - shown.len())
+        }
+        [first @ .., last] => format!("{} and {last}", first.join(", ")),
+    }
+}
+
+/// A name for scenarios and reports: letters, digits, `.`, `_` and `-`, at most 60 of them.
+pub(super) fn sanitize_name(name: &str) -> String {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+    let plain = name.chars().take(60).map(|letter| if is_plain(letter) { letter } else { '-' });
+    plain.collect::<String>().trim_matches(['-', '.']).to_owned()
+}
+
+/// Resolves `path` relative to the folder of `file`.
+pub(super) fn join_path(file: &str, path: &str) -> String {
+    // A pipe (`<(docker compose config)`) has no folder.
+    let is_pipe = ["/dev/", "/proc/"].iter().any(|folder| file.starts_with(folder));
+    let folder = if is_pipe { None } else { Path::new(file).parent() };
+    let folder = folder.unwrap_or(Path::new(""));
+    folder.join(path.strip_prefix("./").unwrap_or(path)).display().to_string()
+}
+
+/// Normalises a path: removes `.` and `x/..`.
+pub(super) fn normalize_path(path: &str) -> String {
+    let mut parts: Vec<&str> = Vec::new();
+    for part in path.split(['/', '\\']) {
+        match part {
+            "" | "." => {}
+            ".." if parts.last().is_some_and(|last| *last != "..") => drop(parts.pop()),
+            part => parts.push(part),
+        }
+    }
+    parts.join("/")
+}

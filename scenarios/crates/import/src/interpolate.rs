@@ -1,0 +1,244 @@
+//! `${VARIABLE}` in compose files (`$NAME`, `${NAME}`, `:-`, `-`, `:?`, `?`, `:+`, `+`, and `$$`
+//! for a dollar sign), and the files that set variables.
+//!
+//! As in Compose, the variables of the shell take precedence over those of the `.env` file beside
+//! the compose file.
+use std::ops::Range;
+
+use machine::SortedMap;
+use report::inspect::Severity::Warning;
+
+use super::importer::{Importer, Located, Lookup, join_path};
+use super::yaml::YamlNode;
+
+/// The maximum nesting depth of defaults.
+const DEPTH_MAX: usize = 8;
+
+/// Starts to read a project with this compose file, and the `.env` beside it.
+pub(super) fn open_project(importer: &mut Importer<'_>, compose_file: &str) {
+    compose_file.clone_into(&mut importer.main_file);
+    let text = importer.read(&join_path(compose_file, ".env"));
+    importer.env_file = text.map(|text| parse_env_file(&text)).unwrap_or_default();
+}
+
+/// The text of a scalar with its variables resolved; `None` for null and for other types.
+pub(super) fn text_of(importer: &mut Importer<'_>, node: &YamlNode) -> Option<String> {
+    if node.is_null() {
+        return None;
+    }
+    let text = node.text()?;
+    match interpolate(text, &|name| importer.variable(name)) {
+        Ok((resolved, unset)) => {
+            for name in unset {
+                // In `pa$sword`, the name is a part of the secret.
+                let written = format!("${name}");
+                let is_inside = text.contains(&written) && text != written;
+                if is_inside && importer.is_masked(&written, &node.span) {
+                    let message = "the `$` in this secret begins a variable that is not set";
+                    let help = "set the variable, or write `$$` for a dollar sign";
+                    importer.report(Warning, "Y06", &node.span, "", message, help);
+                    continue;
+                }
+                let message = format!(
+                    "`${{{name}}}` is set neither in the shell nor in `.env`, and has no default: \
+                     it is empty"
+                );
+                let help = format!("`export {name}=…`, `--env {name}=…`, or a line in `.env`");
+                importer.report(Warning, "Y06", &node.span, "", message, help);
+                importer.unset_variables.insert(name);
+            }
+            Some(resolved)
+        }
+        Err(message) => {
+            let help = "see Compose's interpolation: ${NAME}, ${NAME:-default}, $$";
+            importer.refuse("Y06", &node.span, message, "here", help);
+            None
+        }
+    }
+}
+
+pub(super) fn located_text(
+    importer: &mut Importer<'_>,
+    node: &YamlNode,
+) -> Option<Located<String>> {
+    Some(Located { value: text_of(importer, node)?, span: node.span.clone() })
+}
+
+/// The first variable without a value in a part of the files.
+pub(super) fn empty_variable(importer: &Importer<'_>, span: &Range<usize>) -> Option<Range<usize>> {
+    let text = importer.text_in(span);
+    text.match_indices('$').find_map(|(at, _)| {
+        let name = variable_name(text[at + 1..].trim_start_matches('{'));
+        let is_empty = importer.variable(name).unwrap_or_default().is_empty();
+        let end = text[at..].find('}').map_or(at + 1 + name.len(), |end| at + end + 1);
+        let has_default = text[at..end].contains('-');
+        (is_empty && !has_default && !name.is_empty()).then(|| span.start + at..span.start + end)
+    })
+}
+
+/// Resolves the variables in a text. Also returns those that are neither set nor have a default.
+///
+/// # Errors
+/// Expressions that Compose rejects: invalid syntax, or a required variable (`:?`) that is not set.
+pub(super) fn interpolate(
+    text: &str,
+    variables: Lookup<'_>,
+) -> Result<(String, Vec<String>), String> {
+    let mut result = Interpolation { variables, text: String::new(), unset: Vec::new() };
+    result.add_text(text, 0)?;
+    Ok((result.text, result.unset))
+}
+
+struct Interpolation<'v> {
+    variables: Lookup<'v>,
+    text: String,
+    unset: Vec<String>,
+}
+
+impl Interpolation<'_> {
+    fn add_text(&mut self, text: &str, depth: usize) -> Result<(), String> {
+        if depth > DEPTH_MAX {
+            return Err(format!("more than {DEPTH_MAX} defaults inside each other"));
+        }
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once('$') {
+            self.text.push_str(before);
+            if let Some(next) = after.strip_prefix('$') {
+                self.text.push('$');
+                rest = next;
+            } else if let Some(inner) = after.strip_prefix('{') {
+                let end = closing_brace(inner)
+                    .ok_or_else(|| format!("`${{` without `}}` in `{text}`"))?;
+                self.add_braced(&inner[..end], depth)?;
+                rest = &inner[end + 1..];
+            } else {
+                let name = variable_name(after);
+                if name.is_empty() {
+                    return Err(format!(
+                        "a `$` without a name in `{text}`: write `$$` for a dollar"
+                    ));
+                }
+                self.add_variable(name);
+                rest = &after[name.len()..];
+            }
+        }
+        self.text.push_str(rest);
+        Ok(())
+    }
+
+    /// Resolves the expression inside `${…}`.
+    fn add_braced(&mut self, inner: &str, depth: usize) -> Result<(), String> {
+        let name = variable_name(inner);
+        if name.is_empty() {
+            return Err(format!("`${{{inner}}}` has no name"));
+        }
+        let form = &inner[name.len()..];
+        // With a colon, an empty variable counts as unset.
+        let bare_form = form.strip_prefix(':');
+        let value = (self.variables)(name);
+        let value = value.filter(|value| bare_form.is_none() || !value.is_empty());
+        let form = bare_form.unwrap_or(form);
+        match (form.chars().next(), form.get(1..), value) {
+            (None, _, _) if bare_form.is_none() => self.add_variable(name),
+            (Some('-' | '?'), _, Some(value)) => self.text.push_str(&value),
+            (Some('-'), Some(default), None) => self.add_text(default, depth + 1)?,
+            (Some('?'), Some(message), None) => {
+                return Err(format!("required variable {name} is missing a value: {message}"));
+            }
+            (Some('+'), Some(other), Some(_)) => self.add_text(other, depth + 1)?,
+            (Some('+'), _, _) => {}
+            _ => return Err(format!("Compose does not know the form `${{{inner}}}`")),
+        }
+        Ok(())
+    }
+
+    fn add_variable(&mut self, name: &str) {
+        match (self.variables)(name) {
+            Some(value) => self.text.push_str(&value),
+            None => self.unset.push(name.to_owned()),
+        }
+    }
+}
+
+/// Finds the brace that closes the one before `inner`.
+fn closing_brace(inner: &str) -> Option<usize> {
+    let mut depth = 1_usize;
+    inner.char_indices().find_map(|(at, letter)| {
+        match letter {
+            '{' => depth += 1,
+            '}' => depth -= 1,
+            _ => {}
+        }
+        (depth == 0).then_some(at)
+    })
+}
+
+fn variable_name(text: &str) -> &str {
+    let is_part = |(at, letter): (usize, char)| {
+        letter.is_ascii_alphabetic() || letter == '_' || (at > 0 && letter.is_ascii_digit())
+    };
+    let end = text.char_indices().find(|part| !is_part(*part));
+    &text[..end.map_or(text.len(), |(at, _)| at)]
+}
+
+/// A line of an `.env` file or `env_file`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct EnvLine {
+    /// Empty if the line sets no variable.
+    pub name: String,
+    /// The value before interpolation; `None` if there is only a name.
+    pub value: Option<String>,
+    /// Whether the value is in single quotes, so that variables in it are not resolved.
+    pub is_literal: bool,
+    /// In bytes.
+    pub span: Range<usize>,
+}
+
+/// Parses `NAME=value` lines, with `#` comments, an optional `export ` and quotes.
+pub(super) fn parse_env_lines(text: &str) -> Vec<EnvLine> {
+    let mut start = 0;
+    let mut lines = Vec::new();
+    for line in text.split_inclusive('\n') {
+        let content = line.trim();
+        let first = start + (line.len() - line.trim_start().len());
+        let span = first..first + content.len();
+        start += line.len();
+        if content.is_empty() || content.starts_with('#') {
+            continue;
+        }
+        let content = content.strip_prefix("export ").unwrap_or(content);
+        // Compose also reads `NAME: value` (compose-go, `locateKeyName`).
+        let (name, value) = match content.split_once(['=', ':']) {
+            Some((name, value)) => (name.trim(), Some(value.trim())),
+            None => (content, None),
+        };
+        if name.is_empty() || name.contains(char::is_whitespace) {
+            lines.push(EnvLine { name: String::new(), value: None, is_literal: false, span });
+            continue;
+        }
+        let quoted = |quote: char| value?.strip_prefix(quote)?.strip_suffix(quote);
+        let bare = value.map(|value| {
+            if value.starts_with('#') {
+                ""
+            } else {
+                value.split(" #").next().unwrap_or_default().trim_end()
+            }
+        });
+        let is_literal = quoted('\'').is_some();
+        let value = quoted('"').or(quoted('\'')).or(bare).map(str::to_owned);
+        lines.push(EnvLine { name: name.to_owned(), value, is_literal, span });
+    }
+    lines
+}
+
+/// The variables set in an `.env` file.
+fn parse_env_file(text: &str) -> SortedMap<String, String> {
+    let mut variables = SortedMap::new();
+    for line in parse_env_lines(text) {
+        let Some(value) = line.value else { continue };
+        let known = |name: &str| variables.get(name).cloned();
+        let resolved = if line.is_literal { None } else { interpolate(&value, &known).ok() };
+        variables.insert(line.name, resolved.map_or(value, |(text, _)| text));
+    }
+    variables
+}

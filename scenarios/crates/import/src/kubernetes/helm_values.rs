@@ -1,0 +1,293 @@
+//! The values of Bitnami's Kafka chart, with the defaults of its `values.yaml`. Up to version 23
+//! the chart has one StatefulSet, and since 24 one for controllers and one for brokers.
+
+use std::rc::Rc;
+
+use cluster::{Cluster, Property};
+use report::origin::{Location, Origin};
+
+use super::pods::{ANY_VALUE, PodTemplate, Pods, is_zone_label};
+use crate::Source;
+use crate::declared::{
+    DeclaredCluster, DeclaredNode, Role, SNAPSHOT_HELP, read_count, read_number, read_settings,
+};
+use crate::image::Version;
+use crate::images::dotted_key;
+use crate::importer::{Importer, join_path, sanitize_name};
+use crate::topics::{TopicDraft, add_topic_draft};
+use crate::yaml::{self, YamlNode};
+use crate::yaml_syntax::parse_file;
+
+/// The values that became settings up to version 23. All are 1 by default.
+const OLD_SETTINGS: [(&str, &str); 5] = [
+    ("defaultReplicationFactor", "default.replication.factor"),
+    ("numPartitions", "num.partitions"),
+    ("offsetsTopicReplicationFactor", "offsets.topic.replication.factor"),
+    ("transactionStateLogMinIsr", "transaction.state.log.min.isr"),
+    ("transactionStateLogReplicationFactor", "transaction.state.log.replication.factor"),
+];
+
+struct Chart<'v> {
+    values: &'v YamlNode,
+    /// The major version of the chart.
+    version: u32,
+    /// What the names of its pods begin with.
+    name: String,
+    location: Location,
+}
+
+/// Later files override earlier ones, as with `helm -f … -f …`.
+pub(crate) fn import_helm_values(
+    importer: &mut Importer<'_>,
+    sources: &[&Source],
+) -> Option<Cluster> {
+    let mut merged: Option<Rc<YamlNode>> = None;
+    for source in sources {
+        let base = importer.add_file(&source.name, &source.text);
+        let root = parse_file(importer, base)?.swap_remove(0);
+        // An umbrella chart has them under the name of the dependency.
+        let values = root.get("kafka").unwrap_or(&root);
+        merged = Some(merged.map_or(values.clone(), |earlier| merge(&earlier, values)));
+    }
+    let values = &*merged?;
+    let location = importer.location(&values.span);
+    let version = version_in_chart_file(importer, sources[0]).unwrap_or_else(|| {
+        let version = version_by_keys(values);
+        let message = format!("these are taken for values of Bitnami's Kafka chart {version}");
+        importer.assume(&location, format!("{message}; what `helm template` prints is certain"));
+        version
+    });
+    let name = sanitize_name(values.text_at("fullnameOverride").unwrap_or("kafka"));
+    Chart { values, version, name, location }.import(importer)
+}
+
+fn merge(earlier: &Rc<YamlNode>, later: &Rc<YamlNode>) -> Rc<YamlNode> {
+    if earlier.entries().is_empty() || later.entries().is_empty() {
+        return later.clone();
+    }
+    let mut entries = earlier.entries().to_vec();
+    for (key, value) in later.entries() {
+        match entries.iter_mut().find(|(known, _)| known.text == key.text) {
+            Some(entry) => *entry = (key.clone(), merge(&entry.1, value)),
+            None => entries.push((key.clone(), value.clone())),
+        }
+    }
+    YamlNode::map(entries, earlier.span.clone())
+}
+
+/// The version of the dependency in a `Chart.yaml` beside the values.
+fn version_in_chart_file(importer: &Importer<'_>, values: &Source) -> Option<u32> {
+    let text = importer.read(&join_path(&values.name, "Chart.yaml"))?;
+    let chart = yaml::parse(&text, 0).ok()?.pop()?;
+    let mut charts = chart.items_of("dependencies").iter().chain([&chart]);
+    let version = charts.find(|one| one.text_at("name") == Some("kafka"))?.text_at("version")?;
+    version.trim_start_matches(['~', '^', '>', '=']).split('.').next()?.parse().ok()
+}
+
+/// The last version that has the keys of these values.
+fn version_by_keys(values: &YamlNode) -> u32 {
+    let has = |path: &str| values.at(path).is_some();
+    let has_for_any_role =
+        |key: &str| ["", "controller.", "broker."].iter().any(|role| has(&format!("{role}{key}")));
+    let is_old = has("replicaCount") || OLD_SETTINGS.iter().any(|(key, _)| has(key));
+    if is_old && !has("controller") && !has("broker") {
+        if has("kraft") { 23 } else { 21 }
+    } else if has_for_any_role("overrideConfiguration") {
+        32
+    } else if ["extraConfig", "extraConfigYaml", "kraft", "zookeeper"]
+        .into_iter()
+        .any(has_for_any_role)
+    {
+        31
+    } else {
+        32
+    }
+}
+
+impl Chart<'_> {
+    fn import(&self, importer: &mut Importer<'_>) -> Option<Cluster> {
+        let values = self.values;
+        for key in ["existingConfigmap", "controller.existingConfigmap", "broker.existingConfigmap"]
+        {
+            if let Some(name) = values.at(key).filter(|name| name.text() != Some("")) {
+                let message = "the settings are in a ConfigMap that is not given";
+                importer.refuse("F07", &name.span, message, "", SNAPSHOT_HELP);
+            }
+        }
+        let is_kraft =
+            self.version >= 32 || values.flag_at("kraft.enabled").unwrap_or(self.version >= 22);
+        let mut pods = Pods::default();
+        if self.version < 24 {
+            let roles = values.text_at("kraft.processRoles").unwrap_or("broker,controller");
+            let role = if is_kraft { Role::of(roles.split(',')) } else { None };
+            self.add_pods(importer, &mut pods, "", role.unwrap_or(Role::Broker));
+        } else {
+            let is_dedicated = values.flag_at("controller.controllerOnly") == Some(true);
+            if is_kraft {
+                let role = if is_dedicated { Role::Controller } else { Role::Combined };
+                self.add_pods(importer, &mut pods, "controller", role);
+            }
+            self.add_pods(importer, &mut pods, "broker", Role::Broker);
+        }
+        let has_zookeeper = values.flag_at("zookeeper.enabled").unwrap_or(self.version < 22);
+        if has_zookeeper && !is_kraft {
+            self.add_pods(importer, &mut pods, "zookeeper", Role::ZooKeeper);
+        }
+        let tag = values.text_at("image.tag").and_then(Version::parse);
+        let mut declared =
+            DeclaredCluster::new(tag.unwrap_or(self.default_kafka()), self.location.clone());
+        declared.has_dynamic_voters =
+            self.version >= 32 && values.text_at("kraftVersion") != Some("0");
+        let has_racks = values.flag_at("brokerRackAwareness.enabled") == Some(true)
+            || values.text_at("brokerRackAssignment").is_some_and(|how| !how.is_empty());
+        pods.schedule(importer, &mut declared, has_racks);
+        if has_racks {
+            let origin = Origin::File(self.location.clone());
+            declared.nodes.iter_mut().for_each(|node| node.use_zone_as_rack(&origin));
+        }
+        let servers = values.at("externalZookeeper").and_then(|one| one.get("servers"));
+        if let Some(servers) = servers.filter(|_| !is_kraft && !has_zookeeper) {
+            let lists = servers.one_or_many().iter().filter_map(|list| list.text());
+            let count = lists.flat_map(|list| list.split(',')).count();
+            declared.add_quorum(Role::ZooKeeper, count);
+            importer.assume(&servers.span, format!("no file for ZooKeeper: {count} assumed"));
+        }
+        if !declared.has_quorum() || !declared.nodes.iter().any(|node| node.role.is_broker()) {
+            let message = "with these values the chart has no broker, or no quorum";
+            importer.refuse("F03", &values.span, message, "", "give what `helm template` prints");
+        }
+        if !importer.errors.is_empty() {
+            return None;
+        }
+        let mut cluster = declared.build(importer);
+        self.add_topics(importer, &mut cluster);
+        Some(cluster)
+    }
+
+    /// The `appVersion` of the chart.
+    fn default_kafka(&self) -> Version {
+        let minor = match self.version {
+            32.. => return Version::assumed(4, 0, 0),
+            31 => 9,
+            30 => 8,
+            27..30 => 7,
+            26 => 6,
+            23..26 => 5,
+            21..23 => 4,
+            ..21 => 3,
+        };
+        Version::assumed(3, minor, 0)
+    }
+
+    /// Adds the pods that the values below a key describe, or those at the top.
+    fn add_pods(&self, importer: &mut Importer<'_>, pods: &mut Pods, key: &str, role: Role) {
+        let nothing = YamlNode::map(Vec::new(), self.values.span.clone());
+        let own =
+            if key.is_empty() { self.values } else { self.values.at(key).unwrap_or(&nothing) };
+        let (default_count, default_id) = match key {
+            "controller" => (3, 0),
+            "broker" => (0, 100),
+            "zookeeper" => (1, 1),
+            _ => (1, 0),
+        };
+        let count = read_count(importer, own, "replicaCount").unwrap_or(default_count);
+        let first_id: Option<i32> =
+            read_number(importer, own, "minId").or(read_number(importer, own, "minBrokerId"));
+        let template = self.template(importer, key, own);
+        let settings =
+            if role == Role::ZooKeeper { Vec::new() } else { self.settings(importer, own) };
+        let location = importer.location(&own.at("replicaCount").unwrap_or(own).span);
+        let prefix = format!("{}-{key}", self.name);
+        let node = |ordinal: i32| {
+            let name = format!("{}-{ordinal}", prefix.trim_end_matches('-'));
+            let id = first_id.unwrap_or(default_id).saturating_add(ordinal);
+            DeclaredNode {
+                settings: settings.clone(),
+                ..DeclaredNode::new(name, id, role, &location)
+            }
+        };
+        pods.add(template, (0..).take(count).map(node).collect());
+    }
+
+    /// The presets of the chart apply unless there is an `affinity`.
+    fn template(&self, importer: &mut Importer<'_>, key: &str, own: &YamlNode) -> PodTemplate {
+        let mut template = PodTemplate::read(importer, Some(own));
+        template.keeps_data = own.flag_at("persistence.enabled") != Some(false);
+        let (name, component) = match key {
+            "zookeeper" => (key, key),
+            "controller" => ("kafka", "controller-eligible"),
+            "broker" => ("kafka", key),
+            _ => ("kafka", "kafka"),
+        };
+        template.add_labels(self.values.at("commonLabels"));
+        template.add_labels(own.at("podLabels"));
+        template.set_label("app.kubernetes.io/instance", ANY_VALUE);
+        template.set_label("app.kubernetes.io/name", name);
+        template.set_label("app.kubernetes.io/part-of", name);
+        template.set_label("app.kubernetes.io/component", component);
+        if !own.entries_of("affinity").is_empty() {
+            return template;
+        }
+        if own.text_at("podAntiAffinityPreset") == Some("hard") {
+            template.avoid_machines_with("app.kubernetes.io/component", component);
+        }
+        if own.text_at("nodeAffinityPreset.type") == Some("hard")
+            && is_zone_label(own.text_at("nodeAffinityPreset.key"))
+        {
+            let zones = own.items_at("nodeAffinityPreset.values").iter();
+            template.allowed_zones = zones.filter_map(|zone| Some(zone.text()?.into())).collect();
+        }
+        template
+    }
+
+    /// The values for all nodes come first, then those for this role.
+    fn settings(&self, importer: &mut Importer<'_>, own: &YamlNode) -> Vec<Property> {
+        let mut settings = Vec::new();
+        if self.version < 24 {
+            for (name, key) in OLD_SETTINGS {
+                let value = own.at(name);
+                let default = || Origin::Default("Bitnami's chart".to_owned());
+                let origin = value.map_or_else(default, |value| importer.origin(&value.span));
+                settings.push(Property::new(key, own.text_at(name).unwrap_or("1"), origin));
+            }
+        }
+        let keys: &[&str] = match self.version {
+            ..24 => &["config"],
+            24..32 => &["config", "extraConfig", "extraConfigYaml"],
+            32.. => &["config", "overrideConfiguration"],
+        };
+        for key in keys {
+            for values in [self.values, own] {
+                settings.extend(read_settings(importer, values.at(key)));
+            }
+        }
+        // Since version 24 the chart mounts a file, and the image then ignores its variables.
+        for variable in own.items_of("extraEnvVars") {
+            let name = variable.text_at("name").and_then(|name| name.strip_prefix("KAFKA_CFG_"));
+            if let (Some(name), Some(value), ..24) = (name, variable.text_at("value"), self.version)
+            {
+                let origin = importer.origin(&variable.span);
+                settings.push(Property::new(&dotted_key(name), value, origin));
+            }
+        }
+        settings
+    }
+
+    /// The job that creates topics passes its own defaults, not those of the brokers.
+    fn add_topics(&self, importer: &mut Importer<'_>, cluster: &mut Cluster) {
+        let Some(job) = self.values.at("provisioning") else { return };
+        if job.flag_at("enabled") != Some(true) {
+            return;
+        }
+        let partitions = read_number(importer, job, "numPartitions").or(Some(1));
+        let factor = read_number(importer, job, "replicationFactor").or(Some(1));
+        for topic in job.items_of("topics") {
+            let Some(name) = topic.text_at("name") else { continue };
+            let mut draft = TopicDraft::new(name, topic.span.clone());
+            draft.partitions = read_number(importer, topic, "partitions").or(partitions);
+            draft.factor = read_number(importer, topic, "replicationFactor").or(factor);
+            draft.read_config(importer, topic.at("config"));
+            add_topic_draft(importer, draft, cluster);
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Clusters on Kubernetes: Strimzi's resources, StatefulSets and Deployments, and the values of
+//! Bitnami's Helm chart.
+
+mod helm_values;
+mod pods;
+mod strimzi;
+mod workloads;
+
+use std::rc::Rc;
+
+use cluster::Cluster;
+
+use super::Source;
+use super::declared::SNAPSHOT_HELP;
+use super::importer::Importer;
+use super::yaml::YamlNode;
+use super::yaml_syntax::parse_file;
+
+pub(super) use helm_values::import_helm_values;
+
+/// The API groups of operators that are not read, and their names.
+const OTHER_OPERATORS: [(&str, &str); 5] = [
+    ("platform.confluent.io", "Confluent for Kubernetes"),
+    ("kafka.banzaicloud.io", "Koperator"),
+    ("kafka.stackable.tech", "Stackable's operator"),
+    ("kubedb.com", "KubeDB"),
+    ("helm.toolkit.fluxcd.io", "Flux"),
+];
+
+/// The resources of all files.
+pub(super) struct Resources(Vec<Rc<YamlNode>>);
+
+impl Resources {
+    pub fn read(importer: &mut Importer<'_>, sources: &[&Source]) -> Self {
+        let mut all = Vec::new();
+        for source in sources {
+            let base = importer.add_file(&source.name, &source.text);
+            for document in parse_file(importer, base).unwrap_or_default() {
+                if document.get_text("kind").is_some_and(|kind| kind.ends_with("List")) {
+                    all.extend(document.items_of("items").iter().cloned());
+                } else {
+                    all.push(document);
+                }
+            }
+        }
+        Self(all)
+    }
+
+    fn of_kind<'r>(&'r self, kind: &'r str) -> impl Iterator<Item = &'r YamlNode> {
+        self.0.iter().map(Rc::as_ref).filter(move |one| one.get_text("kind") == Some(kind))
+    }
+
+    /// Whether they are only topics, for a cluster that other files describe.
+    pub fn are_only_topics(&self) -> bool {
+        self.of_kind("KafkaTopic").count() == self.0.len()
+    }
+
+    /// `only` chooses among several clusters of Strimzi.
+    pub fn import(&self, importer: &mut Importer<'_>, only: Option<&str>) -> Cluster {
+        for resource in &self.0 {
+            let Some(api) = resource.at("apiVersion") else { continue };
+            let group = api.text().unwrap_or_default();
+            if let Some((_, name)) = OTHER_OPERATORS.iter().find(|one| group.starts_with(one.0)) {
+                let message = format!("resources of {name} are not read");
+                importer.refuse("F02", &api.span, message, "", SNAPSHOT_HELP);
+                return Cluster::default();
+            }
+        }
+        let cluster = if self.of_kind("Kafka").next().is_some() {
+            strimzi::import(importer, self, only)
+        } else {
+            workloads::import(importer, self)
+        };
+        cluster.unwrap_or_default()
+    }
+
+    /// Adds the `KafkaTopic` resources, whichever cluster they name.
+    pub fn add_topics(&self, importer: &mut Importer<'_>, cluster: &mut Cluster) {
+        for topic in self.of_kind("KafkaTopic") {
+            strimzi::add_topic(importer, topic, cluster);
+        }
+    }
+}
+
+fn name_of(resource: &YamlNode) -> &str {
+    resource.text_at("metadata.name").unwrap_or("kafka")
+}

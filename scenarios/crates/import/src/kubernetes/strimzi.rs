@@ -1,0 +1,285 @@
+//! Strimzi's `Kafka`, `KafkaNodePool` and `KafkaTopic`, as its operator turns them into pods
+//! (`KafkaCluster`, `KafkaBrokerConfigurationBuilder`, `NodeIdAssignor`).
+
+use cluster::{Cluster, Property};
+use report::inspect::Severity::Warning;
+use report::origin::Origin;
+
+use super::pods::{PodTemplate, Pods, is_zone_label};
+use super::{Resources, name_of};
+use crate::declared::{
+    DeclaredCluster, DeclaredNode, NODES_MAX, Role, is_generated_key, read_count, read_number,
+    read_settings,
+};
+use crate::image::Version;
+use crate::importer::{Importer, join_names, sanitize_name};
+use crate::topics::{TopicDraft, add_topic_draft};
+use crate::yaml::YamlNode;
+
+/// Those of `KafkaClusterSpec.FORBIDDEN_PREFIXES` that are not about addresses or security.
+const FORBIDDEN_PREFIXES: [&str; 3] = ["broker.", "controller.", "zookeeper.metadata.migration."];
+/// Of `KafkaClusterSpec.FORBIDDEN_PREFIX_EXCEPTIONS`.
+const EXCEPTIONS: [&str; 6] = [
+    "broker.heartbeat.interval.ms",
+    "broker.session.timeout.ms",
+    "controller.quorum.election.backoff.max.ms",
+    "controller.quorum.election.timeout.ms",
+    "controller.quorum.fetch.timeout.ms",
+    "controller.socket.timeout.ms",
+];
+/// `ZookeeperConfiguration.DEFAULTS`
+const ZOOKEEPER_DEFAULTS: [(&str, &str); 3] =
+    [("tickTime", "2000"), ("initLimit", "5"), ("syncLimit", "2")];
+
+pub(super) fn import(
+    importer: &mut Importer<'_>,
+    resources: &Resources,
+    only: Option<&str>,
+) -> Option<Cluster> {
+    let kafka = choose_cluster(importer, resources, only)?;
+    let name = name_of(kafka);
+    let location = importer.location(&kafka.at("metadata.name").unwrap_or(kafka).span);
+    let is_migrated =
+        kafka.at("metadata.annotations").and_then(|all| all.get_text("strimzi.io/kraft"));
+    let zookeeper = kafka.at("spec.zookeeper").filter(|_| is_migrated != Some("enabled"));
+    let version =
+        kafka.text_at("spec.kafka.version").and_then(Version::parse).unwrap_or_else(|| {
+            let version =
+                if zookeeper.is_some() { Version::assumed(3, 9, 1) } else { Version::LATEST_KAFKA };
+            importer.assume(
+                &location,
+                format!("the operator chooses the version: Kafka {version} is assumed"),
+            );
+            version
+        });
+    let settings = kafka_settings(importer, kafka);
+    let mut pools = Vec::new();
+    for pool in resources.of_kind("KafkaNodePool").filter(|pool| belongs_to(pool, kafka)) {
+        if cluster_label(pool).is_some() {
+            pools.push(pool);
+        } else {
+            let message = format!(
+                "Strimzi ignores the pool `{}`: it has no label `strimzi.io/cluster`",
+                name_of(pool)
+            );
+            importer.leave_out(&pool.at("metadata").unwrap_or(pool).span, message);
+        }
+    }
+    pools.sort_by_key(|pool| name_of(pool));
+    let mut pods = Pods::default();
+    for pool in &pools {
+        add_pool(importer, &mut pods, kafka, Some(pool), &settings);
+    }
+    if pools.is_empty() && zookeeper.is_some() {
+        add_pool(importer, &mut pods, kafka, None, &settings);
+    }
+    if let Some(zookeeper) = zookeeper {
+        add_zookeepers(importer, &mut pods, kafka, zookeeper);
+    }
+    let mut declared = DeclaredCluster::new(version, location);
+    let mut rack = kafka.at("spec.kafka.rack");
+    if let Some(other) = rack.take_if(|rack| !is_zone_label(rack.text_at("topologyKey"))) {
+        let message = "the racks are not zones: replicas are assumed to be placed without racks";
+        importer.assume(&other.span, message);
+    }
+    pods.schedule(importer, &mut declared, rack.is_some());
+    if !importer.errors.is_empty() {
+        return None;
+    }
+    if !declared.has_quorum() || !declared.nodes.iter().any(|node| node.role.is_broker()) {
+        let message = format!("the brokers or the controllers of `{name}` are in no file");
+        let help = "give all its `KafkaNodePool` resources too";
+        importer.refuse("F03", &kafka.at("metadata").unwrap_or(kafka).span, message, "", help);
+        return None;
+    }
+    if let Some(rack) = rack {
+        let origin = importer.origin(&rack.span);
+        declared.nodes.iter_mut().for_each(|node| node.use_zone_as_rack(&origin));
+    }
+    let mut cluster = declared.build(importer);
+    for topic in resources.of_kind("KafkaTopic").filter(|topic| belongs_to(topic, kafka)) {
+        add_topic(importer, topic, &mut cluster);
+    }
+    Some(cluster)
+}
+
+fn choose_cluster<'r>(
+    importer: &mut Importer<'_>,
+    resources: &'r Resources,
+    only: Option<&str>,
+) -> Option<&'r YamlNode> {
+    let all: Vec<&YamlNode> = resources.of_kind("Kafka").collect();
+    let [_, second, ..] = all[..] else { return all.first().copied() };
+    let chosen = all.iter().find(|one| Some(name_of(one)) == only);
+    if chosen.is_none() {
+        let names: Vec<&str> = all.iter().map(|one| name_of(one)).collect();
+        let message = format!("these files describe the clusters {}", join_names(&names));
+        let help = format!("choose one: `--only {}`", names[0]);
+        importer.refuse("F05", &second.span, message, "the second", help);
+    }
+    chosen.copied()
+}
+
+fn cluster_label(resource: &YamlNode) -> Option<&str> {
+    resource.at("metadata.labels")?.get_text("strimzi.io/cluster")
+}
+
+/// Whether nothing says that it is of another cluster. Topics may be in another namespace.
+fn belongs_to(resource: &YamlNode, kafka: &YamlNode) -> bool {
+    let [own, theirs] = [resource, kafka].map(|one| one.text_at("metadata.namespace"));
+    let is_elsewhere = own.zip(theirs).is_some_and(|(own, theirs)| own != theirs);
+    cluster_label(resource).is_none_or(|label| label == name_of(kafka))
+        && !(is_elsewhere && resource.get_text("kind") == Some("KafkaNodePool"))
+}
+
+/// Reads the `pod` of a template, and adds the labels that the operator gives (`Labels`).
+fn pod_template(
+    importer: &mut Importer<'_>,
+    kafka: &YamlNode,
+    component: &str,
+    pod: Option<&YamlNode>,
+) -> PodTemplate {
+    let mut template = PodTemplate::read(importer, pod);
+    template.add_labels(kafka.at("metadata.labels"));
+    template.add_labels(pod.and_then(|pod| pod.at("metadata.labels")));
+    let cluster = name_of(kafka);
+    for (key, value) in [
+        ("app.kubernetes.io/instance", cluster),
+        ("app.kubernetes.io/managed-by", "strimzi-cluster-operator"),
+        ("app.kubernetes.io/name", component),
+        ("app.kubernetes.io/part-of", &format!("strimzi-{cluster}")),
+        ("strimzi.io/cluster", cluster),
+        ("strimzi.io/component-type", component),
+        ("strimzi.io/kind", "Kafka"),
+        ("strimzi.io/name", &format!("{cluster}-{component}")),
+    ] {
+        template.set_label(key, value);
+    }
+    template
+}
+
+/// The settings of brokers and controllers alike, without those that the operator drops.
+fn kafka_settings(importer: &mut Importer<'_>, kafka: &YamlNode) -> Vec<Property> {
+    let config = kafka.at("spec.kafka.config");
+    let is_forbidden = |key: &str| {
+        FORBIDDEN_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
+            && !EXCEPTIONS.contains(&key)
+    };
+    for (key, value) in config.map_or(&[][..], YamlNode::entries) {
+        let reason = if is_forbidden(&key.text) || key.text.starts_with("log.dir") {
+            "Strimzi does not pass it on"
+        } else if is_generated_key(&key.text) {
+            "addresses and security are not simulated"
+        } else {
+            continue;
+        };
+        importer.ignore("", &key.text, value.text().unwrap_or_default(), &key.span, reason);
+    }
+    let mut settings = read_settings(importer, config);
+    settings.retain(|line| !is_forbidden(&line.key));
+    settings
+}
+
+/// Adds the pods of a node pool, or those of `spec.kafka` in a cluster from before node pools.
+fn add_pool(
+    importer: &mut Importer<'_>,
+    pods: &mut Pods,
+    kafka: &YamlNode,
+    pool: Option<&YamlNode>,
+    settings: &[Property],
+) {
+    let common = kafka.at("spec.kafka").unwrap_or(kafka);
+    let spec = pool.and_then(|pool| pool.at("spec")).unwrap_or(common);
+    // The template of a pool replaces that of the cluster as a whole.
+    let template = spec.at("template").or(common.at("template"));
+    let mut template =
+        pod_template(importer, kafka, "kafka", template.and_then(|one| one.at("pod")));
+    template.keeps_data = is_persistent(spec.at("storage").or(common.at("storage")));
+    let roles = spec.items_of("roles").iter().filter_map(|role| role.text());
+    let role = Role::of(roles).unwrap_or(Role::Broker);
+    template.add_labels(pool.and_then(|pool| pool.at("metadata.labels")));
+    template.set_label("strimzi.io/pool-name", pool.map_or("kafka", name_of));
+    template.set_label("strimzi.io/broker-role", &role.is_broker().to_string());
+    template.set_label("strimzi.io/controller-role", &role.is_controller().to_string());
+    let location = importer.location(&spec.at("replicas").unwrap_or(spec).span);
+    let count = read_count(importer, spec, "replicas").unwrap_or_default();
+    let taken: Vec<i32> = pods.nodes().map(|node| node.id).collect();
+    let mut ids: Vec<i32> = Vec::new();
+    for id in pool.map(wanted_ids).unwrap_or_default().into_iter().chain(0..) {
+        if ids.len() == count {
+            break;
+        }
+        if !taken.contains(&id) && !ids.contains(&id) {
+            ids.push(id);
+        }
+    }
+    let prefix = sanitize_name(&format!("{}-{}", name_of(kafka), pool.map_or("kafka", name_of)));
+    let node = |id| DeclaredNode {
+        settings: settings.to_vec(),
+        ..DeclaredNode::new(format!("{prefix}-{id}"), id, role, &location)
+    };
+    pods.add(template, ids.into_iter().map(node).collect());
+}
+
+/// The ids that a pool has, or else those in `strimzi.io/next-node-ids`: `[3, 10-19]`.
+fn wanted_ids(pool: &YamlNode) -> Vec<i32> {
+    let given = pool.items_at("status.nodeIds").iter().filter_map(|id| id.text()?.parse().ok());
+    let mut ids: Vec<i32> = given.collect();
+    let annotations = pool.at("metadata.annotations");
+    let next = annotations.and_then(|all| all.get_text("strimzi.io/next-node-ids"));
+    for range in next.unwrap_or_default().trim().trim_matches(['[', ']']).split(',') {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        if let (Ok(first), Ok(last)) = (first.trim().parse::<i32>(), last.trim().parse()) {
+            ids.extend((first..=last).take(NODES_MAX));
+        }
+    }
+    ids
+}
+
+fn is_persistent(storage: Option<&YamlNode>) -> bool {
+    let Some(storage) = storage else { return true };
+    storage.text_at("type") != Some("ephemeral")
+        && storage.items_of("volumes").iter().all(|volume| is_persistent(Some(volume)))
+}
+
+fn add_zookeepers(importer: &mut Importer<'_>, pods: &mut Pods, kafka: &YamlNode, spec: &YamlNode) {
+    let cluster = name_of(kafka);
+    let location = importer.location(&spec.span);
+    let message = "Strimzi 0.45 is the last release that runs a cluster with ZooKeeper";
+    importer.report(
+        Warning,
+        "V04",
+        &location,
+        "",
+        message,
+        "migrate it to KRaft before you upgrade",
+    );
+    let mut template = pod_template(importer, kafka, "zookeeper", spec.at("template.pod"));
+    template.keeps_data = is_persistent(spec.at("storage"));
+    let mut settings = read_settings(importer, spec.at("config"));
+    for (key, value) in ZOOKEEPER_DEFAULTS {
+        if settings.iter().all(|line| line.key != key) {
+            settings.push(Property::new(key, value, Origin::Default("Strimzi".to_owned())));
+        }
+    }
+    let count = read_count(importer, spec, "replicas").unwrap_or_default();
+    let node = |index: i32| {
+        let name = sanitize_name(&format!("{cluster}-zookeeper-{index}"));
+        let node = DeclaredNode::new(name, index + 1, Role::ZooKeeper, &location);
+        DeclaredNode { settings: settings.clone(), ..node }
+    };
+    pods.add(template, (0..).take(count).map(node).collect());
+}
+
+/// What a `KafkaTopic` leaves out is the default of the cluster.
+pub(super) fn add_topic(importer: &mut Importer<'_>, topic: &YamlNode, cluster: &mut Cluster) {
+    let name = topic.text_at("spec.topicName").unwrap_or(name_of(topic));
+    let mut draft = TopicDraft::new(name, topic.at("metadata.name").unwrap_or(topic).span.clone());
+    let default = |key| cluster.deciding_node(key)?.property(key)?.value.trim().parse::<i16>().ok();
+    let partitions = read_number(importer, topic, "spec.partitions");
+    let factor = read_number(importer, topic, "spec.replicas");
+    draft.partitions = partitions.or(default("num.partitions").map(i32::from)).or(Some(1));
+    draft.factor = factor.or(default("default.replication.factor")).or(Some(1));
+    draft.read_config(importer, topic.at("spec.config"));
+    add_topic_draft(importer, draft, cluster);
+}

@@ -1,0 +1,355 @@
+//! StatefulSets and Deployments that run Kafka or ZooKeeper, as written by hand or printed by
+//! `helm template`. Settings are taken from variables, from assignments in commands, and from a
+//! `server.properties` in a ConfigMap. Scripts are not executed.
+
+use std::ops::Range;
+
+use broker::config::is_broker_key;
+use cluster::{Cluster, Property};
+use machine::SortedMap;
+use report::origin::Origin;
+
+use super::pods::{PodTemplate, Pods};
+use super::{Resources, name_of};
+use crate::declared::{
+    DeclaredCluster, DeclaredNode, Role, SNAPSHOT_HELP, is_generated_key, read_count, read_settings,
+};
+use crate::image::{Image, Server, Vendor, Version};
+use crate::images::{dotted_key, shipped_replication_settings};
+use crate::imported::ListedController;
+use crate::importer::{Importer, Located, sanitize_name};
+use crate::yaml::YamlNode;
+
+/// The value of a variable that is only known in the pod.
+const UNKNOWN: &str = "$(unknown)";
+
+/// The container of a StatefulSet or Deployment that runs a server.
+struct Workload<'r> {
+    resource: &'r YamlNode,
+    /// The `spec` of its pods.
+    spec: &'r YamlNode,
+    container: &'r YamlNode,
+    image: Image,
+    /// The `data` of the ConfigMaps that are its volumes.
+    files: Vec<&'r YamlNode>,
+    variables: SortedMap<String, Located<String>>,
+    /// The names of those in `envFrom` that are not given.
+    missing_config_maps: Vec<&'r YamlNode>,
+}
+
+pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Option<Cluster> {
+    let all = resources.of_kind("StatefulSet").chain(resources.of_kind("Deployment"));
+    let workloads: Vec<_> = all.filter_map(|one| Workload::find(one, resources)).collect();
+    let (servers, brokers): (Vec<_>, Vec<_>) =
+        workloads.iter().partition(|one| one.image.server == Server::ZooKeeper);
+    let Some(first) = brokers.first() else {
+        if let Some(resource) = resources.0.first().filter(|_| importer.errors.is_empty()) {
+            let message =
+                "no StatefulSet, Deployment or `Kafka` resource in these files runs Kafka";
+            importer.refuse(
+                "F03",
+                &resource.at("kind").unwrap_or(resource).span,
+                message,
+                "",
+                SNAPSHOT_HELP,
+            );
+        }
+        return None;
+    };
+    let mut pods = Pods::default();
+    for workload in &brokers {
+        workload.add_kafka_pods(importer, &mut pods)?;
+    }
+    let settings = pods.nodes().next().map(|node| node.settings.clone()).unwrap_or_default();
+    let setting = |key: &str| value_of(&settings, key);
+    let has_controllers = pods.nodes().any(|node| node.role.is_controller());
+    let is_kraft = has_controllers || setting("process.roles").is_some();
+    if !is_kraft {
+        servers.iter().for_each(|workload| workload.add_zookeeper_pods(importer, &mut pods));
+    }
+    let location = importer.location(&first.image_span());
+    let version = match first.image.kafka_version() {
+        version if is_kraft && version.is_assumed() && !version.is_at_least(3, 0) => {
+            Version::LATEST_KAFKA
+        }
+        version => version,
+    };
+    let mut declared = DeclaredCluster::new(version, location.clone());
+    declared.has_dynamic_voters = version.is_at_least(3, 9)
+        && setting("controller.quorum.voters").is_none()
+        && setting("controller.quorum.bootstrap.servers").is_some();
+    pods.schedule(importer, &mut declared, false);
+    let message = "addresses and start scripts of pods are not checked: all pods are assumed to \
+                   start and to find each other";
+    importer.assume(&location, message);
+    let voters = setting("controller.quorum.voters").filter(|list| !list.contains('$'));
+    let listed = voters.map(|list| list.split(',').count());
+    let controllers = declared.nodes.iter().filter(|node| node.role.is_controller()).count();
+    if has_controllers && listed.is_some_and(|listed| listed != controllers) {
+        let message = format!("{controllers} pods are controllers, and they list other voters");
+        importer.refuse("F07", &first.image_span(), message, "", SNAPSHOT_HELP);
+    }
+    if !declared.has_quorum() {
+        let servers = setting("zookeeper.connect").map(|list| list.split(',').count());
+        let (role, count, noun) = if is_kraft {
+            (Role::Controller, listed.unwrap_or(3), "the controllers")
+        } else {
+            (Role::ZooKeeper, servers.unwrap_or(1), "ZooKeeper")
+        };
+        declared.add_quorum(role, count);
+        importer.assume(&location, format!("no file for {noun}: {count} assumed, as brokers list"));
+    }
+    if !importer.errors.is_empty() {
+        return None;
+    }
+    let mut cluster = declared.build(importer);
+    resources.add_topics(importer, &mut cluster);
+    Some(cluster)
+}
+
+fn value_of<'p>(settings: &'p [Property], key: &str) -> Option<&'p str> {
+    let line = settings.iter().rfind(|line| line.key == key);
+    line.map(|line| line.value.trim()).filter(|value| !value.is_empty())
+}
+
+impl<'r> Workload<'r> {
+    fn find(resource: &'r YamlNode, resources: &'r Resources) -> Option<Self> {
+        let spec = resource.at("spec.template.spec")?;
+        let config_map = |name: Option<&str>| {
+            resources.of_kind("ConfigMap").find(|map| Some(name_of(map)) == name)?.at("data")
+        };
+        let volumes = spec.items_of("volumes").iter();
+        let files: Vec<_> =
+            volumes.filter_map(|volume| config_map(volume.text_at("configMap.name"))).collect();
+        spec.items_of("containers").iter().find_map(|container| {
+            let mut image = Image::parse(container.text_at("image")?);
+            let mut words = container.items_of("command").iter().filter_map(|word| word.text());
+            if words.any(|word| word.contains("zookeeper-server-start")) {
+                image.server = Server::ZooKeeper;
+            }
+            let files = files.clone();
+            let variables = SortedMap::new();
+            let mut workload = Self {
+                resource,
+                spec,
+                container,
+                image,
+                files,
+                variables,
+                missing_config_maps: Vec::new(),
+            };
+            workload.read_variables(&config_map);
+            workload.is_server().then_some(workload)
+        })
+    }
+
+    fn image_span(&self) -> Range<usize> {
+        self.container.at("image").unwrap_or(self.container).span.clone()
+    }
+
+    fn read_variables(&mut self, config_map: &dyn Fn(Option<&str>) -> Option<&'r YamlNode>) {
+        let mut set = |name: &str, value: Option<&str>, span: &Range<usize>| {
+            let value = Located { value: value.unwrap_or(UNKNOWN).to_owned(), span: span.clone() };
+            self.variables.insert(name.to_owned(), value);
+        };
+        for source in self.container.items_of("envFrom") {
+            let data = config_map(source.text_at("configMapRef.name"));
+            if let (None, Some(name)) = (data, source.at("configMapRef.name")) {
+                self.missing_config_maps.push(name);
+            }
+            let prefix = source.text_at("prefix").unwrap_or_default();
+            for (name, value) in data.map_or(&[][..], YamlNode::entries) {
+                set(&format!("{prefix}{}", name.text), value.text(), &name.span);
+            }
+        }
+        for variable in self.container.items_of("env") {
+            let Some(name) = variable.text_at("name") else { continue };
+            let in_map = || {
+                let reference = variable.at("valueFrom.configMapKeyRef")?;
+                config_map(reference.text_at("name"))?.get_text(reference.text_at("key")?)
+            };
+            let value = match variable.at("valueFrom") {
+                Some(_) => in_map(),
+                None => Some(variable.text_at("value").unwrap_or_default()),
+            };
+            set(name, value, &variable.span);
+        }
+        let words =
+            self.container.items_of("command").iter().chain(self.container.items_of("args"));
+        let entries = self.files.iter().flat_map(|data| data.entries());
+        let scripts = entries.filter(|(name, _)| name.text.ends_with(".sh")).map(|(_, text)| text);
+        for script in words.chain(scripts) {
+            for word in script.text().unwrap_or_default().split([' ', '\n', ';', '&']) {
+                let Some((name, value)) = word.split_once('=') else { continue };
+                // `--override KEY=VALUE` counts like the variable for that key.
+                if name.starts_with("KAFKA_") || is_broker_key(name) {
+                    let is_literal = !value.contains(['$', '`']);
+                    set(name, is_literal.then(|| value.trim_matches(['"', '\''])), &script.span);
+                }
+            }
+        }
+    }
+
+    /// Images of Kafka also run tools, Connect and exporters.
+    fn is_server(&self) -> bool {
+        let is_setting = |name: &String| {
+            let key = self.key_of(name).unwrap_or_default();
+            matches!(&*key, "process.roles" | "controller.quorum.voters" | "advertised.listeners")
+                || (self.image.server == Server::Kafka && key == "zookeeper.connect")
+        };
+        let has_command = self.container.at("command").is_some();
+        self.image.server == Server::ZooKeeper
+            || self.variables.keys().any(is_setting)
+            || (self.image.server == Server::Kafka && (self.file().is_some() || !has_command))
+    }
+
+    fn file(&self) -> Option<&'r YamlNode> {
+        let mut entries = self.files.iter().flat_map(|data| data.entries());
+        entries.find(|(name, _)| name.text.ends_with("server.properties")).map(|(_, text)| &**text)
+    }
+
+    /// The setting that a variable stands for.
+    fn key_of(&self, variable: &str) -> Option<String> {
+        let name = variable.strip_prefix("KAFKA_CFG_").or(variable.strip_prefix("KAFKA_"));
+        Some(name.map_or(variable.to_owned(), dotted_key)).filter(|key| is_broker_key(key))
+    }
+
+    fn settings(&self, importer: &mut Importer<'_>) -> Vec<Property> {
+        let mut settings = read_settings(importer, self.file());
+        for name in &self.missing_config_maps {
+            let text = name.text().unwrap_or_default();
+            importer.leave_out(&name.span, format!("the ConfigMap `{text}` is not given"));
+        }
+        let has_variables = self.variables.keys().any(|name| self.key_of(name).is_some());
+        let starts_with_shipped_file = match self.image.vendor {
+            Vendor::Official => !has_variables,
+            Vendor::Confluent => self.image.repository.ends_with("confluent-local"),
+            vendor => vendor != Vendor::Unknown,
+        };
+        if self.file().is_none() && starts_with_shipped_file {
+            let origin = Origin::Image { name: self.image.text.clone(), file: None };
+            settings.extend(shipped_replication_settings(&origin));
+        }
+        for (name, Located { value, span }) in &self.variables {
+            let Some(key) = self.key_of(name) else { continue };
+            let is_unknown = value.contains('$');
+            if is_unknown && !is_generated_key(&key) {
+                let message = format!("`{name}` is only known in the pod: it is left out");
+                importer.leave_out_setting(span, &key, message);
+            } else if !value.is_empty() {
+                settings.push(Property::new(&key, value, importer.origin(span)));
+            }
+        }
+        settings
+    }
+
+    /// `None` if the files do not tell what the pods are.
+    fn add_kafka_pods(&self, importer: &mut Importer<'_>, pods: &mut Pods) -> Option<()> {
+        let settings = self.settings(importer);
+        let setting = |key: &str| value_of(&settings, key);
+        let is_combined_by_default = match self.image.vendor {
+            Vendor::Official => setting("listeners").is_none(),
+            Vendor::Confluent => self.image.repository.ends_with("confluent-local"),
+            _ => self
+                .variables
+                .get("KAFKA_ENABLE_KRAFT")
+                .is_some_and(|on| matches!(&*on.value, "yes" | "true")),
+        };
+        let role = match setting("process.roles") {
+            Some(roles) => Role::of(roles.split(',')),
+            None if setting("zookeeper.connect").is_some() => Some(Role::Broker),
+            None => is_combined_by_default.then_some(Role::Combined),
+        };
+        let name = sanitize_name(name_of(self.resource));
+        let Some(role) = role else {
+            let message = format!("the files do not tell the `process.roles` of `{name}`");
+            importer.refuse("F07", &self.image_span(), message, "", SNAPSHOT_HELP);
+            return None;
+        };
+        let voters = ListedController::all(&setting);
+        let written_id = setting("node.id").or(setting("broker.id")).and_then(|id| id.parse().ok());
+        let first_id = self.first_id().unwrap_or_else(|| {
+            let kafka_nodes = pods.nodes().map(|node| node.id.saturating_add(1));
+            kafka_nodes.max().unwrap_or_default()
+        });
+        let mut nodes = self.nodes(importer, role);
+        for (ordinal, node) in (0..).zip(&mut nodes) {
+            let voter = voters.iter().find(|one| one.host.split('.').next() == Some(&node.name));
+            let id = written_id.filter(|id| *id >= 0).or(voter.and_then(|one| one.id));
+            node.id = id.unwrap_or(first_id.saturating_add(ordinal));
+            node.settings.clone_from(&settings);
+        }
+        let default_folder = match self.image.vendor {
+            Vendor::Official => Some("/tmp/kafka-logs"),
+            Vendor::Confluent => Some("/var/lib/kafka/data"),
+            Vendor::Bitnami => Some("/bitnami/kafka/data"),
+            Vendor::Wurstmeister | Vendor::Debezium => Some("/kafka/data"),
+            Vendor::Lenses | Vendor::Unknown => None,
+        };
+        let folder = setting("log.dirs").or(setting("log.dir")).or(default_folder);
+        pods.add(self.template(importer, folder.filter(|folder| !folder.contains('$'))), nodes);
+        Some(())
+    }
+
+    /// Bitnami's chart tells it to the container that writes the settings.
+    fn first_id(&self) -> Option<i32> {
+        let containers = self.spec.items_of("initContainers").iter();
+        let mut variables = containers.flat_map(|container| container.items_of("env"));
+        let variable = variables.find(|one| one.text_at("name") == Some("KAFKA_MIN_ID"))?;
+        variable.text_at("value")?.parse().ok()
+    }
+
+    fn add_zookeeper_pods(&self, importer: &mut Importer<'_>, pods: &mut Pods) {
+        let mut settings = Vec::new();
+        for (key, suffix) in
+            [("tickTime", "TICK_TIME"), ("initLimit", "INIT_LIMIT"), ("syncLimit", "SYNC_LIMIT")]
+        {
+            let mut variables = self.variables.iter();
+            let found =
+                variables.find(|(name, one)| name.ends_with(suffix) && !one.value.contains('$'));
+            let origin = |one: &Located<String>| importer.origin(&one.span);
+            settings.extend(found.map(|(_, one)| Property::new(key, &one.value, origin(one))));
+        }
+        let before = pods.nodes().filter(|node| node.role == Role::ZooKeeper).count();
+        let mut nodes = self.nodes(importer, Role::ZooKeeper);
+        for (id, node) in (1..).skip(before).zip(&mut nodes) {
+            node.id = id;
+            node.settings.clone_from(&settings);
+        }
+        pods.add(self.template(importer, None), nodes);
+    }
+
+    /// Its pods, without their ids and settings.
+    fn nodes(&self, importer: &mut Importer<'_>, role: Role) -> Vec<DeclaredNode> {
+        let count = read_count(importer, self.resource, "spec.replicas").unwrap_or(1);
+        let location = importer.location(&self.image_span());
+        let name = sanitize_name(name_of(self.resource));
+        let node = |ordinal| DeclaredNode::new(format!("{name}-{ordinal}"), 0, role, &location);
+        (0..count).map(node).collect()
+    }
+
+    /// If the folder of the data is not known, any claim that is mounted may have it.
+    fn template(&self, importer: &mut Importer<'_>, folder: Option<&str>) -> PodTemplate {
+        let mut claims: Vec<&str> = self
+            .resource
+            .items_at("spec.volumeClaimTemplates")
+            .iter()
+            .map(|one| name_of(one))
+            .collect();
+        for volume in self.spec.items_of("volumes") {
+            if ["emptyDir", "configMap", "secret"].iter().all(|kind| volume.get(kind).is_none()) {
+                claims.extend(volume.text_at("name"));
+            }
+        }
+        let has_data = |mount: &YamlNode| {
+            let path = mount.text_at("mountPath").unwrap_or_default().trim_end_matches('/');
+            claims.contains(&mount.text_at("name").unwrap_or_default())
+                && folder.is_none_or(|folder| folder.starts_with(path))
+        };
+        let mut template = PodTemplate::read(importer, Some(self.spec));
+        template.add_labels(self.resource.at("spec.template.metadata.labels"));
+        template.keeps_data =
+            self.container.items_of("volumeMounts").iter().any(|one| has_data(one));
+        template
+    }
+}

@@ -1,0 +1,380 @@
+//! Imports a [`Cluster`] from users' files: compose files, `zoo.cfg`, `zookeeper.properties`,
+//! `server.properties`, `controller.properties`, resources of Kubernetes, Helm values, Terraform
+//! files, snapshots, the output of Kafka's tools, the settings of clients, and planned changes.
+//!
+//! The result is the cluster that would actually run, including all mistakes, with findings about
+//! them. Only files that Compose or Java reject end the import. Assumptions are reported, and
+//! nothing is corrected.
+
+mod assembly;
+mod assumed_servers;
+mod brokers;
+mod changes;
+mod clients;
+mod compose;
+mod compose_import;
+mod connect_string;
+mod declared;
+mod ensembles;
+mod essentials;
+mod file_kind;
+mod image;
+mod images;
+mod imported;
+mod importer;
+mod interpolate;
+mod kubernetes;
+mod machines;
+mod name_resolution;
+pub mod properties;
+mod server_files;
+mod snapshot_file;
+mod storage_tool;
+#[cfg(feature = "terraform")]
+mod terraform;
+mod tool_output;
+mod topics;
+mod weaknesses;
+mod yaml;
+mod yaml_syntax;
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use cluster::diagnostic::Diagnostic;
+use cluster::{Cluster, did_you_mean};
+use machine::{SortedMap, SortedSet};
+use report::inspect::Severity::{Information, Warning};
+use report::origin::Location;
+
+use file_kind::FileKind;
+use importer::{Importer, Surroundings, normalize_path};
+use kubernetes::Resources;
+use tool_output::ToolOutput;
+
+pub use declared::is_simulated_setting;
+pub use essentials::essentials;
+pub use importer::join_names;
+pub use tool_output::VOTER_SILENCE_MS;
+
+/// A file in memory.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
+pub struct Source {
+    /// The path of the file, as shown in findings. References to other files are relative to its
+    /// folder.
+    pub name: String,
+    pub text: String,
+}
+
+/// How files are imported.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImportOptions {
+    /// Variables for `${NAME}` in compose files. They take precedence over those of the shell.
+    pub variables: SortedMap<String, String>,
+    /// If the files describe several Kafka clusters: import the one with this node.
+    pub only: Option<String>,
+    /// How many brokers there are, if one file stands for all of them.
+    pub brokers: Option<usize>,
+}
+
+/// Imports the cluster described by these files: a compose file, or one file per server, and
+/// optionally the output of `kafka-topics --describe`. The file `-` is the standard input.
+///
+/// Files that they refer to are also read (`.env`, a mounted `zoo.cfg`, a `myid` beside a
+/// `zoo.cfg`), and the variables of the shell that they use.
+///
+/// # Errors
+/// The files cannot be read or parsed, are rejected by Compose, or contain no cluster.
+pub fn import_files(files: &[PathBuf]) -> Result<Cluster, Vec<Diagnostic>> {
+    import_files_with(files, &ImportOptions::default())
+}
+
+/// As [`import_files`], with options.
+///
+/// # Errors
+/// The errors of [`import_files`], or there is no node with the requested name.
+pub fn import_files_with(
+    files: &[PathBuf],
+    options: &ImportOptions,
+) -> Result<Cluster, Vec<Diagnostic>> {
+    let mut sources = Vec::new();
+    let mut errors = Vec::new();
+    for file in files {
+        let name = file.display().to_string();
+        match read_limited(file) {
+            Ok(text) => sources.push(Source { name, text }),
+            Err(error) => {
+                errors.push(file_error("F01", &name, format!("cannot read `{name}`: {error}")));
+            }
+        }
+    }
+    if !errors.is_empty() {
+        return Err(errors);
+    }
+    // A file that others refer to must be a regular one: reading a pipe could take forever.
+    let is_file = |path: &Path| path.metadata().is_ok_and(|data| data.is_file());
+    let source_files = std::cell::RefCell::new(files.to_vec());
+    let find = |path: &str| {
+        let path = Some(Path::new(path)).filter(|path| is_file(path))?;
+        source_files.borrow_mut().push(path.to_owned());
+        read_limited(path).ok()
+    };
+    // Compose always knows the working directory.
+    let working_directory = || std::env::current_dir().ok().map(|path| path.display().to_string());
+    let variable = |name: &str| {
+        let set = std::env::var(name).ok();
+        set.or_else(|| (name == "PWD").then(working_directory).flatten())
+    };
+    let cluster = import_with(&sources, Surroundings { file: &find, variable: &variable }, options);
+    Ok(Cluster { source_files: source_files.take().into_iter().collect(), ..cluster? })
+}
+
+/// Imports files from memory. No other files are read, and no variables of the shell.
+///
+/// # Errors
+/// The errors of [`import_files`].
+pub fn import_sources(sources: &[Source]) -> Result<Cluster, Vec<Diagnostic>> {
+    import_sources_with(sources, &ImportOptions::default())
+}
+
+/// As [`import_sources`], with options.
+///
+/// # Errors
+/// The errors of [`import_files_with`].
+pub fn import_sources_with(
+    sources: &[Source],
+    options: &ImportOptions,
+) -> Result<Cluster, Vec<Diagnostic>> {
+    let find = |path: &str| {
+        let path = normalize_path(path);
+        sources.iter().find(|one| normalize_path(&one.name) == path).map(|one| one.text.clone())
+    };
+    let variable = |name: &str| matches!(name, "HOME" | "PWD").then(|| ".".to_owned());
+    import_with(sources, Surroundings { file: &find, variable: &variable }, options)
+}
+
+fn read_limited(file: &Path) -> Result<String, String> {
+    let mut text = String::new();
+    let length = yaml::BYTES_MAX as u64 + 1;
+    let read = match file.to_str() {
+        Some("-") => std::io::stdin().take(length).read_to_string(&mut text),
+        _ => std::fs::File::open(file)
+            .and_then(|opened| opened.take(length).read_to_string(&mut text)),
+    };
+    read.map_err(|error| error.to_string())?;
+    if text.len() > yaml::BYTES_MAX { Err(too_long()) } else { Ok(text) }
+}
+
+fn too_long() -> String {
+    format!("it is longer than {} MiB", yaml::BYTES_MAX >> 20)
+}
+
+/// An error about a whole file.
+fn file_error(code: &'static str, name: &str, message: impl Into<String>) -> Diagnostic {
+    Diagnostic::error(code, (name, "".into()), 0..0, message)
+}
+
+/// Imports all nodes, and then again only those of the requested cluster if there are others.
+fn import_with(
+    sources: &[Source],
+    surroundings: Surroundings<'_>,
+    options: &ImportOptions,
+) -> Result<Cluster, Vec<Diagnostic>> {
+    let variable =
+        |name: &str| options.variables.get(name).cloned().or_else(|| (surroundings.variable)(name));
+    let surroundings = Surroundings { variable: &variable, ..surroundings };
+    let cluster = import_nodes(sources, surroundings, options, None)?;
+    let Some(only) = &options.only else { return Ok(cluster) };
+    if let Some(nodes) = cluster.kafka_clusters.iter().find(|nodes| nodes.contains(only)) {
+        return import_nodes(sources, surroundings, options, Some(nodes.iter().cloned().collect()));
+    }
+    let brokers = cluster.kafka_nodes().map(|broker| &*broker.name);
+    let names: Vec<&str> =
+        brokers.chain(cluster.zookeepers.iter().map(|server| &*server.name)).collect();
+    // The pods of Strimzi begin with the name of their cluster.
+    if names.iter().any(|name| name == only || name.starts_with(&format!("{only}-"))) {
+        return Ok(cluster);
+    }
+    let error = file_error("E0301", &sources[0].name, format!("there is no node `{only}`"));
+    let help = did_you_mean(only, names.iter().copied());
+    let help = help.unwrap_or_else(|| format!("the nodes are {}", join_names(&names)));
+    Err(vec![Diagnostic { help: Some(help), ..error }])
+}
+
+/// The given files with their kinds.
+struct Files<'s>(Vec<(FileKind, &'s Source)>);
+
+impl<'s> Files<'s> {
+    fn sort(sources: &'s [Source]) -> Result<Self, Vec<Diagnostic>> {
+        let mut files = Vec::new();
+        let mut errors = Vec::new();
+        for source in sources {
+            let name = &source.name;
+            if source.text.len() > yaml::BYTES_MAX {
+                errors.push(file_error("F01", name, format!("`{name}`: {}", too_long())));
+                continue;
+            }
+            let (message, help) = match file_kind::detect_kind(source) {
+                Some(FileKind::Unsupported(what)) => {
+                    (format!("`{name}` is {what}, which is not read"), declared::SNAPSHOT_HELP)
+                }
+                Some(FileKind::Terraform) if cfg!(not(feature = "terraform")) => (
+                    format!("`{name}` is a file of Terraform"),
+                    "they need the feature `terraform` of the crate `rehearsal-cluster`",
+                ),
+                Some(kind) => {
+                    files.push((kind, source));
+                    continue;
+                }
+                None => (format!("cannot tell what kind of file `{name}` is"), KINDS_HELP),
+            };
+            errors.push(Diagnostic {
+                help: Some(help.to_owned()),
+                ..file_error("F02", name, message)
+            });
+        }
+        if errors.is_empty() { Ok(Self(files)) } else { Err(errors) }
+    }
+
+    fn of_kind(&self, kind: FileKind) -> Vec<&'s Source> {
+        self.0.iter().filter(|(one, _)| *one == kind).map(|(_, source)| *source).collect()
+    }
+}
+
+const KINDS_HELP: &str = "read are compose files, `server.properties`, `zoo.cfg`, resources of \
+                          Kubernetes and Strimzi, Bitnami's Helm values, MSK in Terraform, the \
+                          settings of clients, snapshots, and what `kafka-topics --describe` \
+                          prints";
+
+/// Imports all nodes, or only the selected ones.
+fn import_nodes(
+    sources: &[Source],
+    surroundings: Surroundings<'_>,
+    options: &ImportOptions,
+    selection: Option<SortedSet<String>>,
+) -> Result<Cluster, Vec<Diagnostic>> {
+    let Some(first) = sources.first() else {
+        return Err(vec![file_error("F01", "", "no files to import a cluster from")]);
+    };
+    let files = Files::sort(sources)?;
+    let mut importer = Importer::new(surroundings);
+    importer.selection = selection;
+    let resources = Resources::read(&mut importer, &files.of_kind(FileKind::Kubernetes));
+    let tools = ToolOutput::read(&mut importer, &files.of_kind(FileKind::ToolOutput));
+    let mut cluster = import_servers(&mut importer, &files, &resources, &tools, options);
+    if importer.errors.is_empty() {
+        tools.apply_to(&mut importer, &mut cluster);
+        topics::add_created_topics(&mut importer, &mut cluster);
+        if resources.are_only_topics() {
+            resources.add_topics(&mut importer, &mut cluster);
+        }
+        tools.topics.add_to(&mut importer, &mut cluster);
+        for (kind, source) in &files.0 {
+            match kind {
+                FileKind::Client => {
+                    clients::add_client_settings(&mut importer, source, &mut cluster)
+                }
+                FileKind::Reassignment => {
+                    changes::apply_reassignment(&mut importer, source, &mut cluster)
+                }
+                FileKind::ConfigCommands => {
+                    changes::apply_config_commands(&mut importer, source, &mut cluster)
+                }
+                _ => {}
+            }
+        }
+        weaknesses::check_weaknesses(&mut importer, &cluster, &Location::line(&first.name, 1));
+    }
+    if !importer.errors.is_empty() {
+        importer.errors.sort_by_key(|error| (error.span.start, error.code));
+        return Err(importer.errors);
+    }
+    cluster.findings = importer.take_findings();
+    let ignored = std::mem::take(&mut importer.ignored).into_iter();
+    cluster.ignored_settings =
+        ignored.filter(|one| one.node.is_empty() || importer.is_selected(&one.node)).collect();
+    Ok(cluster)
+}
+
+/// Imports the nodes from the kind of files that tells most about them. F02 for the others.
+fn import_servers(
+    importer: &mut Importer<'_>,
+    files: &Files<'_>,
+    resources: &Resources,
+    tools: &ToolOutput,
+    options: &ImportOptions,
+) -> Cluster {
+    use FileKind::{
+        Auxiliary, Broker, Compose, HelmValues, Kubernetes, Snapshot, Terraform, ZooKeeper,
+    };
+    let mut kinds = vec![Snapshot, Compose, Kubernetes, HelmValues, Terraform, Broker, ZooKeeper];
+    kinds.retain(|kind| *kind != Kubernetes || !resources.are_only_topics());
+    let main = kinds.iter().copied().find(|kind| !files.of_kind(*kind).is_empty());
+    let mut read = main.map(|kind| files.of_kind(kind)).unwrap_or_default();
+    let cluster = match main {
+        Some(Snapshot) => {
+            read.truncate(1);
+            snapshot_file::import_snapshot(importer, read[0])
+        }
+        Some(Compose) => Some(import_compose_files(importer, read.clone())),
+        Some(Kubernetes) => Some(resources.import(importer, options.only.as_deref())),
+        Some(HelmValues) => kubernetes::import_helm_values(importer, &read),
+        #[cfg(feature = "terraform")]
+        Some(Terraform) => terraform::import_terraform(importer, &read),
+        Some(_) => {
+            let [zookeepers, brokers] = [ZooKeeper, Broker].map(|kind| files.of_kind(kind));
+            let others = assumed_servers::OtherBrokers {
+                ids: tools.topics.broker_ids(),
+                count: options.brokers,
+            };
+            return server_files::import_server_files(importer, &zookeepers, &brokers, &others);
+        }
+        None => tools.import(importer),
+    };
+    if cluster.is_none() && importer.errors.is_empty() {
+        let error = file_error("F03", &files.0[0].1.name, "these files describe no broker");
+        let help = format!("give the files of the brokers too, or {}", declared::SNAPSHOT_HELP);
+        importer.errors.push(Diagnostic { help: Some(help), ..error });
+    }
+    for (kind, source) in &files.0 {
+        let is_about_nodes = kinds.contains(kind) || (*kind == Auxiliary && main == Some(Compose));
+        if let Some(first) = read.first()
+            && is_about_nodes
+            && !read.contains(source)
+            && !importer.is_requested(&source.name)
+        {
+            let message =
+                format!("`{}` is not read: {} does not refer to it", source.name, first.name);
+            let help = match main {
+                Some(Compose) => "mount it into a service, or import it without the compose file",
+                _ => "give only one description of the nodes",
+            };
+            importer.report(Warning, "F02", &Location::line(&source.name, 1), "", message, help);
+        }
+    }
+    cluster.unwrap_or_default()
+}
+
+fn import_compose_files(importer: &mut Importer<'_>, files: Vec<&Source>) -> Cluster {
+    let files = main_compose_files(files);
+    if machines::are_separate_machines(importer, &files) {
+        return machines::import_machines(importer, &files);
+    }
+    if let [_, .., last] = files.as_slice() {
+        let message = "several compose files are merged, as with `docker compose -f … -f …`";
+        let help = "give the files of separate projects separately";
+        importer.report(Information, "F06", &Location::line(&last.name, 1), "", message, help);
+    }
+    compose_import::import_compose(importer, &files)
+}
+
+/// The compose files that are not included or extended by others.
+fn main_compose_files(files: Vec<&Source>) -> Vec<&Source> {
+    let is_named = |file: &Source| {
+        let name = Path::new(&file.name).file_name().map(|name| name.to_string_lossy());
+        let mut others = files.iter().filter(|other| other.name != file.name);
+        name.is_some_and(|name| others.any(|other| other.text.contains(&*name)))
+    };
+    let main: Vec<&Source> = files.iter().copied().filter(|file| !is_named(file)).collect();
+    if main.is_empty() { files } else { main }
+}

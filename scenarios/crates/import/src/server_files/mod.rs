@@ -1,0 +1,237 @@
+//! Imports servers that run without containers. Every `zoo.cfg` and `server.properties` describes
+//! one server, and all servers are on the same network. Their addresses and folders show which of
+//! them share a machine.
+
+mod host_list;
+mod properties_file;
+mod server_properties;
+mod zoo_cfg;
+
+use cluster::Cluster;
+use cluster::diagnostic::Diagnostic;
+
+use super::assembly::{ImportedNodes, build_cluster};
+use super::assumed_servers::{
+    OtherBrokers, assume_brokers, assume_controllers, assume_ensemble, assume_members,
+};
+use super::importer::{Importer, sanitize_name};
+use super::name_resolution::is_loopback;
+use super::{Source, brokers, file_error};
+use host_list::{HostList, first_label};
+use properties_file::PropertiesFile;
+use server_properties::ServerProperties;
+use zoo_cfg::ZooCfg;
+
+const NAME_HELP: &str = "give the files of all servers of the ensemble";
+
+pub(super) fn import_server_files(
+    importer: &mut Importer<'_>,
+    zookeepers: &[&Source],
+    brokers: &[&Source],
+    others: &OtherBrokers,
+) -> Cluster {
+    let first_name = zookeepers.iter().chain(brokers).next().map_or("", |source| &source.name);
+    let mut hosts = HostList::default();
+    let brokers: Vec<ServerProperties<'_>> =
+        brokers.iter().map(|source| ServerProperties::read(importer, source)).collect();
+    let servers = place_zookeepers(importer, &mut hosts, zookeepers, &brokers);
+    let places = place_brokers(&mut hosts, &servers, &brokers);
+    let mut nodes = ImportedNodes::default();
+    for (config, place) in &servers {
+        let host = hosts.name(*place);
+        let is_first = nodes.zookeepers.iter().all(|other| other.zookeeper.host != host);
+        let name = if !is_first {
+            config.server_name(nodes.zookeepers.len())
+        } else if places.contains(place) && !host.starts_with("zookeeper") {
+            format!("{host}-zookeeper")
+        } else {
+            host.to_owned()
+        };
+        let zookeeper = config.import(importer, &unused_name(&nodes, &[name]), host);
+        nodes.zookeepers.push(zookeeper);
+    }
+    assume_members(importer, &mut nodes.zookeepers, &|_| true, &mut |address| {
+        let place = hosts.find_or_add(address);
+        let host = hosts.name(place).to_owned();
+        let name = if places.contains(&place) && !host.starts_with("zookeeper") {
+            format!("{host}-zookeeper")
+        } else {
+            host.clone()
+        };
+        (host, name)
+    });
+    for (index, (file, place)) in brokers.iter().zip(&places).enumerate() {
+        let host = hosts.name(*place);
+        let mut names = file.name_candidates(index, &brokers);
+        if places.iter().filter(|other| *other == place).count() > 1 {
+            names.retain(|name| name != host);
+        } else if host == names[0] && nodes.zookeepers.iter().any(|one| one.zookeeper.host == host)
+        {
+            names.insert(0, format!("{host}-kafka"));
+        }
+        let broker = file.import(importer, &unused_name(&nodes, &names), host);
+        nodes.brokers.push(broker);
+    }
+    add_controller_addresses(&mut hosts, &nodes, &places);
+    let of_controllers =
+        nodes.brokers.iter().zip(&places).filter(|(one, _)| one.broker.is_controller());
+    let known =
+        HostList { hosts: of_controllers.map(|(_, at)| hosts.hosts[*at].clone()).collect() };
+    let is_elsewhere = |address: &str| known.find_by_alias(address).is_none();
+    assume_brokers(importer, &mut nodes.brokers, others, &mut |name| {
+        let place = hosts.add(name);
+        (hosts.name(place).to_owned(), hosts.name(place).to_owned())
+    });
+    assume_controllers(importer, &mut nodes.brokers, &is_elsewhere, &mut |address| {
+        let place = hosts.find_or_add(address);
+        (hosts.name(place).to_owned(), hosts.name(place).to_owned())
+    });
+    if nodes.lacks_zookeeper() {
+        nodes.zookeepers = assume_ensemble(importer, &nodes.brokers, &mut |address| {
+            let place = hosts.find_or_add(address);
+            (hosts.name(place).to_owned(), sanitize_name(first_label(address)))
+        });
+    }
+    if nodes.lacks_zookeeper() {
+        let error = file_error("F03", first_name, "there is no ZooKeeper in these files");
+        let help = "give the `zoo.cfg` or `zookeeper.properties` of each server too".to_owned();
+        importer.errors.push(Diagnostic { help: Some(help), ..error });
+    }
+    if hosts.hosts.len() == 1 {
+        nodes.published_ports = brokers::ports_on_docker_host(&nodes.brokers);
+    }
+    nodes.hosts = hosts.hosts;
+    build_cluster(importer, nodes, None, NAME_HELP)
+}
+
+/// Adds the addresses that controllers only have as voters or bootstrap servers. Bootstrap servers
+/// have no ids: they are matched by name, or else in order.
+fn add_controller_addresses(hosts: &mut HostList, nodes: &ImportedNodes, places: &[usize]) {
+    for (one, place) in
+        nodes.brokers.iter().zip(places).filter(|(one, _)| one.broker.is_controller())
+    {
+        let listed = one.listed_controllers();
+        let servers = || listed.iter().filter(|at| at.id.is_none()).map(|at| at.host);
+        let at = |place| servers().find(|host| hosts.find_by_alias(first_label(host)) == place);
+        let address = one.own_voter_host().or_else(|| at(Some(*place))).or_else(|| at(None));
+        if let Some(address) =
+            address.filter(|one| !is_loopback(one) && hosts.find_by_alias(one).is_none())
+        {
+            hosts.add_alias(*place, address);
+        }
+    }
+}
+
+/// Reads the files of the ZooKeeper servers and assigns them to machines.
+fn place_zookeepers<'s>(
+    importer: &mut Importer<'_>,
+    hosts: &mut HostList,
+    sources: &[&'s Source],
+    brokers: &[ServerProperties<'_>],
+) -> Vec<(ZooCfg<'s>, usize)> {
+    let files = sources.len() + brokers.len();
+    let mut servers: Vec<(ZooCfg<'_>, usize)> = Vec::new();
+    for (index, source) in sources.iter().enumerate() {
+        let config = ZooCfg::read(importer, source, sources.len() == 1);
+        let name = config.name_without_files().or_else(|| name_in_connect_strings(brokers));
+        if let Some(address) = name
+            && sources.len() == 1
+            && !config.has_own_name()
+        {
+            let host = hosts.find_or_add(address);
+            servers.push((config, host));
+            break;
+        }
+        let shared = servers.iter().find(|(other, _)| {
+            let is_same_folder = other.file.folder() == config.file.folder();
+            is_same_folder && other.is_single_host_ensemble() && config.is_single_host_ensemble()
+        });
+        let host = match shared {
+            Some((_, host)) => *host,
+            None => {
+                let name = config.host_name(files, index, |name| hosts.contains(name));
+                hosts.add(&name)
+            }
+        };
+        if let Some(address) = config.address() {
+            hosts.add_alias(host, address);
+        }
+        servers.push((config, host));
+    }
+    servers
+}
+
+/// The name that all brokers use for their only ZooKeeper server. The `zoo.cfg` of a standalone
+/// server does not contain it.
+fn name_in_connect_strings<'b>(brokers: &'b [ServerProperties<'_>]) -> Option<&'b str> {
+    let mut names = brokers.iter().flat_map(|broker| broker.zookeeper_hosts());
+    let first = names.next().filter(|name| !is_loopback(name))?;
+    names.all(|name| name == first).then_some(first)
+}
+
+/// Assigns each broker to a machine.
+fn place_brokers(
+    hosts: &mut HostList,
+    servers: &[(ZooCfg<'_>, usize)],
+    files: &[ServerProperties<'_>],
+) -> Vec<usize> {
+    let mut places: Vec<usize> = Vec::new();
+    for (index, file) in files.iter().enumerate() {
+        let place = find_shared_host(hosts, servers, files, &places).unwrap_or_else(|| {
+            let names = file.name_candidates(index, files);
+            hosts.add(&names[0])
+        });
+        file.addresses().iter().for_each(|address| hosts.add_alias(place, address));
+        places.push(place);
+    }
+    places
+}
+
+/// The machine of the next broker, if it is known to share one with another server.
+fn find_shared_host(
+    hosts: &HostList,
+    servers: &[(ZooCfg<'_>, usize)],
+    files: &[ServerProperties<'_>],
+    places: &[usize],
+) -> Option<usize> {
+    let file = &files[places.len()];
+    let placed = || files.iter().zip(places);
+    let is_beside = |other: &PropertiesFile<'_>| other.folder() == file.file.folder();
+    let neighbours: Vec<usize> =
+        servers.iter().filter(|(one, _)| is_beside(&one.file)).map(|(_, host)| *host).collect();
+    // Two brokers that bind the same port must be on different machines.
+    let is_free = |place: &usize| {
+        placed().all(|(other, taken)| taken != place || !other.shares_port_with(file))
+    };
+    let addresses = file.addresses();
+    let named = addresses.iter().find_map(|address| hosts.find_by_alias(address)).filter(is_free);
+    if named.is_some() {
+        return named;
+    }
+    if file.uses_local_controllers() {
+        let others = placed().filter(|(other, _)| other.uses_local_controllers());
+        return others.map(|(_, place)| *place).find(is_free);
+    }
+    if file.uses_local_zookeeper() {
+        let mut others =
+            placed().filter(|(other, _)| other.uses_local_zookeeper() && is_beside(&other.file));
+        return neighbours.first().copied().or_else(|| others.next().map(|(_, place)| *place));
+    }
+    // One folder per machine: `broker01/zoo.cfg` and `broker01/server.properties`.
+    let [neighbour] = neighbours.as_slice() else { return None };
+    let is_alone = files.iter().filter(|other| is_beside(&other.file)).count() == 1;
+    let name = &file.name_candidates(places.len(), files)[0];
+    let is_same = is_alone && addresses.is_empty() && hosts.find_by_alias(name) == Some(*neighbour);
+    is_same.then_some(*neighbour)
+}
+
+/// The first of these names that is not in use, or else the first one with a number appended.
+fn unused_name(nodes: &ImportedNodes, names: &[String]) -> String {
+    let is_free = |name: &String| {
+        nodes.zookeepers.iter().all(|one| one.zookeeper.name != *name)
+            && nodes.brokers.iter().all(|one| one.name() != name)
+    };
+    let first = names.first().map_or("kafka", |name| name);
+    let numbered = (2..).map(|number| format!("{first}-{number}"));
+    names.iter().cloned().chain(numbered).find(is_free).expect("the numbers do not end")
+}

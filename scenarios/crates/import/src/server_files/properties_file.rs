@@ -1,0 +1,73 @@
+//! A `zoo.cfg` or `server.properties`: its lines with their locations, and the names derived from
+//! its path.
+
+use std::ops::Range;
+use std::path::Path;
+
+use cluster::Property;
+
+use crate::Source;
+use crate::importer::Importer;
+use crate::properties::{self, Entry};
+
+pub(super) struct PropertiesFile<'s> {
+    pub source: &'s Source,
+    /// Keys and values without surrounding whitespace.
+    pub entries: Vec<Entry>,
+    /// The location of the file as a whole.
+    pub start: Range<usize>,
+}
+
+impl<'s> PropertiesFile<'s> {
+    pub fn read(importer: &mut Importer<'_>, source: &'s Source) -> Self {
+        let base = importer.add_file(&source.name, &source.text);
+        let entry = |entry: Entry| Entry {
+            key: entry.key.trim().to_owned(),
+            value: entry.value.trim().to_owned(),
+            span: entry.span.start + base..entry.span.end + base,
+            ..entry
+        };
+        let entries = properties::parse(&source.text).into_iter().map(entry).collect();
+        Self { source, entries, start: base..base }
+    }
+
+    /// The last line with this key, which overrides earlier ones.
+    pub fn entry(&self, key: &str) -> Option<&Entry> {
+        self.entries.iter().rfind(|entry| entry.key == key)
+    }
+
+    pub fn get(&self, key: &str) -> Option<&str> {
+        self.entry(key).map(|entry| &*entry.value)
+    }
+
+    pub fn properties(&self, importer: &Importer<'_>) -> Vec<Property> {
+        let property =
+            |entry: &Entry| Property::new(&entry.key, &entry.value, importer.origin(&entry.span));
+        self.entries.iter().map(property).collect()
+    }
+
+    pub fn folder(&self) -> &Path {
+        Path::new(&self.source.name).parent().unwrap_or(Path::new(""))
+    }
+
+    /// The name of the file without its extension.
+    pub fn stem(&self) -> String {
+        let stem = Path::new(&self.source.name).file_stem();
+        stem.map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default()
+    }
+
+    /// The innermost folder whose name is specific, unlike `config`. Returns `fallback` if there is
+    /// only a folder of that name (`zookeeper` for a ZooKeeper server).
+    pub fn folder_name(&self, fallback: &str) -> Option<String> {
+        let generic =
+            ["conf", "config", "etc", "files", "kafka", "kraft", "properties", "zookeeper"];
+        let names =
+            || self.folder().components().rev().map(|part| part.as_os_str().to_string_lossy());
+        let is_telling = |name: &str| {
+            !generic.contains(&name.to_lowercase().as_str())
+                && !name.trim_matches(['.', '/']).is_empty()
+        };
+        let telling = names().find(|name| is_telling(name));
+        telling.or_else(|| names().find(|name| name == fallback)).map(|name| name.into_owned())
+    }
+}

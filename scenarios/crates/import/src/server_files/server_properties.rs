@@ -1,0 +1,212 @@
+//! One `server.properties`: one Kafka node. Missing settings have the defaults of its version.
+//!
+//! The file does not contain the version or the machine of the broker. The version is taken from
+//! `inter.broker.protocol.version` or assumed. The machine is derived from the addresses in the
+//! file or from its path.
+
+use broker::config::is_broker_key;
+use cluster::Broker;
+use cluster::secrets::is_secret;
+use report::inspect::Severity::{Information, Warning};
+use report::origin::Location;
+
+use super::properties_file::PropertiesFile;
+use crate::connect_string::{server_addresses, split_chroot};
+use crate::declared::is_generated_key;
+use crate::image::Version;
+use crate::imported::{ImportedBroker, ListedController};
+use crate::importer::{Importer, join_path, sanitize_name};
+use crate::name_resolution::{is_loopback, is_wildcard};
+use crate::storage_tool::{ClusterIdArgument, FormatArguments};
+use crate::{Source, properties};
+
+pub(super) struct ServerProperties<'s> {
+    pub file: PropertiesFile<'s>,
+}
+
+impl<'s> ServerProperties<'s> {
+    /// Kafka replaces `${provider:path:key}` before it looks at a value (KIP-421,
+    /// `AbstractConfig.resolveConfigVariables`). What no variable gives is taken to differ between
+    /// the nodes.
+    pub fn read(importer: &mut Importer<'_>, source: &'s Source) -> Self {
+        let mut file = PropertiesFile::read(importer, source);
+        let providers = file.get("config.providers").unwrap_or_default().to_owned();
+        let id =
+            file.get("node.id").or(file.get("broker.id")).map(sanitize_name).unwrap_or_default();
+        file.entries.retain_mut(|entry| {
+            for provider in providers.split(',').map(str::trim).filter(|name| !name.is_empty()) {
+                let opening = format!("${{{provider}:");
+                while let Some((before, rest)) = entry.value.split_once(&opening)
+                    && let Some((path, after)) = rest.split_once('}')
+                {
+                    let name = path.rsplit(':').next().unwrap_or_default();
+                    let is_identity = entry.key == "broker.rack" || is_generated_key(&entry.key);
+                    let given = importer.variable(name).filter(|value| !value.contains("${"));
+                    if given.is_none() && is_broker_key(&entry.key) && !is_secret(&entry.key) {
+                        let effect = if is_identity {
+                            "assumed to differ between nodes"
+                        } else {
+                            "left out"
+                        };
+                        let message = format!(
+                            "`{opening}{path}}}` in `{}` is not known, and {effect}; `--env \
+                             {name}=VALUE` gives it",
+                            entry.key
+                        );
+                        importer.assume(&entry.span, message);
+                    }
+                    let value = match given {
+                        Some(value) => value,
+                        None if !is_identity => return false,
+                        None if before.ends_with(':') => "19092".to_owned(),
+                        None => {
+                            format!("{}-{id}", sanitize_name(name).replace('_', "-").to_lowercase())
+                        }
+                    };
+                    entry.value = format!("{before}{value}{after}");
+                }
+            }
+            true
+        });
+        Self { file }
+    }
+
+    /// The host names that it advertises or binds, except for loopback and wildcard addresses.
+    pub fn addresses(&self) -> Vec<&str> {
+        let values =
+            |keys: [&'static str; 2]| keys.into_iter().filter_map(|key| self.file.get(key));
+        let lists = values(["advertised.listeners", "listeners"]).flat_map(|list| list.split(','));
+        let listed = lists.filter_map(|item| {
+            let (_, address) = item.trim().split_once("://")?;
+            Some(address.rsplit_once(':').map_or(address, |(host, _)| host))
+        });
+        let mut found: Vec<&str> = Vec::new();
+        for host in listed.chain(values(["advertised.host.name", "host.name"])) {
+            let host = host.trim_matches(['[', ']']);
+            if !is_wildcard(host) && !is_loopback(host) && !found.contains(&host) {
+                found.push(host);
+            }
+        }
+        found
+    }
+
+    /// The hosts in its connect string.
+    pub fn zookeeper_hosts(&self) -> impl Iterator<Item = &str> {
+        let connect = self.file.get("zookeeper.connect").unwrap_or_default();
+        server_addresses(split_chroot(connect).0).map(|(host, _)| host)
+    }
+
+    /// Whether all its ZooKeeper servers are on the same machine.
+    pub fn uses_local_zookeeper(&self) -> bool {
+        self.zookeeper_hosts().next().is_some() && self.zookeeper_hosts().all(is_loopback)
+    }
+
+    /// Whether all its KRaft controllers are on the same machine.
+    pub fn uses_local_controllers(&self) -> bool {
+        let listed = ListedController::all(&|key| self.file.get(key));
+        !listed.is_empty() && listed.iter().all(|one| is_loopback(one.host))
+    }
+
+    /// The ports that it binds.
+    fn ports(&self) -> Vec<&str> {
+        let list = self.file.get("listeners").unwrap_or_default();
+        let port = |item| -> Option<&str> { Some(str::rsplit_once(item, ':')?.1.trim()) };
+        let ports: Vec<&str> = list.split(',').filter_map(port).collect();
+        if ports.is_empty() { vec![self.file.get("port").unwrap_or("9092")] } else { ports }
+    }
+
+    pub fn shares_port_with(&self, other: &ServerProperties<'_>) -> bool {
+        self.ports().iter().any(|port| other.ports().contains(port))
+    }
+
+    /// The first label of the first address that is not numeric.
+    fn host_label(&self) -> Option<&str> {
+        let is_name = |host: &&str| host.chars().any(|letter| letter.is_ascii_alphabetic());
+        self.addresses().into_iter().find(is_name)?.split('.').next()
+    }
+
+    /// Possible names of the broker, the best one first: an address that no other broker has, its
+    /// folder, its file, its id. There is at least one.
+    pub fn name_candidates(&self, index: usize, all: &[ServerProperties<'_>]) -> Vec<String> {
+        let label = self.host_label();
+        let is_own = all.iter().filter(|other| other.host_label() == label).count() < 2;
+        let stem = self.file.stem().to_lowercase();
+        let is_telling = !matches!(stem.as_str(), "" | "server" | "broker" | "kafka");
+        let id = self
+            .file
+            .get("node.id")
+            .or(self.file.get("broker.id"))
+            .and_then(|id| id.parse::<u32>().ok());
+        let names = [
+            if is_own { label.map(str::to_owned) } else { None },
+            self.file.folder_name("kafka"),
+            is_telling.then_some(stem),
+            id.map(|id| match self.file.get("process.roles") {
+                Some("controller") => format!("controller-{id}"),
+                _ => format!("kafka-{id}"),
+            }),
+        ];
+        let names = names.into_iter().flatten().map(|name| sanitize_name(&name));
+        let names = names.filter(|name| !name.is_empty());
+        names.chain([format!("kafka-file-{}", index + 1)]).collect()
+    }
+
+    /// K13, V01
+    pub fn import(&self, importer: &mut Importer<'_>, name: &str, host: &str) -> ImportedBroker {
+        let version = self.detect_version(importer, name);
+        let mut folders = self.file.entries.iter().filter(|entry| {
+            matches!(entry.key.as_str(), "log.dirs" | "log.dir") && entry.value.starts_with("/tmp")
+        });
+        if let Some(entry) = folders.next() {
+            let message = format!("{} is {}: a reboot may empty it", entry.key, entry.value);
+            importer.remark(Warning, "K13", &entry.span, name, message);
+        }
+        let broker = Broker {
+            host: host.to_owned(),
+            properties: self.file.properties(importer),
+            ..Broker::new(name, version.kafka_release())
+        };
+        let format = self.read_meta_properties(importer).unwrap_or_default();
+        let location = importer.location(&self.file.start);
+        ImportedBroker { format, ..ImportedBroker::on_machine(broker, location, version) }
+    }
+
+    /// The cluster id in a `meta.properties` beside the file.
+    fn read_meta_properties(&self, importer: &Importer<'_>) -> Option<FormatArguments> {
+        let path = join_path(&self.file.source.name, "meta.properties");
+        let entries = properties::parse(&importer.read(&path)?);
+        let entry = entries.iter().find(|entry| entry.key == "cluster.id")?;
+        Some(FormatArguments {
+            cluster_id: ClusterIdArgument::Given(entry.value.trim().to_owned()),
+            location: Some(Location::line(&path, entry.line)),
+            ..FormatArguments::default()
+        })
+    }
+
+    fn detect_version(&self, importer: &mut Importer<'_>, name: &str) -> Version {
+        let protocol = self.file.entry("inter.broker.protocol.version");
+        let numbers = protocol.map_or("", |entry| &entry.value).split(['.', '-']);
+        let numbers: Vec<u32> = numbers.map_while(|number| number.parse().ok()).collect();
+        let is_kraft = self.file.get("process.roles").is_some_and(|roles| !roles.is_empty());
+        // Kafka 4 has neither these keys nor the folder `config/kraft`.
+        let is_before_4 = protocol.is_some()
+            || self.file.get("zookeeper.connect").is_some()
+            || self.file.folder().ends_with("config/kraft");
+        let version = match numbers.as_slice() {
+            _ if is_kraft && !is_before_4 => Version::LATEST_KAFKA,
+            _ if is_kraft => Version::assumed(3, 9, 1),
+            [0..=1, ..] | [2, 0..=3, ..] => Version::assumed(2, 3, 0),
+            [2, 7 | 8, ..] => Version::assumed(2, 8, 0),
+            [3, ..] => Version::assumed(3, 9, 1),
+            _ => Version::assumed(2, 5, 0),
+        };
+        let release = version.kafka_release();
+        let (span, protocol) = match protocol {
+            Some(entry) => (&entry.span, format!(", only that of the protocol, {}", entry.value)),
+            None => (&self.file.start, String::new()),
+        };
+        let message = format!("the file has no version{protocol}: simulated as Kafka {release}");
+        importer.remark(Information, "V01", span, name, message);
+        version
+    }
+}

@@ -1,0 +1,190 @@
+//! One `zoo.cfg` or `zookeeper.properties`: one ZooKeeper server.
+//!
+//! The file does not contain the id or the version of the server. The id is taken from a `myid`
+//! file beside it, or derived from its path. The version is derived from the syntax of the
+//! `server.N` lines.
+
+use cluster::{MYID, Property, ZooKeeper};
+use report::inspect::Severity::{Information, Warning};
+use report::origin::{Location, Origin};
+use zookeeper::config::ZooCfgSyntax;
+use zookeeper::release::ZooKeeperRelease;
+
+use super::properties_file::PropertiesFile;
+use crate::Source;
+use crate::imported::{ImportedZooKeeper, Storage};
+use crate::importer::{Importer, join_path, sanitize_name};
+use crate::name_resolution::{is_loopback, is_wildcard};
+use crate::properties::Entry;
+
+pub(super) struct ZooCfg<'s> {
+    pub file: PropertiesFile<'s>,
+    myid: Option<Property>,
+    /// Whether the file stands for all servers in its list, and the first was chosen.
+    is_first_of_all: bool,
+}
+
+/// A `server.N` line.
+struct ServerLine<'e> {
+    id: &'e str,
+    host: &'e str,
+    entry: &'e Entry,
+}
+
+fn server_lines<'e>(file: &'e PropertiesFile<'_>) -> impl Iterator<Item = ServerLine<'e>> {
+    file.entries.iter().filter_map(|entry| {
+        let host = entry.value.split(':').next().unwrap_or_default();
+        Some(ServerLine { id: entry.key.strip_prefix("server.")?, host, entry })
+    })
+}
+
+/// Whether a host name matches, in full or up to its first dot.
+fn is_called(host: &str, name: &str) -> bool {
+    let first = host.split('.').next().unwrap_or_default();
+    host.eq_ignore_ascii_case(name) || first.eq_ignore_ascii_case(name)
+}
+
+/// The names of the file and of its folder.
+fn path_names(file: &PropertiesFile<'_>) -> [String; 2] {
+    let folder = file.folder().file_name();
+    [folder.map(|name| name.to_string_lossy().into_owned()).unwrap_or_default(), file.stem()]
+}
+
+impl<'s> ZooCfg<'s> {
+    pub fn read(importer: &mut Importer<'_>, source: &'s Source, is_only_file: bool) -> Self {
+        let file = PropertiesFile::read(importer, source);
+        let (myid, is_first_of_all) = match find_myid(importer, &file) {
+            Some(myid) => (Some(myid), false),
+            None if server_lines(&file).count() < 2 => (None, false),
+            None if is_only_file => {
+                let first = server_lines(&file).next();
+                let myid = first
+                    .map(|line| Property::new(MYID, line.id, importer.origin(&line.entry.span)));
+                (myid, true)
+            }
+            None => {
+                refuse_unknown_server(importer, &file);
+                (None, false)
+            }
+        };
+        Self { file, myid, is_first_of_all }
+    }
+
+    /// The address of the first server, if the file stands for all of them.
+    pub fn name_without_files(&self) -> Option<&str> {
+        if self.is_first_of_all { self.address() } else { None }
+    }
+
+    /// Whether its name is known without the files of others.
+    pub fn has_own_name(&self) -> bool {
+        server_lines(&self.file).count() > 1 && !self.is_first_of_all
+    }
+
+    /// Whether all servers in its list are on the same machine.
+    pub fn is_single_host_ensemble(&self) -> bool {
+        let mut lines = server_lines(&self.file);
+        server_lines(&self.file).count() > 1 && lines.all(|line| is_loopback(line.host))
+    }
+
+    /// The name of its machine.
+    pub fn host_name(&self, files: usize, index: usize, is_taken: impl Fn(&str) -> bool) -> String {
+        let [folder, stem] = path_names(&self.file);
+        let is_host =
+            |name: &&String| server_lines(&self.file).any(|line| is_called(line.host, name));
+        let mut named = [&folder, &stem].into_iter().find(is_host).cloned();
+        if named.is_none() && files > 1 {
+            named = self.file.folder_name("zookeeper");
+        }
+        let is_telling = !matches!(stem.as_str(), "zoo" | "zookeeper" | "");
+        let name = named.or(is_telling.then_some(stem)).map(|name| sanitize_name(&name));
+        let free = name.filter(|name| !name.is_empty() && !is_taken(name));
+        free.unwrap_or_else(|| format!("zookeeper-{}", index + 1))
+    }
+
+    /// Its name if there are other servers on the same machine.
+    pub fn server_name(&self, index: usize) -> String {
+        match sanitize_name(&self.file.stem()) {
+            stem if matches!(stem.as_str(), "" | "zoo" | "zookeeper") => {
+                format!("zookeeper-{}", index + 1)
+            }
+            stem => stem,
+        }
+    }
+
+    /// The address in its own `server.N` line.
+    pub fn address(&self) -> Option<&str> {
+        let id = &self.myid.as_ref()?.value;
+        let host = server_lines(&self.file).find(|line| line.id == id)?.host;
+        Some(host).filter(|host| !is_loopback(host) && !is_wildcard(host))
+    }
+
+    pub fn import(&self, importer: &mut Importer<'_>, name: &str, host: &str) -> ImportedZooKeeper {
+        let file = &self.file;
+        let is_dynamic = file.get("standaloneEnabled").is_some()
+            || file.get("reconfigEnabled").is_some()
+            || server_lines(file).any(|line| line.entry.value.contains(';'));
+        let (version, syntax) =
+            if is_dynamic { ("3.5", ZooCfgSyntax::V3_5) } else { ("3.4", ZooCfgSyntax::V3_4) };
+        let release = ZooKeeperRelease::for_syntax(syntax);
+        let message = format!(
+            "the file has no version, and the syntax of ZooKeeper {version}: simulated as {release}"
+        );
+        importer.remark(Information, "V01", &file.start, name, message);
+        if file.get("tickTime").is_none() {
+            let message = "tickTime is 3000 by default: sessions of 6 s to 60 s";
+            importer.remark(Information, "Z10", &file.start, name, message);
+        }
+        if let Some(data) = file.entry("dataDir").filter(|entry| entry.value.starts_with("/tmp")) {
+            let message = format!("dataDir is {}: a reboot may empty it", data.value);
+            importer.remark(Warning, "Z12", &data.span, name, message);
+        }
+        let zookeeper = ZooKeeper {
+            name: name.to_owned(),
+            host: host.to_owned(),
+            myid: self.myid.clone(),
+            properties: file.properties(importer),
+            release,
+            syntax,
+            startup_failure: None,
+            container: None,
+        };
+        let location = importer.location(&file.start);
+        let storage = Storage::default();
+        ImportedZooKeeper { zookeeper, location, storage }
+    }
+}
+
+/// F05. The id is taken from the `myid` file, or else from the `server.N` line whose host matches
+/// the name of the folder or file, or else from the number in the file name.
+fn find_myid(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<Property> {
+    let path = join_path(&file.source.name, "myid");
+    if let Some(text) = importer.read(&path) {
+        let origin = Origin::File(Location::line(&path, 1));
+        return Some(Property::new(MYID, text.lines().next().unwrap_or_default(), origin));
+    }
+    let names = path_names(file);
+    let is_own = |line: &ServerLine<'_>| names.iter().any(|name| is_called(line.host, name));
+    if let Some(line) = server_lines(file).find(is_own) {
+        return Some(Property::new(MYID, line.id, importer.origin(&line.entry.span)));
+    }
+    if server_lines(file).count() < 2 {
+        return None;
+    }
+    let [_, stem] = &names;
+    let number = &stem[stem.trim_end_matches(|letter: char| letter.is_ascii_digit()).len()..];
+    if server_lines(file).any(|line| line.id == number) {
+        let message = format!("no `myid` beside it: assumed to be server {number} as in its name");
+        importer.remark(Information, "F05", &file.start, "", message);
+        let origin = Origin::Derived("assumed: the number in the file's name".to_owned());
+        return Some(Property::new(MYID, number, origin));
+    }
+    None
+}
+
+/// Z05
+fn refuse_unknown_server(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) {
+    let Some(first) = server_lines(file).next() else { return };
+    let message = "cannot tell which of these servers the file belongs to";
+    let help = "put a file `myid` with the id beside it, or name its folder like its host";
+    importer.refuse("Z05", &first.entry.span, message, "one of these", help);
+}

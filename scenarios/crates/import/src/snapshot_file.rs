@@ -1,0 +1,148 @@
+//! The file that `rehearsal snapshot` writes. `docs/reference/snapshot.md` describes its keys.
+
+use std::rc::Rc;
+
+use cluster::{Cluster, ClusterState, PartitionState, Property};
+use machine::{SortedMap, SortedSet};
+use report::origin::Location;
+
+use super::Source;
+use super::declared::{DeclaredCluster, DeclaredNode, Role, read_ids, read_number, read_settings};
+use super::image::Version;
+use super::importer::{Importer, join_names, sanitize_name};
+use super::topics::{TopicDraft, add_topic_draft};
+use super::yaml::YamlNode;
+use super::yaml_syntax::parse_file;
+
+pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> Option<Cluster> {
+    let base = importer.add_file(&source.name, &source.text);
+    let root = parse_file(importer, base)?.swap_remove(0);
+    let location = importer.location(&root.span);
+    let version = root.text_at("kafka-version").and_then(Version::parse);
+    let (Some("1"), Some(mut version)) = (root.text_at("rehearsal-snapshot"), version) else {
+        let message = "this snapshot has another format than 1, or no `kafka-version`";
+        importer.refuse("F01", &(base..base), message, "", "take it again with this `rehearsal`");
+        return None;
+    };
+    for line in root.items_of("assumed") {
+        importer.assume(&line.span, line.text().unwrap_or_default());
+    }
+    let elr = root.at("features").map(|all| all.get_text("eligible.leader.replicas.version"));
+    if version.is_at_least(4, 1) && matches!(elr, Some(None | Some("0"))) {
+        let message = format!("Kafka {version} without eligible leader replicas is taken for 4.0");
+        importer.assume(&location, message);
+        version = Version::parse("4.0").expect("it is a version");
+    }
+    let mut declared = DeclaredCluster::new(version, location);
+    let kraft_version = root.at("features").and_then(|all| all.get_text("kraft.version"));
+    declared.has_dynamic_voters = kraft_version.is_some_and(|level| level != "0");
+    let common = read_settings(importer, root.at("settings"));
+    let mut state = ClusterState::default();
+    for (key, role) in [
+        ("brokers", Role::Broker),
+        ("controllers", Role::Controller),
+        ("zookeepers", Role::ZooKeeper),
+    ] {
+        for entry in root.items_of(key) {
+            let node = add_node(importer, &mut declared, entry, role, &common)?;
+            if entry.flag_at("down") == Some(true) {
+                state.down.insert(node);
+            } else if entry.flag_at("active") == Some(true) {
+                state.active_controller = Some(node);
+            }
+        }
+    }
+    if !declared.has_quorum() || root.items_of("brokers").is_empty() {
+        let message = "this snapshot has no brokers, or neither controllers nor ZooKeepers";
+        importer.refuse("F03", &(base..base), message, "", "take it again");
+        return None;
+    }
+    let mut cluster = Cluster { state, ..declared.build(importer) };
+    share_machines(importer, root.items_of("brokers"), &mut cluster);
+    let groups = root.items_of("groups").iter().filter_map(|group| group.text_at("name"));
+    cluster.state.groups.extend(groups.map(str::to_owned));
+    for topic in root.items_of("topics") {
+        let draft = read_topic(importer, topic)?;
+        add_topic_draft(importer, draft, &mut cluster);
+    }
+    Some(cluster)
+}
+
+/// Brokers with the same host in their addresses are on one machine, unless that is a proxy.
+fn share_machines(importer: &mut Importer<'_>, brokers: &[Rc<YamlNode>], cluster: &mut Cluster) {
+    let mut by_host: SortedMap<&str, Vec<String>> = SortedMap::new();
+    for broker in brokers {
+        if let (Some(address), Some(id)) = (broker.text_at("address"), broker.text_at("id")) {
+            let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+            by_host.entry(host).or_default().push(format!("kafka-{id}"));
+        }
+    }
+    for (host, names) in by_host.into_iter().filter(|(_, names)| names.len() > 1) {
+        let sharing = cluster.brokers.iter().filter(|broker| names.contains(&broker.name));
+        // One machine is not in two racks.
+        if sharing.map(|broker| broker.rack()).collect::<SortedSet<_>>().len() > 1 {
+            let message =
+                format!("{} are all at {host}, which is taken for a proxy", join_names(&names));
+            importer.assume(&brokers[0].span, message);
+            continue;
+        }
+        for shared in cluster.hosts.iter_mut().filter(|one| names.contains(&one.name)) {
+            shared.machine = Some(sanitize_name(host));
+        }
+    }
+}
+
+/// Returns its name. A controller with the id of a broker is that broker.
+fn add_node(
+    importer: &mut Importer<'_>,
+    cluster: &mut DeclaredCluster,
+    entry: &YamlNode,
+    role: Role,
+    common: &[Property],
+) -> Option<String> {
+    let Some(id) = read_number(importer, entry, "id") else {
+        importer.refuse("F05", &entry.span, "a node without an `id`", "here", "write its id");
+        return None;
+    };
+    let location: Location = importer.location(&entry.span);
+    let mut brokers = cluster.nodes.iter_mut();
+    if let (Role::Controller, Some(broker)) = (role, brokers.find(|node| node.id == id)) {
+        broker.role = Role::Combined;
+        return Some(broker.name.clone());
+    }
+    let prefix = match role {
+        Role::ZooKeeper => "zk",
+        Role::Controller => "controller",
+        _ => "kafka",
+    };
+    let mut node = DeclaredNode::new(format!("{prefix}-{id}"), id, role, &location);
+    if role != Role::ZooKeeper {
+        node.settings = [common.to_vec(), read_settings(importer, entry.at("settings"))].concat();
+    }
+    node.zone = entry.text_at("zone").map(str::to_owned);
+    if let Some(rack) = entry.text_at("rack") {
+        node.settings.push(Property::new("broker.rack", rack, importer.origin(&entry.span)));
+    }
+    let name = node.name.clone();
+    cluster.nodes.push(node);
+    Some(name)
+}
+
+fn read_topic(importer: &mut Importer<'_>, topic: &YamlNode) -> Option<TopicDraft> {
+    let mut draft = TopicDraft::new(topic.text_at("name").unwrap_or_default(), topic.span.clone());
+    draft.read_config(importer, topic.at("settings"));
+    for (number, partition) in (0..).zip(topic.items_of("partitions")) {
+        let replicas = read_ids(partition.items_of("replicas")).filter(|ids| !ids.is_empty());
+        let (Some(replicas), Some(isr)) = (replicas, read_ids(partition.items_of("isr"))) else {
+            let help = "expected: `{ leader: 1, replicas: [1, 2, 3], isr: [1, 2, 3] }`";
+            importer.refuse("F05", &partition.span, "a partition that cannot be read", "", help);
+            return None;
+        };
+        let leader = read_number(importer, partition, "leader");
+        draft.add_partition(number, replicas, PartitionState { leader, isr });
+        if let Some(bytes @ 1..) = read_number::<i64>(importer, partition, "bytes") {
+            draft.sizes.insert(number, bytes.cast_unsigned());
+        }
+    }
+    Some(draft)
+}

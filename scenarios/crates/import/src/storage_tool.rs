@@ -1,0 +1,71 @@
+//! `kafka-storage format` (`StorageTool`), which gives a KRaft node its cluster id and, in a
+//! dynamic quorum, the first voters. The scripts of images run it, or the command of a container.
+
+use cluster::{CLUSTER_ID, Property};
+use kafka_wire::id::{BrokerId, Uuid};
+use kraft::raft::InitialControllers;
+use report::origin::{Location, Origin};
+
+/// The arguments of `kafka-storage format`. What the files do not tell is assumed to be right.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FormatArguments {
+    pub cluster_id: ClusterIdArgument,
+    pub voters: VotersArgument,
+    /// Where the cluster id comes from.
+    pub location: Option<Location>,
+}
+
+impl FormatArguments {
+    /// The cluster id as a setting, if it is written in the files.
+    pub fn cluster_id_setting(&self) -> Option<Property> {
+        let ClusterIdArgument::Given(id) = &self.cluster_id else { return None };
+        Some(Property::new(CLUSTER_ID, id, Origin::File(self.location.clone()?)))
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) enum ClusterIdArgument {
+    #[default]
+    Unknown,
+    Given(String),
+    /// The output of `kafka-storage random-uuid`.
+    Random,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) enum VotersArgument {
+    #[default]
+    Unknown,
+    /// None of the options below, as for a static quorum.
+    Missing,
+    /// `--standalone`, `--initial-controllers` or `--no-initial-controllers`.
+    Given(InitialControllers),
+    /// An entry of `--initial-controllers` that the tool rejects.
+    Invalid(String),
+}
+
+impl VotersArgument {
+    /// Parses the value of `--initial-controllers`: `id@host:port:directory-id`, with commas.
+    pub fn parse_list(text: &str) -> Self {
+        let parse = |entry: &str| {
+            let (id, rest) = entry.split_once('@')?;
+            let (address, directory) = rest.rsplit_once(':')?;
+            address.rsplit_once(':')?.1.parse::<u16>().ok()?;
+            Some((BrokerId(id.parse().ok()?), address.to_owned(), parse_uuid(directory)?))
+        };
+        let mut voters = Vec::new();
+        for entry in text.split(',').map(str::trim) {
+            match parse(entry) {
+                Some(voter) => voters.push(voter),
+                None if entry.is_empty() || entry.contains('$') => return Self::Unknown,
+                None => return Self::Invalid(entry.to_owned()),
+            }
+        }
+        Self::Given(InitialControllers::List(voters))
+    }
+}
+
+/// `Uuid.fromString`, which also accepts padding.
+pub(super) fn parse_uuid(text: &str) -> Option<Uuid> {
+    Uuid::parse(text.strip_suffix("==").unwrap_or(text))
+}

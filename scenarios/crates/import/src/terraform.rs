@@ -1,0 +1,457 @@
+//! Amazon MSK in Terraform files: `aws_msk_cluster` with its `aws_msk_configuration`, or one of two
+//! common modules. What the configuration leaves out has MSK's default ("Default Amazon MSK
+//! configuration" in its developer guide).
+
+use std::ops::Range;
+
+use cluster::{Cluster, MIN_IN_SYNC, Property, UNCLEAN_ELECTION};
+use hcl_edit::Span;
+use hcl_edit::expr::{Expression, ObjectKey, TraversalOperator};
+use hcl_edit::structure::{Block, Body};
+use hcl_edit::template::Element;
+use report::origin::{Location, Origin};
+
+use super::declared::{DeclaredCluster, DeclaredNode, NODES_MAX, Role, SNAPSHOT_HELP};
+use super::image::Version;
+use super::importer::{Importer, join_path, normalize_path};
+use super::topics::{TopicDraft, add_topic_draft};
+use super::{Source, properties};
+
+/// Read beside the first file, unless they are given.
+const USUAL_FILES: [&str; 3] = ["variables.tf", "locals.tf", "terraform.tfvars"];
+/// Locals may refer to each other in a circle.
+const DEPTH_MAX: usize = 12;
+
+/// The names under which a resource or a module takes what matters.
+struct Inputs {
+    subnets: &'static str,
+    properties: &'static str,
+}
+
+/// By a part of their `source`.
+const MODULES: [(&str, Inputs); 2] = [
+    (
+        "msk-kafka-cluster",
+        Inputs {
+            subnets: "broker_node_client_subnets",
+            properties: "configuration_server_properties",
+        },
+    ),
+    ("msk-apache-kafka-cluster", Inputs { subnets: "subnet_ids", properties: "properties" }),
+];
+
+#[derive(Clone, Debug)]
+enum Value {
+    Text(String),
+    /// Only the length of a list matters.
+    List(usize),
+    Map(Vec<(String, Option<Value>)>),
+}
+
+impl Value {
+    fn text(self) -> Option<String> {
+        if let Self::Text(text) = self { Some(text) } else { None }
+    }
+
+    fn number(self) -> Option<usize> {
+        self.text()?.parse().ok()
+    }
+}
+
+struct File {
+    name: String,
+    base: usize,
+    body: Body,
+}
+
+/// A block with the file in which it stands.
+#[derive(Clone, Copy)]
+struct Placed<'m> {
+    block: &'m Block,
+    file: &'m File,
+}
+
+impl<'m> Placed<'m> {
+    fn label(self, index: usize) -> &'m str {
+        self.block.labels.get(index).map_or("", |label| label.as_str())
+    }
+
+    fn get(self, key: &str) -> Option<&'m Expression> {
+        Some(&self.block.body.get_attribute(key)?.value)
+    }
+
+    fn child(self, name: &str) -> Option<Self> {
+        let block = self.block.body.blocks().find(|block| block.has_ident(name))?;
+        Some(Self { block, ..self })
+    }
+
+    /// Of an attribute, or else of the block's first word.
+    fn span(self, key: &str) -> Range<usize> {
+        let span = self.get(key).and_then(Span::span).or(self.block.ident.span()).unwrap_or(0..0);
+        self.file.base + span.start..self.file.base + span.end
+    }
+}
+
+/// The files of one Terraform module.
+struct Module(Vec<File>);
+
+pub(super) fn import_terraform(
+    importer: &mut Importer<'_>,
+    sources: &[&Source],
+) -> Option<Cluster> {
+    let module = Module::read(importer, sources)?;
+    let (cluster, inputs) = module.find_cluster(importer)?;
+    let group = cluster.child("broker_node_group_info").unwrap_or(cluster);
+    let value = |block: Placed<'_>, key| module.evaluate(importer, block.get(key)?, 0);
+    let zones = match value(group, inputs.map_or("client_subnets", |inputs| inputs.subnets)) {
+        Some(Value::List(count @ 1..)) => Some(count.min(3)),
+        _ => None,
+    };
+    let brokers = match (cluster.get("number_of_broker_nodes"), cluster.get("broker_per_zone")) {
+        (Some(_), _) => value(cluster, "number_of_broker_nodes").and_then(Value::number),
+        (None, Some(_)) => {
+            let each = value(cluster, "broker_per_zone").and_then(Value::number);
+            each.zip(zones).map(|(each, zones)| each.saturating_mul(zones))
+        }
+        (None, None) => zones,
+    };
+    let version = value(cluster, "kafka_version").and_then(Value::text);
+    let instance = value(group, "instance_type").or(value(group, "broker_node_instance_type"));
+    let is_express = instance.and_then(Value::text).is_some_and(|one| one.starts_with("express."));
+    let is_tiered =
+        value(cluster, "storage_mode").and_then(Value::text).is_some_and(|mode| mode == "TIERED");
+    let Some(brokers @ 1..=NODES_MAX) = brokers else {
+        return refuse_unknown(importer, cluster, "number_of_broker_nodes");
+    };
+    let Some(numbers) = version.as_deref().and_then(Version::parse) else {
+        return refuse_unknown(importer, cluster, "kafka_version");
+    };
+    let location = importer.location(&cluster.span(""));
+    let zones = zones.unwrap_or_else(|| {
+        let zones = if brokers.is_multiple_of(3) { 3 } else { 2 };
+        // Each zone has as many brokers.
+        if brokers.is_multiple_of(6) {
+            importer.guess_zones(&location, "the subnets are not known: 3 zones are assumed");
+        }
+        zones
+    });
+    let mut settings = defaults(zones, is_express || is_tiered);
+    settings.extend(module.configuration(importer, cluster, inputs)?);
+    let mut declared = DeclaredCluster::new(numbers, location.clone());
+    let zone = |index: usize| Some(format!("zone-{}", index + 1));
+    for (id, index) in (1..).zip(0..brokers) {
+        let mut node = DeclaredNode::new(format!("kafka-{id}"), id, Role::Broker, &location);
+        node.settings.clone_from(&settings);
+        node.zone = zone(index % zones);
+        node.use_zone_as_rack(&Origin::Derived("the zone of its subnet".to_owned()));
+        declared.nodes.push(node);
+    }
+    let is_kraft = numbers.is_at_least(4, 0) || version.is_some_and(|one| one.ends_with("kraft"));
+    let (role, noun) =
+        if is_kraft { (Role::Controller, "controllers") } else { (Role::ZooKeeper, "ZooKeepers") };
+    for (index, voter) in declared.add_quorum(role, 3).iter_mut().enumerate() {
+        voter.zone = zone(index);
+    }
+    importer.assume(&location, format!("the {noun} are Amazon's: 3 are assumed, in 3 zones"));
+    // Amazon does not document the settings of the internal topics.
+    importer.is_incomplete = true;
+    let mut cluster = declared.build(importer);
+    module.add_topics(importer, &mut cluster);
+    Some(cluster)
+}
+
+fn refuse_unknown<T>(importer: &mut Importer<'_>, block: Placed<'_>, key: &str) -> Option<T> {
+    let message = format!("the value of `{key}` is not known");
+    let help = format!(
+        "give its variable with `--env NAME=VALUE` or in a .tfvars file, or {SNAPSHOT_HELP}"
+    );
+    importer.refuse("Y06", &block.span(key), message, "", help);
+    None
+}
+
+fn defaults(zones: usize, elects_cleanly: bool) -> Vec<Property> {
+    let (factor, min_in_sync) = if zones == 3 { ("3", "2") } else { ("2", "1") };
+    let defaults = [
+        ("auto.create.topics.enable", "false"),
+        ("default.replication.factor", factor),
+        (MIN_IN_SYNC, min_in_sync),
+        ("num.replica.fetchers", "2"),
+        ("replica.lag.time.max.ms", "30000"),
+        (UNCLEAN_ELECTION, if elects_cleanly { "false" } else { "true" }),
+        ("zookeeper.session.timeout.ms", "18000"),
+    ];
+    let origin = Origin::Default("Amazon MSK".to_owned());
+    let mut settings =
+        defaults.map(|(key, value)| Property::new(key, value, origin.clone())).to_vec();
+    let assumed = Origin::Derived("assumed for Amazon MSK".to_owned());
+    settings.push(Property::new("offsets.topic.replication.factor", factor, assumed));
+    settings
+}
+
+impl Module {
+    fn read(importer: &mut Importer<'_>, sources: &[&Source]) -> Option<Self> {
+        let mut sources: Vec<Source> = sources.iter().map(|source| (*source).clone()).collect();
+        for name in USUAL_FILES.map(|name| join_path(&sources[0].name, name)) {
+            if sources.iter().all(|one| normalize_path(&one.name) != normalize_path(&name)) {
+                sources.extend(importer.read(&name).map(|text| Source { name, text }));
+            }
+        }
+        let json = join_path(&sources[0].name, "terraform.tfvars.json");
+        if importer.read(&json).is_some() {
+            let message = "the variables in `terraform.tfvars.json` are not read";
+            importer.leave_out(&Location::line(&json, 1), message);
+        }
+        // Terraform's order: the later value of a variable wins.
+        sources.sort_by_key(|source| match &source.name {
+            name if name.ends_with(".tf") => (0, None),
+            name if name.ends_with("terraform.tfvars") => (1, None),
+            name if name.ends_with(".auto.tfvars") => (2, Some(name.clone())),
+            _ => (3, None),
+        });
+        let mut files = Vec::new();
+        for Source { name, text } in sources {
+            let base = importer.add_file(&name, &text);
+            match text.parse::<Body>() {
+                Ok(body) => files.push(File { name, base, body }),
+                Err(error) => {
+                    let at = base + text.floor_char_boundary(error.location().offset());
+                    let message = format!("not valid HCL: {}", error.message());
+                    importer.refuse("F01", &(at..at), message, "here", "see `terraform validate`");
+                    return None;
+                }
+            }
+        }
+        Some(Self(files))
+    }
+
+    fn blocks(&self, kind: &'static str) -> impl Iterator<Item = Placed<'_>> {
+        let all = self
+            .0
+            .iter()
+            .flat_map(|file| file.body.blocks().map(move |block| Placed { block, file }));
+        all.filter(move |one| one.block.has_ident(kind))
+    }
+
+    fn resource(&self, kind: &str, name: &str) -> Option<Placed<'_>> {
+        self.blocks("resource").find(|one| one.label(0) == kind && one.label(1) == name)
+    }
+
+    /// The block of the cluster, with the names of its inputs if it is a module.
+    fn find_cluster(
+        &self,
+        importer: &mut Importer<'_>,
+    ) -> Option<(Placed<'_>, Option<&'static Inputs>)> {
+        let resources = self.blocks("resource").filter(|one| one.label(0) == "aws_msk_cluster");
+        let modules = self.blocks("module").filter_map(|one| {
+            let source = one.get("source")?.as_str()?;
+            Some((one, Some(&MODULES.iter().find(|(name, _)| source.contains(name))?.1)))
+        });
+        let all: Vec<_> = resources.map(|one| (one, None)).chain(modules).collect();
+        let (span, message) = match all[..] {
+            [only] => return Some(only),
+            [] => (
+                self.0[0].base..self.0[0].base,
+                "of Terraform's resources only `aws_msk_cluster` is read, and there is none",
+            ),
+            [_, (second, _), ..] => (second.span(""), "these files describe several MSK clusters"),
+        };
+        importer.refuse("F03", &span, message, "", SNAPSHOT_HELP);
+        None
+    }
+
+    /// The settings that the files give to a cluster. `None` if they cannot be known.
+    fn configuration(
+        &self,
+        importer: &mut Importer<'_>,
+        cluster: Placed<'_>,
+        inputs: Option<&Inputs>,
+    ) -> Option<Vec<Property>> {
+        let (block, key) = match (inputs, cluster.child("configuration_info")) {
+            (Some(_), _) if cluster.get("configuration_arn").is_some() => {
+                return refuse_unknown(importer, cluster, "configuration_arn");
+            }
+            (Some(inputs), _) => (cluster, inputs.properties),
+            (None, None)
+                if cluster
+                    .child("dynamic")
+                    .is_some_and(|one| one.label(0) == "configuration_info") =>
+            {
+                return refuse_unknown(importer, cluster, "configuration_info");
+            }
+            (None, None) => return Some(Vec::new()),
+            (None, Some(info)) => {
+                let arn = info.get("arn").map(ToString::to_string).unwrap_or_default();
+                let mut words = arn.trim().trim_matches(['"', '$', '{', '}']).split(['.', '[']);
+                let found = words
+                    .next()
+                    .zip(words.next())
+                    .and_then(|(kind, name)| self.resource(kind, name));
+                match found {
+                    Some(configuration) => (configuration, "server_properties"),
+                    None => return refuse_unknown(importer, info, "arn"),
+                }
+            }
+        };
+        let Some(expression) = block.get(key) else { return Some(Vec::new()) };
+        let pairs: Option<Vec<(String, String)>> = match self.evaluate(importer, expression, 0) {
+            Some(Value::Text(text)) => {
+                Some(properties::parse(&text).into_iter().map(|one| (one.key, one.value)).collect())
+            }
+            Some(Value::Map(entries)) => {
+                entries.into_iter().map(|(key, value)| Some((key, value?.text()?))).collect()
+            }
+            _ => None,
+        };
+        let Some(pairs) = pairs else { return refuse_unknown(importer, block, key) };
+        let span = block.span(key);
+        let property = |(key, value): &(String, String)| {
+            let at = span.start + importer.text_in(&span).find(key.trim()).unwrap_or_default();
+            Property::new(key.trim(), value.trim(), importer.origin(&(at..at)))
+        };
+        Some(pairs.iter().map(property).collect())
+    }
+
+    /// Adds the resources `aws_msk_topic` and `kafka_topic`.
+    fn add_topics(&self, importer: &mut Importer<'_>, cluster: &mut Cluster) {
+        for block in self.blocks("resource") {
+            let (partitions, config) = match block.label(0) {
+                "aws_msk_topic" => ("partition_count", "configs"),
+                "kafka_topic" => ("partitions", "config"),
+                _ => continue,
+            };
+            match self.topic(importer, block, partitions, config) {
+                Some(draft) => add_topic_draft(importer, draft, cluster),
+                None => {
+                    let message = format!("the topics of `{}` cannot be read", block.label(1));
+                    importer.leave_out(&block.span(""), message);
+                }
+            }
+        }
+    }
+
+    fn topic(
+        &self,
+        importer: &Importer<'_>,
+        block: Placed<'_>,
+        partitions_key: &str,
+        config_key: &str,
+    ) -> Option<TopicDraft> {
+        let value = |key| self.evaluate(importer, block.get(key)?, 0);
+        let mut draft = TopicDraft::new(&value("name")?.text()?, block.span("name"));
+        draft.partitions = Some(value(partitions_key)?.text()?.parse().ok()?);
+        draft.factor = Some(value("replication_factor")?.text()?.parse().ok()?);
+        if block.get(config_key).is_some() {
+            let Value::Map(entries) = value(config_key)? else { return None };
+            for (key, value) in entries {
+                draft.config.insert(key, value?.text()?);
+            }
+        }
+        Some(draft)
+    }
+
+    /// `None` for what only `terraform apply` knows, and for most functions.
+    fn evaluate(
+        &self,
+        importer: &Importer<'_>,
+        expression: &Expression,
+        depth: usize,
+    ) -> Option<Value> {
+        if depth > DEPTH_MAX {
+            return None;
+        }
+        let evaluate = |inner: &Expression| self.evaluate(importer, inner, depth + 1);
+        let element = |element: &Element| match element {
+            Element::Literal(text) => Some(text.to_string()),
+            Element::Interpolation(inner) => evaluate(&inner.expr)?.text(),
+            Element::Directive(_) => None,
+        };
+        Some(match expression {
+            Expression::Bool(flag) => Value::Text(flag.value().to_string()),
+            Expression::Number(number) => Value::Text(number.value().to_string()),
+            Expression::String(text) => Value::Text(text.value().clone()),
+            Expression::Array(items) => Value::List(items.len()),
+            Expression::Object(entries) => {
+                let entries = entries.iter().map(|(key, value)| {
+                    let key = match key {
+                        ObjectKey::Ident(name) => name.as_str().to_owned(),
+                        ObjectKey::Expression(key) => evaluate(key)?.text()?,
+                    };
+                    Some((key, evaluate(value.expr())))
+                });
+                Value::Map(entries.collect::<Option<_>>()?)
+            }
+            Expression::StringTemplate(parts) => {
+                Value::Text(parts.iter().map(element).collect::<Option<_>>()?)
+            }
+            Expression::HeredocTemplate(heredoc) => {
+                Value::Text(heredoc.template.iter().map(element).collect::<Option<_>>()?)
+            }
+            Expression::Parenthesis(inner) => evaluate(inner.inner())?,
+            Expression::Conditional(choice) => match &*evaluate(&choice.cond_expr)?.text()? {
+                "true" => evaluate(&choice.true_expr)?,
+                _ => evaluate(&choice.false_expr)?,
+            },
+            Expression::FuncCall(call) => {
+                let argument = |index| evaluate(call.args.get(index)?);
+                match (call.name.name.as_str(), argument(0)) {
+                    ("slice", _) => {
+                        Value::List(argument(2)?.number()?.checked_sub(argument(1)?.number()?)?)
+                    }
+                    ("jsonencode", Some(value)) => value,
+                    ("length", Some(Value::List(length))) => Value::Text(length.to_string()),
+                    ("file", Some(Value::Text(path))) => {
+                        Value::Text(importer.read(&join_path(&self.0[0].name, &path))?)
+                    }
+                    _ => return None,
+                }
+            }
+            Expression::Traversal(path) => {
+                let root = path.expr.as_variable()?.as_str();
+                let operators: Vec<_> = path.operators.iter().map(|one| one.value()).collect();
+                self.look_up(importer, root, &operators, depth + 1)?
+            }
+            _ => return None,
+        })
+    }
+
+    /// The value of `var.x`, `local.x.y` or `aws_subnet.private[*].id`.
+    fn look_up(
+        &self,
+        importer: &Importer<'_>,
+        root: &str,
+        operators: &[&TraversalOperator],
+        depth: usize,
+    ) -> Option<Value> {
+        let [TraversalOperator::GetAttr(name), rest @ ..] = operators else { return None };
+        let name = name.as_str();
+        let evaluate = |inner: &Expression| self.evaluate(importer, inner, depth);
+        let mut value = match (root, rest) {
+            ("path", []) => Value::Text(".".to_owned()),
+            ("local", _) => evaluate(self.blocks("locals").find_map(|one| one.get(name))?)?,
+            ("var", _) => {
+                let given =
+                    importer.variable(&format!("TF_VAR_{name}")).or(importer.variable(name));
+                let assigned = self.0.iter().rev().find_map(|file| file.body.get_attribute(name));
+                let default =
+                    || self.blocks("variable").find(|one| one.label(0) == name)?.get("default");
+                match given {
+                    Some(text) => Value::Text(text),
+                    None => evaluate(assigned.map(|one| &one.value).or_else(default)?)?,
+                }
+            }
+            (kind, [TraversalOperator::FullSplat(_) | TraversalOperator::AttrSplat(_), ..]) => {
+                return Some(Value::List(
+                    evaluate(self.resource(kind, name)?.get("count")?)?.number()?,
+                ));
+            }
+            _ => return None,
+        };
+        for operator in rest {
+            let (TraversalOperator::GetAttr(key), Value::Map(entries)) = (operator, value) else {
+                return None;
+            };
+            value = entries.into_iter().find(|(known, _)| known == key.as_str())?.1?;
+        }
+        Some(value)
+    }
+}

@@ -1,0 +1,241 @@
+//! What `kafka-metadata-quorum describe` and `kafka-configs --describe` print. With the listing of
+//! the topics, that is enough for a cluster.
+
+use broker::config::is_broker_key;
+use cluster::{Cluster, Property};
+use machine::{SortedMap, SortedSet};
+use report::origin::Location;
+
+use super::Source;
+use super::declared::{DeclaredCluster, DeclaredNode, Role, is_generated_key};
+use super::image::Version;
+use super::importer::Importer;
+use super::topics::TopicDrafts;
+
+/// A voter that has not fetched for so long counts as down.
+pub const VOTER_SILENCE_MS: i64 = 5_000;
+
+/// Everything that was pasted.
+#[derive(Default)]
+pub(super) struct ToolOutput {
+    pub topics: TopicDrafts,
+    voters: SortedSet<i32>,
+    active_controller: Option<i32>,
+    /// By voter: when it has last fetched, in ms.
+    last_fetches: SortedMap<i32, i64>,
+    /// Whether the status shows that some voter has not caught up for long.
+    has_silent_voter: bool,
+    observers: SortedSet<i32>,
+    /// By broker; `None` for the defaults of all.
+    broker_settings: SortedMap<Option<i32>, Vec<Property>>,
+    /// Whether the listing has a column that came with Kafka 2.8, and one that came with 3.7.
+    has_topic_ids: bool,
+    has_eligible_replicas: bool,
+    location: Location,
+}
+
+/// Whose settings the next lines are.
+enum Section {
+    None,
+    Broker(Option<i32>),
+    Topic(String),
+}
+
+/// Whether a line can only come from one of Kafka's tools.
+pub(super) fn is_tool_output(line: &str) -> bool {
+    let line = line.trim_start();
+    line.starts_with("Topic:")
+        || line.starts_with("CurrentVoters:")
+        || (line.starts_with("NodeId") && line.contains("LogEndOffset"))
+        || section_of(line).is_some()
+}
+
+/// `Dynamic configs for topic orders are:`, `All configs for broker 1 are:`
+fn section_of(line: &str) -> Option<Section> {
+    let (_, entity) = line.strip_suffix(" are:")?.split_once(" configs for ")?;
+    Some(match entity.split_once(' ')? {
+        ("topic", name) => Section::Topic(name.to_owned()),
+        ("brokers", _) => Section::Broker(None),
+        ("broker", id) => Section::Broker(Some(id.parse().ok()?)),
+        _ => Section::None,
+    })
+}
+
+/// The ids in `[1,2,3]`, or in the JSON that the tool prints since Kafka 3.9.
+fn node_ids(list: &str) -> Vec<i32> {
+    let nodes: Vec<serde_json::Value> = serde_json::from_str(list).unwrap_or_default();
+    let ids = nodes.iter().filter_map(|node| node.get("id").unwrap_or(node).as_i64());
+    ids.filter_map(|id| i32::try_from(id).ok()).collect()
+}
+
+impl ToolOutput {
+    pub fn read(importer: &mut Importer<'_>, sources: &[&Source]) -> Self {
+        let mut output = Self::default();
+        for source in sources.iter().rev() {
+            output.location = Location::line(&source.name, 1);
+            output.has_topic_ids |= source.text.contains("TopicId:");
+            output.has_eligible_replicas |= source.text.contains("Elr:");
+        }
+        for source in sources {
+            output.read_file(importer, source);
+        }
+        output
+    }
+
+    fn read_file(&mut self, importer: &mut Importer<'_>, source: &Source) {
+        let mut start = importer.add_file(&source.name, &source.text);
+        let mut section = Section::None;
+        let is_about_quorum =
+            source.text.contains("CurrentVoters:") || source.text.contains("LogEndOffset");
+        for line in source.text.split_inclusive('\n') {
+            let content = line.trim();
+            let first = start + (line.len() - line.trim_start().len());
+            let span = first..first + content.len();
+            start += line.len();
+            if content.is_empty() || content.starts_with(['#', '$', '>']) {
+                continue;
+            }
+            if self.topics.read_line(importer, content, &span) || self.read_quorum_line(content) {
+                continue;
+            }
+            if let Some(next) = section_of(content) {
+                section = next;
+                continue;
+            }
+            let setting = content.split(" sensitive=").next().and_then(|pair| pair.split_once('='));
+            match (&section, setting) {
+                (_, Some((_, "null" | ""))) => {}
+                (Section::Topic(name), Some((key, value))) => {
+                    self.topics.set_config(name, key, value, &span);
+                }
+                (Section::Broker(id), Some((key, value))) if is_broker_key(key) => {
+                    let property = Property::new(key, value, importer.origin(&span));
+                    self.broker_settings.entry(*id).or_default().push(property);
+                }
+                (Section::Broker(_), Some(_)) => {}
+                _ if is_about_quorum => {}
+                _ => importer.ignore("", content, "", &span, "not from `kafka-topics --describe`"),
+            }
+        }
+    }
+
+    /// Reads a line of `describe --status` or `describe --replication` that names nodes.
+    fn read_quorum_line(&mut self, line: &str) -> bool {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        if let [id, .., fetched, _, "Leader" | "Follower"] = words[..] {
+            self.last_fetches.extend(id.parse().ok().zip(fetched.parse().ok()));
+        }
+        if let ["MaxFollowerLagTimeMs:", time] = words[..] {
+            let is_short = |ms: i64| (0..=VOTER_SILENCE_MS).contains(&ms);
+            self.has_silent_voter = !time.parse().is_ok_and(is_short);
+        }
+        if let Some(list) = line.strip_prefix("CurrentVoters:") {
+            self.voters.extend(node_ids(list));
+        } else if let Some(list) = line.strip_prefix("CurrentObservers:") {
+            self.observers.extend(node_ids(list));
+        } else if let ["LeaderId:", id] | [id, .., "Leader"] = words[..] {
+            self.active_controller = id.parse().ok();
+            self.voters.extend(self.active_controller.filter(|id| *id >= 0));
+        } else if let [id, .., "Follower"] = words[..] {
+            self.voters.extend(id.parse::<i32>());
+        } else if let [id, .., "Observer"] = words[..] {
+            self.observers.extend(id.parse::<i32>());
+        } else {
+            return false;
+        }
+        true
+    }
+
+    /// The settings of a broker. One that was not described is like the first that was.
+    fn settings_of(&self, id: i32) -> Vec<Property> {
+        let mut settings = self.broker_settings.get(&None).cloned().unwrap_or_default();
+        if let Some(own) = self.broker_settings.get(&Some(id)) {
+            settings.extend(own.iter().cloned());
+        } else if let Some((_, first)) = self.broker_settings.iter().find(|(id, _)| id.is_some()) {
+            settings.extend(first.iter().filter(|line| line.key != "broker.rack").cloned());
+        }
+        settings
+    }
+
+    /// The cluster, if no other file describes it. `None` if no broker is named.
+    pub fn import(&self, importer: &mut Importer<'_>) -> Option<Cluster> {
+        let mut brokers = self.topics.broker_ids();
+        brokers.extend(self.observers.iter().chain(self.broker_settings.keys().flatten()).copied());
+        let settings = self.settings_of(*brokers.first()?);
+        let setting = |key: &str| Some(&*settings.iter().rfind(|line| line.key == key)?.value);
+        let servers = setting("zookeeper.connect").map(|list| list.split(',').count());
+        let is_kraft = !self.voters.is_empty() || (servers.is_none() && self.has_topic_ids);
+        let written = setting("inter.broker.protocol.version").and_then(Version::parse);
+        let version = written.unwrap_or(match (is_kraft, self.has_topic_ids) {
+            (true, _) if self.has_eligible_replicas => Version::ASSUMED_KAFKA,
+            (false, false) => Version::assumed(2, 5, 0),
+            _ => Version::assumed(3, 9, 1),
+        });
+        let location = &self.location;
+        let mut declared = DeclaredCluster::new(version, location.clone());
+        let ids: SortedSet<i32> = brokers.iter().chain(&self.voters).copied().collect();
+        for id in ids {
+            let (prefix, role) = match (brokers.contains(&id), self.voters.contains(&id)) {
+                (true, true) => ("kafka", Role::Combined),
+                (true, false) => ("kafka", Role::Broker),
+                (false, _) => ("controller", Role::Controller),
+            };
+            let node = DeclaredNode::new(format!("{prefix}-{id}"), id, role, location);
+            declared.nodes.push(DeclaredNode { settings: self.settings_of(id), ..node });
+        }
+        if self.voters.is_empty() {
+            let (role, noun) = if is_kraft {
+                (Role::Controller, "dedicated controllers")
+            } else {
+                (Role::ZooKeeper, "ZooKeepers")
+            };
+            let count = servers.unwrap_or(3);
+            declared.add_quorum(role, count);
+            let hint = "`kafka-metadata-quorum describe --status` tells that of KRaft";
+            importer
+                .assume(location, format!("the quorum is assumed to be {count} {noun}; {hint}"));
+        }
+        if self.broker_settings.is_empty() {
+            let message = format!(
+                "brokers are assumed to have no racks, and the defaults of Kafka {version}; \
+                 `kafka-configs --describe --all --entity-type brokers` tells their settings"
+            );
+            importer.assume(location, message);
+        }
+        let cluster = declared.build(importer);
+        if self.broker_settings.is_empty() {
+            // These would be about settings that nobody has seen.
+            for node in cluster.kafka_nodes() {
+                importer.withdraw_findings(&node.name, &["K14", "K23"]);
+            }
+        }
+        Some(cluster)
+    }
+
+    /// Gives the nodes of other files the settings that they really have, and their roles.
+    pub fn apply_to(&self, importer: &mut Importer<'_>, cluster: &mut Cluster) {
+        let now = self.last_fetches.values().max().copied().unwrap_or_default();
+        let is_silent = |id: i32| {
+            self.last_fetches.get(&id).is_some_and(|at| *at < now.saturating_sub(VOTER_SILENCE_MS))
+        };
+        let down = cluster.all_controllers().filter(|node| node.id().is_some_and(is_silent));
+        let down: Vec<String> = down.map(|node| node.name.clone()).collect();
+        cluster.state.down.extend(down);
+        if self.has_silent_voter && self.last_fetches.is_empty() {
+            let message = "a voter is far behind, and may be down; \
+                           `kafka-metadata-quorum describe --replication` tells which";
+            importer.leave_out(&self.location, message);
+        }
+        let is_active = |id: i32| cluster.kafka_nodes().find(|node| node.id() == Some(id));
+        if let Some(node) = self.active_controller.and_then(is_active) {
+            cluster.state.active_controller = Some(node.name.clone());
+        }
+        for node in cluster.kafka_nodes_mut() {
+            let described =
+                [None, node.id()].into_iter().filter_map(|id| self.broker_settings.get(&id));
+            for line in described.flatten().filter(|line| !is_generated_key(&line.key)) {
+                node.set(line.clone());
+            }
+        }
+    }
+}

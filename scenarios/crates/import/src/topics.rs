@@ -1,0 +1,409 @@
+//! Topics from the output of `kafka-topics --describe`, from snapshots and resources, and those
+//! created by commands in the files.
+//!
+//! Kafka 2.3 prints `Topic:orders`, 2.5 `Topic: orders`, and later versions more columns. The tabs
+//! between columns may have been replaced by spaces.
+
+use std::ops::Range;
+
+use broker::config::topic_keys;
+use cluster::{Broker, Cluster, PartitionState, Property, Topic, did_you_mean};
+use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use machine::{SortedMap, SortedSet};
+use report::inspect::Severity::{Error, Warning};
+
+use super::importer::{Importer, Located, join_names};
+use super::yaml::YamlNode;
+
+const COLUMNS: [&str; 10] = [
+    "Topic",
+    "TopicId",
+    "PartitionCount",
+    "ReplicationFactor",
+    "Configs",
+    "Config",
+    "Partition",
+    "Leader",
+    "Replicas",
+    "Isr",
+];
+
+/// Columns that have no effect at the start of a simulation.
+const TRANSIENT_COLUMNS: [&str; 6] =
+    ["MarkedForDeletion", "Offline", "Adding Replicas", "Removing Replicas", "Elr", "LastKnownElr"];
+
+const PARTITIONS_MAX: i32 = 10_000;
+
+/// The columns of a line.
+struct DescribeLine<'t> {
+    columns: Vec<(&'t str, &'t str)>,
+    span: Range<usize>,
+}
+
+impl DescribeLine<'_> {
+    fn get(&self, column: &str) -> Option<&str> {
+        self.columns.iter().find(|(name, _)| *name == column).map(|(_, value)| *value)
+    }
+
+    fn parse<T: std::str::FromStr>(&self, column: &str) -> Option<T> {
+        self.get(column)?.parse().ok()
+    }
+}
+
+/// A topic that is being parsed.
+pub(super) struct TopicDraft {
+    name: String,
+    pub partitions: Option<i32>,
+    pub factor: Option<i16>,
+    assignment: SortedMap<i32, Vec<i32>>,
+    states: SortedMap<i32, PartitionState>,
+    pub sizes: SortedMap<i32, u64>,
+    pub config: SortedMap<String, String>,
+    span: Range<usize>,
+}
+
+impl TopicDraft {
+    pub fn new(name: &str, span: Range<usize>) -> Self {
+        Self {
+            name: name.to_owned(),
+            partitions: None,
+            factor: None,
+            assignment: SortedMap::new(),
+            states: SortedMap::new(),
+            sizes: SortedMap::new(),
+            config: SortedMap::new(),
+            span,
+        }
+    }
+
+    pub fn add_partition(&mut self, number: i32, replicas: Vec<i32>, state: PartitionState) {
+        let is_healthy = state.leader == replicas.first().copied()
+            && replicas.iter().all(|id| state.isr.contains(id));
+        if !is_healthy {
+            self.states.insert(number, state);
+        }
+        self.assignment.insert(number, replicas);
+    }
+
+    /// Reads a mapping with topic configs.
+    pub fn read_config(&mut self, importer: &mut Importer<'_>, config: Option<&YamlNode>) {
+        for (key, value) in config.map_or(&[][..], YamlNode::entries) {
+            read_topic_config(
+                importer,
+                self,
+                &key.span,
+                &key.text,
+                value.text().unwrap_or_default(),
+            );
+        }
+    }
+}
+
+/// The topics of all listings, in the order in which they were first named.
+#[derive(Default)]
+pub(super) struct TopicDrafts {
+    drafts: Vec<TopicDraft>,
+    places: SortedMap<String, usize>,
+}
+
+impl TopicDrafts {
+    fn draft(&mut self, name: &str, span: &Range<usize>) -> &mut TopicDraft {
+        if !self.places.contains_key(name) {
+            self.places.insert(name.to_owned(), self.drafts.len());
+            self.drafts.push(TopicDraft::new(name, span.clone()));
+        }
+        &mut self.drafts[self.places[name]]
+    }
+
+    /// Returns whether the line is one of `kafka-topics --describe`.
+    pub fn read_line(
+        &mut self,
+        importer: &mut Importer<'_>,
+        text: &str,
+        span: &Range<usize>,
+    ) -> bool {
+        let line = DescribeLine { columns: columns(text), span: span.clone() };
+        let Some(name) = line.get("Topic").filter(|name| !name.is_empty()) else { return false };
+        read_line(importer, self.draft(name, span), &line);
+        true
+    }
+
+    /// Takes a line of `kafka-configs --describe`.
+    pub fn set_config(&mut self, topic: &str, key: &str, value: &str, span: &Range<usize>) {
+        if topic_keys().any(|known| known == key) {
+            self.draft(topic, span).config.insert(key.to_owned(), value.to_owned());
+        }
+    }
+
+    /// The brokers that have replicas.
+    pub fn broker_ids(&self) -> SortedSet<i32> {
+        self.drafts.iter().flat_map(|draft| draft.assignment.values().flatten()).copied().collect()
+    }
+
+    pub fn add_to(self, importer: &mut Importer<'_>, cluster: &mut Cluster) {
+        for draft in self.drafts {
+            add_topic_draft(importer, draft, cluster);
+        }
+    }
+}
+
+/// Adds a topic to the cluster. Where its replicas are outranks what a resource asks for.
+pub(super) fn add_topic_draft(
+    importer: &mut Importer<'_>,
+    mut draft: TopicDraft,
+    cluster: &mut Cluster,
+) {
+    let span = draft.span.clone();
+    let states = std::mem::take(&mut draft.states);
+    let Some(mut topic) = finish_topic(importer, draft, &cluster.brokers) else { return };
+    if let Some(place) = cluster.topics.iter().position(|known| known.name == topic.name) {
+        if topic.assignment.is_empty() || !cluster.topics[place].assignment.is_empty() {
+            let message = format!("topic {} is described twice: the first one counts", topic.name);
+            return importer.report(Warning, "F05", &span, "", message, "remove one of them");
+        }
+        cluster.topics.remove(place);
+    }
+    adopt_internal_topic(importer, &mut topic, &span, cluster);
+    if !states.is_empty() && !topic.assignment.is_empty() {
+        cluster.state.partitions.insert(topic.name.clone(), states);
+    }
+    let location = importer.location(&span);
+    importer.topic_locations.insert(topic.name.clone(), location);
+    cluster.topics.push(topic);
+}
+
+/// The settings for an internal topic only count when it is created. Coordinators use the number of
+/// partitions that it has.
+fn adopt_internal_topic(
+    importer: &Importer<'_>,
+    topic: &mut Topic,
+    span: &Range<usize>,
+    cluster: &mut Cluster,
+) {
+    let key = match &*topic.name {
+        CONSUMER_OFFSETS => "offsets.topic.num.partitions",
+        TRANSACTION_STATE => "transaction.state.log.num.partitions",
+        _ => return,
+    };
+    let created_with = cluster.internal_topic_by_settings(&topic.name).map(|one| one.config);
+    for (key, value) in created_with.unwrap_or_default() {
+        topic.config.entry(key).or_insert(value);
+    }
+    let count = Property::new(key, &topic.partitions.to_string(), importer.origin(span));
+    cluster.brokers.iter_mut().for_each(|broker| broker.set(count.clone()));
+}
+
+/// Parses `Name: value` pairs. A name starts with a capital letter and ends with a colon.
+fn columns(line: &str) -> Vec<(&str, &str)> {
+    let is_column = |word: &str| {
+        word.starts_with(|letter: char| letter.is_ascii_uppercase())
+            && word.chars().all(|letter| letter.is_ascii_alphanumeric())
+    };
+    let mut starts: Vec<(usize, usize)> = Vec::new(); // of the name, of the value
+    let mut word = 0;
+    for (at, letter) in line.char_indices() {
+        if letter.is_whitespace() {
+            word = at + letter.len_utf8();
+        } else if letter == ':' && is_column(&line[word..at]) {
+            let before = line[..word].trim_end();
+            let two = ["Adding", "Removing"].into_iter().find(|first| before.ends_with(first));
+            starts.push((two.map_or(word, |first| before.len() - first.len()), at + 1));
+            word = at + 1;
+        }
+    }
+    let ends = starts.iter().skip(1).map(|(name, _)| *name).chain([line.len()]);
+    let pairs = starts.iter().zip(ends);
+    pairs.map(|((name, value), end)| (&line[*name..value - 1], line[*value..end].trim())).collect()
+}
+
+fn read_line(importer: &mut Importer<'_>, draft: &mut TopicDraft, line: &DescribeLine<'_>) {
+    match line.get("Partition") {
+        Some(_) => read_partition_line(importer, draft, line),
+        None => read_topic_line(importer, draft, line),
+    }
+    let name = &draft.name;
+    for (column, value) in &line.columns {
+        if TRANSIENT_COLUMNS.contains(column) {
+            if !matches!(*value, "" | "N/A") {
+                importer.ignore(name, column, value, &line.span, "a simulation starts without it");
+            }
+        } else if !COLUMNS.contains(column) {
+            let hint = did_you_mean(column, COLUMNS).unwrap_or_default();
+            let reason = format!("not a column of `kafka-topics --describe`; {hint}");
+            let reason = reason.trim_end_matches("; ");
+            importer.ignore(name, column, value, &line.span, reason);
+        }
+    }
+}
+
+/// Parses the summary line of a topic.
+fn read_topic_line(importer: &mut Importer<'_>, draft: &mut TopicDraft, line: &DescribeLine<'_>) {
+    draft.span = line.span.clone();
+    draft.partitions = line.parse("PartitionCount");
+    draft.factor = line.parse("ReplicationFactor");
+    let configs = line.get("Configs").or(line.get("Config")).unwrap_or_default();
+    let mut last = String::new();
+    for part in configs.split(',').map(str::trim).filter(|part| !part.is_empty()) {
+        if let Some((key, value)) = part.split_once('=') {
+            last = key.trim().to_owned();
+            read_topic_config(importer, draft, &line.span, key.trim(), value.trim());
+        } else if let Some(value) = draft.config.get_mut(&last) {
+            // `cleanup.policy=compact,delete`: the comma is part of the value.
+            value.push(',');
+            value.push_str(part);
+        } else if last.is_empty() {
+            importer.ignore(&draft.name, part, "", &line.span, "not a topic setting");
+        }
+    }
+}
+
+/// K18
+fn read_topic_config(
+    importer: &mut Importer<'_>,
+    draft: &mut TopicDraft,
+    span: &Range<usize>,
+    key: &str,
+    value: &str,
+) {
+    if topic_keys().any(|known| known == key) {
+        draft.config.insert(key.to_owned(), value.to_owned());
+        return;
+    }
+    let name = &draft.name;
+    let help = did_you_mean(key, topic_keys()).unwrap_or("it is ignored".to_owned());
+    let message = format!("topic {name}: `{key}` is not a topic setting");
+    importer.ignore(name, key, value, span, "not a topic setting");
+    importer.report(Warning, "K18", span, "", message, help);
+}
+
+fn read_partition_line(
+    importer: &mut Importer<'_>,
+    draft: &mut TopicDraft,
+    line: &DescribeLine<'_>,
+) {
+    let name = &draft.name;
+    let replicas = line.get("Replicas").and_then(parse_broker_ids);
+    let (Some(partition), Some(replicas)) =
+        (line.parse::<i32>("Partition").filter(|it| *it >= 0), replicas)
+    else {
+        let message = format!("a line about a partition of `{name}` that cannot be read");
+        let help =
+            "expected: `Topic: orders  Partition: 0  Leader: 1  Replicas: 1,2,3  Isr: 1,2,3`";
+        return importer.refuse("F05", &line.span, message, "this line", help);
+    };
+    // What is left out is as in a healthy cluster. Without a leader, the tool prints `none` or -1.
+    let isr = match line.get("Isr") {
+        Some(list) => parse_broker_ids(list).unwrap_or_default(),
+        None => replicas.clone(),
+    };
+    let leader = match line.get("Leader") {
+        Some(id) => id.parse().ok().filter(|id| *id >= 0),
+        None => replicas.iter().copied().find(|id| isr.contains(id)),
+    };
+    draft.add_partition(partition, replicas, PartitionState { leader, isr });
+}
+
+/// `1,2,3`
+fn parse_broker_ids(text: &str) -> Option<Vec<i32>> {
+    text.split(',').map(|id| id.trim().parse().ok()).collect()
+}
+
+/// F05. `None` if the topic cannot be simulated.
+fn finish_topic(
+    importer: &mut Importer<'_>,
+    draft: TopicDraft,
+    brokers: &[Broker],
+) -> Option<Topic> {
+    let TopicDraft { name, partitions, factor, mut assignment, sizes, config, span, .. } = draft;
+    let described = i32::try_from(assignment.len()).unwrap_or(i32::MAX);
+    let highest = assignment.keys().max().map_or(0, |number| number.saturating_add(1));
+    let partitions = partitions.unwrap_or_default().max(highest);
+    let most = assignment.values().map(Vec::len).max().unwrap_or_default();
+    let factor = factor.unwrap_or_else(|| i16::try_from(most).unwrap_or(i16::MAX));
+    if partitions < 1 || factor < 1 {
+        let message = format!("topic `{name}` has no partitions or no replicas");
+        let help = "paste both its line with PartitionCount and the lines of its partitions";
+        importer.refuse("F05", &span, message, "this topic", help);
+        return None;
+    }
+    if partitions > PARTITIONS_MAX {
+        let message = format!("topic `{name}` has more than {PARTITIONS_MAX} partitions");
+        let help = "use fewer: a simulation needs only a few of them";
+        importer.refuse("F05", &span, message, "too many to simulate", help);
+        return None;
+    }
+    if let Some(first) = assignment.values().next().cloned()
+        && described < partitions
+    {
+        let message = format!(
+            "topic {name} has at least {partitions} partitions, and only {described} of them are \
+             described: the others are assumed to be in sync, on the brokers of the first"
+        );
+        importer.leave_out(&span, message);
+        for number in 0..partitions {
+            assignment.entry(number).or_insert_with(|| first.clone());
+        }
+    }
+    let topic = Topic { name, partitions, replication_factor: factor, assignment, sizes, config };
+    check_replicas(importer, &topic, &span, brokers);
+    Some(topic)
+}
+
+/// F05: replicas on unknown brokers.
+fn check_replicas(
+    importer: &mut Importer<'_>,
+    topic: &Topic,
+    span: &Range<usize>,
+    brokers: &[Broker],
+) {
+    let ids: SortedSet<i32> = brokers.iter().filter_map(Broker::id).collect();
+    let is_missing = |id: &&i32| !ids.contains(id);
+    let mut missing: Vec<&i32> = topic.assignment.values().flatten().filter(is_missing).collect();
+    missing.sort_unstable();
+    missing.dedup();
+    let missing: Vec<String> = missing.into_iter().map(ToString::to_string).collect();
+    let name = &topic.name;
+    let factor = topic.replication_factor;
+    let count = brokers.len();
+    let message = if !missing.is_empty() {
+        let ids = join_names(&missing);
+        format!("topic {name} has replicas on brokers that are in no file: {ids}")
+    } else if usize::try_from(factor).is_ok_and(|factor| factor > count) {
+        format!("topic {name} has {factor} replicas, and the number of brokers is {count}")
+    } else {
+        return;
+    };
+    let help = "give the files of all brokers, or leave the topic out";
+    importer.report(Error, "F05", span, "", message, help);
+}
+
+/// K20: adds the topics created by commands in the files.
+pub(super) fn add_created_topics(importer: &mut Importer<'_>, cluster: &mut Cluster) {
+    for Located { value: mut topic, span } in std::mem::take(&mut importer.created_topics) {
+        let name = topic.name.clone();
+        let factor = topic.replication_factor;
+        let count = cluster.brokers.len();
+        if cluster.topics.iter().any(|known| known.name == name) {
+            let reason = "the topic already exists";
+            importer.ignore("", "kafka-topics --create", &name, &span, reason);
+            continue;
+        }
+        if usize::try_from(factor).is_ok_and(|factor| factor > count) {
+            let message = format!(
+                "topic {name} is not created: Replication factor: {factor} larger than available \
+                 brokers: {count}"
+            );
+            let help = "use at most as many replicas as there are brokers";
+            importer.report(Warning, "K20", &span, "", message, help);
+            continue;
+        }
+        topic.config.retain(|key, value| {
+            let is_known = topic_keys().any(|known| known == key);
+            if !is_known {
+                importer.ignore(&name, key, value, &span, "not a topic setting");
+            }
+            is_known
+        });
+        cluster.topics.push(topic);
+    }
+}

@@ -1,0 +1,197 @@
+//! Findings about what a cluster cannot lose, as far as they follow from where its replicas and its
+//! voters are. Topics with the same weakness share one finding.
+
+use cluster::{Broker, Cluster, Topic, UNCLEAN_ELECTION};
+use kafka_wire::topic_names::{CONSUMER_OFFSETS, is_internal};
+use machine::{SortedMap, SortedSet};
+use report::inspect::Severity::Warning;
+use report::origin::Location;
+use zookeeper::quorum::majority_of;
+
+use super::brokers::check_min_insync_replicas;
+use super::importer::{Importer, join_names};
+
+/// `start` is the location of findings that have no line of their own.
+pub(super) fn check_weaknesses(importer: &mut Importer<'_>, cluster: &Cluster, start: &Location) {
+    check_voters(importer, cluster, start);
+    let described =
+        cluster.topics.iter().filter(|one| importer.topic_locations.contains_key(&one.name));
+    let described: Vec<&Topic> = described.collect();
+    check_replication(importer, cluster, &described);
+    check_zones(importer, cluster, &described);
+    check_state(importer, cluster, &described, start);
+    check_unclean_election(importer, cluster, &described, start);
+}
+
+/// `topic orders` or `topics orders and audit`, and the location of the first.
+fn describe(importer: &Importer<'_>, topics: &[&Topic]) -> Option<(String, Location)> {
+    let location = importer.topic_locations[&topics.first()?.name].clone();
+    let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
+    let noun = if names.len() == 1 { "topic" } else { "topics" };
+    Some((format!("{noun} {}", join_names(&names)), location))
+}
+
+/// K33
+fn check_voters(importer: &mut Importer<'_>, cluster: &Cluster, start: &Location) {
+    let voters = cluster.voters();
+    let zones = cluster.nodes_by_zone();
+    if zones.len() < 2 || voters.len() < 2 {
+        return;
+    }
+    for (zone, nodes) in zones {
+        let there: Vec<&str> = nodes.into_iter().filter(|node| voters.contains(node)).collect();
+        if voters.len() - there.len() < majority_of(voters.len()) {
+            let message = format!(
+                "zone {zone} has {} of {} voters ({}): without it there is no quorum",
+                there.len(),
+                voters.len(),
+                join_names(&there)
+            );
+            let node = cluster.kafka_nodes().find(|one| one.name == there[0]);
+            let line = node.and_then(|node| node.property("broker.rack")?.origin.location());
+            let help = "spread the voters over three zones";
+            importer.report(Warning, "K33", line.unwrap_or(start), "", message, help);
+        }
+    }
+}
+
+/// K15, K23, K24
+fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]) {
+    let mut alike: SortedMap<(i16, usize), Vec<&Topic>> = SortedMap::new();
+    for topic in topics {
+        alike
+            .entry((topic.replication_factor, cluster.min_insync_replicas(topic)))
+            .or_default()
+            .push(topic);
+    }
+    let is_capped = cluster.brokers.iter().any(Broker::caps_min_isr);
+    let are_pods =
+        cluster.brokers.iter().any(|one| one.container.is_some_and(|it| it.pod.is_some()));
+    for ((factor, least), topics) in alike {
+        let Some((names, location)) = describe(importer, &topics) else { continue };
+        let least = u32::try_from(least).unwrap_or(u32::MAX);
+        let factor = u32::try_from(factor).unwrap_or_default();
+        check_min_insync_replicas(importer, &location, "", &names, least, factor, is_capped);
+        if are_pods && factor > 1 && least >= factor {
+            let message = format!("{names}: every rolling update interrupts acks=all, too");
+            let help = "no order of restarts avoids that, so an operator does not wait for them";
+            importer.report(Warning, "K15", &location, "", message, help);
+        }
+    }
+    if cluster.brokers.len() < 2 {
+        return;
+    }
+    let single = topics.iter().copied().filter(|topic| topic.replication_factor == 1);
+    let (offsets, others): (Vec<_>, Vec<_>) =
+        single.partition(|topic| topic.name == CONSUMER_OFFSETS);
+    if let Some((name, location)) = describe(importer, &offsets) {
+        let message = format!(
+            "{name} has one replica, whatever the setting says now: when a broker is down, the \
+             groups whose offsets it keeps can neither join nor commit"
+        );
+        importer.report(Warning, "K24", &location, "", message, "reassign its partitions");
+    }
+    if let Some((names, location)) = describe(importer, &others) {
+        let message =
+            format!("{names}: one replica: when its broker is down, a partition has no leader");
+        importer.report(Warning, "K23", &location, "", message, "add replicas");
+    }
+}
+
+/// K34
+fn check_zones(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]) {
+    let zones = cluster.nodes_by_zone();
+    let mut zone_of: SortedMap<i32, &str> = SortedMap::new();
+    for broker in &cluster.brokers {
+        let zone = zones.iter().find(|(_, nodes)| nodes.contains(&&*broker.name));
+        zone_of.extend(broker.id().zip(zone.map(|(zone, _)| *zone)));
+    }
+    let is_crowded = |topic: &&Topic| {
+        let needed = cluster.min_insync_replicas(topic);
+        topic.assignment.values().filter(|replicas| replicas.len() > needed).any(|replicas| {
+            let outside =
+                |zone| replicas.iter().filter(|id| zone_of.get(*id) != Some(zone)).count();
+            zones.keys().any(|zone| outside(zone) < needed)
+        })
+    };
+    let crowded: Vec<&Topic> = topics.iter().copied().filter(is_crowded).collect();
+    if let (Some((names, location)), 2..) = (describe(importer, &crowded), zones.len()) {
+        let message = format!(
+            "{names}: replicas share a zone, without which fewer than min.insync.replicas are left"
+        );
+        let help = "`rehearsal what-if` proposes a reassignment";
+        importer.report(Warning, "K34", &location, "", message, help);
+    }
+}
+
+/// K35
+fn check_state(
+    importer: &mut Importer<'_>,
+    cluster: &Cluster,
+    topics: &[&Topic],
+    start: &Location,
+) {
+    let help = "`rehearsal what-if` starts from this state; other commands from a healthy cluster";
+    let down: Vec<&String> = cluster.state.down.iter().collect();
+    if !down.is_empty() {
+        importer.report(Warning, "K35", start, "", format!("down: {}", join_names(&down)), help);
+    }
+    let mut affected = Vec::new();
+    let mut behind: SortedSet<i32> = SortedSet::new();
+    let mut partitions = 0;
+    let mut at_limit = 0;
+    for topic in topics {
+        let before = partitions;
+        for (number, state) in cluster.state.partitions.get(&topic.name).into_iter().flatten() {
+            let replicas = &topic.assignment[number];
+            if state.isr.len() < replicas.len() {
+                behind.extend(replicas.iter().filter(|id| !state.isr.contains(id)).copied());
+                partitions += 1;
+                at_limit += usize::from(state.isr.len() <= cluster.min_insync_replicas(topic));
+            }
+        }
+        if partitions > before {
+            affected.push(*topic);
+        }
+    }
+    if let Some((names, location)) = describe(importer, &affected) {
+        let ids = join_names(&behind.iter().map(ToString::to_string).collect::<Vec<_>>());
+        let all: i32 = affected.iter().map(|topic| topic.partitions).sum();
+        let message = format!(
+            "{names}: {partitions} of {all} partitions have replicas that are not in sync (on \
+             broker {ids}), and {at_limit} are at or below min.insync.replicas"
+        );
+        importer.report(Warning, "K35", &location, "", message, help);
+    }
+}
+
+/// K36
+fn check_unclean_election(
+    importer: &mut Importer<'_>,
+    cluster: &Cluster,
+    topics: &[&Topic],
+    start: &Location,
+) {
+    let effect =
+        "a replica that is behind may become the leader, and acknowledged records are lost";
+    let help = format!("set `{UNCLEAN_ELECTION}` to false, unless availability matters more");
+    let default =
+        cluster.deciding_node(UNCLEAN_ELECTION).and_then(|node| node.property(UNCLEAN_ELECTION));
+    if let Some(line) = default.filter(|line| line.value.trim().eq_ignore_ascii_case("true")) {
+        let message = format!("`{UNCLEAN_ELECTION}` is true ({}): {effect}", line.origin.short());
+        return importer.report(
+            Warning,
+            "K36",
+            line.origin.location().unwrap_or(start),
+            "",
+            message,
+            help,
+        );
+    }
+    let is_unclean =
+        |topic: &&Topic| cluster.allows_unclean_election(topic) && !is_internal(&topic.name);
+    let unclean: Vec<&Topic> = topics.iter().copied().filter(is_unclean).collect();
+    if let Some((names, location)) = describe(importer, &unclean) {
+        importer.report(Warning, "K36", &location, "", format!("{names}: {effect}"), help);
+    }
+}

@@ -1,0 +1,246 @@
+//! The report of `rehearsal check`: simulates the cluster for a minute without failures, and
+//! describes its final state together with the findings and settings.
+
+mod probe;
+mod routes;
+pub mod text;
+
+use cluster::{Cluster, setting_origins};
+use import::join_names;
+use report::inspect::{
+    ControllerState, Ensemble, Inspection, KRaftController, KafkaCluster, Route, ServerState,
+};
+
+use probe::{ClusterProbe, probe_seconds};
+
+/// Inspects a cluster that was imported from these files.
+pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
+    let probe = ClusterProbe::run(cluster, seed);
+    let ensembles = probe.ensembles();
+    let mut inspection = Inspection {
+        files: files.to_vec(),
+        seed,
+        seconds: probe_seconds(cluster),
+        summary: Vec::new(),
+        brokers: probe.brokers(),
+        ensembles,
+        controllers: probe.controllers(),
+        broker_routes: routes::broker_routes(&probe),
+        client_routes: routes::client_routes(&probe),
+        cluster_splits: routes::cluster_splits(&probe),
+        exits: probe.exits(),
+        not_deployed: cluster.not_deployed.clone(),
+        findings: cluster.findings.clone(),
+        settings: setting_origins::settings_by_version(cluster),
+        ignored_settings: setting_origins::ignored_settings(cluster),
+        remarks: probe.remarks(),
+    };
+    if cluster.is_kraft() {
+        inspection.summary = describe_kraft(&inspection);
+    } else {
+        inspection.summary.push(describe_zookeeper(&inspection.ensembles));
+        if let Some(leader) = migration_leader(&inspection) {
+            inspection.summary.push(describe_migration(leader, &inspection));
+        } else if !inspection.brokers.is_empty() {
+            inspection.summary.push(describe_kafka(&inspection));
+        }
+    }
+    inspection.summary.extend(describe_routes(&inspection.broker_routes));
+    inspection.summary.extend(describe_cluster_splits(&inspection));
+    inspection
+}
+
+/// `one broker`, `3 brokers`
+fn count(number: usize, noun: &str) -> String {
+    if number == 1 { format!("one {noun}") } else { format!("{number} {noun}s") }
+}
+
+/// Sentences about the controllers, and about the brokers if there are any.
+fn describe_kraft(inspection: &Inspection) -> Vec<String> {
+    let controllers = &inspection.controllers;
+    let names = |states: &[ControllerState]| -> Vec<&str> {
+        let is_in_state = |one: &&KRaftController| states.contains(&one.state);
+        controllers.iter().filter(is_in_state).map(|one| &*one.name).collect()
+    };
+    let list = |label: &str, names: Vec<&str>| match join_names(&names).as_str() {
+        "" => String::new(),
+        names => format!(" {label}: {names}."),
+    };
+    let leaders = names(&[ControllerState::Leader]);
+    let mut quorum = match (&leaders[..], names(&[ControllerState::Follower]).len()) {
+        ([], _) => "KRaft has no quorum: no controller is active.".to_owned(),
+        ([only], 0) => format!("KRaft has one voter, which is the active controller: {only}."),
+        ([leader], followers) => {
+            let voters = followers + 1;
+            format!("KRaft has a quorum of {voters} voters. The active controller is {leader}.")
+        }
+        (several, _) => {
+            let number = several.len();
+            let names = join_names(several);
+            format!("KRaft has {number} separate quorums, with the active controllers {names}.")
+        }
+    };
+    quorum += &list("Only observing", names(&[ControllerState::Observer]));
+    quorum += &list("Not working", names(&[ControllerState::Leaderless, ControllerState::Exited]));
+    let brokers_of = |leader: &&str| -> Vec<String> {
+        let own = inspection.brokers.iter().filter(|one| one.session.as_deref() == Some(leader));
+        own.map(|one| format!("{} (id {})", one.name, one.id.unwrap_or(-1))).collect()
+    };
+    let clusters: Vec<_> = leaders.iter().map(brokers_of).filter(|all| !all.is_empty()).collect();
+    let members = clusters.iter().map(|all| join_names(all)).collect::<Vec<_>>().join("; ");
+    let missing = inspection.brokers.iter().filter(|one| one.session.is_none());
+    let missing = list("Not serving", missing.map(|one| &*one.name).collect());
+    let kafka = match &clusters[..] {
+        [] if inspection.brokers.is_empty() => return vec![quorum],
+        [] => "No broker serves clients: there is no Kafka cluster.".to_owned(),
+        [only] => {
+            format!("Kafka is one cluster of {}: {members}.{missing}", count(only.len(), "broker"))
+        }
+        several => format!("Kafka is {} separate clusters: {members}.{missing}", several.len()),
+    };
+    vec![quorum, kafka]
+}
+
+/// The KRaft controller that is in `/controller`.
+fn migration_leader(inspection: &Inspection) -> Option<&KRaftController> {
+    let clusters = || inspection.ensembles.iter().flat_map(|ensemble| &ensemble.clusters);
+    let mut controllers = inspection.controllers.iter();
+    controllers
+        .find(|one| one.id.is_some() && clusters().any(|cluster| cluster.controller == one.id))
+}
+
+fn describe_migration(leader: &KRaftController, inspection: &Inspection) -> String {
+    let serving = inspection.brokers.iter().filter(|one| one.session.is_some());
+    let names: Vec<_> = serving.map(|one| &*one.name).collect();
+    format!(
+        "Kafka is one cluster of {}: {}. The controller is {}, with KRaft; no broker is.",
+        count(names.len(), "broker"),
+        join_names(&names),
+        leader.name
+    )
+}
+
+fn describe_zookeeper(ensembles: &[Ensemble]) -> String {
+    let serving: Vec<&Ensemble> = ensembles.iter().filter(|one| one.has_quorum).collect();
+    let mut text = match serving.as_slice() {
+        [] => "ZooKeeper does not work: no server accepts clients.".to_owned(),
+        [Ensemble { servers, .. }] if let [only] = servers.as_slice() => {
+            format!("ZooKeeper is one standalone server: {}.", only.name)
+        }
+        [Ensemble { servers, .. }] => {
+            let leader = servers.iter().find(|server| server.state == ServerState::Leader);
+            let leader = leader.map_or("unknown", |leader| &leader.name);
+            let count = servers.len();
+            format!("ZooKeeper is one ensemble of {count} servers. The leader is {leader}.")
+        }
+        several => {
+            let names = |ensemble: &&Ensemble| {
+                let names = ensemble.servers.iter().map(|server| server.name.as_str());
+                names.collect::<Vec<_>>().join(" + ")
+            };
+            let names: Vec<String> = several.iter().map(names).collect();
+            let kind = if several.iter().all(|ensemble| ensemble.servers.len() == 1) {
+                "standalone servers, not one ensemble"
+            } else {
+                "separate ensembles"
+            };
+            format!("ZooKeeper is {} {kind}: {}.", several.len(), join_names(&names))
+        }
+    };
+    let works = [ServerState::Leader, ServerState::Follower, ServerState::Standalone];
+    let servers = ensembles.iter().flat_map(|ensemble| &ensemble.servers);
+    let down = servers.filter(|server| !works.contains(&server.state));
+    let down: Vec<&str> = down.map(|server| server.name.as_str()).collect();
+    if !down.is_empty() {
+        text.push_str(&format!(" Not working: {}.", join_names(&down)));
+    }
+    text
+}
+
+fn describe_kafka(inspection: &Inspection) -> String {
+    let clusters: Vec<(&Ensemble, &KafkaCluster)> = inspection
+        .ensembles
+        .iter()
+        .flat_map(|ensemble| ensemble.clusters.iter().map(move |cluster| (ensemble, cluster)))
+        .filter(|(_, cluster)| !cluster.registered_brokers.is_empty())
+        .collect();
+    let brokers = |cluster: &KafkaCluster| {
+        let brokers = cluster.registered_brokers.iter();
+        let name = |node: &Option<String>| node.clone().unwrap_or_else(|| "unknown".to_owned());
+        let names = brokers.map(|one| format!("{} (id {})", name(&one.node), one.id));
+        join_names(&names.collect::<Vec<_>>())
+    };
+    let mut text = match clusters.as_slice() {
+        [] => return "No broker is registered: there is no Kafka cluster.".to_owned(),
+        [(_, only)] => {
+            let registered = &only.registered_brokers;
+            let controller = registered.iter().find(|broker| Some(broker.id) == only.controller);
+            let controller = controller.and_then(|broker| broker.node.as_deref());
+            format!(
+                "Kafka is one cluster of {}: {}. The controller is {}.",
+                count(registered.len(), "broker"),
+                brokers(only),
+                controller.unwrap_or("unknown")
+            )
+        }
+        [(first, first_cluster), ..] => {
+            let is_split = clusters.iter().any(|(one, _)| one.number != first.number);
+            let has_chroots = clusters.iter().any(|(_, one)| one.chroot != first_cluster.chroot);
+            let describe = |(ensemble, cluster): &(&Ensemble, &KafkaCluster)| {
+                let mut text = brokers(cluster);
+                if is_split {
+                    text.push_str(&format!(" on ensemble {}", ensemble.number));
+                }
+                if has_chroots {
+                    text.push_str(&format!(" below {}", cluster.chroot));
+                }
+                text
+            };
+            let all: Vec<String> = clusters.iter().map(describe).collect();
+            format!("Kafka is {} separate clusters: {}.", clusters.len(), all.join("; "))
+        }
+    };
+    let is_registered = |name: &str| {
+        let mut all = clusters.iter().flat_map(|(_, cluster)| &cluster.registered_brokers);
+        all.any(|broker| broker.node.as_deref() == Some(name))
+    };
+    let missing = inspection.brokers.iter().map(|broker| broker.name.as_str());
+    let missing: Vec<&str> = missing.filter(|name| !is_registered(name)).collect();
+    if !missing.is_empty() {
+        text.push_str(&format!(" Not registered: {}.", join_names(&missing)));
+    }
+    text
+}
+
+fn describe_routes(routes: &[Route]) -> Option<String> {
+    let failed = routes.iter().filter(|route| !route.is_reachable);
+    let (own, others): (Vec<&Route>, Vec<&Route>) =
+        failed.partition(|route| route.from == route.to);
+    let mut sentences = Vec::new();
+    if let Some(Route { from, to, address, found, .. }) = others.first() {
+        let all = routes.iter().filter(|route| route.from != route.to).count();
+        sentences.push(format!(
+            "Brokers cannot reach each other on {} of {all} routes: {from} connects to {to} at \
+             {address} and finds {found}.",
+            others.len(),
+        ));
+    }
+    if !own.is_empty() {
+        let names: Vec<&str> = own.iter().map(|route| route.from.as_str()).collect();
+        let names = join_names(&names);
+        sentences.push(format!("Not even reachable for itself at its own address: {names}."));
+    }
+    Some(sentences.join(" ")).filter(|text| !text.is_empty())
+}
+
+fn describe_cluster_splits(inspection: &Inspection) -> Option<String> {
+    let [_, _, ..] = inspection.cluster_splits.as_slice() else { return None };
+    let cases = inspection.cluster_splits.iter().map(|split| {
+        format!("{} in {} of {}", count(split.clusters, "cluster"), split.cases, split.total_cases)
+    });
+    Some(format!(
+        "Each broker connects to one of its ZooKeepers at random, so the result can differ at \
+         every start: {} cases.",
+        join_names(&cases.collect::<Vec<_>>())
+    ))
+}

@@ -1,0 +1,347 @@
+//! Simulates a cluster for a minute, without clients and failures, and reads its final state.
+use std::sync::Arc;
+
+use broker::event::BrokerEvent;
+use broker::kafka_process::BrokerView;
+use broker::mechanism::Mechanisms;
+use broker::zk::znode::{self, BrokerInfo};
+use cluster::{Cluster, ZooKeeper};
+use history::{NodeEvent, ObservedServerState, ObservedZkServer};
+use kafka_wire::id::BrokerId;
+use kraft::raft::{ElectionState, RaftEvent, RaftRole};
+use machine::{Duration, Machine, SortedMap, SortedSet};
+use report::inspect::{
+    self, ControllerState, Ensemble, ExitedNode, KRaftController, KafkaCluster, RegisteredBroker,
+    ServerState, ZooKeeperServer,
+};
+use report::run::Run;
+use runner::RunObserver;
+use runner::deploy::{Deployment, Node, NodeView};
+use scenario::cluster_section;
+use scenario::plan::{Expectations, Plan};
+use world::{HostId, NodeId};
+use zookeeper::data_tree::DataTree;
+use zookeeper::event::ClientCnxnEvent;
+
+/// Longer than every startup timeout.
+pub(super) fn probe_seconds(cluster: &Cluster) -> u64 {
+    if cluster.is_kraft() { 70 } else { 60 }
+}
+
+/// A cluster at the end of its simulation.
+pub(super) struct ClusterProbe<'c> {
+    pub cluster: &'c Cluster,
+    pub deployment: Deployment,
+    run: Run,
+    /// The address of the last ZooKeeper session of each broker.
+    sessions: SortedMap<String, Arc<str>>,
+    /// The last state of each KRaft node. The history only has those of one quorum.
+    elections: SortedMap<String, (ControllerState, ElectionState)>,
+}
+
+impl<'c> ClusterProbe<'c> {
+    pub fn run(cluster: &'c Cluster, seed: u64) -> Self {
+        let mut sessions = SortedMap::new();
+        let mut elections = SortedMap::new();
+        let mut on_event = |node: &str, event: &NodeEvent, _: &_| {
+            if let NodeEvent::Broker(BrokerEvent::Session(ClientCnxnEvent::Connected {
+                server,
+                ..
+            })) = event
+            {
+                sessions.insert(node.to_owned(), server.clone());
+            } else if let NodeEvent::Broker(BrokerEvent::Raft(event)) = event
+                && let RaftEvent::Transitioned { role, election, is_voter } = event
+            {
+                let state = match role {
+                    RaftRole::Leader => ControllerState::Leader,
+                    RaftRole::Follower if *is_voter => ControllerState::Follower,
+                    RaftRole::Follower => ControllerState::Observer,
+                    _ => ControllerState::Leaderless,
+                };
+                elections.insert(node.to_owned(), (state, ElectionState::clone(election)));
+            }
+        };
+        let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
+        let plan = idle_plan(cluster, seed);
+        // A container that exits stays down, so that the report can say why.
+        let mut simulated = cluster.clone();
+        simulated.zookeepers.iter_mut().for_each(|server| server.container = None);
+        simulated.kafka_nodes_mut().for_each(|broker| broker.container = None);
+        let (run, deployment) = runner::run_for_final_state(&plan, &simulated, &mut observer);
+        Self { cluster, deployment, run, sessions, elections }
+    }
+
+    pub fn node(&self, name: &str) -> NodeId {
+        self.deployment.nodes[name]
+    }
+
+    pub fn host_of(&self, name: &str) -> HostId {
+        self.deployment.world.host_of(self.node(name))
+    }
+
+    fn observed(&self, server: &ZooKeeper) -> &ObservedZkServer {
+        &self.deployment.history.servers[&self.node(&server.name)]
+    }
+
+    /// The ZooKeeper server behind an address, as seen from a node.
+    pub fn server_at(&self, from: NodeId, address: &str) -> Option<&'c ZooKeeper> {
+        let world = &self.deployment.world;
+        let (host, port) = world.resolve(world.host_of(from), address)?;
+        self.cluster.zookeepers.iter().find(|server| {
+            let is_there = world.host_of(self.node(&server.name)) == host;
+            let client_address = client_address(server).unwrap_or_default();
+            is_there && client_address.rsplit(':').next() == Some(&port.to_string())
+        })
+    }
+
+    /// The number of a server's ensemble, from 1.
+    pub fn ensemble_of(&self, server: &ZooKeeper) -> usize {
+        self.observed(server).ensemble + 1
+    }
+
+    /// Whether a server serves clients.
+    pub fn is_serving(&self, server: &ZooKeeper) -> bool {
+        let is_up = self.deployment.world.is_up(self.node(&server.name));
+        is_up && self.observed(server).is_serving()
+    }
+
+    /// The server that holds a broker's session.
+    pub fn session_of(&self, broker: &str) -> Option<&'c ZooKeeper> {
+        let node = self.node(broker);
+        let address = self.sessions.get(broker)?;
+        if !self.deployment.world.is_up(node) {
+            return None;
+        }
+        self.server_at(node, address)
+    }
+
+    fn election_of(&self, node: &cluster::Broker) -> Option<&(ControllerState, ElectionState)> {
+        let election = self.elections.get(&node.name)?;
+        self.deployment.world.is_up(self.node(&node.name)).then_some(election)
+    }
+
+    /// The KRaft leader that a node follows.
+    pub fn leader_of(&self, node: &cluster::Broker) -> Option<&'c str> {
+        let leader = self.election_of(node)?.1.leader?;
+        let mut clusters = self.cluster.kafka_clusters.iter();
+        let members = clusters.find(|members| members.contains(&node.name));
+        let found = self.cluster.all_controllers().find(|one| {
+            one.id() == Some(leader.0)
+                && matches!(self.election_of(one), Some((ControllerState::Leader, _)))
+                && members.is_none_or(|members| members.contains(&one.name))
+        });
+        found.map(|one| &*one.name)
+    }
+
+    pub fn controllers(&self) -> Vec<KRaftController> {
+        let describe = |one: &cluster::Broker| KRaftController {
+            name: one.name.clone(),
+            version: one.release.to_string(),
+            id: one.id(),
+            is_broker: one.is_broker(),
+            state: self.election_of(one).map_or(ControllerState::Exited, |(state, _)| *state),
+            epoch: self.election_of(one).map(|(_, election)| election.epoch.0),
+            address: one.controller_address(),
+        };
+        self.cluster.all_controllers().map(describe).collect()
+    }
+
+    pub fn ensembles(&self) -> Vec<Ensemble> {
+        let servers = self.cluster.zookeepers.iter();
+        let numbers: SortedSet<usize> = servers.map(|server| self.ensemble_of(server)).collect();
+        numbers.into_iter().map(|number| self.describe_ensemble(number)).collect()
+    }
+
+    fn describe_ensemble(&self, number: usize) -> Ensemble {
+        let servers = self.cluster.zookeepers.iter();
+        let servers: Vec<&ZooKeeper> =
+            servers.filter(|server| self.ensemble_of(server) == number).collect();
+        let serving = servers.iter().filter(|server| self.is_serving(server));
+        let newest = serving.max_by_key(|server| self.observed(server).last_processed);
+        let machine =
+            newest.and_then(|server| self.deployment.world.machine(self.node(&server.name)));
+        let tree = match machine {
+            Some(Node::ZooKeeper(server)) => server.tree(),
+            _ => None,
+        };
+        Ensemble {
+            number,
+            servers: servers.iter().map(|server| self.describe_server(server)).collect(),
+            has_quorum: tree.is_some(),
+            clusters: tree.map(|tree| self.kafka_clusters(number, tree)).unwrap_or_default(),
+        }
+    }
+
+    fn describe_server(&self, server: &ZooKeeper) -> ZooKeeperServer {
+        let has_exited = self.deployment.world.exit_of(self.node(&server.name)).is_some();
+        let state = match self.observed(server).state {
+            _ if has_exited => ServerState::Exited,
+            ObservedServerState::Down | ObservedServerState::Recovering => ServerState::Starting,
+            ObservedServerState::Looking
+            | ObservedServerState::Synchronizing
+            | ObservedServerState::Leading { established: false, .. } => ServerState::Looking,
+            ObservedServerState::Leading { .. } => ServerState::Leader,
+            ObservedServerState::Following { .. } => ServerState::Follower,
+            ObservedServerState::Standalone => ServerState::Standalone,
+        };
+        ZooKeeperServer {
+            name: server.name.clone(),
+            version: server.release.to_string(),
+            myid: server.myid.as_ref().map(|myid| myid.value.trim().to_owned()),
+            state,
+            client_address: client_address(server),
+        }
+    }
+
+    /// The Kafka clusters registered in a data tree.
+    fn kafka_clusters(&self, ensemble: usize, tree: &DataTree) -> Vec<KafkaCluster> {
+        let data = |path: String| tree.get(&path).and_then(|znode| znode.data());
+        let describe = |chroot: &str| {
+            let ids = format!("{chroot}/brokers/ids");
+            let registered = tree.children(&ids).into_iter().flatten().filter_map(|name| {
+                let id = name.parse().ok()?;
+                let endpoints = BrokerInfo::from_json(data(format!("{ids}/{name}"))?)?.endpoints;
+                let endpoints = endpoints.iter().map(ToString::to_string).collect();
+                let node = self.registered_broker(ensemble, BrokerId(id));
+                Some(RegisteredBroker { id, node, endpoints })
+            });
+            let mut registered_brokers: Vec<_> = registered.collect();
+            registered_brokers.sort_by_key(|one| one.id);
+            let controller = data(format!("{chroot}/controller"));
+            let controller = controller.and_then(|json| znode::controller_from_json(json));
+            let chroot = if chroot.is_empty() { "/" } else { chroot }.to_owned();
+            KafkaCluster { chroot, controller: controller.map(|id| id.0), registered_brokers }
+        };
+        let chroots = tree.iter().filter_map(|(path, _)| path.strip_suffix("/brokers/ids"));
+        chroots.map(describe).collect()
+    }
+
+    /// The broker registered with this id in this ensemble.
+    fn registered_broker(&self, ensemble: usize, id: BrokerId) -> Option<String> {
+        let mut brokers = self.cluster.brokers.iter().map(|broker| &broker.name);
+        let found = brokers.find(|name| {
+            let view = self.broker_view(name);
+            view.is_some_and(|view| view.id == id && view.broker_epoch.is_some())
+                && self.session_of(name).is_some_and(|one| self.ensemble_of(one) == ensemble)
+        });
+        found.cloned()
+    }
+
+    /// The state of a broker, if it is running.
+    pub fn broker_view(&self, broker: &str) -> Option<BrokerView> {
+        let world = &self.deployment.world;
+        let node = self.node(broker);
+        if !world.is_up(node) {
+            return None;
+        }
+        match world.machine(node)?.view() {
+            NodeView::Broker(view) => Some(*view),
+            _ => None,
+        }
+    }
+
+    pub fn brokers(&self) -> Vec<inspect::Broker> {
+        self.cluster.brokers.iter().map(|broker| self.describe_broker(broker)).collect()
+    }
+
+    fn describe_broker(&self, broker: &cluster::Broker) -> inspect::Broker {
+        let view = self.broker_view(&broker.name);
+        let state = match &view {
+            None => "exited",
+            Some(view) if view.is_controller && view.state == "serving" => "controller",
+            Some(view) => view.state,
+        };
+        let session = self.session_of(&broker.name);
+        let leader =
+            if matches!(state, "serving" | "controller") { self.leader_of(broker) } else { None };
+        let config = broker.config(Mechanisms::of(broker.release)).ok().map(|(config, _)| config);
+        let config = if broker.startup_failure.is_none() { config } else { None };
+        let (id, [listeners, advertised_listeners]) = match config {
+            Some(config) => {
+                let endpoints = [config.listeners, config.advertised_listeners];
+                let texts = endpoints.map(|all| all.iter().map(ToString::to_string).collect());
+                (Some(config.id.0), texts)
+            }
+            None => (broker.id(), [Vec::new(), Vec::new()]),
+        };
+        let alive = view.map(|view| view.live_brokers.iter().map(|id| id.0).collect());
+        inspect::Broker {
+            name: broker.name.clone(),
+            version: broker.release.to_string(),
+            id,
+            state: state.to_owned(),
+            ensemble: session.map(|server| self.ensemble_of(server)),
+            session: session.map(|server| &*server.name).or(leader).map(str::to_owned),
+            listeners,
+            advertised_listeners,
+            alive_brokers: alive.unwrap_or_default(),
+        }
+    }
+
+    pub fn exits(&self) -> Vec<ExitedNode> {
+        let servers = self.cluster.zookeepers.iter().map(|server| &server.name);
+        let names = servers.chain(self.cluster.kafka_nodes().map(|broker| &broker.name));
+        let exits = names.filter_map(|name| {
+            let (code, reason) = self.deployment.world.exit_of(self.node(name))?;
+            // The exit is the last entry of a node in the timeline.
+            let last = self.run.timeline.iter().rfind(|entry| entry.node == *name);
+            let name = name.clone();
+            let at = last.map_or(0, |entry| entry.at);
+            Some(ExitedNode { name, at, code, reason: reason.to_owned() })
+        });
+        exits.collect()
+    }
+
+    /// Failed checks, and remarks that no other part of the report contains.
+    pub fn remarks(&self) -> Vec<String> {
+        let is_elsewhere = |remark: &String| {
+            let node = remark.split_once(": ").map_or("", |(node, _)| node);
+            self.deployment.nodes.contains_key(node) || self.cluster.not_deployed.contains(remark)
+        };
+        let remarks = self.run.remarks.iter().filter(|remark| !is_elsewhere(remark)).cloned();
+        let failed = self.run.violations.iter().map(|violation| {
+            format!("check {} failed in the simulation: {}", violation.check, violation.message)
+        });
+        failed.chain(remarks).collect()
+    }
+}
+
+/// The address on which a server listens for clients.
+fn client_address(server: &ZooKeeper) -> Option<String> {
+    let (config, _) = server.config(server.release, server.release.mechanisms()).ok()?;
+    config.client_port_address
+}
+
+/// The plan: one minute without clients and failures.
+fn idle_plan(cluster: &Cluster, seed: u64) -> Plan {
+    let servers = cluster.zookeepers.iter().map(|one| one.name.clone());
+    let servers: Vec<String> =
+        servers.chain(cluster.all_controllers().map(|one| one.name.clone())).collect();
+    let brokers: Vec<String> = cluster.brokers.iter().map(|one| one.name.clone()).collect();
+    let names = servers.iter().chain(&brokers);
+    let hosts = names.map(|name| (name.clone(), vec![name.clone()])).collect();
+    Plan {
+        scenario: "inspection".to_owned(),
+        about: String::new(),
+        seed,
+        duration: Duration::from_secs(probe_seconds(cluster)),
+        servers,
+        brokers,
+        topics: Vec::new(),
+        best_effort_topics: Vec::new(),
+        left_out: Vec::new(),
+        not_simulated: Vec::new(),
+        hosts,
+        mechanisms: cluster_section::MechanismOverrides::default(),
+        is_kraft: cluster.is_kraft(),
+        is_moved: false,
+        kraft_mechanisms: Default::default(),
+        kafka_mechanisms: cluster_section::KafkaOverrides::default(),
+        clients: Vec::new(),
+        guests: Vec::new(),
+        application: None,
+        steps: Vec::new(),
+        expectations: Expectations::default(),
+    }
+}

@@ -1,0 +1,215 @@
+//! Determines which brokers are reached at the advertised addresses, and how many Kafka clusters
+//! the brokers form if that is random.
+
+use broker::config::{Endpoint, KafkaConfig};
+use broker::mechanism::Mechanisms;
+use cluster::{Broker, DOCKER_HOST, PublishedPort};
+use machine::{SortedMap, SortedSet};
+use report::inspect::{ClusterSplit, Route};
+use world::HostId;
+use zookeeper::client::ConnectString;
+
+use super::probe::ClusterProbe;
+
+/// If there are more combinations, they are not counted.
+const ASSIGNMENTS_MAX: u64 = 1 << 16;
+
+struct RunningBroker<'c> {
+    broker: &'c Broker,
+    host: HostId,
+    config: KafkaConfig,
+}
+
+impl RunningBroker<'_> {
+    fn name(&self) -> &str {
+        &self.broker.name
+    }
+
+    /// Empty without a chroot.
+    fn chroot(&self) -> String {
+        let connect = self.config.zookeeper_connect.parse::<ConnectString>().ok();
+        connect.and_then(|connect| connect.chroot().map(ToString::to_string)).unwrap_or_default()
+    }
+
+    /// The host of an advertised address.
+    fn host_of<'e>(&'e self, endpoint: &'e Endpoint) -> &'e str {
+        if endpoint.host.is_empty() { &self.broker.host } else { &endpoint.host }
+    }
+}
+
+fn running_brokers<'c>(probe: &ClusterProbe<'c>) -> Vec<RunningBroker<'c>> {
+    let running =
+        probe.cluster.brokers.iter().filter(|broker| probe.broker_view(&broker.name).is_some());
+    let read = running.filter_map(|broker| {
+        let (config, _) = broker.config(Mechanisms::of(broker.release)).ok()?;
+        Some(RunningBroker { broker, host: probe.host_of(&broker.name), config })
+    });
+    read.collect()
+}
+
+fn is_loopback(name: &str) -> bool {
+    name.eq_ignore_ascii_case("localhost") || name.starts_with("127.") || name == "::1"
+}
+
+/// Routes from every broker to all brokers of its cluster, including itself: a controller also
+/// connects to itself.
+pub(super) fn broker_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
+    let running = running_brokers(probe);
+    let cluster_of = |one: &RunningBroker<'_>| {
+        let ensemble = probe.session_of(one.name()).map(|server| probe.ensemble_of(server));
+        (ensemble, one.chroot(), probe.leader_of(one.broker))
+    };
+    let clusters: Vec<_> = running.iter().map(cluster_of).collect();
+    let mut routes = Vec::new();
+    for (from, cluster) in running.iter().zip(&clusters) {
+        let members = running.iter().zip(&clusters).filter(|(_, other)| *other == cluster);
+        routes.extend(members.map(|(to, _)| route_between(probe, &running, from, to)));
+    }
+    routes
+}
+
+fn route_between(
+    probe: &ClusterProbe<'_>,
+    running: &[RunningBroker<'_>],
+    from: &RunningBroker<'_>,
+    to: &RunningBroker<'_>,
+) -> Route {
+    let listener = &from.config.inter_broker_listener;
+    let endpoint = to.config.advertised_listeners.iter().find(|one| one.name == *listener);
+    let (address, found) = match endpoint {
+        None => (String::new(), Err(format!("no advertised listener {listener}"))),
+        Some(endpoint) => {
+            let address = format!("{}:{}", to.host_of(endpoint), endpoint.port);
+            let found = broker_at(probe, running, from, &address);
+            (address, found)
+        }
+    };
+    let (is_reachable, found) = match found {
+        Ok(name) if name == to.name() => (true, name),
+        Ok(name) if name == from.name() => (false, "itself".to_owned()),
+        Ok(other) | Err(other) => (false, other),
+    };
+    Route { from: from.name().to_owned(), to: to.name().to_owned(), address, is_reachable, found }
+}
+
+/// The broker that answers when `from` connects to an address, or the reason why none does.
+fn broker_at(
+    probe: &ClusterProbe<'_>,
+    running: &[RunningBroker<'_>],
+    from: &RunningBroker<'_>,
+    address: &str,
+) -> Result<String, String> {
+    let world = &probe.deployment.world;
+    let Some((host, port)) = world.resolve(from.host, address) else {
+        return Err("no host of that name on its networks".to_owned());
+    };
+    let name = address.rsplit_once(':').map_or(address, |(name, _)| name);
+    let accepts = |bound: &Endpoint| {
+        let is_everywhere = matches!(bound.host.as_str(), "" | "0.0.0.0" | "::");
+        bound.port == port && (is_everywhere || is_loopback(&bound.host) == is_loopback(name))
+    };
+    let mut there = running.iter().filter(|one| one.host == host);
+    let found = there.find(|one| one.config.listeners.iter().any(accepts));
+    let place = if host == from.host { " in its own container" } else { "" };
+    found.map(|one| one.name().to_owned()).ok_or_else(|| format!("no listener{place}"))
+}
+
+/// Routes from the Docker host, where users run their clients, to every advertised address.
+/// Container names do not resolve there; `localhost` and the published ports do.
+pub(super) fn client_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
+    if ports_of_docker_host(probe).next().is_none() {
+        return Vec::new();
+    }
+    let running = running_brokers(probe);
+    let mut routes = Vec::new();
+    for one in &running {
+        for endpoint in &one.config.advertised_listeners {
+            let host = one.host_of(endpoint);
+            let port = endpoint.port;
+            let found = if one.broker.advertises_container_address {
+                Err("the address of the container, which only works on Linux".to_owned())
+            } else {
+                broker_at_published_port(probe, &running, host, port)
+            };
+            routes.push(Route {
+                from: "the Docker host".to_owned(),
+                to: one.name().to_owned(),
+                address: format!("{host}:{port}"),
+                is_reachable: found.as_deref() == Ok(one.name()),
+                found: found.unwrap_or_else(|reason| reason),
+            });
+        }
+    }
+    routes
+}
+
+fn ports_of_docker_host<'c>(
+    probe: &ClusterProbe<'c>,
+) -> impl Iterator<Item = &'c PublishedPort> + use<'c> {
+    let published = probe.cluster.published_ports.iter();
+    published.filter(|port| port.published_by == DOCKER_HOST)
+}
+
+/// The broker behind a port of the Docker host, or the reason why there is none.
+fn broker_at_published_port(
+    probe: &ClusterProbe<'_>,
+    running: &[RunningBroker<'_>],
+    name: &str,
+    port: u16,
+) -> Result<String, String> {
+    let is_container = probe.cluster.hosts.iter().any(|host| {
+        let mut aliases = host.networks.iter().flat_map(|network| &network.aliases);
+        let runs_container = running.iter().any(|one| one.broker.container.is_some());
+        runs_container && host.name != DOCKER_HOST && aliases.any(|alias| alias == name)
+    });
+    if is_container {
+        return Err("the name only resolves in containers".to_owned());
+    }
+    let listener_on = |host: &str, port: u16, is_local: bool| {
+        let accepts =
+            |bound: &Endpoint| bound.port == port && (is_local || !is_loopback(&bound.host));
+        let mut there = running.iter().filter(|one| one.broker.host == host);
+        there.find(|one| one.config.listeners.iter().any(accepts)).map(|one| one.name().to_owned())
+    };
+    if let Some(found) = listener_on(DOCKER_HOST, port, true) {
+        return Ok(found);
+    }
+    let Some(to) = ports_of_docker_host(probe).find(|published| published.host_port == port) else {
+        return Err(format!("port {port} is not published"));
+    };
+    listener_on(&to.host, to.container_port, to.is_loopback)
+        .ok_or_else(|| format!("no listener at {}:{}", to.host, to.container_port))
+}
+
+/// Each broker connects at random to one of the serving ZooKeeper servers in its connect string.
+/// Counts the clusters that result from each combination. Empty if there is only one choice, or if
+/// there are too many combinations.
+pub(super) fn cluster_splits(probe: &ClusterProbe<'_>) -> Vec<ClusterSplit> {
+    let choices = |one: &RunningBroker<'_>| -> Vec<(usize, String)> {
+        let from = probe.node(one.name());
+        let connect = one.config.zookeeper_connect.parse::<ConnectString>().ok();
+        let servers = connect.iter().flat_map(|connect| connect.servers());
+        let servers = servers.filter_map(|address| probe.server_at(from, address));
+        let working = servers.filter(|server| probe.is_serving(server));
+        working.map(|server| (probe.ensemble_of(server), one.chroot())).collect()
+    };
+    let choices: Vec<_> =
+        running_brokers(probe).iter().map(choices).filter(|some| !some.is_empty()).collect();
+    let total = choices.iter().try_fold(1_u64, |all, some| all.checked_mul(some.len() as u64));
+    let Some(total_cases) = total.filter(|all| *all <= ASSIGNMENTS_MAX && !choices.is_empty())
+    else {
+        return Vec::new();
+    };
+    let mut counts: SortedMap<usize, u64> = SortedMap::new();
+    for case in 0..total_cases {
+        let mut rest = case as usize;
+        let mut clusters = SortedSet::new();
+        for some in &choices {
+            clusters.insert(&some[rest % some.len()]);
+            rest /= some.len();
+        }
+        *counts.entry(clusters.len()).or_default() += 1;
+    }
+    let split = |(clusters, cases)| ClusterSplit { clusters, cases, total_cases };
+    counts.into_iter().map(split).collect()
+}

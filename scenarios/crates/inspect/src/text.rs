@@ -1,0 +1,548 @@
+//! Formats an inspection as text: the problems in the files, the state of the cluster and, on
+//! request, the origin of every setting.
+
+use render::table::{table, table_with_fixed_ends};
+use report::inspect::{
+    Broker, Ensemble, ExitedNode, Finding, IgnoredSetting, Inspection, KRaftController, Modelled,
+    Route, Setting, SettingValue, SettingsGroup, Severity,
+};
+use report::origin::{Location, Origin};
+use report::style::{Paint, Style, escape_control_chars, format_seconds, pad_to, pluralize};
+
+/// Selects the settings that are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SettingsDetail {
+    Hidden,
+    /// Settings that are set explicitly, or that affect the outcome of failures.
+    Relevant,
+    All,
+}
+
+/// The whole report, with a trailing newline.
+pub fn render(inspection: &Inspection, detail: SettingsDetail, style: &Style) -> String {
+    let mut page = InspectionReport {
+        style,
+        folder: common_folder(&inspection.files),
+        only_file: Some(&inspection.files).filter(|files| files.len() == 1).map(|files| &*files[0]),
+        image: None,
+        text: String::new(),
+    };
+    page.verdict(inspection);
+    page.findings(&inspection.findings);
+    let conditions = format!("{} s without failures, seed {}", inspection.seconds, inspection.seed);
+    page.heading("The cluster in a simulation", &conditions);
+    page.paragraphs("  ", &inspection.summary);
+    page.zookeeper(&inspection.ensembles);
+    page.registered_brokers(&inspection.ensembles);
+    page.controllers(&inspection.controllers);
+    let session = if inspection.ensembles.is_empty() { "controller" } else { "ZooKeeper" };
+    page.brokers(&inspection.brokers, session);
+    page.broker_routes(&inspection.broker_routes);
+    page.client_routes(&inspection.client_routes);
+    page.exits(&inspection.exits);
+    page.section("Not simulated", "  ", &inspection.not_deployed);
+    page.settings(inspection, detail);
+    page.section("Remarks", "  - ", &inspection.remarks);
+    page.text
+}
+
+/// Formats a finding: severity, rule and location, then the problem and its solution.
+pub fn render_finding(finding: &Finding, style: &Style) -> String {
+    let severity = finding.severity.as_str();
+    let rule = finding.rule;
+    let location = finding.location.to_string();
+    let is_long = severity.len() + rule.len() + location.chars().count() + 5 > style.width;
+    let gap = if is_long { "\n    " } else { "  " };
+    let severity = style.paint(finding.severity.paint(), severity);
+    let mut text = format!("  {severity} {rule}{gap}{}\n", escape_control_chars(&location));
+    text.push_str(&style.wrap_after("    ", &finding.message));
+    if !finding.help.is_empty() {
+        text.push_str(&style.wrap_after("    help: ", &finding.help));
+    }
+    text
+}
+
+struct InspectionReport<'s> {
+    style: &'s Style,
+    /// The common folder of all files, which is omitted in tables.
+    folder: String,
+    only_file: Option<&'s str>,
+    /// The common image of all nodes in the current group.
+    image: Option<String>,
+    text: String,
+}
+
+impl InspectionReport<'_> {
+    fn heading(&mut self, title: &str, remark: &str) {
+        let line = self.style.wrap_after(&format!("{title}  "), remark);
+        let remark = self.style.paint(Paint::Dim, line[title.len()..].trim_end());
+        self.text.push_str(&format!("\n{}{remark}\n", self.style.paint(Paint::Bold, title)));
+    }
+
+    fn paragraphs(&mut self, indent: &str, texts: &[String]) {
+        self.text.extend(texts.iter().map(|text| self.style.wrap_after(indent, text)));
+    }
+
+    fn section(&mut self, title: &str, indent: &str, texts: &[String]) {
+        if !texts.is_empty() {
+            self.heading(title, "");
+            self.paragraphs(indent, texts);
+        }
+    }
+
+    /// Formats a table with only those columns that are marked as shown.
+    fn table<const N: usize>(&mut self, columns: [(&str, bool); N], rows: Vec<[String; N]>) {
+        let shown = |cells: [String; N]| -> Vec<String> {
+            let cells = cells.iter().zip(&columns).filter(|(_, (_, is_shown))| *is_shown);
+            cells.map(|(cell, _)| escape_control_chars(cell)).collect()
+        };
+        let header = shown(columns.map(|(name, _)| name.to_owned()));
+        let rows = rows.into_iter().map(shown).collect();
+        self.text.push_str(&table(header, rows, self.style));
+    }
+
+    fn verdict(&mut self, inspection: &Inspection) {
+        let errors = inspection.findings.iter().filter(|one| one.severity == Severity::Error);
+        let (verdict, paint) = match errors.count() as u64 {
+            0 => ("OK: no errors found".to_owned(), Paint::Success),
+            count => (format!("{} found", pluralize(count, "error", "errors")), Paint::Failure),
+        };
+        let names = inspection.files.iter().map(|file| &file[self.folder.len()..]);
+        let names = names.collect::<Vec<_>>().join(", ");
+        let files = match self.only_file {
+            Some(file) => file.to_owned(),
+            None if self.folder.is_empty() => names,
+            None => format!("{}: {names}", self.folder),
+        };
+        let line = self.style.wrap_after(&format!("{verdict}  "), &files);
+        self.text.push_str(&line.replacen(&verdict, &self.style.paint(paint, &verdict), 1));
+    }
+
+    fn findings(&mut self, findings: &[Finding]) {
+        if !findings.is_empty() {
+            self.heading("Findings", "");
+            for finding in findings {
+                let text = match finding.help.as_str() {
+                    "" => self.short_finding(finding),
+                    _ => render_finding(finding, self.style),
+                };
+                self.text.push_str(&text);
+            }
+        }
+    }
+
+    /// One line for a finding that most files have: severity, rule, line and message.
+    fn short_finding(&self, finding: &Finding) -> String {
+        let Finding { severity, rule, location, message, .. } = finding;
+        let place = match self.only_file {
+            Some(file) if file == location.path => format!("line {}", location.line),
+            _ => {
+                let path = &location.path;
+                format!("{}:{}", path.strip_prefix(&self.folder).unwrap_or(path), location.line)
+            }
+        };
+        let [place, message] = [&place, message].map(|text| escape_control_chars(text));
+        let start = format!("{} {rule}  {place}", severity.as_str());
+        let coloured = self.style.paint(severity.paint(), severity.as_str());
+        let line = |text: String| text.replacen(severity.as_str(), &coloured, 1);
+        if start.chars().count() + message.chars().count() + 4 <= self.style.width {
+            line(format!("  {start}  {message}\n"))
+        } else {
+            line(format!("  {start}\n")) + &self.style.wrap_after("    ", &message)
+        }
+    }
+
+    fn zookeeper(&mut self, ensembles: &[Ensemble]) {
+        if ensembles.is_empty() {
+            return;
+        }
+        let is_split = ensembles.len() > 1;
+        self.heading("ZooKeeper", "");
+        let rows = ensembles.iter().flat_map(|ensemble| {
+            ensemble.servers.iter().map(|server| {
+                [
+                    ensemble.number.to_string(),
+                    server.name.clone(),
+                    server.version.clone(),
+                    or_dash(server.myid.clone()),
+                    format!("{:?}", server.state).to_lowercase(),
+                    or_dash(server.client_address.clone()),
+                ]
+            })
+        });
+        let columns = ["ensemble", "server", "version", "myid", "state", "client address"];
+        let rows = rows.collect();
+        self.table(columns.map(|column| (column, is_split || column != "ensemble")), rows);
+    }
+
+    fn registered_brokers(&mut self, ensembles: &[Ensemble]) {
+        let mut rows = Vec::new();
+        let mut has_chroot = false;
+        for (ensemble, cluster) in
+            ensembles.iter().flat_map(|one| one.clusters.iter().map(move |cluster| (one, cluster)))
+        {
+            has_chroot |= cluster.chroot != "/";
+            rows.extend(cluster.registered_brokers.iter().map(|broker| {
+                let is_controller = cluster.controller == Some(broker.id);
+                [
+                    ensemble.number.to_string(),
+                    cluster.chroot.clone(),
+                    broker.id.to_string(),
+                    broker.node.clone().unwrap_or_else(|| "unknown".to_owned()),
+                    if is_controller { "yes" } else { "" }.to_owned(),
+                    broker.endpoints.join(", "),
+                ]
+            }));
+        }
+        if !rows.is_empty() {
+            self.heading("Kafka, as registered in ZooKeeper", "");
+            let columns = [
+                ("ensemble", ensembles.len() > 1),
+                ("chroot", has_chroot),
+                ("id", true),
+                ("broker", true),
+                ("controller", true),
+                ("registered address", true),
+            ];
+            self.table(columns, rows);
+        }
+    }
+
+    fn controllers(&mut self, controllers: &[KRaftController]) {
+        if controllers.is_empty() {
+            return;
+        }
+        self.heading("Controllers", "");
+        let rows = controllers.iter().map(|one| {
+            [
+                one.name.clone(),
+                one.version.clone(),
+                or_dash(one.id.map(|id| id.to_string())),
+                if one.is_broker { "combined" } else { "dedicated" }.to_owned(),
+                format!("{:?}", one.state).to_lowercase(),
+                or_dash(one.epoch.map(|epoch| epoch.to_string())),
+                or_dash(one.address.clone()),
+            ]
+        });
+        let columns = ["controller", "version", "id", "mode", "state", "epoch", "address"];
+        self.table(columns.map(|column| (column, true)), rows.collect());
+    }
+
+    /// `session` names what holds the sessions of brokers.
+    fn brokers(&mut self, brokers: &[Broker], session: &str) {
+        let Some(first) = brokers.first() else { return };
+        let has_versions = brokers.iter().any(|broker| broker.version != first.version);
+        let alive = "alive: the brokers that it believes to be alive".to_owned();
+        let remark = if has_versions { alive } else { format!("Kafka {}; {alive}", first.version) };
+        self.heading("Brokers", &remark);
+        let rows = brokers.iter().map(|broker| {
+            [
+                broker.name.clone(),
+                broker.version.clone(),
+                or_dash(broker.id.map(|id| id.to_string())),
+                broker.state.clone(),
+                or_dash(broker.session.clone()),
+                or_dash(Some(broker.listeners.join(" "))),
+                describe_ids(&broker.alive_brokers),
+            ]
+        });
+        let columns = ["broker", "version", "id", "state", session, "listens at", "alive"];
+        let rows = rows.collect();
+        self.table(columns.map(|column| (column, has_versions || column != "version")), rows);
+    }
+
+    fn broker_routes(&mut self, routes: &[Route]) {
+        if routes.is_empty() {
+            return;
+        }
+        self.heading("Can brokers reach each other?", "at the addresses they advertise");
+        if routes.len() > 1
+            && routes.iter().all(|route| route.is_reachable && route.from == route.to)
+        {
+            let text = "Each broker is alone in its cluster, and reaches itself.";
+            return self.text.push_str(&self.style.wrap_after("  ", text));
+        }
+        let is_short = routes.len() <= ROUTES_SHOWN_MAX;
+        self.routes(routes.iter().collect(), is_short, true);
+    }
+
+    fn client_routes(&mut self, routes: &[Route]) {
+        if routes.is_empty() {
+            return;
+        }
+        self.heading("Can clients on the Docker host reach the brokers?", "");
+        let is_reached =
+            |broker: &str| routes.iter().any(|route| route.is_reachable && route.to == broker);
+        // An address that only works in containers is a problem if there is no other one.
+        let shown = routes.iter().filter(|route| route.is_reachable || !is_reached(&route.to));
+        self.routes(shown.collect(), true, false);
+    }
+
+    /// One line if all addresses work. Otherwise a table of all routes, or only of those that fail.
+    fn routes(&mut self, routes: Vec<&Route>, shows_all: bool, has_from: bool) {
+        if routes.iter().all(|route| route.is_reachable) {
+            let own = routes.iter().filter(|route| !has_from || route.from == route.to);
+            let mut own: Vec<_> =
+                own.map(|route| format!("{} at {}", route.to, route.address)).collect();
+            let hidden = own.len().saturating_sub(ROUTES_SHOWN_MAX);
+            own.truncate(ROUTES_SHOWN_MAX);
+            own.extend((hidden > 0).then(|| format!("and {hidden} others")));
+            let text = format!("yes: {}", own.join(", "));
+            return self.text.push_str(&self.style.wrap_after("  ", &text));
+        }
+        let rows = routes.iter().filter(|route| shows_all || !route.is_reachable).map(|route| {
+            let result =
+                if route.is_reachable { "yes".to_owned() } else { format!("NO: {}", route.found) };
+            let to = if route.from == route.to { "itself" } else { &route.to };
+            [route.from.clone(), to.to_owned(), route.address.clone(), result]
+        });
+        let columns = [("from", has_from), ("to", true), ("address", true), ("reachable", true)];
+        self.table(columns, rows.collect());
+    }
+
+    /// Nodes that exited at the same time for the same reason share a line.
+    fn exits(&mut self, exits: &[ExitedNode]) {
+        if !exits.is_empty() {
+            self.heading("Nodes that exited", "");
+        }
+        let key = |exit: &ExitedNode| (exit.at, exit.code, exit.reason.clone());
+        for group in exits.chunk_by(|a, b| key(a) == key(b)) {
+            let names = group.iter().map(|exit| exit.name.as_str()).collect::<Vec<_>>().join(", ");
+            let ExitedNode { code, at, reason, .. } = &group[0];
+            let line = format!("{names}: exit code {code} at {}", format_seconds(*at));
+            self.text.push_str(&self.style.wrap_after("  ", &line));
+            self.text.push_str(&self.style.wrap_after("    ", reason));
+        }
+    }
+
+    fn settings(&mut self, inspection: &Inspection, detail: SettingsDetail) {
+        if detail == SettingsDetail::Hidden {
+            let count = inspection.ignored_settings.len() as u64;
+            let ignored = match count {
+                0 => String::new(),
+                1 => "1 setting is unused or not simulated. ".to_owned(),
+                _ => format!("{count} settings are unused or not simulated. "),
+            };
+            let hint = format!("{ignored}--settings shows all values and where they come from.");
+            return self.section("Settings", "  ", &[hint]);
+        }
+        for group in &inspection.settings {
+            self.settings_group(group, detail == SettingsDetail::All);
+        }
+        self.ignored_settings(&inspection.ignored_settings);
+    }
+
+    fn settings_group(&mut self, group: &SettingsGroup, shows_all: bool) {
+        self.image = only_image(group);
+        let image = self.image.iter().map(|image| format!("image {image}"));
+        let remark = group.nodes.iter().cloned().chain(image).collect::<Vec<_>>().join(", ");
+        self.heading(&format!("Settings of {}", group.version), &remark);
+        let is_shown = |one: &&Setting| shows_all || !one.is_default || one.affects_failures;
+        let (shown, hidden): (Vec<&Setting>, Vec<_>) = group.settings.iter().partition(is_shown);
+        let mut limitations: Vec<&str> = Vec::new();
+        let mut rows = Vec::new();
+        for setting in shown {
+            let modelled = modelled_text(setting, &mut limitations);
+            rows.extend(self.setting_rows(setting, group, modelled));
+        }
+        let rows = rows.into_iter().map(|cells| {
+            let [key, value, origin, modelled] = cells.map(|cell| escape_control_chars(&cell));
+            let key = break_after(&key, '.', KEY_MAX);
+            let value = break_after(&value, ',', VALUE_MAX);
+            vec![key, value, origin, modelled]
+        });
+        let columns = ["setting", "value", "from", "modelled"].map(str::to_owned).to_vec();
+        self.text.push_str(&table_with_fixed_ends(columns, rows.collect(), self.style));
+        for (index, limitation) in limitations.into_iter().enumerate() {
+            let first = pad_to(&format!("  [{}]", index + 1), 7);
+            self.text.push_str(&self.style.wrap_after(&first, limitation));
+        }
+        if !hidden.is_empty() {
+            let limited = hidden.iter().filter(|one| one.modelled != Modelled::Fully).count();
+            let count = pluralize(hidden.len() as u64, "more setting", "more settings");
+            let text = format!(
+                "{count} at the default, {limited} of them not or only partly modelled: --all \
+                 shows them"
+            );
+            self.text.push_str(&self.style.wrap_after("  ", &text));
+        }
+    }
+
+    /// One row per setting, or one row per value if the nodes differ.
+    fn setting_rows(
+        &self,
+        setting: &Setting,
+        group: &SettingsGroup,
+        modelled: String,
+    ) -> Vec<[String; 4]> {
+        let key = setting.key.clone();
+        if let [only] = setting.values.as_slice()
+            && only.nodes.len() == group.nodes.len()
+        {
+            return vec![[key, value_text(only), self.origins(&only.origins), modelled]];
+        }
+        let mut rows = vec![[key, String::new(), String::new(), modelled]];
+        rows.extend(setting.values.iter().map(|one| {
+            let nodes = format!("  {}", one.nodes.join(", "));
+            [nodes, value_text(one), self.origins(&one.origins), String::new()]
+        }));
+        rows
+    }
+
+    /// Formats locations, with all lines of a file together: `docker-compose.yml:12, 31, 50`.
+    fn origins(&self, origins: &[Origin]) -> String {
+        let file_name = |at: &Location| at.path.rsplit('/').next().unwrap_or_default().to_owned();
+        let locations: Option<Vec<&Location>> = origins.iter().map(Origin::location).collect();
+        if let Some([first, others @ ..]) = locations.as_deref()
+            && !others.is_empty()
+            && others.iter().all(|at| at.path != first.path && at.line == first.line)
+            && others.iter().all(|at| file_name(at) == file_name(first))
+        {
+            return format!("*/{}:{}", file_name(first), first.line);
+        }
+        let mut parts: Vec<String> = Vec::new();
+        let mut path = "";
+        for origin in origins {
+            let part = match origin {
+                Origin::File(at) if at.path == path => at.line.to_string(),
+                Origin::File(at) => {
+                    path = &at.path;
+                    match self.only_file {
+                        Some(file) if file == path => format!("line {}", at.line),
+                        _ => {
+                            format!(
+                                "{}:{}",
+                                path.strip_prefix(&self.folder).unwrap_or(path),
+                                at.line
+                            )
+                        }
+                    }
+                }
+                Origin::Default(_) => "default".to_owned(),
+                Origin::Image { name, .. } if self.image.as_ref() == Some(name) => {
+                    "image".to_owned()
+                }
+                other => other.to_string(),
+            };
+            if parts.last() != Some(&part) {
+                parts.push(part);
+            }
+        }
+        if parts.is_empty() { "not set".to_owned() } else { parts.join(", ") }
+    }
+
+    /// Combines the same setting of several nodes into one row.
+    fn ignored_settings(&mut self, ignored: &[IgnoredSetting]) {
+        if ignored.is_empty() {
+            return;
+        }
+        self.heading("Settings that are unused or not simulated", "");
+        let mut groups: Vec<Vec<&IgnoredSetting>> = Vec::new();
+        for one in ignored {
+            let is_same = |group: &&mut Vec<&IgnoredSetting>| {
+                let other = group[0];
+                (&other.name, &other.value, &other.reason) == (&one.name, &one.value, &one.reason)
+            };
+            match groups.iter_mut().find(is_same) {
+                Some(group) => group.push(one),
+                None => groups.push(vec![one]),
+            }
+        }
+        let rows = groups.iter().map(|group| {
+            let IgnoredSetting { name, value, reason, .. } = group[0];
+            let value = if value.is_empty() { "…" } else { value };
+            let mut nodes: Vec<&str> = group.iter().map(|one| one.node.as_str()).collect();
+            nodes.dedup();
+            let origins: Vec<_> =
+                group.iter().map(|one| Origin::File(one.location.clone())).collect();
+            let setting = format!("{name}={value}");
+            [or_dash(Some(nodes.join(", "))), setting, self.origins(&origins), reason.clone()]
+        });
+        let rows = rows.collect();
+        self.table(["node", "setting", "from", "why"].map(|column| (column, true)), rows);
+    }
+}
+
+/// `1 2 3`; for many brokers `1-500`.
+fn describe_ids(ids: &[i32]) -> String {
+    let is_run = |a: &i32, b: &i32| ids.len() > ROUTES_SHOWN_MAX && *b == a.saturating_add(1);
+    let text = |run: &[i32]| match run {
+        [first, .., last] => format!("{first}-{last}"),
+        run => run.iter().map(ToString::to_string).collect(),
+    };
+    let texts: Vec<String> = ids.chunk_by(is_run).map(text).collect();
+    if texts.is_empty() { "none".to_owned() } else { texts.join(" ") }
+}
+
+fn or_dash(text: Option<String>) -> String {
+    text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned())
+}
+
+/// `yes`, or `partly [1]` with the number of the limitation in the list below the table.
+fn modelled_text<'s>(setting: &'s Setting, limitations: &mut Vec<&'s str>) -> String {
+    let word = match setting.modelled {
+        Modelled::Fully => return "yes".to_owned(),
+        Modelled::Partly => "partly",
+        Modelled::Not => "no",
+        Modelled::Ignored => "ignored",
+    };
+    let known = limitations.iter().position(|limitation| *limitation == setting.limitation);
+    let index = known.unwrap_or_else(|| {
+        limitations.push(&setting.limitation);
+        limitations.len() - 1
+    });
+    format!("{word} [{}]", index + 1)
+}
+
+fn value_text(value: &SettingValue) -> String {
+    match value.value.as_deref() {
+        None => "-".to_owned(),
+        Some("") => "\"\"".to_owned(),
+        Some(value) => value.to_owned(),
+    }
+}
+
+/// If there are more routes than between three brokers, only those that fail are shown.
+const ROUTES_SHOWN_MAX: usize = 9;
+/// Longer keys are wrapped after a dot.
+const KEY_MAX: usize = 36;
+/// Longer lists are wrapped after a comma.
+const VALUE_MAX: usize = 22;
+
+/// Wraps `text` after occurrences of `mark`, into lines of at most `max` characters if possible.
+fn break_after(text: &str, mark: char, max: usize) -> String {
+    let mut lines = String::new();
+    let mut length = 0;
+    for part in text.split_inclusive(mark) {
+        let part_length = part.chars().count();
+        if length > 0 && length + part_length > max {
+            lines.push_str("\n  ");
+            length = 2;
+        }
+        lines.push_str(part);
+        length += part_length;
+    }
+    lines
+}
+
+/// The image of all nodes in a group, if they use the same one.
+fn only_image(group: &SettingsGroup) -> Option<String> {
+    let values = group.settings.iter().flat_map(|setting| &setting.values);
+    let mut images = values.flat_map(|value| &value.origins).filter_map(|origin| match origin {
+        Origin::Image { name, .. } => Some(name),
+        _ => None,
+    });
+    let first = images.next()?;
+    images.all(|image| image == first).then(|| first.clone())
+}
+
+/// The common folder of all files, with a trailing slash; empty if there is none.
+fn common_folder(files: &[String]) -> String {
+    let folder = |path: &str| path.rfind('/').map_or(0, |slash| slash + 1);
+    let Some(first) = files.first() else { return String::new() };
+    let mut shared = &first[..folder(first)];
+    while !files.iter().all(|file| file.starts_with(shared)) {
+        shared = &shared[..folder(shared.trim_end_matches('/'))];
+    }
+    shared.to_owned()
+}

@@ -1,0 +1,290 @@
+//! The interface of invariant checks: the methods they implement and the state they can read.
+
+use std::sync::Arc;
+
+use guarantees::{Finding, KafkaModel};
+use history::kafka::StateChange;
+use history::raft::RaftReplica;
+use history::{CommittedState, History, ObservedZkClient, ObservedZkServer, WorldQuery};
+use kraft::raft::RaftEvent;
+use machine::{Duration, Instant};
+use scenario::expect::LossCause;
+use world::NodeId;
+use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
+use zookeeper::id::{SessionId, Zxid};
+
+use crate::anomaly::Anomaly;
+use crate::exemption::{Exemption, Scope, Suspension};
+use crate::stability::{StabilityTracker, UnsettledPartitions};
+
+/// What reports and documents say about a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CheckDescription {
+    /// `committed-record-lost`
+    pub name: &'static str,
+    /// The rule in one sentence.
+    pub rule: &'static str,
+    /// Why it matters, how to break it, and its limits. Paragraphs end with an empty line.
+    pub explanation: &'static str,
+    /// When it does not apply.
+    pub exemptions: &'static [Exemption],
+}
+
+impl CheckDescription {
+    /// The paragraphs of the explanation, each as one line.
+    pub fn paragraphs(&self) -> impl Iterator<Item = String> {
+        let as_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+        self.explanation.split("\n\n").map(as_line)
+    }
+}
+
+/// A check as `declare_check!` declares it.
+pub struct CheckDefinition {
+    pub description: CheckDescription,
+    pub(crate) subscription: Subscription,
+    pub(crate) new: fn() -> Box<dyn Check>,
+}
+
+/// The events for which a check is called. All checks get findings, ticks and the end.
+pub(crate) enum Subscription {
+    /// Events of ZooKeeper servers.
+    Servers,
+    /// Events of ZooKeeper clients, and replies to them.
+    Clients,
+    /// Events of ZooKeeper servers and clients, and replies to clients.
+    ZooKeeper,
+    /// Events of replicas of the metadata log.
+    Raft,
+    /// Changes for which the function returns `true`. It must only depend on their variant, and on
+    /// whether a leader or a follower has made them.
+    Kafka(fn(&StateChange) -> bool),
+    /// No events.
+    Ticks,
+}
+
+/// Declares a type as a check, with its name, its rule, its [`Subscription`] and the [`Exemption`]s
+/// that it honours. The documentation becomes the explanation that users read.
+macro_rules! declare_check {
+    (
+        $(#[doc = $line:literal])+
+        $check:ident {
+            name: $name:literal,
+            rule: $rule:literal,
+            subscription: $subscription:ident $(($changes:pat $(,)?))?,
+            $(exemptions: [$($exemption:ident),+],)?
+        }
+    ) => {
+        impl $check {
+            $(#[doc = $line])+
+            pub const DEFINITION: $crate::check::CheckDefinition = $crate::check::CheckDefinition {
+                description: $crate::check::CheckDescription {
+                    name: $name,
+                    rule: $rule,
+                    explanation: concat!($($line, "\n"),+),
+                    exemptions: &[$($($crate::exemption::Exemption::$exemption),+)?],
+                },
+                subscription: $crate::check::Subscription::$subscription $((|change| {
+                    use ::history::kafka::StateChange::*;
+                    matches!(change, $changes)
+                }))?,
+                new: || Box::new($check::default()),
+            };
+        }
+    };
+}
+pub(crate) use declare_check;
+
+/// An invariant together with the state it needs. Each method is called after the history was
+/// updated. A check only implements the methods that it needs.
+pub trait Check {
+    fn on_server_event(&mut self, _event: ServerEvent<'_>, _cx: &mut CheckContext<'_>) {}
+
+    fn on_client_event(&mut self, _event: ClientEvent<'_>, _cx: &mut CheckContext<'_>) {}
+
+    /// A ZooKeeper client received a reply. Called after [`Self::on_client_event`].
+    fn on_reply(&mut self, _reply: &ClientReply<'_>, _cx: &mut CheckContext<'_>) {}
+
+    fn on_raft_event(&mut self, _event: RaftReplicaEvent<'_>, _cx: &mut CheckContext<'_>) {}
+
+    fn on_change(&mut self, _change: &StateChange, _cx: &mut CheckContext<'_>) {}
+
+    /// What a client has seen contradicts the model. Called for all checks.
+    fn on_finding(&mut self, _finding: &Finding, _cx: &mut CheckContext<'_>) {}
+
+    /// Called twice per simulated second, for everything that must happen within a time limit.
+    fn on_tick(&mut self, _cx: &mut CheckContext<'_>) {}
+
+    /// Called at the end of the run.
+    fn finish(&mut self, _cx: &mut CheckContext<'_>) {}
+
+    /// Violations that Kafka's own rules allow. Called once after [`Self::finish`]. They fail the
+    /// run unless the scenario allows this topic to lose records for this cause.
+    fn permissible_losses(&mut self) -> Vec<PermissibleLoss> {
+        Vec::new()
+    }
+}
+
+/// A check that only needs the events of the KRaft quorum.
+pub trait RaftCheck {
+    /// What the replica has done wrong, as a predicate.
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String>;
+}
+
+impl<T: RaftCheck> Check for T {
+    fn on_raft_event(&mut self, event: RaftReplicaEvent<'_>, cx: &mut CheckContext<'_>) {
+        let violation = self.violation(event, cx);
+        cx.fail(violation.map(|what| format!("node {} {what}", event.replica.id)));
+    }
+}
+
+/// An event of a replica of the metadata log, with that replica before and after it.
+#[derive(Clone, Copy)]
+pub struct RaftReplicaEvent<'a> {
+    pub before: &'a RaftReplica,
+    pub replica: &'a RaftReplica,
+    pub kind: &'a RaftEvent,
+}
+
+/// What a check can read, and where it reports violations.
+pub struct CheckContext<'a> {
+    pub state: &'a History,
+    pub model: &'a KafkaModel,
+    pub world: &'a dyn WorldQuery,
+    pub stability: &'a StabilityTracker,
+    pub unsettled: &'a UnsettledPartitions,
+    pub(crate) failures: Vec<(String, Option<Anomaly>)>,
+    /// The check that is being called.
+    pub(crate) check: &'static CheckDescription,
+    pub(crate) excuses: Vec<Suspension>,
+}
+
+impl CheckContext<'_> {
+    /// Whether the check does not apply now. It must have declared the exemption.
+    #[inline]
+    pub fn is_exempt(&self, exemption: Exemption, scope: Scope) -> bool {
+        let applies = exemption.applies(scope, self.state, self.world);
+        if applies {
+            self.assert_declared(exemption);
+        }
+        applies
+    }
+
+    #[inline]
+    pub fn is_metadata_lost(&self) -> bool {
+        self.is_exempt(Exemption::LostMetadata, Scope::Cluster)
+    }
+
+    /// Whether the wall clocks of these nodes have together been changed by `difference` or more
+    /// since then. Ask only about what would otherwise be a violation: the excuse is reported.
+    pub fn do_clocks_explain(
+        &mut self,
+        nodes: &[NodeId],
+        since: Instant,
+        difference: Duration,
+    ) -> bool {
+        self.assert_declared(Exemption::ClockMoved);
+        let now = self.state.now;
+        let shifts =
+            nodes.iter().map(|node| (self.state.faults.clock_shift(*node, since, now), *node));
+        let sum = shifts.clone().fold(Duration::ZERO, |sum, (shift, _)| sum + shift);
+        if sum == Duration::ZERO || sum < difference {
+            return false;
+        }
+        let (_, node) = shifts.max().expect("some clock has moved");
+        self.excuses.push(Suspension {
+            exemption: Exemption::ClockMoved,
+            scope: Scope::Node(node),
+            from: now,
+            to: Some(now),
+            only: Some(self.check.name),
+        });
+        true
+    }
+
+    #[cold]
+    fn assert_declared(&self, exemption: Exemption) {
+        let CheckDescription { name, exemptions, .. } = self.check;
+        assert!(exemptions.contains(&exemption), "{name} does not declare {exemption:?}");
+    }
+
+    /// Reports a violation, if `violation` is `Some`.
+    #[inline]
+    pub fn fail(&mut self, message: impl Into<Option<String>>) {
+        if let Some(message) = message.into() {
+            self.failures.push((message, None));
+        }
+    }
+
+    /// Reports a violation that a known behaviour of Kafka may explain.
+    pub fn fail_with(&mut self, anomaly: Anomaly, message: String) {
+        self.failures.push((message, Some(anomaly)));
+    }
+}
+
+/// An event of a ZooKeeper server.
+#[derive(Clone, Copy)]
+pub struct ServerEvent<'a> {
+    pub node: NodeId,
+    pub server: &'a ObservedZkServer,
+    pub kind: &'a QuorumPeerEvent,
+}
+
+/// An event of a ZooKeeper client.
+#[derive(Clone, Copy)]
+pub struct ClientEvent<'a> {
+    pub node: NodeId,
+    pub kind: &'a ClientCnxnEvent,
+}
+
+/// The last reply to a ZooKeeper client, from a server that is part of the simulation.
+pub struct ClientReply<'a> {
+    pub node: NodeId,
+    pub client: &'a ObservedZkClient,
+    pub session: SessionId,
+    pub ensemble: usize,
+    pub committed: &'a CommittedState,
+    pub op: u64,
+    pub operation: &'a Operation,
+    pub zxid: Zxid,
+    pub outcome: &'a OperationOutcome,
+}
+
+impl<'a> ClientReply<'a> {
+    /// `None` for events that are not replies, including operations that were lost.
+    pub fn from_event(event: ClientEvent<'a>, state: &'a History) -> Option<Self> {
+        let ClientCnxnEvent::Completed { op_id, zxid, outcome } = event.kind else { return None };
+        if matches!(outcome, OperationOutcome::ConnectionLoss | OperationOutcome::SessionExpired) {
+            return None;
+        }
+        let client = state.clients.get(&event.node)?;
+        let server = state.servers.get(&client.server_node?)?;
+        let (completed, pending) = client.last_completed.as_ref()?;
+        (completed == op_id).then(|| Self {
+            node: event.node,
+            client,
+            session: client.session,
+            ensemble: server.ensemble,
+            committed: state.committed_state(server),
+            op: *op_id,
+            operation: &pending.operation,
+            zxid: *zxid,
+            outcome,
+        })
+    }
+
+    /// Describes the client, its operation and the reply, for messages.
+    pub fn describe(&self) -> String {
+        let Self { client, op, operation, zxid, outcome, .. } = self;
+        format!("{}: #{op} {operation} at {zxid}: {outcome}", client.name)
+    }
+}
+
+/// Acknowledged records that were lost in a way that Kafka's rules allow.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PermissibleLoss {
+    pub topic: Arc<str>,
+    pub cause: LossCause,
+    pub records: u64,
+    pub first_detected_at: Instant,
+    pub message: String,
+}

@@ -1,0 +1,534 @@
+//! What Kafka promises to operators: commands take effect, reassignments and deletions complete,
+//! configs reach the brokers, and a controlled shutdown hands over its partitions.
+
+use std::sync::Arc;
+
+use broker::config::TopicConfig;
+use history::MetadataOwner;
+use history::kafka::{
+    BrokerKey, ClientKey, KafkaState, ObservedTopic, PartitionKey, ReplicaRole, StateChange,
+    ZkState,
+};
+use kafka_client::Command;
+use kafka_wire::id::{BrokerEpoch, ControllerEpoch, TopicPartition};
+use kraft::controller::BrokerIds;
+use machine::{Duration, Instant, SortedMap};
+
+use crate::anomaly::Anomaly;
+use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
+use crate::stability::ConditionTimers;
+
+/// The limit of the checks in this file: a failover and one request timeout between brokers.
+fn time_limit(kafka: &KafkaState) -> Duration {
+    kafka.limits.max_failover_time() + kafka.limits.socket_timeout
+}
+
+/// Whether a broker is registered, and it and the controller have been stable for this time.
+fn is_controlled(broker: BrokerKey, time: Duration, cx: &CheckContext<'_>) -> bool {
+    cx.state.kafka.is_registered(cx.state.kafka.broker(broker).node)
+        && cx.stability.broker_stable_for(broker, cx.state).is_some_and(|stable| stable > time)
+        && cx.stability.has_stable_controller(time, cx.state)
+}
+
+/// Whether a replaced controller may still answer requests from its outdated state.
+fn has_stale_controller(kafka: &KafkaState) -> bool {
+    let of_brokers = kafka.brokers.iter().filter_map(|it| it.controller_epoch);
+    let of_controllers = kafka.controllers.iter().filter_map(|it| it.active_epoch);
+    of_brokers.chain(of_controllers).any(|epoch| epoch < kafka.controller_epoch())
+}
+
+declare_check! {
+    /// When an admin tool reports success, the committed metadata has what it asked for (KIP-4,
+    /// KIP-195, KIP-339, KIP-455).
+    ///
+    /// To break it: acknowledge the cancellation of a reassignment, and go on with it.
+    ///
+    /// Concurrent commands for one topic are not checked, because one may undo the other. A command
+    /// that has failed may still be executed at any time.
+    CommandEffects {
+        name: "admin-command-takes-effect",
+        rule: "An admin command that succeeds has its effect on the metadata.",
+        subscription: Kafka(CommandStarted(..) | CommandSucceeded(_)),
+        exemptions: [LostMetadata, ForeignBrokers],
+    }
+}
+
+#[derive(Default)]
+pub struct CommandEffects {
+    unacknowledged: Vec<StartedCommand>,
+}
+
+struct StartedCommand {
+    client: ClientKey,
+    command: Arc<Command>,
+    /// Its topic when it started; `None` if the command is not checked.
+    before: Option<ObservedTopic>,
+}
+
+impl Check for CommandEffects {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        match change {
+            StateChange::CommandStarted(client, command) => {
+                let Some(topic) = changed_topic(command) else { return };
+                let is_checked = !cx.is_exempt(Exemption::ForeignBrokers, Scope::Cluster)
+                    && !has_stale_controller(kafka)
+                    && !kafka.topics_to_be_deleted.contains(topic);
+                let mut before =
+                    is_checked.then(|| kafka.topics.get(topic).cloned().unwrap_or_default());
+                for other in &mut self.unacknowledged {
+                    if changed_topic(&other.command) == Some(topic) {
+                        other.before = None;
+                        before = None;
+                    }
+                }
+                let client = *client;
+                let command = command.clone();
+                self.unacknowledged.push(StartedCommand { client, command, before });
+            }
+            StateChange::CommandSucceeded(client) if !cx.is_metadata_lost() => {
+                let index = self.unacknowledged.iter().rposition(|it| it.client == *client);
+                let Some(started) = index.map(|it| self.unacknowledged.remove(it)) else { return };
+                let Some((what, anomaly)) = started.missing_effect(kafka) else { return };
+                let message = format!("{} has succeeded, but {what}", kafka.client(*client).name);
+                match anomaly {
+                    Some(anomaly) => cx.fail_with(anomaly, message),
+                    None => cx.fail(message),
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+fn changed_topic(command: &Command) -> Option<&str> {
+    match command {
+        Command::CreateTopic { topic, .. }
+        | Command::DeleteTopic { topic }
+        | Command::AddPartitions { topic, .. }
+        | Command::ReassignPartitions { topic, .. }
+        | Command::AlterConfig { topic, .. } => Some(topic),
+        _ => None,
+    }
+}
+
+impl StartedCommand {
+    fn missing_effect(&self, kafka: &KafkaState) -> Option<(String, Option<Anomaly>)> {
+        let topic = changed_topic(&self.command)?;
+        let before = self.before.as_ref()?;
+        let Some(now) = kafka.topics.get(topic).filter(|it| it.exists) else {
+            let creates = matches!(*self.command, Command::CreateTopic { .. });
+            return creates.then(|| (format!("{topic} does not exist"), None));
+        };
+        if now.deletions > before.deletions || kafka.topics_to_be_deleted.contains(topic) {
+            return None;
+        }
+        match &*self.command {
+            Command::DeleteTopic { .. } => {
+                before.exists.then(|| (format!("{topic} still exists"), None))
+            }
+            Command::CreateTopic { assignment, .. } if !assignment.is_empty() => None,
+            Command::CreateTopic { partitions, .. } | Command::AddPartitions { partitions, .. } => {
+                let count = now.assignment.len();
+                (count != usize::try_from(*partitions).ok()?).then(|| {
+                    (format!("{topic} has {count} partitions instead of {partitions}"), None)
+                })
+            }
+            Command::AlterConfig { config, .. } => config.iter().find_map(|(key, value)| {
+                (kafka.topic_config(topic, key) != Some(value.trim()))
+                    .then(|| (format!("{key} of {topic} is not {value}"), None))
+            }),
+            Command::ReassignPartitions { replicas, .. } => {
+                replicas.iter().find_map(|(number, wanted)| {
+                    let target = now.target_replicas(*number);
+                    let is_done = match wanted {
+                        Some(wanted) => target.iter().map(|id| &id.0).eq(wanted),
+                        None => is_cancelled(*number, before, now),
+                    };
+                    let name = TopicPartition::new(topic, *number);
+                    let what = format!("{name} is assigned to {}", BrokerIds(&target));
+                    (!is_done).then_some((what, Some(Anomaly::ReassignmentUnfinished(name))))
+                })
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Whether a partition has its original replicas again, in any order, or was moved before the
+/// cancellation arrived.
+fn is_cancelled(number: i32, before: &ObservedTopic, now: &ObservedTopic) -> bool {
+    let Some(cancelled) = before.reassignments.get(&number) else { return true };
+    let replicas = now.target_replicas(number);
+    let is_reverted = cancelled.removing.iter().all(|id| replicas.contains(id))
+        && !cancelled.adding.iter().any(|id| replicas.contains(id));
+    !now.reassignments.contains_key(&number)
+        && (is_reverted || replicas == before.target_replicas(number))
+}
+
+declare_check! {
+    /// A reassignment completes once its target replicas are in sync (KIP-455), and the deletion
+    /// of a topic once its brokers are up and it is not being reassigned (`TopicDeletionManager`).
+    ///
+    /// To break it: let a new controller forget what its predecessor has begun.
+    OperationCompletion {
+        name: "admin-operation-completes",
+        rule: "Reassignments and deletions of topics complete in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct OperationCompletion {
+    /// Each controller gets the whole time.
+    controller_epoch: ControllerEpoch,
+    overdue: ConditionTimers,
+}
+
+impl Check for OperationCompletion {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        if self.controller_epoch != kafka.controller_epoch() {
+            *self = Self { controller_epoch: kafka.controller_epoch(), ..Self::default() };
+        }
+        for (index, (name, topic)) in kafka.topics.iter().enumerate() {
+            if !topic.exists {
+                continue;
+            }
+            for number in topic.reassignments.keys() {
+                let isr = kafka.isr(name, *number);
+                let limit = time_limit(kafka);
+                let applies = cx.stability.has_stable_controller(limit, state);
+                let condition = (index, *number as usize);
+                if topic.target_replicas(*number).iter().all(|id| isr.contains(id))
+                    && self.overdue.has_exceeded(condition, limit, applies, state.now)
+                {
+                    let partition = TopicPartition::new(name.clone(), *number);
+                    cx.fail_with(
+                        Anomaly::ReassignmentUnfinished(partition),
+                        format!(
+                            "{name}-{number} is still being reassigned, although its new replicas \
+                         have been in sync for {limit}"
+                        ),
+                    );
+                }
+            }
+            if kafka.topics_to_be_deleted.contains(name)
+                && topic.exists
+                && topic.reassignments.is_empty()
+            {
+                let limit = time_limit(kafka);
+                let applies = topic.assignment.values().flatten().all(|id| {
+                    kafka.broker_by_id(*id).is_some_and(|key| is_controlled(key, limit, cx))
+                });
+                if self.overdue.has_exceeded((index, usize::MAX), limit, applies, state.now) {
+                    cx.fail(format!(
+                        "{name} is not deleted, although its brokers have been healthy for {limit}"
+                    ));
+                }
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+}
+
+declare_check! {
+    /// A broker deletes a replica that was moved away from it (KIP-455), and stops telling
+    /// clients of a topic that was deleted.
+    ///
+    /// To break it: stop the old replicas of a reassignment without deleting them.
+    ///
+    /// With ZooKeeper, the controller says this only once (KIP-550). So a broker is excused unless
+    /// it keeps its registration and its controller.
+    BrokerCleanup {
+        name: "moved-replica-removed",
+        rule: "Brokers drop moved replicas and the metadata of deleted topics in time.",
+        subscription: Kafka(
+            ControlApplied(_)
+                | MetadataUpdated(..)
+                | TopicRemoved(_)
+                | AssignmentChanged { .. }
+                | TopicUnlisted(..)
+                | ReplicaDeleted(_)
+        ),
+    }
+}
+
+#[derive(Default)]
+pub struct BrokerCleanup {
+    /// The epochs in the last control request of each broker.
+    channels: SortedMap<BrokerKey, ControlEpochs>,
+    /// The topics in the metadata caches, each with the incarnation of its broker.
+    listed: SortedMap<(BrokerKey, Arc<str>), u64>,
+    leftovers: Vec<Leftover>,
+}
+
+type ControlEpochs = (ControllerEpoch, Option<BrokerEpoch>);
+
+fn control_epochs(broker: BrokerKey, kafka: &KafkaState) -> ControlEpochs {
+    (kafka.controller_epoch(), kafka.broker(broker).broker_epoch)
+}
+
+/// What a broker still has to remove.
+struct Leftover {
+    broker: BrokerKey,
+    topic: Arc<str>,
+    /// The replica of this partition, or else the metadata of the topic.
+    partition: Option<i32>,
+    since: Instant,
+    incarnation: u64,
+    epochs: Option<ControlEpochs>,
+}
+
+impl BrokerCleanup {
+    fn add(
+        &mut self,
+        broker: BrokerKey,
+        topic: &Arc<str>,
+        partition: Option<i32>,
+        cx: &CheckContext<'_>,
+    ) {
+        self.leftovers.push(Leftover {
+            broker,
+            topic: topic.clone(),
+            partition,
+            since: cx.state.now,
+            incarnation: cx.state.kafka.broker(broker).incarnation,
+            epochs: self.channels.get(&broker).copied(),
+        });
+    }
+
+    fn remove(&mut self, broker: BrokerKey, topic: &str, partition: Option<i32>) {
+        self.leftovers
+            .retain(|it| (it.broker, &*it.topic, it.partition) != (broker, topic, partition));
+    }
+}
+
+impl Check for BrokerCleanup {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        match change {
+            StateChange::ControlApplied(request) => {
+                self.channels.insert(request.by, (request.epoch, Some(request.broker_epoch)));
+            }
+            StateChange::MetadataUpdated(by, partitions) => {
+                for of_topic in partitions.chunk_by(|one, other| one.0.topic == other.0.topic) {
+                    let topic = &of_topic[0].0.topic;
+                    // The first copy of a repeated request may arrive after the deletion.
+                    if !kafka.topics_to_be_deleted.contains(topic) {
+                        self.listed.insert((*by, topic.clone()), kafka.broker(*by).incarnation);
+                    }
+                }
+            }
+            StateChange::TopicRemoved(topic) => {
+                self.leftovers.retain(|it| it.topic != *topic);
+                let listed: Vec<_> = self.listed.extract_if(|key, _| key.1 == *topic).collect();
+                for ((broker, _), incarnation) in listed {
+                    if kafka.broker(broker).incarnation == incarnation {
+                        self.add(broker, topic, None, cx);
+                    }
+                }
+            }
+            StateChange::AssignmentChanged { topic, was, now } => {
+                for ((number, old), new) in was.iter().zip(now.values()) {
+                    let removed = old.iter().filter(|id| !new.contains(id));
+                    for broker in removed.filter_map(|id| kafka.broker_by_id(*id)) {
+                        let replica = kafka.replica_on(kafka.broker(broker).node, topic, *number);
+                        if replica.is_some_and(|it| it.role != ReplicaRole::None) {
+                            self.add(broker, topic, Some(*number), cx);
+                        }
+                    }
+                }
+            }
+            StateChange::TopicUnlisted(by, topic) => {
+                self.listed.remove(&(*by, topic.clone()));
+                self.remove(*by, topic, None);
+            }
+            StateChange::ReplicaDeleted(at) => {
+                let name = &kafka.partition(at.partition).name;
+                self.remove(at.broker, &name.topic, Some(name.partition));
+            }
+            _ => {}
+        }
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        self.leftovers.retain(|it| {
+            let broker = kafka.broker(it.broker);
+            let topic = &it.topic;
+            let limit = time_limit(kafka);
+            let is_told = kafka.metadata_owner() == MetadataOwner::KRaft
+                || it.epochs == Some(control_epochs(it.broker, kafka));
+            let is_back = match it.partition {
+                Some(number) => kafka.replicas(topic, number).contains(&broker.id),
+                None => kafka.topic_exists(topic),
+            };
+            if !is_told || is_back || broker.incarnation != it.incarnation {
+                return false;
+            }
+            if cx.state.now < it.since + limit || !is_controlled(it.broker, limit, cx) {
+                return true;
+            }
+            let who = &broker.name;
+            match it.partition {
+                Some(number) => {
+                    cx.fail(format!("{who} still has {topic}-{number}, which was moved away"))
+                }
+                None => cx.fail_with(
+                    Anomaly::DeletedTopicStays(broker.node, topic.clone()),
+                    format!("{who} still tells clients of {topic}, which was deleted"),
+                ),
+            }
+            false
+        });
+    }
+}
+
+declare_check! {
+    /// The configs of a topic take effect on all its replicas, without a restart and after one
+    /// (`DynamicConfigManager`, `DynamicConfigPublisher`).
+    ///
+    /// To break it: do not watch `/config/changes` again in a new session.
+    ///
+    /// With ZooKeeper this needs a notification, which a failing broker may not get to write.
+    ConfigPropagation {
+        name: "topic-config-takes-effect",
+        rule: "The config of a topic takes effect on all its replicas in time.",
+        subscription: Kafka(LogConfigured(..) | ConfigAnnounced),
+    }
+}
+
+#[derive(Default)]
+pub struct ConfigPropagation {
+    in_effect: SortedMap<(PartitionKey, BrokerKey), Arc<TopicConfig>>,
+    /// The logs that lack a value of their topic; `None` after a change.
+    outdated: Option<Vec<(PartitionKey, BrokerKey)>>,
+    overdue: ConditionTimers,
+}
+
+impl Check for ConfigPropagation {
+    fn on_change(&mut self, change: &StateChange, _: &mut CheckContext<'_>) {
+        match change {
+            StateChange::LogConfigured(at, config) => {
+                self.in_effect.insert((at.partition, at.broker), config.clone());
+            }
+            StateChange::ConfigAnnounced => self.overdue = ConditionTimers::default(),
+            _ => return,
+        }
+        self.outdated = None;
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let announced = |partition: PartitionKey| {
+            let name = &kafka.partition(partition).name.topic;
+            let topic = kafka.topics.get(name).filter(|topic| topic.is_config_announced)?;
+            if kafka.topics_to_be_deleted.contains(name) { None } else { topic.config.as_ref() }
+        };
+        let outdated = self.outdated.get_or_insert_with(|| {
+            let outdated = self.in_effect.iter().filter_map(|(key, config)| {
+                let own = announced(key.0).filter(|own| !own.is_empty())?;
+                (config.with_overrides(own).ok()? != **config).then_some(*key)
+            });
+            outdated.collect()
+        });
+        for &(key, broker) in outdated.iter().filter(|(key, _)| announced(*key).is_some()) {
+            let partition = kafka.partition(key);
+            let limit = time_limit(kafka);
+            let applies = is_controlled(broker, limit, cx);
+            let condition = (key.index(), broker.index());
+            if partition.assigned_replicas.contains(&kafka.broker(broker).id)
+                && partition.replica(broker).is_some_and(|it| it.role != ReplicaRole::None)
+                && self.overdue.has_exceeded(condition, limit, applies, state.now)
+            {
+                let who = &kafka.broker(broker).name;
+                let name = &partition.name;
+                cx.fail(format!("{who} has used an outdated config for {name} for {limit}"));
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+}
+
+declare_check! {
+    /// When the controller has answered a controlled shutdown, the broker leads no partition that
+    /// an in-sync replica could have taken over ("Graceful shutdown" in Kafka's documentation).
+    ///
+    /// Otherwise a rolling restart interrupts clients. To break it: skip one of its partitions.
+    LeadershipHandover {
+        name: "controlled-shutdown-hands-over",
+        rule: "A controlled shutdown hands partitions over to in-sync replicas.",
+        subscription: Kafka(ShutdownBegan(_) | ShutdownAnswered(_)),
+    }
+}
+
+#[derive(Default)]
+pub struct LeadershipHandover {
+    possible: Vec<Handover>,
+}
+
+/// An election that was possible when a shutdown began.
+struct Handover {
+    /// An index into the partitions.
+    partition: usize,
+    state: ZkState,
+    from: BrokerKey,
+    to: BrokerKey,
+    epochs: ControlEpochs,
+}
+
+/// After this time, a stable controller knows of the registration of a stable broker.
+const REGISTRATION_TIME: Duration = Duration::from_secs(5);
+
+impl Check for LeadershipHandover {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        match *change {
+            StateChange::ShutdownBegan(from) => {
+                self.possible.retain(|it| it.from != from && it.to != from);
+                let is_ready = |key: BrokerKey| {
+                    !kafka.broker(key).is_stopping
+                        && kafka.broker(key).registered_at + REGISTRATION_TIME < cx.state.now
+                        && is_controlled(key, REGISTRATION_TIME, cx)
+                };
+                for (partition, known) in kafka.active_partitions() {
+                    if known.confirmed_leader == Some(from)
+                        && !has_stale_controller(kafka)
+                        && let Some(to) = known.isr.iter().copied().find(|key| is_ready(*key))
+                        && let Some(state) = known.state.clone()
+                    {
+                        let epochs = control_epochs(to, kafka);
+                        self.possible.push(Handover { partition, state, from, to, epochs });
+                    }
+                }
+            }
+            StateChange::ShutdownAnswered(from) => {
+                for handover in self.possible.iter().filter(|it| it.from == from) {
+                    let partition = &kafka.partitions[handover.partition];
+                    let successor = kafka.broker(handover.to);
+                    let name = &partition.name;
+                    if partition.state.as_ref().is_some_and(|it| Arc::ptr_eq(it, &handover.state))
+                        && control_epochs(handover.to, kafka) == handover.epochs
+                        && kafka.is_registered(successor.node)
+                        && !kafka.topics_to_be_deleted.contains(&name.topic)
+                    {
+                        let who = &kafka.broker(from).name;
+                        let other = &successor.name;
+                        cx.fail_with(
+                            Anomaly::NotHandedOver(name.clone()),
+                            format!(
+                                "{who} stops as the leader of {name}, although {other} is in sync"
+                            ),
+                        );
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+}

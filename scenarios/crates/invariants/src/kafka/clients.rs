@@ -1,0 +1,506 @@
+//! Guarantees to producers and consumers: acknowledged records are at the reported offset, and
+//! consumed records do not change.
+
+use history::kafka::{
+    BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, ObservedBroker, PartitionKey,
+    ReceivedAck, StateChange,
+};
+use kafka_wire::error::ErrorCode;
+use kafka_wire::id::Offset;
+use machine::{Duration, Instant, SortedMap};
+use scenario::expect::LossCause;
+
+use super::committed_records::PermissibleLosses;
+use crate::anomaly::Anomaly;
+use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
+use crate::exemption::{Exemption, Scope};
+
+declare_check! {
+    /// Applications store offsets in databases and other topics. To break it: return the offset
+    /// after the batch.
+    AckedOffset {
+        name: "acknowledged-offset",
+        rule: "Acknowledged records are at the offset that the producer was given.",
+        subscription: Kafka(AckSent { .. } | AckReceived(_)),
+    }
+}
+
+#[derive(Default)]
+pub struct AckedOffset;
+
+impl Check for AckedOffset {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        match change {
+            StateChange::AckReceived(ReceivedAck { batch, crc, .. }) => {
+                let partition = kafka.partition(batch.partition);
+                let is_known = partition.deletions == 0 && partition.state.is_some();
+                if !is_known || partition.was_acked(batch.base, *crc) {
+                    return;
+                }
+                let (who, number, at) = describe(batch, kafka);
+                cx.fail(format!(
+                    "{who} is told that its batch {number} is at {at}, but no leader has \
+                     acknowledged it there"
+                ));
+            }
+            StateChange::AckSent { at, base, last, is_in_log: false, .. } => {
+                let who = kafka.describe_replica(*at);
+                cx.fail(format!("{who} acknowledges {base}..{last}, which it does not have"));
+            }
+            _ => {}
+        }
+    }
+}
+
+declare_check! {
+    /// The records of a producer are in the order in which they were sent, if it sends one
+    /// request at a time (`max.in.flight.requests.per.connection=1`).
+    ///
+    /// To break it: put a failed batch behind those that wait, and send it again later.
+    ProducerOrder {
+        name: "producer-order",
+        rule: "Records of a producer with one request in flight are in its order.",
+        subscription: Kafka(AckReceived(_)),
+    }
+}
+
+#[derive(Default)]
+pub struct ProducerOrder;
+
+impl Check for ProducerOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::AckReceived(ReceivedAck { batch, overtaken_by: Some(later), .. }) = change
+        else {
+            return;
+        };
+        if cx.state.kafka.client(batch.client).keeps_order {
+            let (who, number, at) = describe(batch, &cx.state.kafka);
+            cx.fail(format!("the batch {number} of {who} is at {at}, behind its batch {later}"));
+        }
+    }
+}
+
+declare_check! {
+    /// The log has every acknowledged batch of an idempotent producer once, and in the order in
+    /// which they were sent.
+    ///
+    /// To break it: append a batch again when its producer repeats it.
+    OnceInOrder {
+        name: "idempotent-once-in-order",
+        rule: "The records of an idempotent producer are in the log once and in order.",
+        subscription: Kafka(AckReceived(_)),
+    }
+}
+
+#[derive(Default)]
+pub struct OnceInOrder;
+
+impl Check for OnceInOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::AckReceived(ack @ ReceivedAck { batch, copies, .. }) = change else {
+            return;
+        };
+        if !ack.is_idempotent || *copies == 1 && is_in_order(ack, &cx.state.kafka) {
+            return;
+        }
+        let (who, number, at) = describe(batch, &cx.state.kafka);
+        let (anomaly, what) = match copies {
+            2.. => (Anomaly::Duplicate(batch.id()), format!("in the log {copies} times")),
+            _ => (Anomaly::OutOfOrder(batch.id()), format!("out of order, at {at}")),
+        };
+        cx.fail_with(anomaly, format!("{who} is idempotent, but its batch {number} is {what}"));
+    }
+}
+
+/// Whether a batch is on the right side of the previous one, or that one is no longer in the log.
+fn is_in_order(ReceivedAck { batch, previous, .. }: &ReceivedAck, kafka: &KafkaState) -> bool {
+    let Some((number, base, crc)) = *previous else { return true };
+    let partition = kafka.partition(batch.partition);
+    (batch.number > number) == (batch.base > base)
+        || partition.deletions > 0
+        || base < partition.deleted_before
+        || partition.was_lost(base, crc)
+}
+
+declare_check! {
+    /// After an error that means that nothing was appended, nothing was appended.
+    ///
+    /// Producers rely on it when they give up or send again. To break it: append first, and count
+    /// the in-sync replicas afterwards.
+    ///
+    /// Only for first attempts: of a batch that was sent before, the earlier attempt may have
+    /// succeeded.
+    RefusedBatches {
+        name: "refused-batch-appended",
+        rule: "Refused batches are not in the log.",
+        subscription: Kafka(BatchRefused { .. }),
+    }
+}
+
+#[derive(Default)]
+pub struct RefusedBatches;
+
+/// Errors that guarantee that the request appended nothing.
+const NOT_APPENDED: [ErrorCode; 6] = [
+    ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+    ErrorCode::RECORD_LIST_TOO_LARGE,
+    ErrorCode::MESSAGE_TOO_LARGE,
+    ErrorCode::NOT_ENOUGH_REPLICAS,
+    ErrorCode::INVALID_REQUIRED_ACKS,
+    ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
+];
+
+impl Check for RefusedBatches {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::BatchRefused { client, by, number, ref batch, error } = *change else {
+            return;
+        };
+        let Some(replica) = cx.state.kafka.replica(by) else { return };
+        if batch.attempts > 1 || !NOT_APPENDED.contains(&error) {
+            return;
+        }
+        let since = replica.log.from_index(batch.receiver_batches_before);
+        let Some(found) = since.iter().find(|appended| appended.crc == batch.crc) else { return };
+        let batch =
+            ClientBatch { client, partition: by.partition, number, base: found.base_offset };
+        let (who, number, at) = describe(&batch, &cx.state.kafka);
+
+        cx.fail(format!("{who} gets {error} for its batch {number}, which is at {at}"));
+    }
+}
+
+declare_check! {
+    /// A leader refuses a batch only for a reason that applies to it. `min.insync.replicas` is
+    /// for acks=all (`Partition.appendRecordsToLeader`), and the repetition of one of a producer's
+    /// last five batches is not out of order (KAFKA-5494), nor is the successor of its last one.
+    ///
+    /// The producer would give up records, or write them twice. To break it: remember only the last
+    /// batch. A snapshot has no more than that, so batches from before a restart or a truncation
+    /// are not judged.
+    RefusalReasons {
+        name: "batch-wrongly-refused",
+        rule: "Batches are refused only for a reason that applies to them.",
+        subscription: Kafka(BatchRefused { .. } | ReplicaOpened(..) | Truncated { .. }),
+        exemptions: [ClockMoved],
+    }
+}
+
+#[derive(Default)]
+pub struct RefusalReasons {
+    /// When each replica may last have read its producers from a snapshot.
+    loaded_at: SortedMap<(PartitionKey, BrokerKey), Instant>,
+}
+
+/// `ProducerStateEntry.NumBatchesToRetain`
+const BATCHES_RETAINED: usize = 5;
+
+impl Check for RefusalReasons {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::ReplicaOpened(at, _) | StateChange::Truncated { at, .. } = change {
+            self.loaded_at.insert((at.partition, at.broker), cx.state.now);
+        }
+        let StateChange::BatchRefused { client, by, batch, error, number } = change else { return };
+        let kafka = &cx.state.kafka;
+        let client = kafka.client(*client);
+        let Some(replica) = kafka.replica(*by) else { return };
+        let is_remembered = || {
+            let recent =
+                replica.log.len().saturating_sub(BATCHES_RETAINED)..batch.receiver_batches_before;
+            let mut recent = recent.map_while(|index| replica.log.get(index));
+            recent.any(|it| it.crc == batch.crc && it.base_offset >= replica.log_start)
+                && self.loaded_at.get(&(by.partition, by.broker)) < batch.closed_at.as_ref()
+        };
+        let is_next = || {
+            let Some((base, crc)) = client.acked_predecessor(by.partition, *number) else {
+                return false;
+            };
+            let index = replica.log.index_of(base);
+            let is_pending =
+                |crc| client.pending_batches_of(by.partition).any(|(_, it)| it.crc == crc);
+            base >= replica.log_start
+                && index < batch.receiver_batches_before
+                && replica.log.get(index).is_some_and(|it| it.crc == crc)
+                && !replica
+                    .log
+                    .from_index(index + 1)
+                    .iter()
+                    .any(|it| it.crc == 0 || it.crc == crc || is_pending(it.crc))
+        };
+        // Producers expire by the wall clock.
+        let clocks = [client.node, kafka.broker(by.broker).node];
+        let until_expiry = kafka
+            .limits
+            .producer_expiration
+            .saturating_sub(cx.state.now.duration_since(batch.offered_at));
+        let although = match *error {
+            ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
+                if client.needs_only_leader =>
+            {
+                "it does not ask for acks=all"
+            }
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
+                if is_remembered()
+                    && !cx.do_clocks_explain(&clocks, Instant::ZERO, until_expiry) =>
+            {
+                "it repeats one of its last five batches"
+            }
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_next() => "its batch is the next one",
+            _ => return,
+        };
+        let who = &client.name;
+        let leader = kafka.describe_replica(*by);
+        cx.fail(format!("{who} gets {error} from {leader}, although {although}"));
+    }
+}
+
+/// The producer, the number of the batch and its position (`orders-0:7`).
+fn describe<'a>(batch: &ClientBatch, kafka: &'a KafkaState) -> (&'a str, u64, String) {
+    let name = &kafka.partition(batch.partition).name;
+    (&kafka.client(batch.client).name, batch.number, format!("{name}:{}", batch.base))
+}
+
+declare_check! {
+    /// A consumer gets only records below a high watermark, and starts no further.
+    ///
+    /// What is above it may still be truncated. To break it: let consumers read up to the log end.
+    ReadBelowHighWatermark {
+        name: "read-below-high-watermark",
+        rule: "Consumers get only records below the high watermark.",
+        subscription: Kafka(Consumed(_) | PositionSet { .. }),
+    }
+}
+
+#[derive(Default)]
+pub struct ReadBelowHighWatermark;
+
+impl Check for ReadBelowHighWatermark {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let (client, partition, what, last) = match *change {
+            StateChange::Consumed(ConsumedBatch { client, partition, last, .. }) => {
+                (client, partition, "gets", last)
+            }
+            StateChange::PositionSet { client, partition, offset } => {
+                (client, partition, "continues behind", Offset(offset.0 - 1))
+            }
+            _ => return,
+        };
+        let partition = cx.state.kafka.partition(partition);
+        let name = &partition.name;
+        let committed = partition.max_high_watermark;
+        if last >= committed {
+            let who = &cx.state.kafka.client(client).name;
+            cx.fail(format!(
+                "{who} {what} {name}:{last}, but no high watermark was above {committed}"
+            ));
+        }
+    }
+}
+
+declare_check! {
+    /// The offsets that a consumer receives only increase, unless its position is changed.
+    ///
+    /// To break it: send a batch twice.
+    ConsumerOrder {
+        name: "consumer-order",
+        rule: "A consumer gets records in the order of their offsets.",
+        subscription: Kafka(Consumed(_)),
+    }
+}
+
+#[derive(Default)]
+pub struct ConsumerOrder;
+
+impl Check for ConsumerOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::Consumed(batch) = change else { return };
+        let ConsumedBatch { client, partition, base, last, position, .. } = batch;
+        if let Some(position) = position.filter(|position| last < position) {
+            let kafka = &cx.state.kafka;
+            let who = &kafka.client(*client).name;
+            let name = &kafka.partition(*partition).name;
+            cx.fail(format!("{who} gets {name}:{base}..{last}, although it was at {position}"));
+        }
+    }
+}
+
+declare_check! {
+    /// A consumer skips no committed record, unless retention has deleted it.
+    ///
+    /// To break it: advance the position by what a response contains, and drop the response.
+    ConsumerGaps {
+        name: "consumer-skips-record",
+        rule: "Consumers skip no committed records.",
+        subscription: Kafka(Consumed(_)),
+    }
+}
+
+#[derive(Default)]
+pub struct ConsumerGaps;
+
+impl Check for ConsumerGaps {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::Consumed(batch) = change else { return };
+        let ConsumedBatch { client, partition, base, skipped: Some(skipped), .. } = batch else {
+            return;
+        };
+        let kafka = &cx.state.kafka;
+        let who = &kafka.client(*client).name;
+        let name = &kafka.partition(*partition).name;
+        cx.fail(format!("{who} gets {name}:{base} without {skipped}, which is committed"));
+    }
+}
+
+declare_check! {
+    /// A consumer starts at the beginning or at the end of a log, and keeps its position unless
+    /// records were deleted or lost.
+    ///
+    /// After a reset it skips or repeats records. To break it: answer OFFSET_OUT_OF_RANGE for an
+    /// offset that exists. Members of groups start where the group has committed, and are not
+    /// judged.
+    ConsumerPositions {
+        name: "consumer-position",
+        rule: "Consumers start at an end of the log, and keep a position that exists.",
+        subscription: Kafka(PositionSet { .. } | PositionRejected { .. }),
+        exemptions: [LostRecords, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct ConsumerPositions;
+
+impl Check for ConsumerPositions {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let (StateChange::PositionSet { client, partition: key, offset }
+        | StateChange::PositionRejected { client, partition: key, offset }) = *change
+        else {
+            return;
+        };
+        let kafka = &cx.state.kafka;
+        let client = kafka.client(client);
+        let partition = kafka.partition(key);
+        let may_have_changed = cx.is_exempt(Exemption::LostRecords, Scope::Partition(key))
+            || partition.deletions > 0
+            || cx.is_metadata_lost()
+            || partition.replicas.iter().any(|replica| replica.lost_range.is_some());
+        let is_retained = partition.replicas.iter().all(|replica| replica.log_start < offset);
+        if may_have_changed || !is_retained || client.assigned_partitions > 0 {
+            return;
+        }
+        let who = &client.name;
+        let name = &partition.name;
+        let end = client.committed_at_start.get(&key).copied().unwrap_or_default();
+        if matches!(change, StateChange::PositionRejected { .. }) {
+            cx.fail(format!("{who} must give up its position {name}:{offset}, which exists"));
+        } else if offset < end && !kafka.topic_exists("__transaction_state") {
+            // With transactions, the end may be the last stable offset.
+            cx.fail(format!("{who} starts at {name}:{offset}, but the end was already {end}"));
+        }
+    }
+}
+
+declare_check! {
+    /// A healthy broker answers a fetch after `fetch.max.wait.ms`, also if there are no records
+    /// (`DelayedFetch`).
+    ///
+    /// Otherwise consumers take an idle broker for a dead one. To break it: leave expired fetches
+    /// in the purgatory.
+    ///
+    /// A consumer is watched from its first timeout on. A later one is a violation if the consumer
+    /// has read everything, and all brokers had been healthy for a failover when it sent the
+    /// request.
+    FetchWait {
+        name: "fetch-answered-in-time",
+        rule: "A healthy broker answers a fetch in time, also without records.",
+        subscription: Kafka(FetchTimedOut(_)),
+        exemptions: [Disturbed, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct FetchWait {
+    /// Since when each watched consumer has been healthy and connected to all brokers.
+    connected_since: SortedMap<ClientKey, Instant>,
+}
+
+/// Shorter timeouts can expire on links that count as healthy.
+const FETCH_TIMEOUT_MIN: Duration = Duration::from_secs(5);
+
+impl Check for FetchWait {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::FetchTimedOut(key) = *change else { return };
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let client = kafka.client(key);
+        let who = &client.name;
+        let timeout = client.request_timeout;
+        let limit = timeout + kafka.limits.max_failover_time();
+        let is_stable = |it: &ObservedBroker| cx.stability.stable_for(it.node, state) > Some(limit);
+        let since = self.connected_since.entry(key).or_insert(state.now);
+        if timeout >= FETCH_TIMEOUT_MIN
+            && state.now.duration_since(*since) > timeout + FETCH_TIMEOUT_MIN
+            && kafka.brokers.iter().all(is_stable)
+            && client.positions().all(|(of, offset)| offset >= kafka.partition(of).committed.end())
+        {
+            *since = state.now;
+            cx.fail(format!("{who} has had no answer from a healthy broker for {timeout}"));
+        }
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        let world = cx.world;
+        self.connected_since.retain(|client, _| {
+            let node = kafka.client(*client).node;
+            world.is_healthy(node)
+                && kafka.brokers.iter().all(|it| world.has_healthy_connection(node, it.node))
+        });
+    }
+}
+
+declare_check! {
+    /// Once a record was consumed at an offset, all consumers read the same record there.
+    ///
+    /// Otherwise two systems fed from the same topic diverge permanently. To break it: allow an
+    /// unclean leader election, or let the last in-sync replica lose the content of its disk. A
+    /// scenario must explicitly allow both.
+    RepeatableReads {
+        name: "consumed-record-changed",
+        rule: "Records that were consumed once never change.",
+        subscription: Kafka(Consumed(_)),
+    }
+}
+
+#[derive(Default)]
+pub struct RepeatableReads {
+    losses: PermissibleLosses,
+}
+
+impl Check for RepeatableReads {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::Consumed(batch) = change else { return };
+        let ConsumedBatch { client, partition, last, differs_at: Some(from), .. } = batch else {
+            return;
+        };
+        let kafka = &cx.state.kafka;
+        let name = &kafka.partition(*partition).name;
+        if let Some(cause) = loss_cause(*partition, *last, kafka) {
+            let records = u64::try_from(last.0 - from.0 + 1).unwrap_or_default();
+            self.losses.add(&name.topic, cause, records, cx.state.now);
+        } else {
+            let who = &kafka.client(*client).name;
+            cx.fail(format!("{who} gets other records at {name}:{from} than were consumed before"));
+        }
+    }
+
+    fn permissible_losses(&mut self) -> Vec<PermissibleLoss> {
+        self.losses.take("changed after they were consumed")
+    }
+}
+
+/// The event that may have replaced the records up to this offset.
+fn loss_cause(partition: PartitionKey, last: Offset, kafka: &KafkaState) -> Option<LossCause> {
+    let events = kafka.partition(partition).loss_events.iter().rev();
+    let cause = events.filter(|one| one.from_offset <= last).map(|one| one.cause).next();
+    cause.or(kafka.may_have_lost_metadata.then_some(LossCause::ExternalDamage))
+}

@@ -1,0 +1,652 @@
+//! Guarantees to consumer groups, and the rules for `__consumer_offsets`. The checks of replication
+//! and storage apply to that topic as to any other.
+
+use std::sync::Arc;
+
+use broker::event::GroupEvent;
+use broker::topic_names::CONSUMER_OFFSETS;
+use history::kafka::{
+    BrokerKey, ClientKey, KafkaState, ObservedPartition, PartitionKey, ReplicaRole, StateChange,
+};
+use kafka_wire::id::{Offset, TopicPartition};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use report::run::Symptom;
+use scenario::expect::LossCause;
+
+use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
+use crate::stability::ConditionTimers;
+
+/// The partition that stores a group, unless it has lost records or may drop them by retention. A
+/// loss is judged by `committed-record-lost` and `acks-one-record-lost`, and explains whatever the
+/// group forgets, unless it is due to an acks=1 that nobody has configured.
+pub fn intact_partition<'a>(group: &str, cx: &CheckContext<'a>) -> Option<&'a ObservedPartition> {
+    let kafka = &cx.state.kafka;
+    let partition = kafka.offsets_partition(group)?;
+    let scope =
+        Scope::Partition(kafka.find_partition_key(CONSUMER_OFFSETS, partition.name.partition)?);
+    let mut losses = kafka.losses().iter().filter(|loss| {
+        *loss.topic == *CONSUMER_OFFSETS
+            && !(loss.cause == Some(LossCause::AcksOne) && kafka.limits.replicates_commits)
+    });
+    let is_damaged = losses.any(|loss| loss.partition == partition.name.partition)
+        || cx.is_exempt(Exemption::LostRecords, scope)
+        || partition.deletions > 0
+        || cx.is_metadata_lost()
+        || cx.is_exempt(Exemption::CorruptDisk, scope);
+    (!is_damaged && is_compacted(kafka)).then_some(partition)
+}
+
+fn is_compacted(kafka: &KafkaState) -> bool {
+    kafka.topic_config(CONSUMER_OFFSETS, "cleanup.policy") == Some("compact")
+}
+
+declare_check! {
+    /// The coordinator has all acknowledged commits, when it loads a group and when it answers
+    /// OffsetFetch. In each generation a partition belongs to one member, which keeps it also if it
+    /// is static and restarts (KIP-345).
+    ///
+    /// Otherwise records are processed twice. To break it: load the first commit instead of the
+    /// last, or let the ranges of the members overlap.
+    GroupProgress {
+        name: "group-commits-and-owners",
+        rule: "A group keeps its commits, and a partition has one owner per generation.",
+        subscription: Kafka(
+            GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. } | Revoked { .. }
+        ),
+        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct GroupProgress {
+    /// By group and partition.
+    commits: SortedMap<(Arc<str>, TopicPartition), CommitBounds>,
+    /// Each with the start of its process.
+    owners: SortedMap<(Arc<str>, i32, PartitionKey), (ClientKey, Instant)>,
+}
+
+/// A group may commit a lower offset than before, and that commit may survive unacknowledged.
+#[derive(Default)]
+struct CommitBounds {
+    last_accepted: Offset,
+    /// The lowest offset that a new coordinator may have.
+    lowest: Option<Offset>,
+}
+
+impl Check for GroupProgress {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        match change {
+            StateChange::GroupChanged { by, group, event } => {
+                let partition = kafka.offsets_partition(group);
+                let is_current = partition.is_some_and(|it| it.confirmed_leader == Some(*by));
+                self.apply(group, event, is_current);
+                if let GroupEvent::OffsetFetched(name, found) = &**event
+                    && let Some(bounds) = self.commits.get(&(group.clone(), name.clone()))
+                    && let Some(lowest) =
+                        bounds.lowest.filter(|lowest| is_current && found < lowest)
+                    && intact_partition(group, cx).is_some()
+                {
+                    let who = &kafka.broker(*by).name;
+                    cx.fail(format!(
+                        "group {group} has committed {name}:{lowest}, but {who} answers {found}"
+                    ));
+                }
+            }
+            StateChange::GroupsLoaded { at, groups } => {
+                let loaded = kafka.partition(at.partition);
+                for ((group, name), bounds) in &self.commits {
+                    let offsets =
+                        groups.iter().filter(|it| it.id == *group).flat_map(|it| &it.offsets);
+                    let found =
+                        offsets.filter(|(it, _)| it == name).map(|(_, offset)| *offset).next();
+                    if let Some(lowest) = bounds.lowest
+                        && found < bounds.lowest
+                        && loaded.confirmed_leader == Some(at.broker)
+                        && intact_partition(group, cx).is_some_and(|it| it.name == loaded.name)
+                    {
+                        let who = &kafka.broker(at.broker).name;
+                        let found = found.map_or("nothing".to_owned(), |it| it.to_string());
+                        cx.fail(format!(
+                            "group {group} has committed {name}:{lowest}, but {who} loads {found}"
+                        ));
+                    }
+                }
+            }
+            StateChange::Revoked { client, partitions } => {
+                self.owners.retain(|(.., partition), (owner, _)| {
+                    owner != client || !partitions.contains(partition)
+                });
+            }
+            StateChange::Assigned { client, group, generation, partitions }
+                if intact_partition(group, cx).is_some() =>
+            {
+                let member = kafka.client(*client);
+                let one = &member.name;
+                let when = format!("in generation {generation} of {group}");
+                for ((id, of, partition), (owner, started_at)) in &self.owners {
+                    let other = &kafka.client(*owner).name;
+                    let name = &kafka.partition(*partition).name;
+                    match (owner == client, partitions.contains(partition)) {
+                        _ if (id, of) != (group, generation) => {}
+                        (false, true) => {
+                            cx.fail(format!("{one} and {other} both get {name} {when}"))
+                        }
+                        // A new process is a new member. It gets the epoch of the last assignment
+                        // until `group.consumer.assignment.interval.ms` has passed.
+                        (true, false)
+                            if (member.has_consumer_protocol || !member.is_static)
+                                && *started_at != member.started_at => {}
+                        (true, false) => cx.fail(format!("{one} loses {name} to nobody {when}")),
+                        _ => {}
+                    }
+                }
+                for partition in partitions {
+                    self.owners.insert(
+                        (group.clone(), *generation, *partition),
+                        (*client, member.started_at),
+                    );
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl GroupProgress {
+    /// The late acknowledgement of a coordinator that was replaced says nothing about the latest
+    /// commit.
+    fn apply(&mut self, group: &Arc<str>, event: &GroupEvent, is_current: bool) {
+        match event {
+            GroupEvent::CommitAccepted { offsets, .. } => {
+                for (name, offset) in offsets.iter() {
+                    let bounds = self.commits.entry((group.clone(), name.clone())).or_default();
+                    bounds.last_accepted = *offset;
+                    bounds.lowest = bounds.lowest.min(Some(*offset));
+                }
+            }
+            GroupEvent::OffsetCommitted(name, offset)
+            | GroupEvent::CommitAcknowledged(name, offset)
+                if is_current =>
+            {
+                if let Some(bounds) = self.commits.get_mut(&(group.clone(), name.clone())) {
+                    bounds.lowest = Some(bounds.last_accepted.min(*offset));
+                }
+            }
+            GroupEvent::OffsetsRemoved { partitions, .. } => {
+                self.commits.retain(|(id, name), _| id != group || !partitions.contains(name));
+            }
+            GroupEvent::Removed => self.owners.retain(|(id, ..), _| id != group),
+            _ => {}
+        }
+    }
+}
+
+declare_check! {
+    /// The generations of a group increase, and members of older ones cannot commit.
+    ///
+    /// A member that was paused would overwrite the offsets of its successor. To break it: ignore
+    /// the generation of a commit, or forget it when the coordinator changes.
+    ///
+    /// Only stored generations count: a new coordinator repeats one that its predecessor had begun.
+    GenerationFencing {
+        name: "group-generations",
+        rule: "Generations increase, and members of older ones cannot commit.",
+        subscription: Kafka(GroupChanged { .. }),
+        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct GenerationFencing {
+    stored: SortedMap<Arc<str>, i32>,
+}
+
+impl Check for GenerationFencing {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::GroupChanged { by, group, event } = change else { return };
+        let kafka = &cx.state.kafka;
+        let who = &kafka.broker(*by).name;
+        let stored = self.stored.entry(group.clone()).or_default();
+        let is_current =
+            intact_partition(group, cx).is_some_and(|it| it.confirmed_leader == Some(*by));
+        match **event {
+            GroupEvent::Removed => *stored = 0,
+            _ if !is_current => {}
+            GroupEvent::Stable { generation } => *stored = generation,
+            GroupEvent::GenerationStarted { generation, .. } if generation <= *stored => {
+                cx.fail(format!("{who} starts generation {generation} of {group} after {stored}"));
+            }
+            GroupEvent::CommitAccepted { generation, .. } if (0..*stored).contains(&generation) => {
+                cx.fail(format!(
+                    "{who} accepts a commit from generation {generation} of {group} in {stored}"
+                ));
+            }
+            _ => {}
+        }
+    }
+}
+
+declare_check! {
+    /// A broker coordinates a group only while it regards itself as the leader of the group's
+    /// partition.
+    ///
+    /// Two coordinators would split the group. To break it: keep the groups as a follower.
+    CoordinatorLeads {
+        name: "one-group-coordinator",
+        rule: "Only the leader of a group's offsets partition coordinates it.",
+        subscription: Kafka(GroupChanged { .. } | RoleChanged(..) | ControlApplied(_)),
+    }
+}
+
+#[derive(Default)]
+pub struct CoordinatorLeads {
+    /// At this moment, a coordinator may not have heard of the change yet.
+    roles_changed_at: Instant,
+}
+
+impl Check for CoordinatorLeads {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        let now = cx.state.now;
+        match change {
+            StateChange::RoleChanged(..) | StateChange::ControlApplied(_) => {
+                self.roles_changed_at = now
+            }
+            // What it has stored as the leader can be acknowledged later.
+            StateChange::GroupChanged { event, .. }
+                if matches!(**event, GroupEvent::CommitAcknowledged(..)) => {}
+            StateChange::GroupChanged { by, group, .. } if now > self.roles_changed_at => {
+                let Some(partition) = kafka.offsets_partition(group) else { return };
+                if partition.replica(*by).is_none_or(|it| it.role != ReplicaRole::Leading) {
+                    let who = &kafka.broker(*by).name;
+                    let name = &partition.name;
+                    cx.fail(format!("{who} coordinates group {group} but does not lead {name}"));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+declare_check! {
+    /// The offsets of a group do not expire while it has members, nor until
+    /// `offsets.retention.minutes` after the last one has gone (KIP-211). In scenarios, a group
+    /// always reads the same topic.
+    ///
+    /// A consumer that rarely commits would start over after the next rebalance (KAFKA-4682). To
+    /// break it: count the retention from the commit.
+    OffsetRetention {
+        name: "active-offsets-expired",
+        rule: "The offsets of a group with members do not expire.",
+        subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. }),
+        exemptions: [ClockMoved],
+    }
+}
+
+#[derive(Default)]
+pub struct OffsetRetention {
+    /// As each coordinator knows them.
+    members: SortedMap<(BrokerKey, Arc<str>), u32>,
+    /// When a coordinator has last changed their number, unless it has loaded the group since.
+    changed_at: SortedMap<(BrokerKey, Arc<str>), Instant>,
+}
+
+const TIMESTAMP_PRECISION: Duration = Duration::from_millis(1);
+
+impl Check for OffsetRetention {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::GroupsLoaded { at, groups } = change {
+            let loaded = &cx.state.kafka.partition(at.partition).name;
+            self.members.retain(|(on, group), _| {
+                let stored_in = cx.state.kafka.offsets_partition(group);
+                *on != at.broker || stored_in.is_some_and(|partition| partition.name != *loaded)
+            });
+            self.members.extend(groups.iter().map(|it| ((at.broker, it.id.clone()), it.members)));
+            self.changed_at.retain(|(on, _), _| *on != at.broker);
+        }
+        let StateChange::GroupChanged { by, group, event } = change else { return };
+        let known = self.members.entry((*by, group.clone())).or_default();
+        match **event {
+            GroupEvent::GenerationStarted { members, .. } => {
+                *known = members;
+                self.changed_at.insert((*by, group.clone()), cx.state.now);
+            }
+            // Such a group counts the retention from each commit, which
+            // `group-offsets-as-committed` judges (`ConsumerGroup.offsetExpirationCondition`).
+            GroupEvent::EpochBumped { members, .. } => {
+                *known = members;
+                self.changed_at.remove(&(*by, group.clone()));
+            }
+            // Offsets that a transaction commits later belong to a new group without a history.
+            GroupEvent::Removed => _ = self.changed_at.remove(&(*by, group.clone())),
+            GroupEvent::OffsetsRemoved { have_expired: true, .. } if *known > 0 => {
+                cx.fail(format!("offsets of group {group} expire although it has members"));
+            }
+            GroupEvent::OffsetsRemoved { have_expired: true, .. } => {
+                let Some(&since) = self.changed_at.get(&(*by, group.clone())) else { return };
+                let kafka = &cx.state.kafka;
+                let early = (since + kafka.limits.offsets_retention).duration_since(cx.state.now);
+                if early > TIMESTAMP_PRECISION
+                    && !cx.do_clocks_explain(&[kafka.broker(*by).node], since, early)
+                {
+                    cx.fail(format!("offsets of group {group} expire {early} before their time"));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+declare_check! {
+    /// A member is removed for its silence only `session.timeout.ms` after its last heartbeat, by
+    /// the coordinator's clock, and then the group rebalances
+    /// (`GroupCoordinator.onExpireHeartbeat`).
+    ///
+    /// To break it: shorten the session, or leave the partitions of the member without a consumer.
+    MemberSessions {
+        name: "member-session",
+        rule: "A silent member is removed only after its session, and with a rebalance.",
+        subscription: Kafka(GroupChanged { .. }),
+    }
+}
+
+#[derive(Default)]
+pub struct MemberSessions {
+    /// By group: the shortest session that a member has asked for.
+    timeouts: SortedMap<Arc<str>, i32>,
+    groups: SortedMap<(BrokerKey, Arc<str>), CoordinatedGroup>,
+}
+
+#[derive(Default)]
+struct CoordinatedGroup {
+    /// By member.
+    last_heartbeats: SortedMap<Arc<str>, Instant>,
+    is_rebalancing: bool,
+    /// When a member was removed, if no rebalance has followed yet.
+    unbalanced_since: Option<Instant>,
+}
+
+impl Check for MemberSessions {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::GroupChanged { by, group, event } = change else { return };
+        let broker = cx.state.kafka.broker(*by);
+        let clock = cx.world.clock(broker.node).unwrap_or(cx.state.now);
+        let timeout_ms = self.timeouts.entry(group.clone()).or_insert(i32::MAX);
+        let known = self.groups.entry((*by, group.clone())).or_default();
+        match &**event {
+            GroupEvent::JoinReceived { session_timeout_ms, .. }
+            | GroupEvent::MemberJoined { session_timeout_ms, .. } => {
+                *timeout_ms = (*timeout_ms).min(*session_timeout_ms);
+            }
+            GroupEvent::HeartbeatAccepted(member) => {
+                known.last_heartbeats.insert(member.clone(), clock);
+            }
+            GroupEvent::RebalanceStarted { .. } => {
+                known.is_rebalancing = true;
+                known.unbalanced_since = None;
+            }
+            GroupEvent::GenerationStarted { .. } => known.is_rebalancing = false,
+            GroupEvent::EpochBumped { .. } => known.unbalanced_since = None,
+            GroupEvent::MemberExpired(member) => {
+                known.unbalanced_since = (!known.is_rebalancing).then_some(cx.state.now);
+                let Some(heard_at) = known.last_heartbeats.remove(member) else { return };
+                let who = &broker.name;
+                let silence = clock.duration_since(heard_at);
+                let timeout = Duration::from_millis(timeout_ms.unsigned_abs().into());
+                if silence < timeout {
+                    cx.fail(format!(
+                        "{who} removes {member} from {group} after {silence} instead of {timeout}"
+                    ));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        for ((by, group), known) in &mut self.groups {
+            if known.unbalanced_since.take_if(|since| *since < cx.state.now).is_some() {
+                let who = &cx.state.kafka.broker(*by).name;
+                cx.fail(format!("{who} has removed a member of {group} without a rebalance"));
+            }
+        }
+    }
+}
+
+declare_check! {
+    /// JoinGroup is answered when the next generation starts, or when the coordinator resigns
+    /// (`GroupCoordinator.onCompleteJoin` and `onGroupUnloaded`).
+    ///
+    /// Otherwise the member reads nothing for `max.poll.interval.ms`. To break it: drop the waiting
+    /// requests with their group.
+    JoinResponses {
+        name: "join-group-answered",
+        rule: "JoinGroup is answered when the rebalance ends or the coordinator resigns.",
+        subscription: Kafka(GroupChanged { .. } | JoinAnswered { .. }),
+        exemptions: [Disturbed],
+    }
+}
+
+#[derive(Default)]
+pub struct JoinResponses {
+    waiting: Vec<WaitingJoin>,
+    overdue: ConditionTimers,
+}
+
+struct WaitingJoin {
+    at: BrokerKey,
+    incarnation: u64,
+    request: u64,
+    group: Arc<str>,
+    has_generation: bool,
+}
+
+impl Check for JoinResponses {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::JoinAnswered { by, request } = *change {
+            self.waiting.retain(|it| (it.at, it.request) != (by, request));
+        }
+        let StateChange::GroupChanged { by, group, event } = change else { return };
+        match **event {
+            GroupEvent::JoinReceived { request, .. } => self.waiting.push(WaitingJoin {
+                at: *by,
+                incarnation: cx.state.kafka.broker(*by).incarnation,
+                request,
+                group: group.clone(),
+                has_generation: false,
+            }),
+            GroupEvent::GenerationStarted { .. } => {
+                for join in &mut self.waiting {
+                    join.has_generation |= join.at == *by && join.group == *group;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        let now = cx.state.now;
+        for WaitingJoin { at, incarnation, request, group, has_generation } in &self.waiting {
+            let broker = kafka.broker(*at);
+            let key = (at.index(), *request as usize);
+            let replica = kafka.offsets_partition(group).and_then(|it| it.replica(*at));
+            if (*has_generation || replica.is_none_or(|it| it.role != ReplicaRole::Leading))
+                && broker.incarnation == *incarnation
+                && cx.world.is_healthy(broker.node)
+                && self.overdue.has_exceeded(key, Duration::from_secs(1), true, now)
+            {
+                let who = &broker.name;
+                cx.fail(format!(
+                    "{who} no longer rebalances {group}, but leaves JoinGroup unanswered"
+                ));
+            }
+        }
+        self.overdue.end_tick(now);
+    }
+}
+
+declare_check! {
+    /// Every partition that all members of a generation know has a member, or the group rebalances
+    /// (`ConsumerCoordinator.rejoinNeededOrPending`). The time for that ends with the second
+    /// heartbeat of each member.
+    ///
+    /// Otherwise nobody reads a partition that was added. To break it: assign only once.
+    ///
+    /// Static members are not judged: a leader that has restarted does not watch for new partitions
+    /// (KAFKA-13435), and since KIP-814 misses those that were added in its absence. Nor are
+    /// members with the consumer protocol, whose coordinator assigns the partitions.
+    AllPartitionsAssigned {
+        name: "group-reads-all-partitions",
+        rule: "A group assigns every partition that its members know.",
+        subscription: Kafka(
+            GroupChanged { .. } | Assigned { .. } | PartitionsFound { .. } | HeartbeatAnswered(_)
+        ),
+    }
+}
+
+#[derive(Default)]
+pub struct AllPartitionsAssigned {
+    /// The number of partitions that each client knows.
+    found: SortedMap<ClientKey, u32>,
+    /// The latest generation of each group.
+    generations: SortedMap<Arc<str>, Generation>,
+}
+
+struct Generation {
+    number: i32,
+    size: usize,
+    members: SortedMap<ClientKey, AssignedMember>,
+}
+
+#[derive(Default)]
+struct AssignedMember {
+    assigned: usize,
+    /// The number of partitions that it knew at its last heartbeat, and at the one before.
+    found_at_last: u32,
+    found_before: u32,
+}
+
+impl Check for AllPartitionsAssigned {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        match change {
+            StateChange::PartitionsFound { client, count } => {
+                _ = self.found.insert(*client, *count)
+            }
+            StateChange::GroupChanged { group, event, .. } => {
+                if let GroupEvent::GenerationStarted { generation: number, members } = **event {
+                    let size = members as usize;
+                    let generation = Generation { number, size, members: SortedMap::new() };
+                    self.generations.insert(group.clone(), generation);
+                }
+            }
+            StateChange::Assigned { client, group, generation, partitions } => {
+                if let Some(latest) = self.generations.get_mut(group)
+                    && latest.number == *generation
+                    && !cx.state.kafka.client(*client).is_static
+                {
+                    let member =
+                        AssignedMember { assigned: partitions.len(), ..Default::default() };
+                    latest.members.insert(*client, member);
+                }
+            }
+            StateChange::HeartbeatAnswered(client) => {
+                // A member joins in `poll`, which it does not call while it waits for its output.
+                let waits = cx.state.kafka.client(*client).open_waits(cx.state.now);
+                if waits.iter().any(|wait| wait.symptom == Symptom::NoAnswer) {
+                    return;
+                }
+                let problem = self.heartbeat_answered(*client, &cx.state.kafka);
+                cx.fail(problem);
+            }
+            _ => {}
+        }
+    }
+}
+
+impl AllPartitionsAssigned {
+    fn heartbeat_answered(&mut self, client: ClientKey, kafka: &KafkaState) -> Option<String> {
+        let group = kafka.client(client).group.as_ref()?;
+        let Generation { number, size, members } = self.generations.get_mut(group)?;
+        let member = members.get_mut(&client)?;
+        member.found_before = member.found_at_last;
+        member.found_at_last = *self.found.get(&client)?;
+        let found = members.values().map(|member| member.found_before).min()?;
+        let assigned: usize = members.values().map(|member| member.assigned).sum();
+        if members.len() != *size || assigned >= found as usize {
+            return None;
+        }
+        members.clear();
+        Some(format!(
+            "the members of {group} know {found} partitions, but stay in generation {number} with \
+             {assigned}"
+        ))
+    }
+}
+
+declare_check! {
+    /// A coordinator that learns of the deletion of a topic removes the offsets that it has for it
+    /// (`GroupCoordinator.handleDeletedPartitions`).
+    ///
+    /// Otherwise a group skips the first records of a new topic with that name. To break it: keep
+    /// the offsets. In Kafka they do survive if the group has no coordinator at that moment.
+    OffsetsGoWithTopic {
+        name: "offsets-go-with-topic",
+        rule: "A coordinator does not answer with offsets of a topic that it knows to be deleted.",
+        subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. } | TopicUnlisted(..)),
+    }
+}
+
+#[derive(Default)]
+pub struct OffsetsGoWithTopic {
+    stored: SortedSet<StoredOffsetKey>,
+    /// Those that were stored when their topics were deleted, and not again since.
+    deleted: SortedSet<StoredOffsetKey>,
+}
+
+/// A coordinator, a group and a partition.
+type StoredOffsetKey = (BrokerKey, Arc<str>, TopicPartition);
+
+impl Check for OffsetsGoWithTopic {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        match change {
+            StateChange::GroupsLoaded { at, groups } => {
+                for group in groups.iter() {
+                    for (name, _) in &group.offsets {
+                        self.store((at.broker, group.id.clone(), name.clone()));
+                    }
+                }
+            }
+            StateChange::TopicUnlisted(by, topic) => {
+                let deleted =
+                    self.stored.iter().filter(|(on, _, name)| on == by && name.topic == *topic);
+                self.deleted.extend(deleted.cloned());
+            }
+            StateChange::GroupChanged { by, group, event } => match &**event {
+                GroupEvent::OffsetCommitted(name, _) => {
+                    self.store((*by, group.clone(), name.clone()))
+                }
+                GroupEvent::OffsetFetched(name, offset)
+                    if *offset != Offset::UNKNOWN
+                        && self.deleted.remove(&(*by, group.clone(), name.clone())) =>
+                {
+                    let who = &cx.state.kafka.broker(*by).name;
+                    cx.fail(format!(
+                        "{who} tells group {group} of {name}:{offset}, from before its deletion"
+                    ));
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+}
+
+impl OffsetsGoWithTopic {
+    fn store(&mut self, offset: StoredOffsetKey) {
+        self.deleted.remove(&offset);
+        self.stored.insert(offset);
+    }
+}

@@ -1,0 +1,563 @@
+//! The logs of replicas: they are consistent with each other, survive restarts, and match their
+//! checkpoints.
+use std::sync::Arc;
+
+use broker::event::CheckpointKind;
+use history::kafka::{
+    BrokerKey, DiskDamage, KafkaState, ObservedReplica, OpenedReplica, PartitionKey, ReplicaKey,
+    ReplicaRole, StateChange,
+};
+use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
+use machine::{Instant, SortedMap, SortedSet};
+
+use crate::anomaly::Anomaly;
+use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
+
+declare_check! {
+    /// Below their high watermarks all replicas hold the same records.
+    ///
+    /// Otherwise the records that a consumer reads depend on the current leader. To break it: let a
+    /// follower keep records that its new leader does not have, or query the end offset of an epoch
+    /// only once (KAFKA-6361).
+    ///
+    /// Replicas are compared with the committed records when their high watermark advances, because
+    /// they have finished truncating by then. A leader that does not know yet that it was replaced
+    /// is not checked. A batch whose epoch was changed by disk corruption counts as the same batch.
+    ReplicaAgreement {
+        name: "replicas-agree",
+        rule: "Replicas hold the same records below their high watermarks.",
+        subscription: Kafka(Diverged { .. }),
+        exemptions: [CorruptDisk],
+    }
+}
+
+#[derive(Default)]
+pub struct ReplicaAgreement;
+
+impl Check for ReplicaAgreement {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::Diverged { at, from } = change else { return };
+        let kafka = &cx.state.kafka;
+        let partition = kafka.partition(at.partition);
+        let Some(replica) = partition.replica(at.broker) else { return };
+        let newest = partition.state.as_ref().map(|state| state.leader_epoch);
+        let follows =
+            matches!(replica.role, ReplicaRole::Following(_)) && Some(replica.epoch) == newest;
+        let corrupt = replica.log.containing(*from);
+        let corrupt =
+            corrupt.is_some_and(|batch| kafka.may_have_corrupt_epoch(at.partition, batch));
+        // A leader cannot tell where epochs ended that retention has deleted. The follower deletes
+        // these records with its next fetch.
+        let first_kept = replica.log.containing(partition.deleted_before);
+        let leader = partition.leader_replica();
+        let agrees = |batch| {
+            partition.committed.has_records(batch)
+                || follows && leader.is_some_and(|leader| leader.log.has_records(batch))
+        };
+        let is_deleted = *from < partition.deleted_before && first_kept.is_none_or(agrees);
+        if (follows || partition.confirmed_leader == Some(at.broker)) && !corrupt && !is_deleted {
+            let who = kafka.describe_replica(*at);
+            let anomaly = Anomaly::RecordsDiffer(partition.name.clone(), *from);
+            cx.fail_with(
+                anomaly,
+                format!("{who} differs from the committed records, starting at {from}"),
+            );
+        }
+    }
+}
+
+declare_check! {
+    /// Each offset is written once by the only leader of its epoch. Otherwise consumers may
+    /// permanently see different records at the same offset. To break it: let a former leader
+    /// append in the epoch of the new one.
+    LogMatching {
+        name: "log-matching",
+        rule: "Batches with the same epoch and offset are identical on all replicas.",
+        subscription: Kafka(Appended { .. }),
+    }
+}
+
+#[derive(Default)]
+pub struct LogMatching;
+
+impl Check for LogMatching {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::Appended { at, batch, .. } = change else { return };
+        let kafka = &cx.state.kafka;
+        let partition = kafka.partition(at.partition);
+        let base = batch.base_offset;
+        let epoch = batch.epoch;
+        let conflicts = partition.replicas.iter().enumerate().find(|(index, replica)| {
+            *index != at.broker.index()
+                && replica.log.end() > base
+                && replica
+                    .log
+                    .containing(base)
+                    .is_some_and(|one| one.epoch == epoch && one != batch)
+        });
+        if let Some((other, _)) = conflicts {
+            let who = &kafka.broker(at.broker).name;
+            let other = &kafka.brokers[other].name;
+            let name = &partition.name;
+            cx.fail_with(
+                Anomaly::RecordsDiffer(name.clone(), base),
+                format!(
+                    "{who} and {other} have different batches of epoch {epoch} at {name}:{base}"
+                ),
+            );
+        }
+    }
+}
+
+declare_check! {
+    /// The epochs of batches never decrease along a log, and the leader epoch cache contains the
+    /// start offset of each epoch.
+    ///
+    /// Followers use the cache to truncate. If it is wrong, they keep diverging records or lose
+    /// committed ones. To break it: append a late batch of a replaced leader.
+    ///
+    /// Epochs that were changed by disk corruption are ignored: the checksum does not cover them,
+    /// so they spread to replicas that fetch the batch.
+    LeaderEpochOrder {
+        name: "leader-epoch-cache",
+        rule: "Epochs increase along a log, and the epoch cache says where they start.",
+        subscription: Kafka(ReplicaOpened(..) | Appended { .. } | Truncated { .. }),
+        exemptions: [CorruptDisk],
+    }
+}
+
+#[derive(Default)]
+pub struct LeaderEpochOrder;
+
+impl Check for LeaderEpochOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        match change {
+            StateChange::Appended { at, .. } => cx.fail(epoch_decreases(*at, &cx.state.kafka)),
+            StateChange::Truncated { at, to, last_epoch_start: Some(start), .. } if start >= to => {
+                let who = cx.state.kafka.describe_replica(*at);
+                cx.fail(format!("{who} truncates to {to}, but keeps an epoch from {start} on"));
+            }
+            StateChange::ReplicaOpened(at, opened) => {
+                cx.fail(epoch_cache_mismatch(*at, opened, &cx.state.kafka));
+            }
+            _ => {}
+        }
+    }
+}
+
+fn epoch_decreases(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
+    let log = &kafka.replica(at)?.log;
+    let before = log.get(log.len().checked_sub(2)?)?;
+    let last = log.last()?;
+    let was = before.epoch;
+    let now = last.epoch;
+    let base = last.base_offset;
+    let corrupt = |batch| kafka.may_have_corrupt_epoch(at.partition, batch);
+    let decreases = now < was && now != LeaderEpoch::UNKNOWN;
+    (decreases && !corrupt(last) && !corrupt(before)).then(|| {
+        let who = kafka.describe_replica(at);
+        format!("{who} appends a batch of epoch {now} at {base}, after one of epoch {was}")
+    })
+}
+
+fn epoch_cache_mismatch(
+    at: ReplicaKey,
+    opened: &OpenedReplica,
+    kafka: &KafkaState,
+) -> Option<String> {
+    let cache = &opened.recovered.epochs;
+    let ascends = cache.is_sorted_by(|one, next| one.0 < next.0 && one.1 < next.1);
+    // After a crash, the log may start earlier again. The cache has forgotten those epochs.
+    let deleted_before = kafka.partition(at.partition).deleted_before;
+    let mut epochs =
+        opened.epochs.iter().enumerate().filter(|(_, (_, start))| *start >= deleted_before);
+    let wrong = epochs.find(|(index, (epoch, start))| {
+        let cached = cache.iter().find(|(cached, _)| cached == epoch);
+        cached.is_none_or(|(_, cached)| cached != start && *index != 0)
+    });
+    let who = kafka.describe_replica(at);
+    let message = match wrong {
+        _ if !ascends => format!("{who}: the epoch cache does not ascend: {cache:?}"),
+        Some((_, (epoch, start))) => {
+            format!("{who}: epoch {epoch} starts at {start}, but the epoch cache says {cache:?}")
+        }
+        None => return None,
+    };
+    let mut batches = kafka.replica(at)?.log.from_index(0).iter();
+    let corrupt = opened.disk_damage > DiskDamage::PowerLoss
+        || batches.any(|batch| kafka.may_have_corrupt_epoch(at.partition, batch));
+    (!corrupt).then_some(message)
+}
+
+declare_check! {
+    /// A log is unchanged after recovery. After a power loss it is a prefix that contains
+    /// everything that was flushed. It never ends within a batch.
+    ///
+    /// A killed process loses nothing, because the page cache remains. To break it: keep a torn
+    /// batch, or trust a checkpoint that was ahead of the disk.
+    ///
+    /// A recovery point at a log start offset of the replica does not tell that anything was
+    /// flushed: deleting records moves it there without a sync.
+    LogRecovery {
+        name: "flushed-record-lost",
+        rule: "A recovered log has everything that was flushed.",
+        subscription: Kafka(ReplicaOpened(..) | LogStartMoved { .. }),
+    }
+}
+
+#[derive(Default)]
+pub struct LogRecovery {
+    /// Recovery points that were beyond their logs, each with the end of that log. A broker leaves
+    /// one behind if it fails between a truncation and the checkpoint.
+    outdated: Vec<(ReplicaKey, Offset, Offset)>,
+    /// Each has also raised the recovery point (`UnifiedLog.updateLogStartOffset`).
+    log_starts: SortedSet<(PartitionKey, BrokerKey, Offset)>,
+}
+
+impl Check for LogRecovery {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::LogStartMoved { at, to, .. } = *change {
+            self.log_starts.insert((at.partition, at.broker, to));
+        }
+        let StateChange::ReplicaOpened(at, opened) = change else { return };
+        let point = opened.recovered.recovery_point;
+        let end = opened.recovered.end;
+        let outdated = self.outdated.iter().rfind(|it| (it.0, it.1) == (*at, point));
+        let is_log_start = self.log_starts.contains(&(at.partition, at.broker, point));
+        let unless_outdated = if is_log_start { Offset::ZERO } else { point };
+        let flushed = outdated.map_or(unless_outdated, |(.., end)| *end);
+        if end < point {
+            self.outdated.push((*at, point, end));
+        }
+        if let Some(what) = recovery_error(opened, flushed) {
+            let who = cx.state.kafka.describe_replica(*at);
+            cx.fail(format!("{who} {what}"));
+        }
+    }
+}
+
+fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<String> {
+    let was = opened.previous_log_end;
+    let now = opened.recovered.end;
+    let most = opened.max_log_end;
+    if !opened.was_known || opened.disk_damage > DiskDamage::PowerLoss {
+        return None;
+    }
+    if opened.disk_damage == DiskDamage::Undamaged || opened.clean_shutdown {
+        let how = if opened.clean_shutdown { "shut down cleanly" } else { "was only killed" };
+        return (now != was)
+            .then(|| format!("{how}: its log ended at {was} and now ends at {now}"));
+    }
+    let flushed = flushed.min(was);
+    if now > was.max(most) {
+        Some(format!("recovers up to {now}, but never had more than {most}"))
+    } else if now < flushed {
+        Some(format!("recovers only up to {now}, but had flushed up to {flushed}"))
+    } else {
+        let inside = !opened.ends_at_batch_boundary;
+        inside.then(|| format!("recovers up to {now}, which is inside a batch"))
+    }
+}
+
+declare_check! {
+    /// A checkpoint is never ahead of the log: its high watermarks were reached, and its recovery
+    /// points and log start offsets are within the log. All segments before a recovery point are
+    /// synced.
+    ///
+    /// Checkpoints are trusted after a crash without verification. To break it: checkpoint offsets
+    /// that are not flushed yet.
+    ///
+    /// The first checkpoint that is completed after a truncation may have been begun before it.
+    /// Its recovery point is not compared with the segments that were written since. Likewise, the
+    /// first one after the deletion of a replica may have the high watermark of that replica.
+    Checkpoints {
+        name: "checkpoint-ahead-of-log",
+        rule: "Checkpoints are never ahead of the log.",
+        subscription: Kafka(CheckpointWritten { .. } | Truncated { .. } | ReplicaDeleted(_)),
+        exemptions: [IgnoredSyncs],
+    }
+}
+
+#[derive(Default)]
+pub struct Checkpoints {
+    last: SortedMap<(BrokerKey, CheckpointKind), CheckedCheckpoint>,
+    /// The replicas that were truncated since the last checkpoint of their recovery points.
+    truncated: Vec<ReplicaKey>,
+    /// Those that were deleted since the last checkpoint of their high watermarks.
+    deleted: Vec<ReplicaKey>,
+}
+
+#[derive(Default)]
+struct CheckedCheckpoint {
+    offsets: Arc<[(TopicPartition, Offset)]>,
+    topology_version: u64,
+    /// The replicas of recreated topics that the broker had then, with the number of deletions.
+    recreated: SortedMap<TopicPartition, u32>,
+}
+
+fn recreated_replicas(broker: BrokerKey, kafka: &KafkaState) -> SortedMap<TopicPartition, u32> {
+    let mut recreated = SortedMap::new();
+    for (_, partition) in kafka.active_partitions() {
+        if partition.deletions > 0 && partition.replica(broker).is_some_and(|it| it.exists) {
+            recreated.insert(partition.name.clone(), partition.deletions);
+        }
+    }
+    recreated
+}
+
+impl Check for Checkpoints {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        match change {
+            StateChange::Truncated { at, .. } => self.truncated.push(*at),
+            StateChange::ReplicaDeleted(at) => self.deleted.push(*at),
+            _ => {}
+        }
+        let StateChange::CheckpointWritten { by, kind, offsets } = change else { return };
+        let kafka = &cx.state.kafka;
+        let covers =
+            |at: &mut ReplicaKey| at.broker == *by && *kind == CheckpointKind::RecoveryPoint;
+        let truncated = self.truncated.extract_if(.., covers);
+        let truncated: Vec<_> = truncated.map(|at| &kafka.partition(at.partition).name).collect();
+        let covers =
+            |at: &mut ReplicaKey| at.broker == *by && *kind == CheckpointKind::HighWatermark;
+        let deleted = self.deleted.extract_if(.., covers);
+        let deleted: Vec<_> = deleted.map(|at| &kafka.partition(at.partition).name).collect();
+        let topology_version = kafka.topology_version();
+        let recreated = recreated_replicas(*by, kafka);
+        let now = CheckedCheckpoint { offsets: offsets.clone(), topology_version, recreated };
+        let before = self.last.insert((*by, *kind), now).unwrap_or_default();
+        // While the set of replicas is unchanged, the limits only increase, so an earlier result
+        // remains valid.
+        let still_true =
+            *kind != CheckpointKind::LogStart && before.topology_version == topology_version;
+        for (index, entry) in offsets.iter().enumerate() {
+            if still_true && before.offsets.get(index) == Some(entry) {
+                continue;
+            }
+            let (name, offset) = entry;
+            let partition = kafka.find_partition(&name.topic, name.partition);
+            // A topic may be replaced by a new one of the same name while a checkpoint of the old
+            // one is still being written. The checkpoint after that is of the new one.
+            let partition = partition
+                .filter(|one| one.deletions == before.recreated.get(name).copied().unwrap_or(0));
+            let Some(partition) = partition else { continue };
+            let Some(replica) = partition.replica(*by) else { continue };
+            let (what, limit) = match kind {
+                CheckpointKind::HighWatermark if deleted.contains(&name) => {
+                    ("high watermark", partition.max_high_watermark)
+                }
+                CheckpointKind::HighWatermark => ("high watermark", replica.max_high_watermark),
+                CheckpointKind::RecoveryPoint => ("recovery point", replica.max_log_end),
+                CheckpointKind::LogStart => ("log start", replica.log_start),
+            };
+            if *offset > limit {
+                let who = &kafka.broker(*by).name;
+                cx.fail(format!(
+                    "{who} writes {what} {offset} for {name}, but it is at most {limit}"
+                ));
+            } else if *kind == CheckpointKind::RecoveryPoint && !truncated.contains(&name) {
+                cx.fail(unsynced_segment(*by, name, *offset, replica, cx));
+            }
+        }
+        if !truncated.is_empty() || !deleted.is_empty() {
+            self.last.remove(&(*by, *kind));
+        }
+    }
+}
+
+/// A complete segment that ends at or before a recovery point, and is not synced.
+fn unsynced_segment(
+    by: BrokerKey,
+    name: &TopicPartition,
+    recovery_point: Offset,
+    replica: &ObservedReplica,
+    cx: &CheckContext<'_>,
+) -> Option<String> {
+    let broker = cx.state.kafka.broker(by);
+    let mut complete = replica.segments.windows(2).filter(|pair| pair[1] <= recovery_point);
+    let [base, end] = *complete.next_back()? else { return None };
+    // A new log start also moves the recovery point (`Log.updateLogStartOffset`).
+    (end > replica.log_start && is_unsynced(by, name, base, cx)).then(|| {
+        let who = &broker.name;
+        format!(
+            "{who} writes recovery point {recovery_point} for {name}, but {base} to {end} are not \
+             synced"
+        )
+    })
+}
+
+fn is_unsynced(by: BrokerKey, name: &TopicPartition, base: Offset, cx: &CheckContext<'_>) -> bool {
+    let broker = cx.state.kafka.broker(by);
+    let path = |suffix| format!("{}/{name}/{:020}.{suffix}", broker.log_dir, base.0);
+    // While the cleaner replaces a segment, a power loss leaves the old file or the new one.
+    let is_being_replaced = || cx.world.durable_len(broker.node, &path("swap")).is_some();
+    cx.world.has_unsynced_data(broker.node, &path("log"))
+        && !is_being_replaced()
+        && !cx.is_exempt(Exemption::IgnoredSyncs, Scope::Node(broker.node))
+}
+
+declare_check! {
+    /// With `log.flush.interval.messages=1`, acknowledged records are on the disk of the leader,
+    /// and with acks=all on those of the ISR.
+    ///
+    /// To break it: do not wait for the sync. Only the last batch of a log is judged, and only in
+    /// the first epoch and process: a replica that changes its leader does not wait for a sync that
+    /// is in progress, and a restarted one does not sync what it finds in the page cache.
+    FlushBeforeAck {
+        name: "flush-before-ack",
+        rule: "With a flush after every record, acknowledged records are on disk.",
+        subscription: Kafka(AckSent { .. } | Appended { .. }),
+        exemptions: [IgnoredSyncs],
+    }
+}
+
+#[derive(Default)]
+pub struct FlushBeforeAck {
+    /// Disks are seen as they are after a step, which may also have appended the next batch.
+    suspected: Vec<(ReplicaKey, Instant, String)>,
+}
+
+impl Check for FlushBeforeAck {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::Appended { at, .. } = change {
+            self.suspected.retain(|(replica, time, _)| (replica, *time) != (at, cx.state.now));
+        }
+        let StateChange::AckSent { at, last, is_all, .. } = *change else { return };
+        let kafka = &cx.state.kafka;
+        let partition = kafka.partition(at.partition);
+        let Some(leader) = partition.replica(at.broker) else { return };
+        if !kafka.limits.flushes_every_batch || leader.epoch > LeaderEpoch(0) {
+            return;
+        }
+        let name = &partition.name;
+        let topic = kafka.topics.get(&name.topic);
+        if !kafka.flushes_every_batch(&name.topic)
+            || topic.is_none_or(|topic| topic.config_changed_at.is_some())
+        {
+            return;
+        }
+        for member in leader.isr_keys.iter().filter(|member| is_all || **member == at.broker) {
+            let Some(replica) = partition.replica(*member) else { continue };
+            if kafka.broker(*member).incarnation > 1 {
+                continue;
+            }
+            let base = replica.segments.last().copied().unwrap_or_default();
+            if base <= last
+                && replica.log.end() == Offset(last.0 + 1)
+                && is_unsynced(*member, name, base, cx)
+            {
+                let who = kafka.describe_replica(at);
+                let name = &kafka.broker(*member).name;
+                let message = format!("{who} acknowledges {last} before {name} has synced it");
+                self.suspected.push((ReplicaKey { broker: *member, ..at }, cx.state.now, message));
+            }
+        }
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        self.suspected.drain(..).for_each(|(.., message)| cx.fail(message));
+    }
+}
+
+declare_check! {
+    /// When a log is loaded, its high watermark is between its start and end offsets.
+    ///
+    /// To break it: use the checkpointed high watermark although the log has become shorter
+    /// (KAFKA-9491).
+    RecoveredHighWatermark {
+        name: "recovered-high-watermark",
+        rule: "After a restart every high watermark is inside its log.",
+        subscription: Kafka(ReplicaOpened(..)),
+    }
+}
+
+#[derive(Default)]
+pub struct RecoveredHighWatermark;
+
+impl Check for RecoveredHighWatermark {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::ReplicaOpened(at, opened) = change else { return };
+        let log = &opened.recovered;
+        let start = log.start;
+        let end = log.end;
+        let high_watermark = log.high_watermark;
+        if high_watermark < start || high_watermark > end {
+            let who = cx.state.kafka.describe_replica(*at);
+            cx.fail(format!(
+                "{who} starts with high watermark {high_watermark} outside of its log ({start} to \
+                 {end})"
+            ));
+        }
+    }
+}
+
+declare_check! {
+    /// Consumers never receive a batch with a wrong checksum, unless a disk was corrupted.
+    ///
+    /// Brokers do not verify checksums when they read, so a corrupt batch that passes recovery is
+    /// sent to clients. To break it: keep a torn batch at the end of a log.
+    RecordChecksums {
+        name: "corrupt-batch-served",
+        rule: "Consumers never get corrupt batches.",
+        subscription: Kafka(CorruptBatch { .. }),
+        exemptions: [CorruptDisk],
+    }
+}
+
+#[derive(Default)]
+pub struct RecordChecksums;
+
+impl Check for RecordChecksums {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        let StateChange::CorruptBatch { client, partition, base } = change else { return };
+        let kafka = &cx.state.kafka;
+        if !cx.is_exempt(Exemption::CorruptDisk, Scope::Partition(*partition)) {
+            let who = &kafka.client(*client).name;
+            let name = &kafka.partition(*partition).name;
+            cx.fail(format!("{who} gets a corrupt batch at {name}:{base}"));
+        }
+    }
+}
+
+declare_check! {
+    /// A broker deletes a log only if its topic is deleted or its partition is reassigned
+    /// (`ReplicaDeletionStarted` in the `ReplicaStateMachine`).
+    ///
+    /// Otherwise there are fewer copies than the replication factor promises. To break it: delete a
+    /// replica that is only to stop. A broker may act on a decision long after it was reversed, so
+    /// partitions that were ever deleted or reassigned are not judged.
+    LogDeletion {
+        name: "assigned-log-deleted",
+        rule: "A broker keeps the logs of the partitions that are assigned to it.",
+        subscription: Kafka(ReplicaDeleted(_) | ReassignmentStarted { .. }),
+        exemptions: [LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct LogDeletion {
+    reassigned: SortedSet<PartitionKey>,
+}
+
+impl Check for LogDeletion {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        if let StateChange::ReassignmentStarted { at, .. } = change {
+            self.reassigned.insert(*at);
+        }
+        let StateChange::ReplicaDeleted(at) = change else { return };
+        let kafka = &cx.state.kafka;
+        let partition = kafka.partition(at.partition);
+        let broker = kafka.broker(at.broker);
+        let who = &broker.name;
+        let name = &partition.name;
+        if partition.assigned_replicas.contains(&broker.id)
+            && partition.deletions == 0
+            && !kafka.topics_to_be_deleted.contains(&name.topic)
+            && !self.reassigned.contains(&at.partition)
+            && !cx.is_metadata_lost()
+        {
+            cx.fail(format!("{who} deletes its log of {name}, which is still assigned to it"));
+        }
+    }
+}

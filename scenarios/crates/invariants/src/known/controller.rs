@@ -1,0 +1,267 @@
+//! Known behaviours of the controller, most of them with ZooKeeper.
+
+use std::sync::Arc;
+
+use broker::event::{BrokerEvent, StateChangeReason};
+use history::kafka::{Assignment, ObservedPartition, ReplicaRole, StateChange};
+use history::{KafkaState, MetadataOwner};
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition};
+use kraft::controller::ControllerEvent;
+use machine::{SortedMap, SortedSet};
+use scenario::known_behaviour::KnownBehaviour;
+
+use crate::anomaly::Anomaly;
+
+#[derive(Debug, Default)]
+pub(super) struct ControllerCauses {
+    /// New partitions, each with the controller that has given it up.
+    abandoned: SortedMap<TopicPartition, ControllerEpoch>,
+    /// The replicas that the last cancellation has removed.
+    cancelled: SortedMap<TopicPartition, Vec<BrokerId>>,
+    /// The brokers whose start a controller has noticed last.
+    started: Vec<BrokerId>,
+    /// Reassignments that this controller has not resumed when their partitions got a first ISR.
+    not_resumed: SortedMap<TopicPartition, ControllerEpoch>,
+    /// The leader epoch in which an ISR was stored and then refused, until the leader uses another.
+    refused_isrs: SortedMap<TopicPartition, LeaderEpoch>,
+    /// Leaders whose partitions were moved away, until they get another role or restart.
+    removed_leaders: SortedMap<(TopicPartition, BrokerId), RemovedLeader>,
+    partition_increases: Vec<PartitionIncrease>,
+    /// The topics and keys of configs whose outdated values a broker has read.
+    outdated_configs: SortedSet<(Arc<str>, String)>,
+    /// Partitions whose last reassignment has kept a list of the one that it replaced.
+    contradicted: SortedSet<TopicPartition>,
+}
+
+#[derive(Debug)]
+struct RemovedLeader {
+    leader_epoch: LeaderEpoch,
+    /// The channel on which StopReplica was to reach it; `None` if it was not registered.
+    channel: Option<Channel>,
+}
+
+type Channel = (ControllerEpoch, Option<BrokerEpoch>);
+
+/// An unconditional write of an assignment.
+#[derive(Debug)]
+struct PartitionIncrease {
+    topic: Arc<str>,
+    read: Arc<[Vec<BrokerId>]>,
+    total: usize,
+}
+
+impl PartitionIncrease {
+    /// Whether `now` is this write, and `was` another assignment than it has read.
+    fn has_overwritten(&self, was: &Assignment, now: &Assignment) -> bool {
+        now.len() == self.total
+            && now.values().take(self.read.len()).eq(&*self.read)
+            && !was.values().eq(&*self.read)
+    }
+}
+
+impl ControllerCauses {
+    pub fn on_event(&mut self, event: &BrokerEvent, kafka: &KafkaState) {
+        match event {
+            BrokerEvent::NewPartitionAbandoned { partition } => {
+                self.abandoned.insert(partition.clone(), kafka.controller_epoch());
+            }
+            BrokerEvent::ReassignmentStarted { partition, target, change } => {
+                let mut cancelled = kafka.replicas(&partition.topic, partition.partition);
+                cancelled.retain(|id| !target.contains(id) && !change.removing.contains(id));
+                if !cancelled.is_empty() && has_zookeeper(kafka) {
+                    self.cancelled.insert(partition.clone(), cancelled);
+                }
+                self.not_resumed.remove(partition);
+            }
+            BrokerEvent::BrokersChanged { new, bounced, .. } => {
+                self.started = [&new[..], &bounced[..]].concat();
+            }
+            BrokerEvent::ControllerElected { .. } => self.started.clear(),
+            BrokerEvent::LeaderAndIsrWritten {
+                partition,
+                controller_epoch,
+                reason: StateChangeReason::Created,
+                ..
+            } if !self.started.is_empty() => {
+                let Some(topic) = kafka.topics.get(&partition.topic) else { return };
+                let target = topic.target_replicas(partition.partition);
+                if topic.reassignments.contains_key(&partition.partition)
+                    && !self.started.iter().any(|id| target.contains(id))
+                {
+                    self.not_resumed.insert(partition.clone(), *controller_epoch);
+                }
+            }
+            BrokerEvent::IsrWriteConflicted { partition, isr } => {
+                let stored = find(partition, kafka).and_then(|found| found.state.as_ref());
+                if let Some(stored) = stored.filter(|stored| stored.isr == **isr) {
+                    self.refused_isrs.insert(partition.clone(), stored.leader_epoch);
+                }
+            }
+            BrokerEvent::IsrUpdated { partition, .. } => _ = self.refused_isrs.remove(partition),
+            BrokerEvent::AddsPartitionsUnconditionally { topic, read, total } => {
+                let topic = topic.clone();
+                let read = read.clone();
+                let total = *total as usize;
+                self.partition_increases.push(PartitionIncrease { topic, read, total });
+            }
+            BrokerEvent::ConfigRead { topic, read } => {
+                let stored = kafka.topics.get(topic).and_then(|topic| topic.config.as_ref());
+                let Some(stored) = stored else { return };
+                for key in stored.keys().chain(read.keys()) {
+                    if stored.get(key) != read.get(key) {
+                        self.outdated_configs.insert((topic.clone(), key.clone()));
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub fn on_quorum_controller_event(&mut self, event: &ControllerEvent) {
+        match event {
+            ControllerEvent::ReassignmentAccepted { partition, is_contradicted: true } => {
+                self.contradicted.insert(partition.clone());
+            }
+            ControllerEvent::ReassignmentAccepted { partition, .. } => {
+                self.contradicted.remove(partition);
+            }
+            _ => {}
+        }
+    }
+
+    pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) {
+        match change {
+            StateChange::AssignmentChanged { topic, was, now } if has_zookeeper(kafka) => {
+                for ((number, old), new) in was.iter().zip(now.values()) {
+                    for id in old.iter().filter(|id| !new.contains(id)) {
+                        self.replica_removed(
+                            TopicPartition::new(topic.clone(), *number),
+                            *id,
+                            kafka,
+                        );
+                    }
+                }
+            }
+            StateChange::TopicRemoved(topic) => {
+                self.abandoned.retain(|name, _| name.topic != *topic);
+                self.cancelled.retain(|name, _| name.topic != *topic);
+                self.not_resumed.retain(|name, _| name.topic != *topic);
+                self.refused_isrs.retain(|name, _| name.topic != *topic);
+                self.partition_increases.retain(|increase| increase.topic != *topic);
+                self.outdated_configs.retain(|(of, _)| of != topic);
+                self.contradicted.retain(|name| name.topic != *topic);
+            }
+            _ => {}
+        }
+    }
+
+    fn replica_removed(&mut self, name: TopicPartition, id: BrokerId, kafka: &KafkaState) {
+        if let Some(leader_epoch) = leads_in(id, &name, kafka) {
+            let channel = channel_to(id, kafka);
+            self.removed_leaders.insert((name, id), RemovedLeader { leader_epoch, channel });
+        }
+    }
+
+    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
+        let controller = Some(&kafka.controller_epoch());
+        match anomaly {
+            Anomaly::NoLeader(name)
+            | Anomaly::TakesNoPart(_, name)
+            | Anomaly::NotInIsr(_, name)
+                if self.abandoned.get(name) == controller =>
+            {
+                Some(KnownBehaviour::FirstStateAbandoned)
+            }
+            Anomaly::NoLeader(name) => {
+                let cancelled = self.cancelled.get(name)?;
+                let now = find(name, kafka)?;
+                let is_cancelled =
+                    |id| cancelled.contains(id) && !now.assigned_replicas.contains(id);
+                let is_cause = now.state.as_ref()?.isr.iter().all(is_cancelled);
+                is_cause.then_some(KnownBehaviour::CancellationRemovesLastReplica)
+            }
+            Anomaly::ReassignmentUnfinished(name) if self.not_resumed.get(name) == controller => {
+                Some(KnownBehaviour::ReassignmentNotResumed)
+            }
+            Anomaly::ReassignmentUnfinished(name) | Anomaly::ReplicationFactorDiffers(name) => {
+                self.contradicted.contains(name).then_some(KnownBehaviour::ReassignmentKeepsOldList)
+            }
+            Anomaly::AssignmentReplaced { topic, was, now }
+                if self.contradicted.iter().any(|name| {
+                    name.topic == *topic && was.get(&name.partition) != now.get(&name.partition)
+                }) =>
+            {
+                Some(KnownBehaviour::ReassignmentKeepsOldList)
+            }
+            Anomaly::NotInIsr(_, name) | Anomaly::OutdatedMetadata(_, name) => {
+                self.has_refused_isr(name, kafka).then_some(KnownBehaviour::RepeatedIsrWrite)
+            }
+            Anomaly::ConfigDiffers(topic, key) => {
+                let is_cause = self.outdated_configs.contains(&(topic.clone(), key.clone()));
+                is_cause.then_some(KnownBehaviour::ConfigChangeUndone)
+            }
+            Anomaly::AssignmentReplaced { topic, was, now } => {
+                let mut increases = self.partition_increases.iter();
+                let is_cause =
+                    increases.any(|it| it.topic == *topic && it.has_overwritten(was, now));
+                is_cause.then_some(KnownBehaviour::ConcurrentPartitionIncrease)
+            }
+            _ => None,
+        }
+    }
+
+    fn has_refused_isr(&self, name: &TopicPartition, kafka: &KafkaState) -> bool {
+        let epoch = kafka.leader_epoch(&name.topic, name.partition);
+        self.refused_isrs.get(name).is_some_and(|refused_in| Some(*refused_in) == epoch)
+    }
+
+    /// Why a leader commits nothing: the ISR that it cannot change is too small, or waits for a
+    /// replica that lacks records.
+    pub fn explain_uncommitted(
+        &self,
+        name: &TopicPartition,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        let partition = find(name, kafka)?;
+        if !self.has_refused_isr(name, kafka) {
+            return None;
+        }
+        let leader = partition.leader_replica()?;
+        let mut awaited = leader.isr_keys.iter().chain(&partition.isr);
+        let is_cause = leader.isr_keys.len() < kafka.effective_min_isr(partition)
+            || awaited.any(|member| !partition.has_all_of(*member, leader, leader.log.end()));
+        is_cause.then_some(KnownBehaviour::RepeatedIsrWrite)
+    }
+
+    /// Whether a broker still leads a partition because StopReplica could not reach it.
+    pub fn explain_stray_leader(
+        &self,
+        id: BrokerId,
+        name: &TopicPartition,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        let removed = self.removed_leaders.get(&(name.clone(), id))?;
+        let is_cause = leads_in(id, name, kafka) == Some(removed.leader_epoch)
+            && (removed.channel.is_none() || removed.channel != channel_to(id, kafka));
+        is_cause.then_some(KnownBehaviour::StrayLeader)
+    }
+}
+
+fn has_zookeeper(kafka: &KafkaState) -> bool {
+    kafka.metadata_owner() == MetadataOwner::ZooKeeper
+}
+
+fn find<'a>(name: &TopicPartition, kafka: &'a KafkaState) -> Option<&'a ObservedPartition> {
+    kafka.find_partition(&name.topic, name.partition)
+}
+
+/// The epoch in which a broker believes that it leads.
+fn leads_in(id: BrokerId, name: &TopicPartition, kafka: &KafkaState) -> Option<LeaderEpoch> {
+    let replica = find(name, kafka)?.replica(kafka.broker_by_id(id)?)?;
+    (replica.role == ReplicaRole::Leading).then_some(replica.epoch)
+}
+
+fn channel_to(id: BrokerId, kafka: &KafkaState) -> Option<Channel> {
+    let broker = kafka.broker(kafka.broker_by_id(id)?);
+    kafka.is_id_registered(id).then_some((kafka.controller_epoch(), broker.broker_epoch))
+}

@@ -1,0 +1,83 @@
+//! Known behaviours of a broker with a new disk (KIP-858), read from the committed metadata.
+
+use history::KafkaState;
+use history::kafka::StateChange;
+use kafka_wire::id::{BrokerId, TopicPartition};
+use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord, PartitionChangeRecord};
+use machine::{SortedMap, SortedSet};
+use scenario::known_behaviour::KnownBehaviour;
+
+use crate::anomaly::Anomaly;
+
+#[derive(Debug, Default)]
+pub(super) struct DirectoryCauses {
+    /// Follows record by record. The history already has all records of a commit.
+    image: MetadataImage,
+    /// Partitions whose ELR an assignment to a disk has erased, until the ISR grows.
+    erased: SortedSet<TopicPartition>,
+    /// Brokers that were active already when their replica was assigned to its disk, until the
+    /// partition changes again.
+    passed_over: SortedMap<TopicPartition, BrokerId>,
+}
+
+impl DirectoryCauses {
+    pub fn on_change(&mut self, change: &StateChange) {
+        match change {
+            StateChange::RecordCommitted(_, record) => {
+                if let MetadataRecord::PartitionChange(change) = &**record {
+                    self.partition_changes(change);
+                }
+                self.image.replay(record, &mut MetadataDelta::default());
+            }
+            StateChange::TopicRemoved(topic) => {
+                self.erased.retain(|name| name.topic != *topic);
+                self.passed_over.retain(|name, _| name.topic != *topic);
+            }
+            _ => {}
+        }
+    }
+
+    fn partition_changes(&mut self, change: &PartitionChangeRecord) {
+        let Some(topic) = self.image.topic_name(change.topic_id) else { return };
+        let name = TopicPartition::new(topic.clone(), change.partition_id);
+        let Some(was) = self.image.partition(&name) else { return };
+        let mut now = was.clone();
+        now.merge(change);
+        self.passed_over.remove(&name);
+        if now.isr.len() > was.isr.len().max(1) {
+            self.erased.remove(&name);
+        }
+        let has_moved = |id: &&BrokerId| was.directory(**id) != now.directory(**id);
+        let moved = now.replicas.iter().filter(|id| was.replicas.contains(id)).find(has_moved);
+        let Some(moved) = moved else { return };
+        if !was.elr.is_empty() && now.elr.is_empty() {
+            self.erased.insert(name.clone());
+        }
+        if self.image.is_active(*moved) {
+            self.passed_over.insert(name, *moved);
+        }
+    }
+
+    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
+        match anomaly {
+            Anomaly::EligibilityLost(name) | Anomaly::LeaderLacksRecords(_, name) => {
+                self.erased.contains(name).then_some(KnownBehaviour::ReplacedDiskErasesElr)
+            }
+            Anomaly::NoLeader(name) => {
+                let now = self.image.partition(name).filter(|now| !now.leader.is_some())?;
+                let lists = [&now.isr, &now.elr, &now.last_known_elr];
+                let candidates = lists.into_iter().find(|list| !list.is_empty());
+                let may_lead = |id: &BrokerId| {
+                    candidates.is_some_and(|list| list.contains(id))
+                        || kafka.allows_unclean_election(name)
+                };
+                if self.passed_over.get(name).is_some_and(may_lead) {
+                    return Some(KnownBehaviour::ReplacedDiskDelaysElection);
+                }
+                let is_erased = self.erased.contains(name) && now.isr.is_empty();
+                is_erased.then_some(KnownBehaviour::ReplacedDiskErasesElr)
+            }
+            _ => None,
+        }
+    }
+}

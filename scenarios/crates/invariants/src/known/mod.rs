@@ -1,0 +1,361 @@
+//! Recognises the known behaviours of Kafka and ZooKeeper by their causes.
+//!
+//! ```text
+//! event in which a known rule acts ─► a cause, on one partition, client or node
+//! violation with its anomaly ───────► a cause on the same subject that still holds, if any
+//! ```
+//!
+//! A cause never excuses a check: the violation is reported in any case, with the name of the
+//! behaviour or without one. So another bug that breaks the same check elsewhere stays visible.
+
+mod connections;
+mod controller;
+mod coordinators;
+mod directories;
+mod eligible_replicas;
+mod migration;
+mod producers;
+mod quorum;
+mod replicas;
+mod transactions;
+mod zookeeper;
+
+use std::sync::Arc;
+
+use broker::event::BrokerEvent;
+use history::kafka::StateChange;
+use history::{History, NodeEvent, Service, WorldQuery};
+use kafka_client::event::KafkaClientEvent;
+use kafka_wire::id::TopicPartition;
+use machine::{SortedMap, SortedSet};
+use report::run::Symptom;
+use scenario::known_behaviour::KnownBehaviour;
+use world::NodeId;
+
+use crate::anomaly::Anomaly;
+use connections::ConnectionCauses;
+use controller::ControllerCauses;
+use coordinators::CoordinatorCauses;
+use directories::DirectoryCauses;
+use eligible_replicas::EligibleReplicaCauses;
+use producers::ProducerCauses;
+use replicas::ReplicaCauses;
+use transactions::TransactionCauses;
+use zookeeper::ZooKeeperCauses;
+
+/// Where known rules have acted in a run.
+#[derive(Debug, Default)]
+pub struct KnownCauses {
+    connections: ConnectionCauses,
+    controller: ControllerCauses,
+    coordinators: CoordinatorCauses,
+    directories: DirectoryCauses,
+    eligible_replicas: EligibleReplicaCauses,
+    producers: ProducerCauses,
+    replicas: ReplicaCauses,
+    transactions: TransactionCauses,
+    zookeeper: ZooKeeperCauses,
+    /// The group and the transactional producer id of each client that has one.
+    groups: SortedMap<NodeId, Arc<str>>,
+    producer_ids: SortedMap<NodeId, i64>,
+    /// The partitions that were added to existing topics.
+    added_partitions: SortedSet<TopicPartition>,
+}
+
+impl KnownCauses {
+    /// Must be called for every event, after the history and before the checks.
+    #[inline(always)]
+    pub fn on_event(&mut self, node: NodeId, event: &NodeEvent, history: &History) {
+        match event {
+            // Nearly all events are these.
+            NodeEvent::Broker(
+                BrokerEvent::Appended { .. }
+                | BrokerEvent::HighWatermarkUpdated { .. }
+                | BrokerEvent::ProduceAcknowledged { .. },
+            )
+            | NodeEvent::KafkaClient(
+                KafkaClientEvent::Offered { .. }
+                | KafkaClientEvent::Produced { .. }
+                | KafkaClientEvent::Sent { .. }
+                | KafkaClientEvent::Acknowledged { .. }
+                | KafkaClientEvent::Consumed { .. }
+                | KafkaClientEvent::FetchedNothing { .. },
+            ) => {}
+            _ => self.on_other_event(node, event, history),
+        }
+    }
+
+    #[inline(never)]
+    fn on_other_event(&mut self, node: NodeId, event: &NodeEvent, history: &History) {
+        let kafka = &history.kafka;
+        match event {
+            NodeEvent::ZooKeeper(event) => self.zookeeper.on_event(node, event),
+            NodeEvent::KafkaClient(KafkaClientEvent::PartitionsAssigned { group, .. }) => {
+                self.groups.insert(node, group.clone());
+            }
+            NodeEvent::KafkaClient(KafkaClientEvent::TransactionsInitialized {
+                producer, ..
+            }) => {
+                self.producer_ids.insert(node, producer.id);
+            }
+            NodeEvent::KafkaClient(KafkaClientEvent::EndTxnAbandoned { producer, result }) => {
+                self.transactions.end_abandoned(*producer, *result);
+            }
+            NodeEvent::KafkaClient(KafkaClientEvent::EndTxnSent { producer }) => {
+                self.transactions.end_sent(*producer);
+            }
+            NodeEvent::KafkaClient(KafkaClientEvent::GroupRequestRejected {
+                group,
+                code,
+                by,
+                ..
+            }) => {
+                self.coordinators.request_rejected(group, *code, *by, history);
+            }
+            NodeEvent::KafkaClient(event) => self.connections.on_event(node, event, history),
+            NodeEvent::Broker(BrokerEvent::Controller(event)) => {
+                self.controller.on_quorum_controller_event(event);
+            }
+            NodeEvent::Broker(event) if kafka.broker_on(node).is_some() => {
+                self.controller.on_event(event, kafka);
+                self.producers.on_event(node, event, kafka);
+                self.replicas.on_event(node, event, kafka);
+                if let BrokerEvent::IsrUpdated { partition, .. } = event
+                    && let Some(min_isr) = self.replicas.min_isr(partition, node)
+                {
+                    self.eligible_replicas.isr_updated(partition, min_isr, kafka);
+                }
+            }
+            _ => {}
+        }
+        for change in &kafka.changes {
+            self.controller.on_change(change, kafka);
+            self.directories.on_change(change);
+            self.eligible_replicas.on_change(change, kafka);
+            self.producers.on_change(change, kafka);
+            self.transactions.on_change(change, kafka);
+            match change {
+                StateChange::TopicRemoved(topic) => {
+                    self.replicas.topic_removed(topic);
+                    self.added_partitions.retain(|name| name.topic != *topic);
+                }
+                StateChange::AssignmentChanged { topic, was, now } if !was.is_empty() => {
+                    for number in now.keys().filter(|number| !was.contains_key(*number)) {
+                        self.added_partitions.insert(TopicPartition::new(topic.clone(), *number));
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// A client's next process begins with other connections and batches.
+    pub fn process_exited(&mut self, node: NodeId, history: &History) {
+        self.connections.process_exited(node);
+        self.producers.process_exited(node, &history.kafka);
+    }
+
+    /// The known behaviour that has led to an anomaly which is seen now.
+    pub fn explain(
+        &self,
+        anomaly: &Anomaly,
+        history: &History,
+        world: &dyn WorldQuery,
+    ) -> Option<KnownBehaviour> {
+        Inquiry { causes: self, history, world }.explain(anomaly)
+    }
+}
+
+/// Follows an anomaly back to a cause: from a client to the partitions that it needs, and from
+/// those to their replicas and the controller.
+#[derive(Clone, Copy)]
+struct Inquiry<'a> {
+    causes: &'a KnownCauses,
+    history: &'a History,
+    world: &'a dyn WorldQuery,
+}
+
+impl Inquiry<'_> {
+    fn explain(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
+        let Self { causes, history, world } = *self;
+        let kafka = &self.history.kafka;
+        match anomaly {
+            Anomaly::Interrupted(client) => self
+                .stopped_client(*client)
+                .or_else(|| self.every_wait(*client))
+                .or_else(|| self.blocked_pipeline(*client)),
+            Anomaly::BatchUnanswered(client, name) => {
+                self.wait(*client, name).or_else(|| self.stopped_client(*client))
+            }
+            Anomaly::TransactionOpen(producer) => self.blocked_transaction(*producer),
+            Anomaly::TransactionSplit(transaction) => {
+                let client = kafka.client(kafka.transactions.transactions[*transaction].client);
+                let producer = *causes.producer_ids.get(&client.node)?;
+                causes.transactions.explain_split(*transaction, producer, kafka)
+            }
+            Anomaly::MemberRejected(group) => {
+                causes.coordinators.explain_rejection(group, history.now)
+            }
+            Anomaly::LeaderSilent(client, name) => self.silent_leader(*client, name),
+            _ => causes
+                .eligible_replicas
+                .explain(anomaly, kafka)
+                .or_else(|| migration::explain(anomaly, kafka))
+                .or_else(|| causes.controller.explain(anomaly, kafka))
+                .or_else(|| causes.directories.explain(anomaly, kafka))
+                .or_else(|| causes.replicas.explain(anomaly, kafka))
+                .or_else(|| causes.producers.explain(anomaly))
+                .or_else(|| causes.zookeeper.explain(anomaly, history))
+                .or_else(|| quorum::explain(anomaly, history, world)),
+        }
+    }
+
+    /// Why a client can do nothing at all: it has no connection, or its group or transaction needs
+    /// a partition that does not work.
+    fn stopped_client(&self, client: NodeId) -> Option<KnownBehaviour> {
+        let Self { causes, history, world } = *self;
+        let offsets = || history.kafka.offsets_partition(causes.groups.get(&client)?);
+        causes
+            .connections
+            .explain_wait(client, history, world)
+            .or_else(|| self.unavailable(&offsets()?.name))
+            .or_else(|| {
+                let id = history.kafka.client_on(client)?.transactional_id.as_ref()?;
+                self.blocked_transaction(causes.transactions.producer_of(id)?.id)
+            })
+    }
+
+    /// A member reads nothing while a batch of its output is not acknowledged. Its producer may
+    /// wait for metadata although its consumer gets some.
+    fn blocked_pipeline(&self, client: NodeId) -> Option<KnownBehaviour> {
+        self.causes.groups.get(&client)?;
+        let kafka = &self.history.kafka;
+        let mut pending = kafka.client_on(client)?.pending_batches();
+        pending.find_map(|batch| {
+            self.wait(client, &kafka.partition(batch.partition).name).or_else(|| {
+                self.causes.connections.explain_metadata_attempt(client, self.history.now)
+            })
+        })
+    }
+
+    /// The first cause, if there is one for every partition for which a client waits.
+    fn every_wait(&self, client: NodeId) -> Option<KnownBehaviour> {
+        let kafka = &self.history.kafka;
+        let mut first = None;
+        let waits = self.history.open_waits(client, Service::Operations);
+        for wait in waits.iter().filter(|wait| wait.is_overdue(self.history.now)) {
+            match (wait.partition, wait.symptom) {
+                (Some(index), Symptom::NoMemberReads)
+                    if self.is_left_out(client, &kafka.partitions[index].name) =>
+                {
+                    first.get_or_insert(KnownBehaviour::NewPartitionsUnnoticed);
+                }
+                (Some(index), _) => {
+                    first.get_or_insert(self.wait(client, &kafka.partitions[index].name)?);
+                }
+                // `send` and the end of a transaction wait for the batches before them.
+                (None, Symptom::SendBlocks | Symptom::NoAnswer) => {}
+                // A consumer that has started has not reached any partition yet.
+                (None, Symptom::CannotRead) => {
+                    let mut partitions = self.causes.connections.believed_leaders(client).iter();
+                    first.get_or_insert(partitions.find_map(|(name, _)| self.wait(client, name))?);
+                }
+                (None, _) => return None,
+            }
+        }
+        // Without a batch, a transactional producer waits for its coordinator.
+        first.or_else(|| self.causes.connections.explain_attempt(client, self.history.now))
+    }
+
+    /// Whether a static member may have been given an assignment from before a partition was added.
+    fn is_left_out(&self, client: NodeId, name: &TopicPartition) -> bool {
+        self.causes.added_partitions.contains(name)
+            && self.history.kafka.client_on(client).is_some_and(|client| client.is_static)
+    }
+
+    /// Why a client waits for a partition.
+    fn wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let Self { causes, history, .. } = *self;
+        let kafka = &self.history.kafka;
+        let believed_leader = causes.connections.believed_leader(client, name);
+        self.unavailable(name)
+            .or_else(|| self.silent_leader(client, name))
+            .or_else(|| causes.producers.explain_wait(client, name, kafka))
+            .or_else(|| causes.transactions.explain_wait(client, name, kafka))
+            .or_else(|| {
+                let mut reached = transactions::reached_transactions(client, name, kafka);
+                reached.find_map(|((producer, _), _)| self.blocked_transaction(producer))
+            })
+            .or_else(|| causes.connections.explain_partition_wait(client, name, history))
+            .or_else(|| causes.controller.explain_stray_leader(believed_leader?, name, kafka))
+            .or_else(|| {
+                self.explain(&Anomaly::TakesNoPart(kafka.node_of(believed_leader?)?, name.clone()))
+            })
+            .or_else(|| self.outdated_leader(client, name))
+            .or_else(|| causes.connections.explain_unknown_partition(client, name, history.now))
+    }
+
+    /// Why a client takes another broker for the leader: that one, or the one that has told it, no
+    /// longer gets any metadata.
+    fn outdated_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let Self { causes, history, world } = *self;
+        let kafka = &self.history.kafka;
+        let believed = causes.connections.believed_leader(client, name);
+        let involved = believed.into_iter().chain(causes.connections.metadata_source(client));
+        let mut nodes = involved.filter_map(|id| kafka.node_of(id));
+        let is_cause = believed != kafka.leader(&name.topic, name.partition)
+            && nodes.any(|node| quorum::is_ahead(node, history, world));
+        is_cause.then_some(KnownBehaviour::BrokerAheadOfQuorum)
+    }
+
+    /// Why a leader does not answer a producer. A broker handles the requests of a connection one
+    /// after the other, so a batch for any partition that it leads can hold up all others.
+    fn silent_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let kafka = &self.history.kafka;
+        let leader_of = |name: &TopicPartition| kafka.leader(&name.topic, name.partition);
+        let leader = leader_of(name)?;
+        let pending = kafka.client_on(client)?.pending_batches();
+        let names = pending.map(|batch| &kafka.partition(batch.partition).name);
+        names.filter(|it| leader_of(it) == Some(leader)).find_map(|it| self.uncommitted(it))
+    }
+
+    fn blocked_transaction(&self, producer: i64) -> Option<KnownBehaviour> {
+        let needed = self.causes.transactions.needed_partitions(producer, &self.history.kafka);
+        let unavailable = needed.iter().find_map(|name| self.unavailable(name));
+        unavailable.or_else(|| {
+            self.causes.transactions.explain_refused_marker(producer, &self.history.kafka)
+        })
+    }
+
+    /// Why a partition does not work for any client.
+    fn unavailable(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
+        self.explain(&Anomaly::NoLeader(name.clone()))
+            .or_else(|| self.uncommitted(name))
+            .or_else(|| self.too_few_in_sync(name))
+    }
+
+    /// The first cause, if the replicas that known behaviours keep out of the ISR leave fewer than
+    /// `min.insync.replicas`.
+    fn too_few_in_sync(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let kafka = &self.history.kafka;
+        let partition = kafka.find_partition(&name.topic, name.partition)?;
+        let isr = &partition.state.as_ref()?.isr;
+        let replicas = &partition.assigned_replicas;
+        let explain = |id| self.explain(&Anomaly::NotInIsr(kafka.node_of(id)?, name.clone()));
+        let missing = replicas.iter().filter(|id| !isr.contains(id));
+        let causes: Vec<_> = missing.filter_map(|id| explain(*id)).collect();
+        let is_cause = replicas.len() - causes.len() < kafka.effective_min_isr(partition);
+        if is_cause { causes.first().copied() } else { None }
+    }
+
+    /// Why the leader of a partition commits nothing.
+    fn uncommitted(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let causes = self.causes;
+        let kafka = &self.history.kafka;
+        let of_controller = causes
+            .controller
+            .explain_uncommitted(name, kafka)
+            .or_else(|| migration::stuck_partition(name, kafka.migration.as_deref()?, kafka));
+        of_controller.or_else(|| causes.replicas.explain_uncommitted(name, kafka))
+    }
+}

@@ -1,0 +1,147 @@
+//! Known behaviours of idempotent producers. Each cause is on the batches that were pending when
+//! its rule acted.
+
+use broker::event::BrokerEvent;
+use history::KafkaState;
+use history::kafka::batches::Batches;
+use history::kafka::{ClientBatchId, PartitionKey, StateChange};
+use kafka_wire::error::ErrorCode;
+use kafka_wire::id::{Offset, TopicPartition};
+use machine::{SortedMap, SortedSet};
+use scenario::known_behaviour::KnownBehaviour;
+use world::NodeId;
+
+use crate::anomaly::Anomaly;
+
+#[derive(Debug, Default)]
+pub(super) struct ProducerCauses {
+    /// The snapshot from which each replica has loaded its producers last.
+    snapshots: SortedMap<(PartitionKey, NodeId), Offset>,
+    /// Batches that are in a log whose broker will not recognise their retry.
+    forgotten: SortedMap<ClientBatchId, KnownBehaviour>,
+    /// Batches that a leader lacked when it accepted a later one.
+    overtaken: SortedSet<ClientBatchId>,
+}
+
+impl ProducerCauses {
+    pub fn on_event(&mut self, node: NodeId, event: &BrokerEvent, kafka: &KafkaState) {
+        let replica = |name: &TopicPartition| {
+            let key = kafka.find_partition_key(&name.topic, name.partition)?;
+            Some((key, &kafka.replica_on(node, &name.topic, name.partition)?.log))
+        };
+        match event {
+            BrokerEvent::ProducerStateLoaded { partition, snapshot, log_start } => {
+                let Some((key, log)) = replica(partition) else { return };
+                if let Some(offset) = snapshot {
+                    self.snapshots.insert((key, node), *offset);
+                } else {
+                    self.snapshots.remove(&(key, node));
+                    let behaviour = KnownBehaviour::ProducerForgottenInRestart;
+                    self.forget_before(*log_start, behaviour, key, log, kafka);
+                }
+            }
+            BrokerEvent::ProducersForgotten { partition, log_start } => {
+                let Some((key, log)) = replica(partition) else { return };
+                let behaviour = KnownBehaviour::ProducerForgottenWithRecords;
+                self.forget_before(*log_start, behaviour, key, log, kafka);
+            }
+            BrokerEvent::UnknownProducerAccepted { partition, crc } => {
+                let Some((key, log)) = replica(partition) else { return };
+                for (client, observed) in kafka.keyed_clients() {
+                    let pending = || observed.pending_batches_of(key);
+                    let Some(earlier) = pending().position(|(_, it)| it.crc == *crc) else {
+                        continue;
+                    };
+                    for (number, batch) in pending().take(earlier) {
+                        if offset_of(batch.crc, log).is_none() {
+                            self.overtaken.insert((client, key, number));
+                        }
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A replica has forgotten the batches before its log start.
+    fn forget_before(
+        &mut self,
+        log_start: Offset,
+        behaviour: KnownBehaviour,
+        partition: PartitionKey,
+        log: &Batches,
+        kafka: &KafkaState,
+    ) {
+        for (client, observed) in kafka.keyed_clients() {
+            for (number, batch) in observed.pending_batches_of(partition) {
+                if batch.first_sent_at.is_some()
+                    && offset_of(batch.crc, log).is_some_and(|offset| offset < log_start)
+                {
+                    self.forgotten.insert((client, partition, number), behaviour);
+                }
+            }
+        }
+    }
+
+    /// Notes if a leader refuses the retry of a batch that it has, but only before its snapshot.
+    /// Or one that was overtaken. The producer then gives new sequence numbers to all batches that
+    /// it has sent.
+    pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) {
+        let StateChange::BatchRefused { client, by, batch, error, .. } = change else { return };
+        if *error != ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
+            return;
+        }
+        let pending = || kafka.client(*client).pending_batches_of(by.partition);
+        let id = |number| (*client, by.partition, number);
+        let behaviour = if let Some(snapshot) =
+            self.snapshots.get(&(by.partition, kafka.broker(by.broker).node))
+            && let Some(leader) = kafka.replica(*by)
+            && offset_of(batch.crc, &leader.log).is_some_and(|offset| offset < *snapshot)
+        {
+            KnownBehaviour::SnapshotHasOnlyLastBatch
+        } else if pending()
+            .any(|(number, it)| it.crc == batch.crc && self.overtaken.contains(&id(number)))
+        {
+            KnownBehaviour::FirstBatchOvertaken
+        } else {
+            return;
+        };
+        for (number, _) in pending().filter(|(_, batch)| batch.first_sent_at.is_some()) {
+            self.forgotten.insert(id(number), behaviour);
+        }
+    }
+
+    pub fn process_exited(&mut self, node: NodeId, kafka: &KafkaState) {
+        self.forgotten.retain(|(client, ..), _| kafka.client(*client).node != node);
+        self.overtaken.retain(|(client, ..)| kafka.client(*client).node != node);
+    }
+
+    pub fn explain(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
+        match anomaly {
+            Anomaly::Duplicate(batch) => self.forgotten.get(batch).copied(),
+            Anomaly::OutOfOrder(batch) if self.overtaken.contains(batch) => {
+                Some(KnownBehaviour::FirstBatchOvertaken)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether the oldest batch for which a producer waits was overtaken.
+    pub fn explain_wait(
+        &self,
+        node: NodeId,
+        name: &TopicPartition,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        let partition = kafka.find_partition_key(&name.topic, name.partition)?;
+        let (client, observed) = kafka.keyed_clients().find(|(_, client)| client.node == node)?;
+        let (oldest, _) = observed.pending_batches_of(partition).next()?;
+        let is_cause = self.overtaken.contains(&(client, partition, oldest));
+        is_cause.then_some(KnownBehaviour::FirstBatchOvertaken)
+    }
+}
+
+/// The base offset of the first batch with this checksum, also if retention has deleted it.
+fn offset_of(crc: u32, log: &Batches) -> Option<Offset> {
+    log.from_index(0).iter().find(|batch| batch.crc == crc).map(|batch| batch.base_offset)
+}

@@ -1,0 +1,310 @@
+//! Known behaviours of leaders and followers.
+
+use std::ops::Range;
+
+use broker::event::{BrokerEvent, ControlRejection};
+use history::KafkaState;
+use history::kafka::{ObservedReplica, ReplicaRole};
+use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
+use machine::SortedMap;
+use scenario::known_behaviour::KnownBehaviour;
+use world::NodeId;
+
+use crate::anomaly::Anomaly;
+
+/// A partition on a broker.
+type Replica = (TopicPartition, NodeId);
+
+#[derive(Debug, Default)]
+pub(super) struct ReplicaCauses {
+    /// The last epoch that each replica has led, and in which incarnation.
+    led: SortedMap<Replica, (LeaderEpoch, u64)>,
+    /// The last controller of which each broker has heard, and that in its previous incarnation.
+    controllers: SortedMap<NodeId, ControllerEpoch>,
+    previous_controllers: SortedMap<NodeId, ControllerEpoch>,
+    /// Epochs that their leaders have continued at this offset, after losing what followed it.
+    reused_epochs: SortedMap<(TopicPartition, LeaderEpoch), Offset>,
+    min_isrs: SortedMap<Replica, usize>,
+    /// The epoch and the high watermark of leaders when their ISRs became large enough by a lower
+    /// `min.insync.replicas`.
+    lowered: SortedMap<Replica, (LeaderEpoch, Offset)>,
+    /// The epoch, the high watermark and the log end of leaders when they last waited for a
+    /// follower outside the ISR.
+    awaited: SortedMap<Replica, (LeaderEpoch, Offset, Offset)>,
+    /// Followers whose fetches of an earlier epoch the leader of this one has accepted.
+    outdated_fetches: SortedMap<Replica, LeaderEpoch>,
+    /// The epoch and the log end of followers that have kept an empty epoch.
+    empty_epochs: SortedMap<Replica, (LeaderEpoch, Offset)>,
+    /// The leader epoch of each partition when a broker rejected a request for its own
+    /// registration, and the incarnation of that broker.
+    rejected: SortedMap<Replica, (LeaderEpoch, u64)>,
+    /// The ISRs that leaders have asked for and not used since.
+    proposed_isrs: SortedMap<Replica, ProposedIsr>,
+    /// The offsets that a broker has compacted before another replica had them.
+    compacted_unseen: SortedMap<(TopicPartition, Offset), Offset>,
+    /// Offsets that a leader has counted to the epoch before theirs, since they were compacted away
+    /// when it copied the log.
+    hidden_epoch_starts: Vec<(TopicPartition, Range<Offset>)>,
+}
+
+#[derive(Debug)]
+struct ProposedIsr {
+    epoch: LeaderEpoch,
+    isr: Vec<BrokerId>,
+    /// Whether the leader has stopped waiting for ZooKeeper's reply.
+    is_given_up: bool,
+}
+
+impl ReplicaCauses {
+    pub fn on_event(&mut self, node: NodeId, event: &BrokerEvent, kafka: &KafkaState) {
+        let here = |name: &TopicPartition| (name.clone(), node);
+        match event {
+            BrokerEvent::ControlRequestApplied { controller_epoch, .. } => {
+                self.controllers.insert(node, *controller_epoch);
+            }
+            BrokerEvent::LogsLoaded { .. } => {
+                if let Some(epoch) = self.controllers.remove(&node) {
+                    self.previous_controllers.insert(node, epoch);
+                }
+            }
+            BrokerEvent::BecameLeader { partition, epoch, .. } => {
+                self.became_leader(here(partition), *epoch, kafka);
+            }
+            BrokerEvent::LogConfigured { partition, config } => {
+                self.min_isr_set(here(partition), config.min_insync_replicas as usize, kafka);
+            }
+            BrokerEvent::FollowerOutsideIsrAwaited { partition, offset, .. } => {
+                if let Some(leader) = find(&here(partition), kafka) {
+                    self.awaited.insert(here(partition), (leader.epoch, *offset, leader.log.end()));
+                }
+            }
+            BrokerEvent::OutdatedFetchAccepted { partition, follower } => {
+                if let Some(leader) = find(&here(partition), kafka)
+                    && let Some(follower) = kafka.node_of(*follower)
+                {
+                    self.outdated_fetches.insert((partition.clone(), follower), leader.epoch);
+                }
+            }
+            BrokerEvent::IsrUpdateRequested { partition, isr, .. } => {
+                if let Some(leader) = find(&here(partition), kafka) {
+                    let proposed =
+                        ProposedIsr { epoch: leader.epoch, isr: isr.to_vec(), is_given_up: false };
+                    self.proposed_isrs.insert(here(partition), proposed);
+                }
+            }
+            BrokerEvent::IsrUpdateDone { partition } => {
+                if let Some(proposed) = self.proposed_isrs.get_mut(&here(partition)) {
+                    proposed.is_given_up = true;
+                }
+            }
+            BrokerEvent::IsrUpdated { partition, .. } => {
+                _ = self.proposed_isrs.remove(&here(partition))
+            }
+            BrokerEvent::LogCleaned { partition, end, .. } => {
+                let found = kafka.find_partition(&partition.topic, partition.partition);
+                let replicas = found.into_iter().flat_map(|found| &found.replicas);
+                for replica in replicas.filter(|it| it.exists && it.log.end() < *end) {
+                    let to = self
+                        .compacted_unseen
+                        .entry((partition.clone(), replica.log.end()))
+                        .or_default();
+                    *to = (*end).max(*to);
+                }
+            }
+            BrokerEvent::EmptyEpochKept { partition } => {
+                if let Some(follower) = find(&here(partition), kafka) {
+                    self.empty_epochs.insert(here(partition), (follower.epoch, follower.log.end()));
+                }
+            }
+            BrokerEvent::ControlRequestRejected {
+                reason: ControlRejection::NewerBrokerEpoch,
+                ..
+            } => {
+                for (_, partition) in kafka.active_partitions() {
+                    let epoch = partition.state.as_ref().expect("it is active").leader_epoch;
+                    self.rejected.insert(here(&partition.name), (epoch, incarnation(node, kafka)));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes if a new controller lets a leader go on in its epoch, although it has lost records,
+    /// and where the leader does not know the start of an epoch.
+    fn became_leader(&mut self, at: Replica, epoch: LeaderEpoch, kafka: &KafkaState) {
+        let (name, node) = at.clone();
+        let incarnation = incarnation(node, kafka);
+        let Some(leader) = find(&at, kafka) else { return };
+        let led = self.led.insert(at, (epoch, incarnation));
+        for gap in &leader.gaps_before_epochs {
+            self.hidden_epoch_starts.push((name.clone(), gap.clone()));
+        }
+        let previous_controller = self.previous_controllers.get(&node);
+        if led.is_some_and(|(led, led_by)| led == epoch && led_by < incarnation)
+            && leader.lost_range.is_some()
+            && previous_controller.is_some_and(|previous| *previous < kafka.controller_epoch())
+        {
+            let from = self.reused_epochs.entry((name, epoch)).or_insert(leader.log.end());
+            *from = leader.log.end().min(*from);
+        }
+    }
+
+    fn min_isr_set(&mut self, at: Replica, min_isr: usize, kafka: &KafkaState) {
+        if let Some(was) = self.min_isrs.insert(at.clone(), min_isr)
+            && let Some(leader) = find(&at, kafka).filter(|it| it.role == ReplicaRole::Leading)
+            && (min_isr..was).contains(&leader.isr_keys.len())
+            && leader.high_watermark < leader.log.end()
+            && kafka.limits.is_min_isr_capped
+        {
+            self.lowered.insert(at, (leader.epoch, leader.high_watermark));
+        }
+    }
+
+    pub fn topic_removed(&mut self, topic: &str) {
+        let is_other = |name: &TopicPartition| *name.topic != *topic;
+        self.led.retain(|(name, _), _| is_other(name));
+        self.reused_epochs.retain(|(name, _), _| is_other(name));
+        self.min_isrs.retain(|(name, _), _| is_other(name));
+        self.lowered.retain(|(name, _), _| is_other(name));
+        self.awaited.retain(|(name, _), _| is_other(name));
+        self.outdated_fetches.retain(|(name, _), _| is_other(name));
+        self.empty_epochs.retain(|(name, _), _| is_other(name));
+        self.rejected.retain(|(name, _), _| is_other(name));
+        self.proposed_isrs.retain(|(name, _), _| is_other(name));
+        self.compacted_unseen.retain(|(name, _), _| is_other(name));
+        self.hidden_epoch_starts.retain(|(name, _)| is_other(name));
+    }
+
+    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
+        match anomaly {
+            Anomaly::RecordsDiffer(name, offset) if self.is_kept_in_gap(name, *offset, kafka) => {
+                Some(KnownBehaviour::EpochStartCompacted)
+            }
+            Anomaly::RecordsDiffer(name, offset) => self
+                .is_in_reused_epoch(name, *offset, kafka)
+                .then_some(KnownBehaviour::EpochReusedAfterPowerLoss),
+            Anomaly::TombstoneMissing(name, offset) => {
+                let mut unseen = self.compacted_unseen.iter();
+                let is_cause =
+                    unseen.any(|((of, from), to)| of == name && (from..to).contains(&offset));
+                is_cause.then_some(KnownBehaviour::FollowerMissesTombstone)
+            }
+            Anomaly::ElectableWithoutRecords(node, name)
+                if self.has_joined_unnoticed(*node, name, kafka) =>
+            {
+                Some(KnownBehaviour::IsrExpansionUnnoticed)
+            }
+            // In its old epoch, the follower has not truncated what the leader does not have.
+            Anomaly::JoinsInOldEpoch(node, name) | Anomaly::ElectableWithoutRecords(node, name) => {
+                let at = (name.clone(), *node);
+                let epoch = find(&leader_of(name, kafka)?, kafka)?.epoch;
+                let is_cause = self.outdated_fetches.get(&at) == Some(&epoch)
+                    && find(&at, kafka)?.epoch < epoch;
+                is_cause.then_some(KnownBehaviour::FollowerJoinsInOldEpoch)
+            }
+            Anomaly::CopiesNothing(node, name) | Anomaly::NotInIsr(node, name) => {
+                let at = (name.clone(), *node);
+                let now = find(&at, kafka).map(|follower| (follower.epoch, follower.log.end()));
+                if self.empty_epochs.get(&at).is_some_and(|kept| Some(*kept) == now) {
+                    return Some(KnownBehaviour::EmptyEpochStallsFollower);
+                }
+                self.explain_missed_role(&at, kafka)
+            }
+            Anomaly::TakesNoPart(node, name) => {
+                self.explain_missed_role(&(name.clone(), *node), kafka)
+            }
+            Anomaly::NoLeader(name) => self.explain_missed_role(&leader_of(name, kafka)?, kafka),
+            Anomaly::OutdatedMetadata(node, name) => self
+                .has_rejected_state(&(name.clone(), *node), kafka)
+                .then_some(KnownBehaviour::NewerBrokerEpochRejected),
+            _ => None,
+        }
+    }
+
+    /// Why a leader does not advance its high watermark.
+    pub fn explain_uncommitted(
+        &self,
+        name: &TopicPartition,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        let at = leader_of(name, kafka)?;
+        let ObservedReplica { epoch, high_watermark, log, .. } = find(&at, kafka)?;
+        if self.lowered.get(&at) == Some(&(*epoch, *high_watermark)) {
+            return Some(KnownBehaviour::MinIsrLoweredTooLate);
+        }
+        let is_cause = self.awaited.get(&at) == Some(&(*epoch, *high_watermark, log.end()));
+        is_cause.then_some(KnownBehaviour::HighWatermarkAwaitsLostFollower)
+    }
+
+    /// The `min.insync.replicas` that a broker uses for a partition.
+    pub fn min_isr(&self, name: &TopicPartition, node: NodeId) -> Option<usize> {
+        self.min_isrs.get(&(name.clone(), node)).copied()
+    }
+
+    /// Whether a follower is in the stored ISR only by a write that its leader has given up.
+    fn has_joined_unnoticed(
+        &self,
+        follower: NodeId,
+        name: &TopicPartition,
+        kafka: &KafkaState,
+    ) -> bool {
+        let Some(at) = leader_of(name, kafka) else { return false };
+        let (Some(leader), Some(proposed)) = (find(&at, kafka), self.proposed_isrs.get(&at)) else {
+            return false;
+        };
+        proposed.is_given_up
+            && proposed.epoch == leader.epoch
+            && proposed.isr.iter().any(|id| kafka.node_of(*id) == Some(follower))
+            && leader.isr_keys.iter().all(|key| kafka.broker(*key).node != follower)
+    }
+
+    /// Whether some replica keeps a batch of an earlier epoch where a leader has not known that a
+    /// later one had begun.
+    fn is_kept_in_gap(&self, name: &TopicPartition, at: Offset, kafka: &KafkaState) -> bool {
+        let Some(partition) = kafka.find_partition(&name.topic, name.partition) else {
+            return false;
+        };
+        let Some(committed) = partition.committed.containing(at) else { return false };
+        let mut batches = partition.replicas.iter().filter_map(|it| it.log.containing(at));
+        self.hidden_epoch_starts.iter().any(|(of, gap)| of == name && gap.contains(&at))
+            && batches.any(|batch| batch.epoch < committed.epoch)
+    }
+
+    /// Whether some replica has a batch at this offset whose epoch was written twice there.
+    fn is_in_reused_epoch(&self, name: &TopicPartition, at: Offset, kafka: &KafkaState) -> bool {
+        let partition = kafka.find_partition(&name.topic, name.partition);
+        let replicas = partition.into_iter().flat_map(|partition| &partition.replicas);
+        replicas.filter_map(|replica| replica.log.containing(at)).any(|batch| {
+            self.reused_epochs.get(&(name.clone(), batch.epoch)).is_some_and(|from| *from <= at)
+        })
+    }
+
+    /// Whether the partition is still in the epoch in which this process has rejected a request.
+    fn has_rejected_state(&self, at: &Replica, kafka: &KafkaState) -> bool {
+        let (name, node) = at;
+        let epoch = kafka.leader_epoch(&name.topic, name.partition);
+        epoch
+            .is_some_and(|epoch| self.rejected.get(at) == Some(&(epoch, incarnation(*node, kafka))))
+    }
+
+    fn explain_missed_role(&self, at: &Replica, kafka: &KafkaState) -> Option<KnownBehaviour> {
+        let epoch = kafka.leader_epoch(&at.0.topic, at.0.partition)?;
+        let has_role =
+            find(at, kafka).is_some_and(|it| it.role != ReplicaRole::None && it.epoch >= epoch);
+        let is_cause = !has_role && self.has_rejected_state(at, kafka);
+        is_cause.then_some(KnownBehaviour::NewerBrokerEpochRejected)
+    }
+}
+
+fn find<'a>(replica: &Replica, kafka: &'a KafkaState) -> Option<&'a ObservedReplica> {
+    let (name, node) = replica;
+    kafka.replica_on(*node, &name.topic, name.partition)
+}
+
+fn incarnation(node: NodeId, kafka: &KafkaState) -> u64 {
+    kafka.broker_on(node).expect("causes are on brokers of this cluster").incarnation
+}
+
+fn leader_of(name: &TopicPartition, kafka: &KafkaState) -> Option<Replica> {
+    Some((name.clone(), kafka.node_of(kafka.leader(&name.topic, name.partition)?)?))
+}

@@ -1,0 +1,193 @@
+//! Transactions that hang because a log has lost a marker or the coordinator's record of them,
+//! those that a late request ends, and the partitions that an open transaction needs to end.
+
+use std::sync::Arc;
+
+use broker::event::TransactionState;
+use broker::topic_names::{TRANSACTION_STATE, partition_for};
+use history::KafkaState;
+use history::kafka::{PartitionKey, StateChange};
+use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
+use machine::{SortedMap, SortedSet};
+use scenario::known_behaviour::KnownBehaviour;
+use world::NodeId;
+
+/// A producer id, and a partition of its transaction.
+type Participant = (i64, PartitionKey);
+
+#[derive(Debug, Default)]
+pub(super) struct TransactionCauses {
+    /// What coordinators have stored and not completed.
+    unfinished: SortedSet<Participant>,
+    /// What of that they have only loaded, from the end of a log that may not be committed.
+    only_loaded: SortedSet<Participant>,
+    /// What was unfinished when `__transaction_state` lost records, or what was only loaded and
+    /// then not found by the next coordinator. It stays until a coordinator has it again.
+    forgotten: SortedSet<Participant>,
+    /// What a coordinator has ended without a marker, since it was forgotten.
+    left_open: SortedSet<Participant>,
+    /// The EndTxn requests that producers have given up, and that may still be on their way.
+    abandoned_ends: Vec<(ProducerIdAndEpoch, TransactionResult)>,
+    /// The producers that have sent EndTxn since they last added to a transaction.
+    ending: SortedSet<i64>,
+    /// The indices of the transactions that an abandoned request has ended.
+    ended_by_copy: SortedSet<usize>,
+    /// The transactional id of each producer id.
+    ids: SortedMap<i64, Arc<str>>,
+    /// By transactional id: what its coordinator has last stored or loaded.
+    producers: SortedMap<Arc<str>, ProducerIdAndEpoch>,
+}
+
+impl TransactionCauses {
+    pub fn producer_of(&self, transactional_id: &Arc<str>) -> Option<ProducerIdAndEpoch> {
+        self.producers.get(transactional_id).copied()
+    }
+
+    pub fn end_sent(&mut self, producer: ProducerIdAndEpoch) {
+        self.ending.insert(producer.id);
+    }
+
+    pub fn end_abandoned(&mut self, producer: ProducerIdAndEpoch, result: TransactionResult) {
+        self.abandoned_ends.push((producer, result));
+    }
+
+    pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) {
+        match change {
+            StateChange::TransactionStored(stored) => {
+                let producer = stored.producer.id;
+                self.ids.insert(producer, stored.id.clone());
+                self.producers.insert(stored.id.clone(), stored.producer);
+                match stored.state {
+                    _ if stored.is_loaded => {}
+                    TransactionState::Ongoing => _ = self.ending.remove(&producer),
+                    TransactionState::Prepare(result)
+                        if !self.ending.contains(&producer)
+                            && self.abandoned_ends.contains(&(stored.producer, result)) =>
+                    {
+                        self.ended_by_copy.extend(kafka.transactions.current(stored.producer));
+                    }
+                    _ => {}
+                }
+                let is_own = |(id, _): &Participant| *id == producer;
+                if stored.is_loaded {
+                    self.forgotten.extend(self.only_loaded.iter().copied().filter(is_own));
+                    let loaded = stored.partitions.iter().map(|partition| (producer, *partition));
+                    self.only_loaded.extend(loaded.filter(|it| !self.unfinished.contains(it)));
+                } else {
+                    self.only_loaded.retain(|it| !is_own(it));
+                }
+                self.unfinished.retain(|it| !is_own(it));
+                if matches!(stored.state, TransactionState::Ongoing | TransactionState::Prepare(_))
+                {
+                    for partition in &stored.partitions {
+                        self.unfinished.insert((producer, *partition));
+                        if stored.state == TransactionState::Ongoing {
+                            self.forgotten.remove(&(producer, *partition));
+                        }
+                    }
+                } else {
+                    self.left_open.extend(self.forgotten.iter().copied().filter(is_own));
+                }
+            }
+            StateChange::RecordsLost { index, .. } => {
+                let loss = &kafka.losses()[*index];
+                if *loss.topic == *TRANSACTION_STATE && loss.cause.is_some() {
+                    self.forgotten.extend(self.unfinished.iter().copied());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether a consumer has reached a transaction that hangs.
+    pub fn explain_wait(
+        &self,
+        client: NodeId,
+        name: &TopicPartition,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        let is_cause = reached_transactions(client, name, kafka).any(|(participant, first)| {
+            self.forgotten.contains(&participant) || has_lost_marker(participant, first, kafka)
+        });
+        is_cause.then_some(KnownBehaviour::HangingTransaction)
+    }
+
+    /// Whether a transaction was ended in its middle, or records that were left open in a partition
+    /// have ended with the next one.
+    pub fn explain_split(
+        &self,
+        transaction: usize,
+        producer: i64,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        if self.ended_by_copy.contains(&transaction) {
+            return Some(KnownBehaviour::LateEndOfTransaction);
+        }
+        let split = &kafka.transactions.transactions[transaction];
+        let mut batches = split.committed.into_iter().chain(split.aborted);
+        let is_cause =
+            batches.any(|(partition, ..)| self.left_open.contains(&(producer, partition)));
+        is_cause.then_some(KnownBehaviour::HangingTransaction)
+    }
+
+    /// Whether the coordinator has lost the epoch with which it has fenced a producer. Partitions
+    /// then refuse its markers, and it gives them up
+    /// (`TransactionMarkerRequestCompletionHandler`).
+    pub fn explain_refused_marker(
+        &self,
+        producer: i64,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        let stored = self.producer_of(self.ids.get(&producer)?)?;
+        let state_log = self.state_partition(producer, kafka)?;
+        let state_log = kafka.find_partition(&state_log.topic, state_log.partition)?;
+        let is_refused = self.unfinished.iter().any(|&(id, key)| {
+            let log = kafka.partition(key).leader_replica().map(|leader| &leader.log);
+            id == producer
+                && log
+                    .is_some_and(|it| kafka.transactions.fencing_marker(stored, key, it).is_some())
+        });
+        let is_cause = is_refused && !state_log.loss_events.is_empty();
+        is_cause.then_some(KnownBehaviour::HangingTransaction)
+    }
+
+    /// The partitions without which the transaction of a producer cannot end.
+    pub fn needed_partitions(&self, producer: i64, kafka: &KafkaState) -> Vec<TopicPartition> {
+        let own = self.unfinished.iter().filter(|(id, _)| *id == producer);
+        let mut needed: Vec<_> = own.map(|(_, key)| kafka.partition(*key).name.clone()).collect();
+        needed.extend(self.state_partition(producer, kafka));
+        needed
+    }
+
+    fn state_partition(&self, producer: i64, kafka: &KafkaState) -> Option<TopicPartition> {
+        let id = self.ids.get(&producer)?;
+        let count = kafka.topics.get(TRANSACTION_STATE)?.assignment.len();
+        let count = i32::try_from(count).ok().filter(|count| *count > 0)?;
+        Some(TopicPartition::new(TRANSACTION_STATE, partition_for(id, count)))
+    }
+}
+
+/// The open transactions that hold up a consumer with `read_committed`, with their first offsets.
+pub(super) fn reached_transactions(
+    client: NodeId,
+    name: &TopicPartition,
+    kafka: &KafkaState,
+) -> impl Iterator<Item = (Participant, Offset)> {
+    let find = || {
+        let consumer = kafka.client_on(client).filter(|client| client.reads_committed)?;
+        let key = kafka.find_partition_key(&name.topic, name.partition)?;
+        let (_, position) = consumer.positions().find(|(partition, _)| *partition == key)?;
+        let open = kafka.transactions.open_in(key, &kafka.partition(key).leader_replica()?.log);
+        let reached = open.into_iter().filter(move |(_, first)| *first <= position);
+        Some(reached.map(move |(producer, first)| ((producer, key), first)))
+    };
+    find().into_iter().flatten()
+}
+
+/// Whether the transaction that is open from `first` on had a marker, which a leader has lost in a
+/// way that Kafka allows.
+fn has_lost_marker(participant: Participant, first: Offset, kafka: &KafkaState) -> bool {
+    let (producer, key) = participant;
+    let Some(marker) = kafka.transactions.next_marker(producer, key, first) else { return false };
+    kafka.partition(key).loss_events.iter().any(|loss| loss.from_offset <= marker)
+}

@@ -1,0 +1,84 @@
+//! Known behaviours of ZooKeeper's releases: what they leave unsynced, and what they cannot read.
+
+use history::History;
+use machine::{SortedMap, SortedSet};
+use scenario::known_behaviour::KnownBehaviour;
+use world::NodeId;
+use zookeeper::event::QuorumPeerEvent;
+use zookeeper::id::{Epoch, Zxid};
+
+use crate::anomaly::Anomaly;
+
+#[derive(Debug, Default)]
+pub(super) struct ZooKeeperCauses {
+    servers: SortedMap<NodeId, ServerCauses>,
+}
+
+#[derive(Debug, Default)]
+struct ServerCauses {
+    /// Whether its last attempt to start has found an empty log.
+    has_empty_log: bool,
+    /// The last snapshot that it did not sync.
+    unsynced_snapshot: Zxid,
+    /// The snapshot from which it has recovered last.
+    recovered_snapshot: Zxid,
+    /// The epochs that it has entered before their history was on its disk.
+    early_epochs: SortedSet<Epoch>,
+    /// Its log is on disk up to here.
+    synced_to: Zxid,
+    /// The epochs of files that it has renamed without syncing their directory.
+    renamed_epochs: SortedSet<Epoch>,
+}
+
+impl ZooKeeperCauses {
+    pub fn on_event(&mut self, node: NodeId, event: &QuorumPeerEvent) {
+        let server = self.servers.entry(node).or_default();
+        match *event {
+            QuorumPeerEvent::EmptyLogRefused { .. } => server.has_empty_log = true,
+            QuorumPeerEvent::Recovered { snapshot, .. } => {
+                server.has_empty_log = false;
+                server.recovered_snapshot = snapshot;
+            }
+            QuorumPeerEvent::SnapshotLeftUnsynced { zxid } => server.unsynced_snapshot = zxid,
+            QuorumPeerEvent::EpochEnteredEarly { epoch } => _ = server.early_epochs.insert(epoch),
+            QuorumPeerEvent::Synced { last_zxid } => server.synced_to = last_zxid,
+            QuorumPeerEvent::EpochRenameLeftUnsynced { epoch } => {
+                server.renamed_epochs.insert(epoch);
+            }
+            _ => {}
+        }
+    }
+
+    pub fn explain(&self, anomaly: &Anomaly, history: &History) -> Option<KnownBehaviour> {
+        let has_lost_power = |node| history.servers.get(&node).is_some_and(|it| it.has_lost_power);
+        match *anomaly {
+            Anomaly::NotServing(node) => {
+                let is_cause = self.servers.get(&node)?.has_empty_log;
+                is_cause.then_some(KnownBehaviour::EmptyLogStopsZookeeper)
+            }
+            Anomaly::HistoryGap(node, missing) => {
+                let is_lost = self.servers.get(&node)?.was_in_lost_snapshot(missing);
+                (is_lost && has_lost_power(node)).then_some(KnownBehaviour::UnsyncedSnapshotLost)
+            }
+            Anomaly::EpochWithoutHistory(node, epoch, first) => {
+                let server = self.servers.get(&node)?;
+                if has_lost_power(node) && server.was_in_lost_snapshot(first) {
+                    return Some(KnownBehaviour::UnsyncedSnapshotLost);
+                }
+                let is_cause = server.early_epochs.contains(&epoch) && server.synced_to < first;
+                is_cause.then_some(KnownBehaviour::EpochEnteredBeforeHistory)
+            }
+            Anomaly::EpochForgotten(node, epoch) => {
+                let is_renamed = self.servers.get(&node)?.renamed_epochs.contains(&epoch);
+                (is_renamed && has_lost_power(node)).then_some(KnownBehaviour::EpochRenameUndone)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl ServerCauses {
+    fn was_in_lost_snapshot(&self, zxid: Zxid) -> bool {
+        self.recovered_snapshot < zxid && zxid <= self.unsynced_snapshot
+    }
+}

@@ -1,0 +1,29 @@
+//! The invariants that are checked against the [`history`] after every step. [`ALL_CHECKS`] lists
+//! them.
+//!
+//! The documentation of each check contains the rule, its reason, and the simplest way to break it.
+//! `scenarios/failing` contains a scenario for each check in which it fails.
+
+mod anomaly;
+mod check;
+mod check_set;
+mod exemption;
+mod kafka;
+mod known;
+mod liveness;
+pub mod metadata_loss;
+pub mod obstacles;
+mod outside;
+mod raft;
+mod registry;
+mod stability;
+#[cfg(test)]
+mod tests;
+mod zk;
+
+pub use anomaly::Anomaly;
+pub use check::{CheckDefinition, CheckDescription, PermissibleLoss};
+pub use check_set::{CheckFailure, CheckSet, OutdatedAnswer};
+pub use exemption::{Exemption, Scope, Suspension};
+pub use known::KnownCauses;
+pub use registry::{ALL_CHECKS, CHECKS_OF_REAL_RUNS};

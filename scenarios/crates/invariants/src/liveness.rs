@@ -1,0 +1,824 @@
+//! Liveness checks: elections, registrations, ISR changes and responses must complete within a time
+//! limit once nothing prevents them. The limits are derived from the configuration of servers and
+//! brokers.
+
+use broker::event::TransactionState;
+use history::kafka::{BrokerKey, ObservedPartition, ObservedReplica, PendingBatch, ReplicaRole};
+use history::{History, ObservedServerState, ObservedZkServer, WorldQuery};
+use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
+use kraft::controller::METADATA_VERSION;
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use world::NodeId;
+
+use crate::anomaly::Anomaly;
+use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
+use crate::kafka::transactions::can_write_markers;
+use crate::stability::ConditionTimers;
+
+declare_check! {
+    /// If a quorum of servers is up, healthy and connected without interruption, there is a
+    /// leader that serves clients.
+    ///
+    /// To break it: let every server keep voting for itself.
+    ///
+    /// The limit is based on the largest settings in the ensemble: `(syncLimit + 1) · tickTime` to
+    /// detect a silent leader, one failed attempt of `2 · initLimit · tickTime` (waiting for a
+    /// quorum, then for synchronisation), 60 s until isolated servers repeat their votes, and 10 s
+    /// to vote and to read disks. "Healthy" means that disks respond within a second and links
+    /// within half a second. Slower ones may prevent an election forever.
+    EnsembleLeader {
+        name: "zookeeper-elects-leader",
+        rule: "A connected quorum of ZooKeeper servers elects a leader in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed],
+    }
+}
+
+#[derive(Default)]
+pub struct EnsembleLeader {
+    ensembles: Vec<LeaderlessEnsemble>,
+}
+
+#[derive(Clone, Default)]
+struct LeaderlessEnsemble {
+    /// The members of a possible quorum, each with its incarnation.
+    quorum: SortedSet<(NodeId, u64)>,
+    since: Instant,
+    is_reported: bool,
+}
+
+/// The maximum interval between two notifications of a server that receives none
+/// (`maxNotificationInterval`).
+const MAX_NOTIFICATION_INTERVAL: Duration = Duration::from_secs(60);
+const VOTING_TIME: Duration = Duration::from_secs(10);
+
+impl Check for EnsembleLeader {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let world = cx.world;
+        self.ensembles.resize(state.ensembles.len(), LeaderlessEnsemble::default());
+        for (ensemble, wait) in self.ensembles.iter_mut().enumerate() {
+            let quorum = healthy_quorum(ensemble, state, world);
+            // Additional servers do not restart the time limit, but lost ones do.
+            let continues = !wait.quorum.is_empty() && wait.quorum.is_subset(&quorum);
+            if !continues || state.leader(ensemble, world).is_some() {
+                *wait = LeaderlessEnsemble { quorum, since: state.now, is_reported: false };
+                continue;
+            }
+            let waited = state.now.duration_since(wait.since);
+            if waited > max_election_time(ensemble, state) && !wait.is_reported {
+                wait.is_reported = true;
+                let names = wait.quorum.iter().map(|(node, _)| &*state.servers[node].name);
+                let names = names.collect::<Vec<_>>().join(", ");
+                cx.fail(format!(
+                    "{names} are healthy and connected, but had no leader for {waited}"
+                ));
+            }
+        }
+    }
+}
+
+/// Healthy and connected members that form a quorum; empty if there are not enough.
+fn healthy_quorum(
+    ensemble: usize,
+    state: &History,
+    world: &dyn WorldQuery,
+) -> SortedSet<(NodeId, u64)> {
+    type Member<'a> = (NodeId, &'a ObservedZkServer);
+    let voters = state.voters(ensemble);
+    let members: Vec<Member<'_>> =
+        state.members(ensemble).filter(|(_, member)| voters.contains(member.sid)).collect();
+    let connected = |(a, one): &Member<'_>, (b, other): &Member<'_>| {
+        one.ensemble_config.peers.contains(b)
+            && other.ensemble_config.peers.contains(a)
+            && world.has_healthy_connection(*a, *b)
+    };
+    // Starts with each member in turn and adds every server that is connected to all previous ones.
+    // This is sufficient for small ensembles.
+    let groups = members.iter().map(|first| {
+        let mut group: Vec<&Member<'_>> = Vec::new();
+        for one in std::iter::once(first).chain(&members) {
+            let fits = group.iter().all(|other| other.0 != one.0 && connected(one, other));
+            if fits && world.is_healthy(one.0) {
+                group.push(one);
+            }
+        }
+        group
+    });
+    let largest = groups.max_by_key(Vec::len).unwrap_or_default();
+    if !voters.is_quorum(largest.iter().map(|(_, member)| member.sid)) {
+        return SortedSet::new();
+    }
+    largest.iter().map(|(node, member)| (*node, member.incarnation)).collect()
+}
+
+fn max_election_time(ensemble: usize, state: &History) -> Duration {
+    let configs = state.members(ensemble).map(|(_, server)| &server.ensemble_config);
+    let slowest = configs
+        .map(|one| one.tick_time.saturating_mul(one.sync_limit + 1 + 2 * one.init_limit))
+        .max();
+    slowest.unwrap_or_default() + MAX_NOTIFICATION_INTERVAL + VOTING_TIME
+}
+
+declare_check! {
+    /// A partition with a live in-sync or eligible replica has a leader, as long as ZooKeeper or
+    /// the quorum of controllers serves.
+    ///
+    /// To break it: let the election of one partition block all others.
+    ///
+    /// Not checked while the controller or the elected broker is running but disconnected from some
+    /// of the others.
+    ///
+    /// The limit: the session timeout of the lost broker, two ticks of ZooKeeper, one request
+    /// timeout between brokers (the first request may use a dead connection), and 5 s.
+    PartitionLeader {
+        name: "partition-gets-leader",
+        rule: "A partition with a living in-sync replica gets a leader in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct PartitionLeader {
+    overdue: ConditionTimers,
+}
+
+impl Check for PartitionLeader {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
+        let world = cx.world;
+        let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
+        let is_stable = |key: BrokerKey| {
+            stability.broker_stable_for(key, state).is_some_and(|stable| stable > limit)
+        };
+        let is_up = |key: BrokerKey| world.is_up(kafka.broker(key).node);
+        let is_stable_or_down =
+            |id: BrokerId| kafka.broker_by_id(id).is_none_or(|key| is_stable(key) || !is_up(key));
+        for (index, partition) in cx.unsettled.iter(kafka) {
+            let leader = partition.confirmed_leader;
+            if leader.is_some_and(|leader| kafka.broker(leader).is_serving && is_up(leader)) {
+                continue;
+            }
+            // The ELR may list a broker that a reassignment has removed.
+            let is_replica =
+                |key: &&BrokerKey| partition.assigned_replicas.contains(&kafka.broker(**key).id);
+            let mut candidates =
+                partition.isr.iter().chain(partition.elr.iter().filter(is_replica));
+            // The time before an unclean election does not count.
+            if candidates.clone().all(|key| stability.broker_stable_for(*key, state).is_none()) {
+                continue;
+            }
+            let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
+            // Nor does the time in which the controller cannot tell the elected broker.
+            let is_cut_off = |key| is_up(key) && stability.broker_stable_for(key, state).is_none();
+            let mut involved = kafka.controller().into_iter().chain([elected]);
+            if involved.any(|id| kafka.broker_by_id(id).is_some_and(is_cut_off)) {
+                continue;
+            }
+            let applies = kafka.controller().is_none_or(is_stable_or_down)
+                && is_stable_or_down(elected)
+                && candidates.any(|member| is_stable(*member));
+            if self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
+                let name = &partition.name;
+                cx.fail_with(
+                    Anomaly::NoLeader(name.clone()),
+                    format!(
+                        "{name} had no leader for {limit}, although an in-sync replica was healthy"
+                    ),
+                );
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+}
+
+/// Pairs of a client and a partition (and its leader, if relevant) that are healthy, and since
+/// when.
+#[derive(Default)]
+struct HealthyPairs(SortedMap<ClientPartitionLeader, Instant>);
+
+/// Indices of the client, the partition and the leader.
+type ClientPartitionLeader = (usize, usize, usize);
+
+impl HealthyPairs {
+    /// The time restarts for pairs that are missing in an update.
+    fn update(&mut self, now: Instant, pairs: impl Iterator<Item = ClientPartitionLeader>) {
+        let before = std::mem::take(&mut self.0);
+        self.0 = pairs.map(|pair| (pair, before.get(&pair).copied().unwrap_or(now))).collect();
+    }
+
+    /// How long a request has been pending while everything was healthy.
+    fn has_waited(
+        &self,
+        pair: ClientPartitionLeader,
+        sent: Instant,
+        limit: Duration,
+        now: Instant,
+    ) -> bool {
+        self.0.get(&pair).is_some_and(|since| now.duration_since(sent.max(*since)) >= limit)
+    }
+}
+
+/// The pending batches of healthy producers, with the index of the client.
+fn pending_batches(cx: &CheckContext<'_>) -> impl Iterator<Item = (usize, NodeId, PendingBatch)> {
+    let kafka = &cx.state.kafka;
+    let world = cx.world;
+    let healthy =
+        kafka.clients.iter().enumerate().filter(|(_, client)| world.is_healthy(client.node));
+    healthy.flat_map(|(index, client)| {
+        client.pending_batches().map(move |batch| (index, client.node, *batch))
+    })
+}
+
+declare_check! {
+    /// A batch that was sent is acknowledged or finally rejected if all replicas of its partition
+    /// are healthy.
+    ///
+    /// To break it: lose a response, or forget to refresh the metadata.
+    ///
+    /// The limit: the time of a failover, one request timeout between brokers, one of the producer,
+    /// and 10 s. It starts when the batch was first sent or when the producer could reach all
+    /// replicas, whichever is later.
+    ///
+    /// A leader adds its partition to a transaction before the first append (KIP-890). The time
+    /// does not count while the coordinator cannot store that, or still ends the one before in a
+    /// cluster that is not healthy.
+    BatchCompletion {
+        name: "batch-gets-answer",
+        rule: "Producers get an answer for every batch in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed, CatchingUp, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct BatchCompletion {
+    overdue: ConditionTimers,
+    healthy_pairs: HealthyPairs,
+}
+
+/// The `request.timeout.ms` of a producer, and some time to find the leader.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
+
+fn is_catching_up(broker: NodeId, cx: &CheckContext<'_>) -> bool {
+    cx.is_exempt(Exemption::CatchingUp, Scope::Node(broker))
+}
+
+/// Whether a client has transactions, and their coordinator cannot add a partition.
+fn is_transaction_blocked(client: usize, cx: &CheckContext<'_>) -> bool {
+    let kafka = &cx.state.kafka;
+    let client = &kafka.clients[client];
+    let Some(partition) = kafka.transaction_partition(client) else { return false };
+    let stored = client.transactional_id.as_ref().and_then(|id| kafka.transactions.ids.get(id));
+    partition.isr.len() < kafka.effective_min_isr(partition)
+        || stored.is_some_and(|it| matches!(it.state, TransactionState::Prepare(_)))
+            && !can_write_markers(cx)
+}
+
+impl Check for BatchCompletion {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let limits = &kafka.limits;
+        let limit = limits.max_failover_time() + limits.socket_timeout + REQUEST_TIMEOUT;
+        let stability = cx.stability;
+        let world = cx.world;
+        let stable_for = |id: &BrokerId| {
+            let key = kafka.broker_by_id(*id);
+            key.and_then(|key| stability.broker_stable_for(key, state))
+        };
+        let is_reached = |client: NodeId, id: &BrokerId| {
+            let Some(node) = kafka.node_of(*id) else { return false };
+            stable_for(id).is_some() && world.has_healthy_connection(client, node)
+        };
+        let pairs = pending_batches(cx).filter_map(|(index, client, batch)| {
+            let partition = kafka.partition(batch.partition);
+            let all = partition.assigned_replicas.iter().all(|id| is_reached(client, id));
+            // It may ignore the new topic for the higher epochs of the old one (KAFKA-12257).
+            let is_outdated = kafka.has_outlived(client, &partition.name.topic);
+            // Before Kafka 4.0, it does not return to its bootstrap servers (KIP-899).
+            let known = kafka.clients[index].known_brokers.as_ref();
+            let can_ask = known.is_none_or(|ids| ids.iter().any(|id| is_reached(client, id)));
+            let mut replicas = partition.assigned_replicas.iter().flat_map(|id| kafka.node_of(*id));
+            let awaits_replica = partition.isr.len() < kafka.effective_min_isr(partition)
+                && replicas.any(|node| is_catching_up(node, cx));
+            let is_judged = all
+                && partition.state.is_some()
+                && !is_outdated
+                && can_ask
+                && !awaits_replica
+                && !is_transaction_blocked(index, cx);
+            is_judged.then_some((index, batch.partition.index(), 0))
+        });
+        self.healthy_pairs.update(state.now, pairs);
+        for (index, client) in kafka.clients.iter().enumerate() {
+            let stuck = client.pending_batches().filter(|batch| {
+                let replicas = &kafka.partition(batch.partition).assigned_replicas;
+                let pair = (index, batch.partition.index(), 0);
+                batch.first_sent_at.is_some_and(|sent| {
+                    self.healthy_pairs.has_waited(pair, sent, limit, state.now)
+                        && replicas.iter().all(|id| stable_for(id).is_some_and(|one| one >= limit))
+                })
+            });
+            for batch in stuck {
+                let condition = (index, batch.partition.index());
+                if self.overdue.has_exceeded(condition, Duration::ZERO, true, state.now) {
+                    let who = &client.name;
+                    let name = &kafka.partition(batch.partition).name;
+                    cx.fail_with(
+                        Anomaly::BatchUnanswered(client.node, name.clone()),
+                        format!("{who} has had no answer for a batch of {name} for {limit}"),
+                    );
+                }
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+}
+
+declare_check! {
+    /// A broker is registered, and leads or follows all partitions assigned to it, in their
+    /// latest epochs.
+    ///
+    /// A broker that runs without being registered, or in an old epoch, seems healthy but does not
+    /// replicate (KAFKA-7165, KAFKA-9839). To break it: let it drop requests that arrive before it
+    /// knows its own registration.
+    ///
+    /// The limit: the failover of its previous incarnation, one request timeout between brokers,
+    /// and 10 s to load logs. A broker whose release is too old for `metadata.version` is not
+    /// judged.
+    BrokerRejoin {
+        name: "broker-rejoins",
+        rule: "A restarted broker registers and takes part again in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct BrokerRejoin {
+    overdue: ConditionTimers,
+}
+
+const LOG_LOADING_TIME: Duration = Duration::from_secs(10);
+
+impl Check for BrokerRejoin {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
+        let limits = &kafka.limits;
+        let limit = limits.max_failover_time() + limits.socket_timeout + LOG_LOADING_TIME;
+        let mut assigned: SortedMap<BrokerId, Vec<(usize, &ObservedPartition)>> = SortedMap::new();
+        for (place, partition) in cx.unsettled.iter(kafka) {
+            for id in &partition.assigned_replicas {
+                assigned.entry(*id).or_default().push((place, partition));
+            }
+        }
+        for (index, broker) in kafka.brokers.iter().enumerate() {
+            let is_too_old = |max| kafka.metadata.features.get(METADATA_VERSION) > Some(&max);
+            if broker.metadata_version_max.is_some_and(is_too_old) {
+                continue;
+            }
+            let name = &broker.name;
+            let stable = stability.stable_for(broker.node, state).is_some_and(|one| one >= limit);
+            let unregistered = !kafka.is_registered(broker.node);
+            let condition = (index, usize::MAX);
+            if unregistered && self.overdue.has_exceeded(condition, limit, stable, state.now) {
+                cx.fail_with(
+                    Anomaly::NotRegistered(broker.node),
+                    format!("{name} is healthy but has not been registered for {limit}"),
+                );
+            }
+            let controlled = stable && stability.has_stable_controller(limit, state);
+            for &(place, partition) in assigned.get(&broker.id).into_iter().flatten() {
+                let replica = partition.replicas.get(index);
+                let newest = partition.state.as_ref().map(|state| state.leader_epoch);
+                let takes_part = |replica: &ObservedReplica| {
+                    replica.role != ReplicaRole::None && Some(replica.epoch) >= newest
+                };
+                if replica.is_some_and(takes_part) {
+                    continue;
+                }
+                let applies =
+                    controlled && stability.stable_leader(partition, limit, state).is_some();
+                if self.overdue.has_exceeded((index, place), limit, applies, state.now) {
+                    let partition = &partition.name;
+                    let old = replica.filter(|replica| replica.role != ReplicaRole::None);
+                    let anomaly = Anomaly::TakesNoPart(broker.node, partition.clone());
+                    cx.fail_with(
+                        anomaly,
+                        match old.map(|replica| replica.epoch) {
+                            None => {
+                                format!(
+                                    "{name} neither leads nor follows {partition} after {limit}"
+                                )
+                            }
+                            Some(epoch) => {
+                                format!(
+                                    "{name} is still in epoch {epoch} of {partition} after {limit}"
+                                )
+                            }
+                        },
+                    );
+                }
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+}
+
+declare_check! {
+    /// A follower copies the records that it lacks, and is added to the ISR when it has all that
+    /// are committed; a dead one is removed.
+    ///
+    /// A partition whose ISR does not expand again is one failure away from an outage (KAFKA-1382,
+    /// KAFKA-2729). With a dead member in the ISR no acks=all request succeeds. To break it: keep
+    /// using an outdated version of the partition state in ZooKeeper.
+    ///
+    /// The limits: one request timeout between brokers, two fetches and 10 s to be added; the
+    /// session timeout, two ticks, one request timeout between brokers and 5 s to be removed.
+    IsrMembership {
+        name: "isr-follows-replicas",
+        rule: "Followers join the ISR when they have caught up, and leave it when dead.",
+        subscription: Ticks,
+        exemptions: [Disturbed, CatchingUp, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct IsrMembership {
+    overdue: ConditionTimers,
+    /// The log ends of followers that lack committed records, by partition and broker.
+    lagging: SortedMap<(usize, usize), Offset>,
+    /// The controller epoch, and since when it has been seen.
+    tenure: Option<(ControllerEpoch, Instant)>,
+}
+
+const CATCH_UP_SLACK: Duration = Duration::from_secs(10);
+
+impl Check for IsrMembership {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
+        let limits = &kafka.limits;
+        let join_limit = limits.socket_timeout
+            + limits.replica_fetch_wait_max.saturating_mul(2)
+            + CATCH_UP_SLACK;
+        let leave_limit = limits.max_failover_time() + limits.socket_timeout;
+        let controlled = stability.has_stable_controller(leave_limit, state)
+            && stability.cluster_stable_for(state) > leave_limit;
+        self.tenure.take_if(|(epoch, _)| *epoch != kafka.controller_epoch());
+        let (_, since) = *self.tenure.get_or_insert((kafka.controller_epoch(), state.now));
+        // A leader has one AlterPartition in flight. With the former controller it may time out.
+        let may_wait_for_former = state.now < since + limits.socket_timeout;
+        let can_write_isr = !limits.does_controller_write_isr
+            || stability.has_stable_controller(join_limit, state) && !may_wait_for_former;
+        let mut lagging = SortedMap::new();
+        for (place, partition) in cx.unsettled.iter(kafka) {
+            for (index, replica) in partition.replicas.iter().enumerate() {
+                let broker = &kafka.brokers[index];
+                let who = &broker.name;
+                let name = &partition.name;
+                let in_sync = partition.isr.iter().any(|member| member.index() == index);
+                let is_assigned = partition.assigned_replicas.contains(&broker.id);
+                if !in_sync && !is_assigned {
+                    continue;
+                }
+                let end = replica.log.end();
+                let leader = partition.leader_replica().filter(|leader| {
+                    matches!(replica.role, ReplicaRole::Following(_))
+                        && replica.epoch == leader.epoch
+                        && is_assigned
+                        && !is_catching_up(broker.node, cx)
+                });
+                let has_caught_up = leader.is_some_and(|leader| end >= leader.high_watermark);
+                if leader.is_some() && !has_caught_up {
+                    lagging.insert((place, index), end);
+                    let condition = (place, 3 * index + 2);
+                    let stable = stability.stable_for(broker.node, state);
+                    let applies = stable.is_some_and(|stable| stable > join_limit)
+                        && stability.stable_leader(partition, join_limit, state).is_some();
+                    if self.lagging.get(&(place, index)) == Some(&end)
+                        && self.overdue.has_exceeded(condition, join_limit, applies, state.now)
+                    {
+                        let anomaly = Anomaly::CopiesNothing(broker.node, name.clone());
+                        cx.fail_with(
+                            anomaly,
+                            format!("{who} copies nothing of {name}, after {end}"),
+                        );
+                    }
+                }
+                if !in_sync && has_caught_up {
+                    let stable = stability.stable_for(broker.node, state);
+                    let applies = stable.is_some_and(|stable| stable > join_limit)
+                        && stability.stable_leader(partition, join_limit, state).is_some()
+                        && can_write_isr;
+                    let condition = (place, 3 * index);
+                    if self.overdue.has_exceeded(condition, join_limit, applies, state.now) {
+                        let anomaly = Anomaly::NotInIsr(broker.node, name.clone());
+                        cx.fail_with(
+                            anomaly,
+                            format!("{who} has caught up with {name} but is not in the ISR"),
+                        );
+                    }
+                }
+                if in_sync && !cx.world.is_up(broker.node) && partition.isr.len() > 1 {
+                    let condition = (place, 3 * index + 1);
+                    if self.overdue.has_exceeded(condition, leave_limit, controlled, state.now) {
+                        cx.fail_with(
+                            Anomaly::DeadInIsr(name.clone()),
+                            format!("{who} is dead but still in the ISR of {name}"),
+                        );
+                    }
+                }
+            }
+        }
+        self.lagging = lagging;
+        self.overdue.end_tick(state.now);
+    }
+}
+
+declare_check! {
+    /// A produce request is answered promptly if the leader and its ISR are healthy and the ISR
+    /// is large enough.
+    ///
+    /// Up to 2.6 an ISR change that waits for ZooKeeper blocks produce requests, so ZooKeeper must
+    /// be serving. To break it: lose a request in purgatory.
+    ///
+    /// The limit: the maximum wait of a follower's fetch, and 5 s. It starts when the request was
+    /// sent or when all conditions were met, whichever is later.
+    ///
+    /// A producer's requests to a leader are not judged while one of them needs an in-sync replica
+    /// that copies the backlog of another partition from that leader, as in a reassignment. It
+    /// fetches both together, and a response of 10 MiB may take longer than the limit. Nor are
+    /// they while one needs an in-sync replica that is not healthy: a broker answers the requests
+    /// of a connection in their order. A transaction also needs its coordinator, which the leader
+    /// asks before the first append (KIP-890). A question to a lost coordinator can only time out,
+    /// also if there is a new one by then.
+    ProduceResponse {
+        name: "leader-answers-producer",
+        rule: "A leader with enough in-sync replicas answers producers at once.",
+        subscription: Ticks,
+        exemptions: [Disturbed, CatchingUp, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct ProduceResponse {
+    /// By client and leader: when that leader last could not reach the client's coordinator.
+    coordinator_missed_at: SortedMap<(usize, BrokerKey), Instant>,
+    overdue: ConditionTimers,
+    healthy_pairs: HealthyPairs,
+}
+
+const RESPONSE_SLACK: Duration = Duration::from_secs(5);
+
+impl Check for ProduceResponse {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
+        let world = cx.world;
+        let limit = kafka.limits.replica_fetch_wait_max + RESPONSE_SLACK;
+        let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
+        let is_stable = |member: &BrokerKey| {
+            stability.broker_stable_for(*member, state).is_some_and(|one| one > failover)
+                && !is_catching_up(kafka.broker(*member).node, cx)
+        };
+        let mut held_up = producers_behind_backlogs(cx);
+        for (index, _, batch) in pending_batches(cx) {
+            let partition = kafka.partition(batch.partition);
+            let is_below_minimum = partition.isr.len() < kafka.effective_min_isr(partition);
+            if is_below_minimum || !partition.isr.iter().all(is_stable) {
+                held_up.extend(partition.confirmed_leader.map(|leader| (index, leader)));
+            }
+            let Some(leader) = partition.confirmed_leader else { continue };
+            if is_coordinator_out_of_reach(index, leader, cx) {
+                self.coordinator_missed_at.insert((index, leader), state.now);
+            }
+            if let Some(missed_at) = self.coordinator_missed_at.get(&(index, leader))
+                && batch.last_sent.is_some_and(|(sent, _)| sent <= *missed_at)
+            {
+                held_up.insert((index, leader));
+            }
+        }
+        let pairs = pending_batches(cx).filter_map(|(index, client, batch)| {
+            let partition = kafka.partition(batch.partition);
+            let (leader, replica) = stability.stable_leader(partition, failover, state)?;
+            let in_order = !replica.isr_update_pending
+                && !held_up.contains(&(index, leader))
+                && partition.isr.len() >= kafka.effective_min_isr(partition)
+                && world.has_healthy_connection(client, kafka.broker(leader).node)
+                && !world.is_retransmitting(client, kafka.broker(leader).node);
+            in_order.then_some((index, batch.partition.index(), leader.index()))
+        });
+        self.healthy_pairs.update(state.now, pairs);
+        for (index, client) in kafka.clients.iter().enumerate() {
+            let stuck = client.pending_batches().filter(|batch| {
+                let Some((sent, to)) = batch.last_sent else { return false };
+                let Some(leader) = kafka.broker_by_id(to) else { return false };
+                let pair = (index, batch.partition.index(), leader.index());
+                // What a broker had received before a power loss can only time out.
+                sent >= kafka.broker(leader).registered_at
+                    && self.healthy_pairs.has_waited(pair, sent, limit, state.now)
+            });
+            for batch in stuck {
+                let condition = (index, batch.partition.index());
+                if self.overdue.has_exceeded(condition, Duration::ZERO, true, state.now) {
+                    let who = &client.name;
+                    let name = &kafka.partition(batch.partition).name;
+                    cx.fail_with(
+                        Anomaly::LeaderSilent(client.node, name.clone()),
+                        format!("{who} gets no answer from the healthy leader of {name}"),
+                    );
+                }
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+}
+
+/// Whether a client has transactions, and a leader cannot ask their coordinator.
+fn is_coordinator_out_of_reach(client: usize, leader: BrokerKey, cx: &CheckContext<'_>) -> bool {
+    let kafka = &cx.state.kafka;
+    let Some(partition) = kafka.transaction_partition(&kafka.clients[client]) else { return false };
+    let Some(coordinator) = partition.confirmed_leader else { return true };
+    let from = kafka.broker(leader).node;
+    let to = kafka.broker(coordinator).node;
+    !cx.world.is_healthy(to)
+        || !cx.world.has_healthy_connection(from, to)
+        || cx.world.is_retransmitting(from, to)
+}
+
+/// Clients, each with a leader at which one of its batches needs a follower that has a backlog. The
+/// client's later requests to that leader wait behind it.
+fn producers_behind_backlogs(cx: &CheckContext<'_>) -> SortedSet<(usize, BrokerKey)> {
+    let backlogs = followers_with_backlog(cx);
+    let mut found = SortedSet::new();
+    if backlogs.is_empty() {
+        return found;
+    }
+    for (client, _, batch) in pending_batches(cx) {
+        let partition = cx.state.kafka.partition(batch.partition);
+        if let Some(leader) = partition.confirmed_leader
+            && partition.isr.iter().any(|member| backlogs.contains(&(leader, member.index())))
+        {
+            found.insert((client, leader));
+        }
+    }
+    found
+}
+
+/// Leaders, each with a follower that is out of sync in one of its partitions and has records to
+/// copy.
+fn followers_with_backlog(cx: &CheckContext<'_>) -> SortedSet<(BrokerKey, usize)> {
+    let kafka = &cx.state.kafka;
+    let mut found = SortedSet::new();
+    for (_, partition) in cx.unsettled.iter(kafka) {
+        let Some(leader) = partition.confirmed_leader else { continue };
+        let following = ReplicaRole::Following(kafka.broker(leader).id);
+        for (index, replica) in partition.replicas.iter().enumerate() {
+            if replica.role == following
+                && replica.log.end() < partition.committed.end()
+                && partition.isr.iter().all(|member| member.index() != index)
+            {
+                found.insert((leader, index));
+            }
+        }
+    }
+    found
+}
+
+declare_check! {
+    /// Preferred replicas that are in sync become leaders again if more than a tenth of a
+    /// broker's partitions have another leader.
+    ///
+    /// Otherwise the last broker of a rolling restart leads no partitions, and the first one too
+    /// many. To break it: disable the rebalance although the configuration enables it.
+    ///
+    /// The limit: one interval of the controller's imbalance check without a reassignment, and 15
+    /// s.
+    PreferredLeader {
+        name: "preferred-leader-returns",
+        rule: "Preferred replicas become leaders again in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct PreferredLeader {
+    controller_epoch: ControllerEpoch,
+    overdue: ConditionTimers,
+}
+
+const REBALANCE_SLACK: Duration = Duration::from_secs(15);
+
+impl Check for PreferredLeader {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let kafka = &cx.state.kafka;
+        let stability = cx.stability;
+        let Some(interval) = kafka.limits.rebalance_interval else { return };
+        let limit = interval + REBALANCE_SLACK;
+        let controlled = stability.has_stable_controller(limit, state);
+        // A new controller has its own schedule, and none rebalances during a reassignment.
+        if self.controller_epoch != kafka.controller_epoch()
+            || kafka.topics.values().any(|topic| !topic.reassignments.is_empty())
+        {
+            *self = Self { controller_epoch: kafka.controller_epoch(), ..Self::default() };
+        }
+        for (index, broker) in kafka.brokers.iter().enumerate() {
+            let prefers =
+                |one: &&ObservedPartition| one.assigned_replicas.first() == Some(&broker.id);
+            let preferred = cx.unsettled.iter(kafka).map(|(_, one)| one).filter(prefers);
+            let states = preferred.filter_map(|it| Some((&it.name, it.state.as_deref()?)));
+            let elsewhere: Vec<_> = states.filter(|(_, state)| state.leader != broker.id).collect();
+            let Some((first, _)) =
+                elsewhere.iter().find(|(_, state)| state.isr.contains(&broker.id))
+            else {
+                continue;
+            };
+            let all = kafka.active_partitions().map(|(_, one)| one).filter(prefers).count();
+            let unbalanced =
+                elsewhere.len() * 100 > all * kafka.limits.imbalance_percentage as usize;
+            let stable = stability.stable_for(broker.node, state).is_some_and(|one| one > limit);
+            let applies = controlled && stable;
+            if unbalanced && self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
+                let name = &broker.name;
+                let leads = all - elsewhere.len();
+                let message = format!(
+                    "{name} is the preferred leader of {all} partitions but leads only {leads} of \
+                     them after {limit}"
+                );
+                cx.fail_with(Anomaly::NotHandedOver((*first).clone()), message);
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+}
+
+declare_check! {
+    /// A ZooKeeper leader that cannot reach a quorum gives up its role, and so does a follower
+    /// that cannot hear its leader (`syncLimit`).
+    ///
+    /// Their clients would read old data for ever. To break it: never count the followers.
+    ///
+    /// The limit: `initLimit` and `syncLimit`, because a follower that is being synchronised counts
+    /// for both, two ticks, and half of it again for clocks that run slowly.
+    IsolatedServer {
+        name: "isolated-zookeeper-steps-down",
+        rule: "A ZooKeeper server without a quorum gives up its role in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed],
+    }
+}
+
+#[derive(Default)]
+pub struct IsolatedServer {
+    overdue: ConditionTimers,
+}
+
+impl Check for IsolatedServer {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        let world = cx.world;
+        for (node, server) in &state.servers {
+            let hears = |other: NodeId| world.is_up(other) && world.can_reach(other, *node);
+            let (is_supported, role, support) = match server.state {
+                ObservedServerState::Leading { established: true, .. } => {
+                    let connected = state.members(server.ensemble).filter(|(other, _)| {
+                        other == node || (hears(*other) && world.can_reach(*node, *other))
+                    });
+                    let connected = connected.map(|(_, one)| one.sid);
+                    (state.voters(server.ensemble).is_quorum(connected), "leads", "quorum")
+                }
+                ObservedServerState::Following { leader, .. } => {
+                    let leader = state.node_by_server_id(server.ensemble, leader);
+                    (leader.is_none_or(hears), "follows", "leader")
+                }
+                _ => continue,
+            };
+            if is_supported || !world.is_up(*node) {
+                continue;
+            }
+            let config = &server.ensemble_config;
+            let ticks = config.init_limit + config.sync_limit + 2;
+            let limit = config.tick_time.saturating_mul(ticks * 3 / 2);
+            let condition = (node.0 as usize, 0);
+            if self.overdue.has_exceeded(condition, limit, world.is_healthy(*node), state.now) {
+                let name = &server.name;
+                cx.fail(format!(
+                    "{name} still {role}, although it has had no {support} for {limit}"
+                ));
+            }
+        }
+        self.overdue.end_tick(state.now);
+    }
+}

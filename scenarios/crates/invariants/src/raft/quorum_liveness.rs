@@ -1,0 +1,173 @@
+//! Checks that the quorum makes progress within time limits that follow from its settings. None
+//! applies to a controller whose timer stands still because its clock was set back.
+
+use history::raft::RaftReplica;
+use kraft::raft::RaftRole;
+use machine::Duration;
+
+use crate::check::{Check, CheckContext, declare_check};
+use crate::exemption::{Exemption, Scope};
+use crate::stability::ConditionTimers;
+
+/// The longest time from the loss of a leader to the end of the first election.
+fn election_round(replica: &RaftReplica) -> Duration {
+    let config = &replica.config.quorum;
+    config.fetch_timeout
+        + config.request_timeout
+        + config.election_timeout.saturating_mul(2)
+        + config.election_backoff_max
+}
+
+declare_check! {
+    /// A leader that no majority can reach resigns (KAFKA-15489). Otherwise brokers on its side
+    /// of a network partition never look for its successor.
+    ///
+    /// To break it: leave out check-quorum.
+    ///
+    /// The limit: twice the timeout of check-quorum, and 5 s for fetches that were on their way.
+    IsolatedQuorumLeader {
+        name: "isolated-quorum-leader-resigns",
+        rule: "A leader of the quorum without a majority resigns in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed],
+    }
+}
+
+#[derive(Default)]
+pub struct IsolatedQuorumLeader {
+    overdue: ConditionTimers,
+}
+
+impl Check for IsolatedQuorumLeader {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let raft = &cx.state.raft;
+        let world = cx.world;
+        let now = cx.state.now;
+        for (node, leader) in raft.controllers().filter(|(_, it)| it.leads()) {
+            let has_majority = raft.is_majority(&leader.voters, &|other, _| {
+                other == node || (world.is_up(other) && world.can_reach(other, node))
+            });
+            if has_majority || leader.is_timer_stalled || !world.is_healthy(node) {
+                continue;
+            }
+            let limit = leader.config.quorum.check_quorum_timeout().saturating_mul(2)
+                + Duration::from_secs(5);
+            let progress = (node.0 as usize, leader.high_watermark.unwrap_or_default().0 as usize);
+            if self.overdue.has_exceeded(progress, limit, true, now) {
+                cx.fail(format!("node {} still leads after {limit} without a majority", leader.id));
+            }
+        }
+        self.overdue.end_tick(now);
+    }
+}
+
+declare_check! {
+    /// If the running controllers are healthy, connected and a majority, they elect a leader
+    /// (EventuallyLeaderElected), which commits what it appends (ValuesEventuallyAcked,
+    /// ReconfigurationNotStuck).
+    ///
+    /// To break it: never repeat an election.
+    ///
+    /// The limit is five rounds. Controllers that have never had any metadata do not count: their
+    /// configuration may keep them apart.
+    QuorumProgress {
+        name: "quorum-makes-progress",
+        rule: "A connected majority of the voters elects a leader and commits in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed, SlowQuorum, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct QuorumProgress {
+    overdue: ConditionTimers,
+}
+
+impl Check for QuorumProgress {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let raft = &cx.state.raft;
+        let world = cx.world;
+        let now = cx.state.now;
+        let running = || raft.controllers().filter(|(node, _)| world.is_up(*node));
+        let Some(round) = running().map(|(_, it)| election_round(it)).max() else { return };
+        let leader = raft.leader(world).and_then(|node| raft.replica(node));
+        let is_stuck = leader.is_none_or(|it| it.log_end > raft.high_watermark())
+            && !cx.is_metadata_lost()
+            && running().all(|(a, replica)| {
+                world.is_healthy(a)
+                    && !cx.is_exempt(Exemption::SlowQuorum, Scope::Node(a))
+                    && replica.state.is_some()
+                    && replica.log_end.0 > 0
+                    && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
+            })
+            && raft.election_obstacle(&|node| world.is_up(node)).is_none();
+        let progress = (0, raft.high_watermark().0 as usize);
+        let limit = round.saturating_mul(5);
+        if is_stuck && self.overdue.has_exceeded(progress, limit, true, now) {
+            cx.fail(format!("a healthy majority of the voters has committed nothing for {limit}"));
+        }
+        self.overdue.end_tick(now);
+    }
+}
+
+declare_check! {
+    /// A healthy voter that is connected to the leader gets the committed records
+    /// (NotStuckInProspective). With the leader's log, it has the leader's voters (KIP-853).
+    ///
+    /// To break it: let a voter stay prospective when it has lost its pre-vote.
+    ///
+    /// The limit is two rounds of an election.
+    VoterCatchUp {
+        name: "voter-catches-up",
+        rule: "A voter that reaches the leader catches up in time.",
+        subscription: Ticks,
+        exemptions: [Disturbed, SlowQuorum, LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct VoterCatchUp {
+    overdue: ConditionTimers,
+}
+
+impl Check for VoterCatchUp {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let raft = &cx.state.raft;
+        let world = cx.world;
+        let now = cx.state.now;
+        let is_fast = |node, cx: &CheckContext<'_>| {
+            world.is_healthy(node) && !cx.is_exempt(Exemption::SlowQuorum, Scope::Node(node))
+        };
+        if let Some(leader) = raft.leader(world)
+            && is_fast(leader, cx)
+            && !cx.is_metadata_lost()
+        {
+            let leading = raft.replica(leader).expect("it leads");
+            for (node, voter) in raft.controllers() {
+                if voter.state == Some(RaftRole::Follower)
+                    && voter.config.quorum.voters.is_empty()
+                    && voter.end() == leading.end()
+                    && voter.voters != leading.voters
+                {
+                    cx.fail(format!("node {} has the leader's log, but other voters", voter.id));
+                    return;
+                }
+                let lags = (1..raft.high_watermark().0).contains(&voter.log_end.0)
+                    && voter.state.is_some()
+                    && !voter.is_timer_stalled
+                    && is_fast(node, cx)
+                    && world.has_healthy_connection(node, leader)
+                    && raft.voters().contains(&node);
+                let progress = (node.0 as usize, voter.log_end.0 as usize);
+                let limit = election_round(voter).saturating_mul(2);
+                if lags && self.overdue.has_exceeded(progress, limit, true, now) {
+                    let id = voter.id;
+                    cx.fail(format!(
+                        "node {id} reaches the leader, but copied nothing for {limit}"
+                    ));
+                }
+            }
+        }
+        self.overdue.end_tick(now);
+    }
+}

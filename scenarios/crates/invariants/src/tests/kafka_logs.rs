@@ -1,0 +1,86 @@
+//! Checks of replica logs and checkpoints.
+
+use broker::event::{BrokerEvent, CheckpointKind};
+use history::DiskDamage;
+use kafka_wire::id::Offset;
+
+use super::{CheckHarness, broker, orders};
+
+#[test]
+fn batches_of_one_epoch_at_one_offset_are_equal() {
+    let mut kafka = CheckHarness::kafka_with_records(3);
+    kafka.append(1, 0, 10, true);
+    kafka.append(2, 0, 11, false);
+    kafka.expect(&["log-matching"]);
+}
+
+#[test]
+fn only_a_corrupt_disk_may_change_the_epoch_of_a_batch() {
+    let mut kafka = CheckHarness::kafka_with_records(3);
+    kafka.append(1, 0, 10, true);
+    kafka.state.disk_damaged(broker(1), DiskDamage::Corrupted, "");
+    kafka.append(2, 0, 10, false);
+    kafka.append(3, 1 << 20, 10, false);
+    kafka.set_high_watermark(1, 4, true);
+    kafka.set_high_watermark(3, 4, false);
+    kafka.replicate(1, &[2, 3], 0, 11);
+    kafka.kill_broker(1);
+    kafka.elect(3, 1, &[2, 3]);
+    kafka.expect(&[]);
+    kafka.expect_losses(&[]);
+
+    // No other replica has these records.
+    let mut kafka = CheckHarness::kafka_with_records(3);
+    kafka.state.disk_damaged(broker(1), DiskDamage::Corrupted, "");
+    kafka.append(3, 2, 10, false);
+    kafka.append(3, 0, 11, false);
+    kafka.expect(&["leader-epoch-cache"]);
+}
+
+fn checkpoint(kafka: &mut CheckHarness, id: i32, kind: CheckpointKind, offset: i64) {
+    let offsets = [(orders(), Offset(offset))].into();
+    kafka.broker_event(id, BrokerEvent::Checkpointed { kind, offsets });
+}
+
+#[test]
+fn checkpoints_are_never_ahead_of_the_log() {
+    for kind in [CheckpointKind::HighWatermark, CheckpointKind::RecoveryPoint] {
+        let mut kafka = CheckHarness::kafka_with_records(2);
+        for offset in [1, 1, 2, 1, 2] {
+            checkpoint(&mut kafka, 1, kind, offset);
+        }
+        kafka.expect(&[]);
+        // The same wrong offset is reported once.
+        for offset in [3, 3, 4] {
+            checkpoint(&mut kafka, 1, kind, offset);
+        }
+        kafka.expect(&["checkpoint-ahead-of-log", "checkpoint-ahead-of-log"]);
+    }
+}
+
+#[test]
+fn a_new_replica_has_new_limits_for_checkpoints() {
+    let mut kafka = CheckHarness::kafka_with_records(2);
+    checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
+    kafka.expect(&[]);
+    kafka.broker_event(3, BrokerEvent::ReplicaStopped { partition: orders(), deleted: true });
+    kafka.expect(&["assigned-log-deleted"]);
+    kafka.become_follower(3, 1, 0);
+    // The first one may have been begun before the deletion.
+    checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
+    kafka.expect(&[]);
+    checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
+    kafka.expect(&["checkpoint-ahead-of-log"]);
+}
+
+#[test]
+fn the_log_start_may_go_back() {
+    let mut kafka = CheckHarness::kafka_with_records(2);
+    for (start, failures) in [(2, &[][..]), (1, &["checkpoint-ahead-of-log"])] {
+        let partition = orders();
+        let offset = Offset(start);
+        kafka.broker_event(3, BrokerEvent::LogStartOffsetUpdated { partition, offset });
+        checkpoint(&mut kafka, 3, CheckpointKind::LogStart, 2);
+        kafka.expect(failures);
+    }
+}

@@ -1,0 +1,323 @@
+//! Committed transactions are durable: they are on the disks of a quorum, in the history of every
+//! later leader, and survive restarts. Otherwise a write that was acknowledged to a client could be
+//! lost.
+
+use std::sync::Arc;
+
+use history::zk_server::TxnEntry;
+use history::{History, ObservedZkServer, WorldQuery};
+use machine::{SortedMap, SortedSet};
+use world::NodeId;
+use zookeeper::event::QuorumPeerEvent;
+use zookeeper::id::{Epoch, Zxid};
+use zookeeper::quorum::majority_of;
+
+use super::server_name;
+use crate::anomaly::Anomaly;
+use crate::check::{Check, CheckContext, ServerEvent, declare_check};
+
+/// Whether this entry would survive a power loss, even if the disk ignores fsync.
+fn is_durable(entry: &TxnEntry, node: NodeId, world: &dyn WorldQuery) -> bool {
+    let Some((file, end)) = &entry.log_position else { return false };
+    world.durable_len(node, file).is_some_and(|durable| durable >= *end)
+}
+
+declare_check! {
+    /// A committed transaction is on the disks of a quorum and in the history of every later
+    /// leader.
+    ///
+    /// To break it: let a server skip one commit, and elect it. In released versions this happens
+    /// if a follower acknowledges a history without writing it to disk and then loses power
+    /// (ZOOKEEPER-3911).
+    Durability {
+        name: "committed-write-lost",
+        rule: "Committed transactions are on the disks of a quorum and in every new leader.",
+        subscription: Servers,
+    }
+}
+
+#[derive(Default)]
+pub struct Durability {
+    /// The servers that had a transaction on disk when they acknowledged it, until its leader
+    /// commits it. A leader that was cut off or paused may do so long after the next epoch has
+    /// begun.
+    holders: SortedMap<(usize, Zxid), SortedSet<NodeId>>,
+    committed: SortedMap<(usize, Epoch), Zxid>,
+}
+
+impl Check for Durability {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let ServerEvent { node, server, kind } = event;
+        match kind {
+            QuorumPeerEvent::Acknowledged { zxid } => {
+                let committed = self.committed.get(&(server.ensemble, zxid.epoch()));
+                let entry = server.entry(*zxid).filter(|entry| is_durable(entry, node, cx.world));
+                if committed.is_none_or(|committed| committed < zxid) && entry.is_some() {
+                    self.holders.entry((server.ensemble, *zxid)).or_default().insert(node);
+                }
+            }
+            QuorumPeerEvent::Committed { zxid } => {
+                cx.fail(self.without_quorum(*zxid, server, cx.state));
+            }
+            QuorumPeerEvent::LeaderEstablished { .. } | QuorumPeerEvent::StandaloneStarted => {
+                cx.fail(missing_committed(server, cx.state));
+            }
+            QuorumPeerEvent::FollowerServing { .. } => cx.fail(gap_in_history(server, cx.state)),
+            _ => {}
+        }
+    }
+}
+
+impl Durability {
+    fn without_quorum(
+        &mut self,
+        zxid: Zxid,
+        leader: &ObservedZkServer,
+        state: &History,
+    ) -> Option<String> {
+        let ensemble = leader.ensemble;
+        self.committed.insert((ensemble, zxid.epoch()), zxid);
+        let holders = self.holders.remove(&(ensemble, zxid)).unwrap_or_default();
+        let before = (ensemble, Zxid::new(zxid.epoch(), 0))..(ensemble, zxid);
+        while let Some(key) = self.holders.range(before.clone()).next().map(|(key, _)| *key) {
+            self.holders.remove(&key);
+        }
+        let voters = state.voters(ensemble);
+        let holders: Vec<NodeId> = holders.into_iter().collect();
+        let servers = holders.iter().filter_map(|node| state.servers.get(node));
+        if voters.is_quorum(servers.map(|server| server.sid)) {
+            return None;
+        }
+        let needed = majority_of(voters.len());
+        let names: Vec<&str> = holders.iter().map(|node| server_name(state, *node)).collect();
+        let on = match names.as_slice() {
+            [] => "no disk".to_owned(),
+            names => format!("the disk of {} only", names.join(", ")),
+        };
+        let name = &leader.name;
+        Some(format!(
+            "{name} commits {zxid}, which was on {on} when it was acknowledged: {needed} are needed"
+        ))
+    }
+}
+
+fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<String> {
+    let truth = state.committed_state(leader);
+    if leader.history.fingerprint_at(truth.last_zxid()) == truth.fingerprint() {
+        return None;
+    }
+    let has = |zxid, digest| leader.entry(zxid).is_some_and(|entry| entry.digest == digest);
+    let mut missing = truth.txns.iter().filter(|(zxid, digest)| !has(*zxid, *digest));
+    let (first, _) = missing.next()?;
+    let more = match missing.count() {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    };
+    let name = &leader.name;
+    let last = leader.last_zxid();
+    Some(format!("{name} leads with a history up to {last} that lacks the committed {first}{more}"))
+}
+
+/// Trees do not show such a gap if later writes have replaced the missing ones.
+fn gap_in_history(follower: &ObservedZkServer, state: &History) -> Option<String> {
+    let committed = state.committed_state(follower).txns.iter().map(|(zxid, _)| *zxid);
+    let mut delivered = committed.take_while(|zxid| *zxid <= follower.last_processed);
+    let missing = delivered.find(|zxid| follower.entry(*zxid).is_none())?;
+    Some(format!("{} follows with a history that lacks the committed {missing}", follower.name))
+}
+
+declare_check! {
+    /// To break it: flip one bit of a proposal in transit. Packets between servers have no
+    /// checksum.
+    Integrity {
+        name: "zab-integrity",
+        rule: "Delivered transactions were proposed by a leader with the same content.",
+        subscription: Servers,
+    }
+}
+
+#[derive(Default)]
+pub struct Integrity {
+    /// By ensemble, zxid and digest.
+    proposed: SortedSet<(usize, Zxid, u64)>,
+}
+
+impl Check for Integrity {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let (QuorumPeerEvent::Proposed(record) | QuorumPeerEvent::Applied { record, .. }) =
+            event.kind
+        else {
+            return;
+        };
+        let name = &event.server.name;
+        let zxid = record.header.zxid;
+        let key = (event.server.ensemble, zxid, record.digest);
+        if matches!(event.kind, QuorumPeerEvent::Proposed(_)) {
+            self.proposed.insert(key);
+        } else if !self.proposed.contains(&key) {
+            cx.fail(format!("{name} delivers {zxid} with a content that was never proposed"));
+        }
+    }
+}
+
+declare_check! {
+    /// A commit only requires a quorum of acknowledgements, and must survive a power loss of the
+    /// whole data centre. To break it: acknowledge before fsync (`forceSync=no`), or use a disk
+    /// that ignores fsync.
+    ///
+    /// A vote and the acknowledgement of NEWLEADER stand for the whole history. This is only
+    /// checked for versions that promise it (ZOOKEEPER-2872, ZOOKEEPER-4646).
+    SyncBeforeAck {
+        name: "zookeeper-sync-before-ack",
+        rule: "A server acknowledges transactions only when they are on its disk.",
+        subscription: Servers,
+    }
+}
+
+#[derive(Default)]
+pub struct SyncBeforeAck {
+    /// The snapshot that each server has recovered from, and those that it has taken since.
+    snapshots: Vec<(NodeId, Zxid, Option<Arc<str>>)>,
+    /// The last recovered transaction. After a SNAP, the log files up to it may be unknown.
+    recovered: SortedMap<NodeId, Zxid>,
+}
+
+impl SyncBeforeAck {
+    /// The first transaction that is neither in a synced snapshot nor in a synced log.
+    fn first_unsynced(&self, event: ServerEvent<'_>, world: &dyn WorldQuery) -> Option<Zxid> {
+        let ServerEvent { node, server, .. } = event;
+        let is_synced = |file: &Arc<str>| !world.has_unsynced_data(node, file);
+        let own = self.snapshots.iter().filter(|(owner, ..)| *owner == node);
+        let synced = own.filter(|(.., file)| file.as_ref().is_none_or(is_synced));
+        let saved = synced.map(|(_, zxid, _)| *zxid).max().unwrap_or_default();
+        let is_logged = |entry: &TxnEntry| match &entry.log_position {
+            Some((file, _)) => is_synced(file) || is_durable(entry, node, world),
+            None => Some(&entry.zxid) <= self.recovered.get(&node),
+        };
+        Some(server.history.iter().find(|entry| entry.zxid > saved && !is_logged(entry))?.zxid)
+    }
+}
+
+impl Check for SyncBeforeAck {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let name = &event.server.name;
+        match event.kind {
+            QuorumPeerEvent::Recovered { snapshot, last_zxid, .. } => {
+                self.recovered.insert(event.node, *last_zxid);
+                self.snapshots.retain(|(owner, ..)| *owner != event.node);
+                self.snapshots.push((event.node, *snapshot, None));
+            }
+            QuorumPeerEvent::SnapshotTaken { zxid, file } => {
+                self.snapshots.push((event.node, *zxid, Some(file.clone())));
+            }
+            QuorumPeerEvent::NewLeaderAcked { .. } if event.server.has_unsaved_snapshot() => {
+                cx.fail(format!(
+                    "{name} acknowledges the tree of its leader without having saved it"
+                ));
+            }
+            QuorumPeerEvent::NewLeaderAcked { .. } | QuorumPeerEvent::LookingForLeader { .. } => {
+                if event.server.ensemble_config.syncs_history
+                    && let Some(zxid) = self.first_unsynced(event, cx.world)
+                {
+                    cx.fail(format!("{name} {} before {zxid} is on disk", event.kind));
+                }
+            }
+            _ => {}
+        }
+        let QuorumPeerEvent::Acknowledged { zxid } = event.kind else { return };
+        let Some(entry) = event.server.entry(*zxid) else {
+            return cx.fail(format!("{name} acknowledges {zxid}, which it does not have"));
+        };
+        if !is_durable(entry, event.node, cx.world) {
+            let place = match &entry.log_position {
+                Some((file, end)) => {
+                    let durable = cx.world.durable_len(event.node, file).unwrap_or_default();
+                    format!("it ends at byte {end} of {file}, of which {durable} are on disk")
+                }
+                None => "it is in no log".to_owned(),
+            };
+            cx.fail(format!("{name} acknowledges {zxid} before it is on disk: {place}"));
+        }
+    }
+}
+
+declare_check! {
+    /// A server recovers its previous history: without gaps, with everything that was on disk,
+    /// and without truncated transactions.
+    ///
+    /// A server votes with the history that it recovered. If it has a gap, other servers would copy
+    /// it. If truncated transactions reappear, they were never committed. To break it: truncate the
+    /// log and keep a snapshot that contains the same transactions (ZOOKEEPER-4837).
+    HistoryRecovery {
+        name: "zookeeper-recovers-history",
+        rule: "A restarted server recovers exactly the history it had on disk.",
+        subscription: Servers,
+    }
+}
+
+#[derive(Default)]
+pub struct HistoryRecovery {
+    /// The truncation point of each log, until a transaction is appended.
+    truncated_to: SortedMap<NodeId, Zxid>,
+    /// A power loss may tear later entries without making the file shorter.
+    synced_to: SortedMap<NodeId, Zxid>,
+}
+
+impl Check for HistoryRecovery {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let ServerEvent { node, server, kind } = event;
+        match kind {
+            QuorumPeerEvent::Truncated { last_kept } => {
+                self.truncated_to.insert(node, *last_kept);
+            }
+            QuorumPeerEvent::Logged { .. } | QuorumPeerEvent::Applied { .. } => {
+                self.truncated_to.remove(&node);
+            }
+            QuorumPeerEvent::Synced { last_zxid } => _ = self.synced_to.insert(node, *last_zxid),
+            QuorumPeerEvent::Recovered { last_zxid, .. } => {
+                if let Some(to) = self.truncated_to.remove(&node)
+                    && server.last_zxid() > to
+                {
+                    let name = &server.name;
+                    cx.fail(format!(
+                        "{name} had truncated its log to {to} and recovers a history up to \
+                         {last_zxid}"
+                    ));
+                }
+                compare_with_history(node, server, cx);
+                let synced = self.synced_to.insert(node, *last_zxid);
+                if !server.has_lost_power || synced > Some(*last_zxid) {
+                    cx.fail(lost_durable(server, node, cx.world));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+fn compare_with_history(node: NodeId, server: &ObservedZkServer, cx: &mut CheckContext<'_>) {
+    let name = &server.name;
+    let before = &server.history_before_recovery;
+    let now = &server.history;
+    let last = now.last_zxid();
+    // An unknown transaction would also change the fingerprint.
+    if before.fingerprint_at(last) == now.fingerprint_at(last) {
+        return;
+    }
+    let gap = before.iter().find(|entry| entry.zxid <= last && now.entry(entry.zxid).is_none());
+    match gap {
+        Some(entry) => cx.fail_with(
+            Anomaly::HistoryGap(node, entry.zxid),
+            format!("{name} recovers a history up to {last} without {}", entry.zxid),
+        ),
+        None => cx.fail(format!("{name} recovers a history up to {last} that it never had")),
+    }
+}
+
+fn lost_durable(server: &ObservedZkServer, node: NodeId, world: &dyn WorldQuery) -> Option<String> {
+    let name = &server.name;
+    let last = server.history.last_zxid();
+    let mut beyond = server.history_before_recovery.iter().filter(|entry| entry.zxid > last);
+    let zxid = beyond.find(|entry| is_durable(entry, node, world))?.zxid;
+    Some(format!("{name} recovers a history up to {last}, although {zxid} is on its disk"))
+}

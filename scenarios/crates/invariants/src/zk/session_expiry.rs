@@ -1,0 +1,458 @@
+//! Sessions expire correctly: not before their timeout, and together with their ephemeral znodes.
+//! Locks and group membership rely on this.
+
+use history::{History, ObservedServerState, ObservedZkServer};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use world::NodeId;
+use zookeeper::error_code;
+use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
+use zookeeper::id::{Epoch, ServerId, SessionId};
+use zookeeper::txn::{Txn, TxnHeader};
+
+use super::total_order::FuzzySnapshot;
+use super::txn_error;
+use crate::check::{Check, CheckContext, ClientEvent, ClientReply, ServerEvent, declare_check};
+
+declare_check! {
+    /// When a session ends, all its ephemeral znodes are deleted on every server. While it is
+    /// alive, ZooKeeper deletes none of them.
+    ///
+    /// An ephemeral znode that is not deleted is a lock that no client can release. To break it:
+    /// let a follower apply closeSession without deleting them.
+    ///
+    /// `consistent-znode-reads` ensures that they are not deleted too early: in the committed state
+    /// they are only deleted by a request or when the session is closed, and all replies are
+    /// compared with that state.
+    Ephemerals {
+        name: "ephemerals-end-with-session",
+        rule: "Ephemeral znodes are deleted with their session, on every server.",
+        subscription: ZooKeeper,
+    }
+}
+
+#[derive(Default)]
+pub struct Ephemerals {
+    fuzzy_snapshots: SortedMap<NodeId, FuzzySnapshot>,
+}
+
+impl Check for Ephemerals {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let is_exact = self.fuzzy_snapshots.entry(event.node).or_default();
+        let is_exact = is_exact.is_exact_after(event.kind);
+        let QuorumPeerEvent::Applied { record, ephemerals_removed, .. } = event.kind else {
+            return;
+        };
+        let committed = cx.state.committed_state(event.server);
+        let zxid = record.header.zxid;
+        let session = record.header.session;
+        // A transaction that differs from the committed one is reported by `zab-total-order`.
+        let is_committed = committed.digest(zxid) == Some(record.digest);
+        if !is_exact || !is_committed || !matches!(record.txn, Txn::CloseSession) {
+            return;
+        }
+        let all = committed.ephemerals_removed.get(&zxid).copied().unwrap_or_default();
+        if all != *ephemerals_removed {
+            let name = &event.server.name;
+            cx.fail(format!(
+                "{name} closes session {session} and deletes {ephemerals_removed} of its {all} \
+                 ephemerals"
+            ));
+        }
+    }
+
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+        if shows_closed_ephemeral(reply) {
+            cx.fail(format!("shows an ephemeral of a closed session ({})", reply.describe()));
+        }
+    }
+}
+
+/// Whether a read returns an ephemeral znode whose session was already closed.
+pub(super) fn shows_closed_ephemeral(reply: &ClientReply<'_>) -> bool {
+    let (
+        Operation::GetData { path, .. } | Operation::Exists { path, .. },
+        OperationOutcome::Data { mzxid, .. } | OperationOutcome::Exists { mzxid, .. },
+    ) = (reply.operation, reply.outcome)
+    else {
+        return false;
+    };
+    let Some(shown) = reply.committed.znode_at(path, *mzxid) else { return false };
+    let closed =
+        reply.committed.sessions.get(&shown.ephemeral_owner).and_then(|(_, closed)| *closed);
+    closed.is_some_and(|closed| closed <= reply.zxid)
+        && reply.committed.znode_at(path, reply.zxid).is_none()
+}
+
+declare_check! {
+    /// A session does not expire before its timeout has passed since the leader last heard from
+    /// it or was established. Only an established leader or a standalone server expires sessions. A
+    /// healthy one does so within a tick, and never to a client that is well connected to any
+    /// server. It closes every session that expires, and no server keeps that of a dead client
+    /// alive.
+    ///
+    /// A session that expires early takes locks away from a healthy client. A wrong clock can
+    /// affect all clients at once (ZOOKEEPER-1366). To break it: set the wall clock of a 3.4.6
+    /// leader forward.
+    ///
+    /// Based on the leader's monotonic clock, with one per cent for rounding.
+    SessionExpiry {
+        name: "session-expires-on-time",
+        rule: "A session expires after its timeout, neither before nor much later.",
+        subscription: Servers,
+        exemptions: [Disturbed, ClockMoved],
+    }
+}
+
+#[derive(Default)]
+pub struct SessionExpiry {
+    leaders: SortedMap<NodeId, LeaderSessions>,
+    /// When each client, or any of the servers, last had a fault or a bad connection.
+    disturbed_at: SortedMap<NodeId, Instant>,
+}
+
+struct LeaderSessions {
+    leads_since: Instant,
+    /// When it was last paused, or had a slow disk.
+    disturbed_at: Instant,
+    last_heard: SortedMap<SessionId, Instant>,
+    /// For how long it has kept hearing from sessions whose processes have ended.
+    heard_after_exit: SortedMap<SessionId, Duration>,
+    /// The sessions that it has expired and must close, and since when.
+    expired: Vec<(SessionId, Instant)>,
+}
+
+impl LeaderSessions {
+    /// Records a heartbeat, and returns whether its client cannot have sent it. The last packets of
+    /// a dead client may arrive at any time, but they do not keep coming.
+    fn is_false_heartbeat(
+        &mut self,
+        session: SessionId,
+        now: Instant,
+        server: &ObservedZkServer,
+        state: &History,
+    ) -> bool {
+        let before = self.last_heard.insert(session, now).unwrap_or(now);
+        if !state.abandoned_sessions.contains(&session) {
+            return false;
+        }
+        let timeouts_ms = &state.committed_state(server).session_timeouts_ms;
+        let Some(timeout_ms) = timeouts_ms.get(&session) else { return false };
+        let limit = Duration::from_millis(*timeout_ms) + LATE_HEARTBEATS;
+        let heard = self.heard_after_exit.entry(session).or_insert(Duration::ZERO);
+        let is_reported = *heard > limit;
+        *heard = *heard + now.duration_since(before).min(HEARTBEAT_SPAN);
+        *heard > limit && !is_reported
+    }
+}
+
+/// Covers the way of a heartbeat over healthy links, and faults between two ticks of the checks.
+const HEARTBEAT_DELAY: Duration = Duration::from_secs(4);
+/// The longest time that one heartbeat of a dead client counts for.
+const HEARTBEAT_SPAN: Duration = Duration::from_secs(1);
+/// For how much longer than the session timeout such heartbeats may come over slow links.
+const LATE_HEARTBEATS: Duration = Duration::from_secs(10);
+/// Covers pauses of the leader between two ticks of the checks.
+const EXPIRY_SLACK: Duration = Duration::from_secs(1);
+
+impl Check for SessionExpiry {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        for (node, client) in &cx.state.clients {
+            let involved = || cx.state.servers.keys().chain([node]).copied();
+            let is_well = |one| {
+                cx.world.is_healthy(one)
+                    && involved().all(|other| cx.world.has_healthy_link(one, other))
+            };
+            if client.session != SessionId::NONE && !involved().all(is_well) {
+                self.disturbed_at.insert(*node, cx.state.now);
+            }
+        }
+        let state = cx.state;
+        for (node, leader) in &mut self.leaders {
+            if !cx.world.is_healthy(*node) {
+                leader.disturbed_at = cx.world.clock(*node).unwrap_or(cx.state.now);
+            }
+            let is_due = |(_, at): &mut (SessionId, Instant)| *at + EXPIRY_SLACK < state.now;
+            while let Some((session, _)) = leader.expired.pop_if(is_due) {
+                let server = &state.servers[node];
+                if server.is_serving()
+                    && !state.committed_state(server).closing_sessions.contains(&session)
+                {
+                    cx.fail(format!(
+                        "{} does not close the expired session {session}",
+                        server.name
+                    ));
+                }
+            }
+        }
+    }
+
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let ServerEvent { node, server, kind } = event;
+        let now = cx.world.clock(node).unwrap_or(cx.state.now);
+        match kind {
+            QuorumPeerEvent::LeaderEstablished { .. } | QuorumPeerEvent::StandaloneStarted => {
+                let sessions = LeaderSessions {
+                    leads_since: now,
+                    disturbed_at: now,
+                    last_heard: SortedMap::new(),
+                    heard_after_exit: SortedMap::new(),
+                    expired: Vec::new(),
+                };
+                self.leaders.insert(node, sessions);
+            }
+            QuorumPeerEvent::SessionCreated { session, .. }
+            | QuorumPeerEvent::SessionTouched { session } => {
+                if let Some(leader) = self.leaders.get_mut(&node)
+                    && leader.is_false_heartbeat(*session, now, server, cx.state)
+                {
+                    let name = &server.name;
+                    cx.fail(format!(
+                        "{name} keeps session {session} alive, but its client is dead"
+                    ));
+                }
+            }
+            QuorumPeerEvent::SessionExpired { session, timeout_ms, .. } => {
+                let negotiated = cx.state.committed_state(server).session_timeouts_ms.get(session);
+                let timeout_ms = *negotiated.unwrap_or(timeout_ms);
+                let name = &server.name;
+                let leads = matches!(
+                    server.state,
+                    ObservedServerState::Leading { established: true, .. }
+                        | ObservedServerState::Standalone
+                );
+                let leader = if leads { self.leaders.get_mut(&node) } else { None };
+                let Some(leader) = leader else {
+                    return cx.fail(format!("{name} expires session {session} but does not lead"));
+                };
+                let mut owners = cx.state.clients.iter().filter(|(_, it)| it.session == *session);
+                let timeout = Duration::from_millis(timeout_ms);
+                // A session that was silent during a fault may still expire a timeout after it.
+                let calm_since = cx.state.now - (timeout.saturating_mul(2) + HEARTBEAT_DELAY);
+                // A client pings after a third of the timeout.
+                if let Some((owner, client)) = owners.find(|(_, it)| it.server_node.is_some())
+                    && self.disturbed_at.get(owner).is_none_or(|at| *at < calm_since)
+                    && timeout >= server.ensemble_config.tick_time + HEARTBEAT_DELAY
+                    && !cx.do_clocks_explain(&[node, *owner], calm_since, timeout.divided_by(3))
+                {
+                    let client = &client.name;
+                    cx.fail(format!("{name} expires the session of {client}, which is connected"));
+                }
+                leader.expired.push((*session, cx.state.now));
+                let heard = leader.last_heard.remove(session);
+                let idle = now.duration_since(heard.unwrap_or(leader.leads_since));
+                let limit = Duration::from_millis(timeout_ms) + server.ensemble_config.tick_time;
+                let watched = idle.min(now.duration_since(leader.disturbed_at));
+                let late = watched.saturating_sub(limit + EXPIRY_SLACK);
+                let is_late =
+                    late > Duration::ZERO && !cx.do_clocks_explain(&[node], Instant::ZERO, late);
+                if is_late || idle.as_micros() < timeout_ms * 990 {
+                    let since = if heard.is_some() { "hearing from it" } else { "becoming leader" };
+                    cx.fail(format!(
+                        "{name} expires session {session} {idle} after {since}: its timeout is \
+                         {timeout_ms} ms"
+                    ));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+declare_check! {
+    /// A client only receives "session expired" after a server that may close the session has
+    /// started to do so.
+    ///
+    /// Expiry is final: the client gives up its locks and starts a new session. If the old session
+    /// still exists, its ephemeral znodes block the same client. To break it: let a server guess,
+    /// or configure a client with the addresses of servers that do not form one ensemble.
+    ///
+    /// The closeSession need not be committed. A real leader also replies "session expired" as soon
+    /// as it has proposed it.
+    ExpiredReplies {
+        name: "live-session-reported-expired",
+        rule: "Only closed sessions are reported as expired.",
+        subscription: ZooKeeper,
+    }
+}
+
+#[derive(Default)]
+pub struct ExpiredReplies {
+    reported: SortedSet<SessionId>,
+}
+
+impl Check for ExpiredReplies {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        if let QuorumPeerEvent::ExpiredSessionRejected { session } = event.kind {
+            self.session_called_expired(Some(event.node), *session, cx);
+        }
+    }
+
+    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut CheckContext<'_>) {
+        if let ClientCnxnEvent::SessionExpired { session } = event.kind {
+            let server = cx.state.clients.get(&event.node).and_then(|client| client.last_tried);
+            self.session_called_expired(server, *session, cx);
+        }
+    }
+
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+        if *reply.outcome == OperationOutcome::ServerError(error_code::SESSION_EXPIRED) {
+            self.session_called_expired(reply.client.server_node, reply.session, cx);
+        }
+    }
+}
+
+impl ExpiredReplies {
+    fn session_called_expired(
+        &mut self,
+        server: Option<NodeId>,
+        session: SessionId,
+        cx: &mut CheckContext<'_>,
+    ) {
+        let Some(server) = server.and_then(|node| cx.state.servers.get(&node)) else { return };
+        let committed = cx.state.committed_state(server);
+        if committed.closing_sessions.contains(&session) || !self.reported.insert(session) {
+            return;
+        }
+        let elsewhere = cx.state.ensembles.iter().any(|one| one.sessions.contains_key(&session));
+        let why = if committed.sessions.contains_key(&session) {
+            "nobody has closed it"
+        } else if elsewhere {
+            "it belongs to another ensemble, unknown to this server"
+        } else {
+            "there was no such session"
+        };
+        let name = &server.name;
+        cx.fail(format!("{name} answers that session {session} has expired, but {why}"));
+    }
+}
+
+declare_check! {
+    /// The writes of a session take effect in the order in which its client sent them, and a
+    /// closed session can neither write nor be continued. A server that has closed it no longer
+    /// answers its client.
+    ///
+    /// A client that has lost its lock must not change anything. To break it: accept a write that
+    /// an earlier server of the session forwards late (ZOOKEEPER-417).
+    SessionFencing {
+        name: "session-write-order",
+        rule: "The writes of a session keep their order, and a closed one does nothing.",
+        subscription: ZooKeeper,
+    }
+}
+
+#[derive(Default)]
+pub struct SessionFencing {
+    /// The client's number of its last successful write, by leader and epoch.
+    last_cxids: SortedMap<(NodeId, Epoch, SessionId), i32>,
+    /// Clients that connect to a server that has already closed their session.
+    closed: SortedSet<(NodeId, SessionId)>,
+}
+
+/// Stands for the closeSession, which no write may follow.
+const CLOSED: i32 = i32::MAX;
+
+impl Check for SessionFencing {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+        if let Some((_, Some(closed))) = reply.committed.sessions.get(&reply.session)
+            && *closed <= reply.zxid
+        {
+            cx.fail(format!("answered in a session closed at {closed} ({})", reply.describe()));
+        }
+    }
+
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        if let QuorumPeerEvent::StandaloneStarted = event.kind {
+            // It has no new epoch, and may have lost its last proposals.
+            self.last_cxids.retain(|(node, ..), _| *node != event.node);
+        }
+        let QuorumPeerEvent::Proposed(record) = event.kind else { return };
+        let TxnHeader { session, cxid, zxid, .. } = record.header;
+        let key = (event.node, zxid.epoch(), session);
+        if record.txn == Txn::CloseSession {
+            self.last_cxids.insert(key, CLOSED);
+            return;
+        }
+        if cxid <= 0 || txn_error(&record.txn).is_some() {
+            return;
+        }
+        let name = &event.server.name;
+        let last = self.last_cxids.insert(key, cxid);
+        if last == Some(CLOSED) || has_closed(event.server, session, cx.state) {
+            cx.fail(format!("{name} proposes a write of session {session}, which is closed"));
+        } else if let Some(last) = last.filter(|last| *last >= cxid) {
+            cx.fail(format!("{name} proposes request {cxid} of session {session} after {last}"));
+        }
+    }
+
+    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut CheckContext<'_>) {
+        let Some(client) = cx.state.clients.get(&event.node) else { return };
+        let name = &client.name;
+        let key = (event.node, client.session);
+        match event.kind {
+            ClientCnxnEvent::Connecting { .. } => {
+                let server = client.last_tried.and_then(|node| cx.state.servers.get(&node));
+                self.closed.remove(&key);
+                if server.is_some_and(|server| has_closed(server, client.session, cx.state)) {
+                    self.closed.insert(key);
+                }
+            }
+            ClientCnxnEvent::Connected { session, .. } if self.closed.contains(&key) => {
+                cx.fail(format!("{name} continues session {session}, which is closed"));
+            }
+            _ => {}
+        }
+    }
+}
+
+fn has_closed(server: &ObservedZkServer, session: SessionId, state: &History) -> bool {
+    let known = state.committed_state(server).sessions.get(&session);
+    known.and_then(|(_, closed)| *closed).is_some_and(|closed| closed <= server.last_processed)
+}
+
+declare_check! {
+    /// A session has an id of its own, and its client can continue it on any server
+    /// (Programmer's Guide, "ZooKeeper Sessions"). Only a server that it has left is refused.
+    ///
+    /// Two clients with one id own each other's locks. To break it: begin with the same id after
+    /// every restart. Ids come from the wall clock, so a server whose clock was changed may
+    /// repeat them.
+    SessionOwnership {
+        name: "one-client-per-session",
+        rule: "A session has an id of its own, and can move to any server.",
+        subscription: Servers,
+        exemptions: [ClockMoved],
+    }
+}
+
+#[derive(Default)]
+pub struct SessionOwnership {
+    /// The server on which each leader has last let a session continue.
+    owners: SortedMap<(NodeId, Epoch, SessionId), ServerId>,
+}
+
+/// The least time in which a server can begin to number its sessions twice.
+const RESTART_TIME_MIN: Duration = Duration::from_millis(100);
+
+impl Check for SessionOwnership {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let name = &event.server.name;
+        let key = |session| (event.node, event.server.current_epoch, session);
+        match *event.kind {
+            QuorumPeerEvent::SessionCreated { session, .. }
+                if cx.state.committed_state(event.server).sessions.contains_key(&session)
+                    && !cx.do_clocks_explain(&[event.node], Instant::ZERO, RESTART_TIME_MIN) =>
+            {
+                cx.fail(format!("{name} opens session {session} for the second time"));
+            }
+            QuorumPeerEvent::SessionRevalidated { session, server } => {
+                self.owners.insert(key(session), server);
+            }
+            QuorumPeerEvent::MovedSessionRejected { session, server }
+                if self.owners.get(&key(session)) == Some(&server) =>
+            {
+                cx.fail(format!("{name} refuses session {session} on its new server {server}"));
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! All servers deliver the same transactions in the same order and have the same data tree. Clients
+//! can read from any server, so the trees must not differ at the same zxid.
+
+use history::{History, ObservedZkServer};
+use machine::SortedMap;
+use world::NodeId;
+use zookeeper::event::QuorumPeerEvent;
+use zookeeper::id::Zxid;
+use zookeeper::txn::TxnLogEntry;
+
+use super::server_name;
+use crate::check::{Check, CheckContext, ServerEvent, declare_check};
+
+declare_check! {
+    /// Servers that delivered the same transaction have the same content and the same data tree,
+    /// whether it came from the log, a snapshot or the leader.
+    ///
+    /// To break it: omit one transaction of a DIFF from the log and restart (as in ZOOKEEPER-4925).
+    PrefixConsistency {
+        name: "zookeeper-trees-agree",
+        rule: "Servers have the same tree after the same transactions.",
+        subscription: Servers,
+    }
+}
+
+#[derive(Default)]
+pub struct PrefixConsistency {
+    delivered: SortedMap<(usize, Zxid), FirstDelivery>,
+    /// The digest of the tree for each history, by ensemble and fingerprint, and the first server
+    /// that had it.
+    trees: SortedMap<(usize, u64), (u64, NodeId)>,
+    fuzzy_snapshots: SortedMap<NodeId, FuzzySnapshot>,
+}
+
+struct FirstDelivery {
+    digest: u64,
+    tree: u64,
+    by: NodeId,
+}
+
+/// A snapshot may contain later transactions than its name says. If the log after it was lost, the
+/// tree can only be compared once these transactions were applied again.
+#[derive(Debug, Default)]
+pub(super) struct FuzzySnapshot {
+    applied: Zxid,
+    until: Zxid,
+}
+
+impl FuzzySnapshot {
+    /// Whether the tree after this event matches its last transaction.
+    pub(super) fn is_exact_after(&mut self, event: &QuorumPeerEvent) -> bool {
+        match event {
+            QuorumPeerEvent::Applied { record, .. } => {
+                self.applied = self.applied.max(record.header.zxid);
+                record.header.zxid >= self.until
+            }
+            QuorumPeerEvent::SnapshotInstalled { zxid, .. } => {
+                *self = Self { applied: *zxid, until: Zxid::ZERO };
+                true
+            }
+            QuorumPeerEvent::Recovered { last_zxid, .. } => {
+                if *last_zxid < self.applied {
+                    self.until = self.until.max(self.applied);
+                }
+                self.applied = *last_zxid;
+                *last_zxid >= self.until
+            }
+            _ => true,
+        }
+    }
+}
+
+impl Check for PrefixConsistency {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let (QuorumPeerEvent::Applied { tree_digest, .. }
+        | QuorumPeerEvent::SnapshotInstalled { tree_digest, .. }
+        | QuorumPeerEvent::Recovered { tree_digest, .. }) = event.kind
+        else {
+            return;
+        };
+        let ServerEvent { node, server, kind } = event;
+        if !self.fuzzy_snapshots.entry(node).or_default().is_exact_after(kind) {
+            return;
+        }
+        let name = &server.name;
+        let tree = *tree_digest;
+        if let QuorumPeerEvent::Applied { record, .. } = kind {
+            let zxid = record.header.zxid;
+            let digest = record.digest;
+            let history = (server.ensemble, server.history.fingerprint_at(zxid));
+            self.trees.entry(history).or_insert((tree, node));
+            let mine = FirstDelivery { digest, tree, by: node };
+            let first = self.delivered.entry((server.ensemble, zxid)).or_insert(mine);
+            let other = server_name(cx.state, first.by);
+            if first.digest != digest {
+                cx.fail(format!("{name} and {other} deliver different transactions as {zxid}"));
+            } else if first.tree != tree {
+                cx.fail(format!("{name} and {other} have different trees after {zxid}"));
+            }
+            return;
+        }
+        let last = server.last_zxid();
+        let history = (server.ensemble, server.history.fingerprint_at(last));
+        let (first, by) = *self.trees.entry(history).or_insert((tree, node));
+        if first != tree {
+            let other = server_name(cx.state, by);
+            cx.fail(format!(
+                "{name} loads another tree than {other} had after the same transactions up to \
+                 {last}"
+            ));
+        }
+    }
+}
+
+declare_check! {
+    /// Every server delivers the committed transactions in the same order and without gaps.
+    ///
+    /// Replicas only stay equal if they apply the same order. If two transactions are swapped,
+    /// conditional updates have different results. To break it: let a follower that has received
+    /// two commits apply the second one first (as in ZOOKEEPER-962).
+    TotalOrder {
+        name: "zab-total-order",
+        rule: "All servers deliver the committed transactions in the same order.",
+        subscription: Servers,
+    }
+}
+
+#[derive(Default)]
+pub struct TotalOrder {
+    positions: SortedMap<NodeId, AppliedPosition>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct AppliedPosition {
+    last: Zxid,
+    /// After a role change, more of the log may have been applied without an event.
+    may_be_further: bool,
+}
+
+impl Check for TotalOrder {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let at = |last| AppliedPosition { last, may_be_further: false };
+        let position = self.positions.entry(event.node).or_default();
+        match event.kind {
+            QuorumPeerEvent::Recovered { last_zxid, .. } => *position = at(*last_zxid),
+            QuorumPeerEvent::SnapshotInstalled { zxid, .. } => *position = at(*zxid),
+            QuorumPeerEvent::RoleLost(_) => position.may_be_further = true,
+            QuorumPeerEvent::FollowerServing { .. } => {
+                cx.fail(uncommitted_in_tree(event.server, cx.state));
+            }
+            QuorumPeerEvent::Applied { record, .. } => {
+                cx.fail(delivery_error(record, *position, event.server, cx.state));
+                *position = at(record.header.zxid);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Recovery applies the whole log. Synchronisation must undo what was never committed.
+fn uncommitted_in_tree(follower: &ObservedZkServer, state: &History) -> Option<String> {
+    let history = follower.history.iter().map(|entry| entry.zxid);
+    let mut applied = history.take_while(|zxid| *zxid <= follower.last_processed);
+    let zxid = applied.find(|zxid| state.committed_state(follower).digest(*zxid).is_none())?;
+    Some(format!("{} serves a tree with {zxid}, which was never committed", follower.name))
+}
+
+fn delivery_error(
+    record: &TxnLogEntry,
+    position: AppliedPosition,
+    server: &ObservedZkServer,
+    state: &History,
+) -> Option<String> {
+    let name = &server.name;
+    let zxid = record.header.zxid;
+    let before = position.last;
+    if zxid <= before {
+        return Some(format!("{name} delivers {zxid} after {before}"));
+    }
+    let truth = state.committed_state(server);
+    if server.is_serving() {
+        match truth.digest(zxid) {
+            None => return Some(format!("{name} delivers {zxid}, which was never committed")),
+            Some(digest) if digest != record.digest => {
+                return Some(format!("{name} delivers another transaction {zxid} than committed"));
+            }
+            Some(_) => {}
+        }
+    }
+    let next = truth.txns.partition_point(|(committed, _)| *committed <= before);
+    let (next, _) = truth.txns.get(next)?;
+    (*next < zxid && !position.may_be_further)
+        .then(|| format!("{name} delivers {zxid} after {before} and skips {next}"))
+}
+
+declare_check! {
+    /// A leader proposes transactions with consecutive zxids, and no server returns to an older
+    /// epoch.
+    ///
+    /// Followers rely on the order in which proposals arrive, and an acknowledgement covers all
+    /// previous transactions. To break it: send the second of two queued requests first.
+    PrimaryOrder {
+        name: "zab-primary-order",
+        rule: "Leaders propose consecutive zxids, and epochs are delivered in order.",
+        subscription: Servers,
+    }
+}
+
+#[derive(Default)]
+pub struct PrimaryOrder {
+    /// The last proposal of each server in its current role.
+    proposed: SortedMap<NodeId, Zxid>,
+    delivered: SortedMap<NodeId, Zxid>,
+}
+
+impl Check for PrimaryOrder {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        let ServerEvent { node, server, kind } = event;
+        let name = &server.name;
+        match kind {
+            QuorumPeerEvent::LeaderEstablished { epoch, .. } => {
+                self.proposed.insert(node, Zxid::new(*epoch, 0));
+            }
+            QuorumPeerEvent::StandaloneStarted => {
+                self.proposed.insert(node, server.last_zxid());
+            }
+            QuorumPeerEvent::Proposed(record) => {
+                let zxid = record.header.zxid;
+                match self.proposed.insert(node, zxid) {
+                    Some(before) if before.next() == Some(zxid) => {}
+                    Some(before) => cx.fail(format!("{name} proposes {zxid} after {before}")),
+                    None => cx.fail(format!("{name} proposes {zxid} although it does not lead")),
+                }
+            }
+            QuorumPeerEvent::Recovered { last_zxid, .. } => {
+                self.delivered.insert(node, *last_zxid);
+            }
+            QuorumPeerEvent::Applied { record, .. } => {
+                let zxid = record.header.zxid;
+                let before = self.delivered.insert(node, zxid).unwrap_or_default();
+                if zxid.epoch() < before.epoch() {
+                    cx.fail(format!("{name} delivers {zxid} after {before} of a later epoch"));
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,261 @@
+//! The guarantees of watches.
+
+use std::sync::Arc;
+
+use history::{CommittedState, ObservedZkClient};
+use machine::{Duration, Instant, SortedMap};
+use world::NodeId;
+use zookeeper::error_code;
+use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome};
+use zookeeper::id::{SessionId, Zxid};
+
+use crate::check::{Check, CheckContext, ClientEvent, ClientReply, declare_check};
+
+/// Added to twice the session timeout before a notification is overdue.
+const SLACK: Duration = Duration::from_secs(2);
+
+declare_check! {
+    /// A watch fires once, before the client can see the change, and is not lost while the
+    /// session is alive, not even after a reconnect.
+    ///
+    /// Clients that cache data rely on this: if a watch is lost, they keep stale data forever. To
+    /// break it: drop the watches that a client sets again on its new server.
+    ///
+    /// There are three conditions. A notification requires a watch, and a change of the kind that
+    /// it names. A reply that includes a change must arrive after the notification of that change.
+    /// Without any reply, the notification must arrive within twice the session timeout from a
+    /// well-connected server that has applied the change.
+    ///
+    /// ZooKeeper does not guarantee, and this check does not require, that a watch on a missing
+    /// znode fires if the znode was created and deleted while the client was disconnected.
+    Watches {
+        name: "watch-fires-once",
+        rule: "A watch fires once, in time, and is not lost.",
+        subscription: Clients,
+        exemptions: [Disturbed],
+    }
+}
+
+#[derive(Default)]
+pub struct Watches {
+    clients: SortedMap<NodeId, SessionWatches>,
+}
+
+#[derive(Default)]
+struct SessionWatches {
+    session: SessionId,
+    pending: SortedMap<(WatchTable, Arc<str>), PendingWatch>,
+    /// Deletions that may cause two notifications, because both watches of the znode were set again
+    /// on a new server.
+    may_fire_twice: Vec<Arc<str>>,
+}
+
+/// The two watch tables of a server.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum WatchTable {
+    /// Watches set by getData and exists.
+    Data,
+    /// Watches set by getChildren.
+    Children,
+}
+
+struct PendingWatch {
+    registered_at: Zxid,
+    /// Whether it was set on a znode that did not exist.
+    awaits_creation: bool,
+    /// Whether it was set again on another server and no reply has arrived since.
+    reregistered: bool,
+    /// The time since which its server has had a change without a notification.
+    overdue_since: Option<Instant>,
+}
+
+impl Check for Watches {
+    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut CheckContext<'_>) {
+        match event.kind {
+            ClientCnxnEvent::Connected { session, .. } => {
+                self.clients.entry(event.node).or_default().connected(*session);
+            }
+            ClientCnxnEvent::SessionExpired { .. } => drop(self.clients.remove(&event.node)),
+            ClientCnxnEvent::WatchFired { event_type, path } => {
+                let watches = self.clients.entry(event.node).or_default();
+                let server = cx.state.clients.get(&event.node).and_then(|it| it.server_node);
+                if let Some(server) = server.and_then(|server| cx.state.servers.get(&server))
+                    && watches.is_unchanged(*event_type, path, cx.state.committed_state(server))
+                {
+                    cx.fail(format!("{path}: notified without such a change ({})", event.kind));
+                }
+                if !watches.fired(*event_type, path) {
+                    let event = event.kind;
+                    cx.fail(format!(
+                        "{path}: notified without a watch, or once too often ({event})"
+                    ));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+        let watches = self.clients.entry(reply.node).or_default();
+        watches.check_notified(reply, cx);
+        watches.add(reply);
+    }
+
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        for (node, watches) in &mut self.clients {
+            if !watches.pending.is_empty()
+                && let Some(client) = cx.state.clients.get(node)
+            {
+                watches.check_overdue(*node, client, cx);
+            }
+        }
+    }
+}
+
+impl SessionWatches {
+    fn connected(&mut self, session: SessionId) {
+        if self.session != session {
+            *self = Self { session, ..Self::default() };
+        }
+        for watch in self.pending.values_mut() {
+            watch.reregistered = true;
+            watch.overdue_since = None;
+        }
+    }
+
+    /// Whether no change of the notified kind has happened since the watch was set.
+    fn is_unchanged(&self, event_type: i32, path: &Arc<str>, committed: &CommittedState) -> bool {
+        let table = match event_type {
+            1..=3 => WatchTable::Data,
+            4 => WatchTable::Children,
+            _ => return false,
+        };
+        let Some(watch) = self.pending.get(&(table, path.clone())) else { return false };
+        let from = watch.registered_at;
+        let to = committed.last_zxid();
+        let versions = committed.versions_after(path, from);
+        match event_type {
+            2 => versions.iter().all(|(_, znode)| znode.is_some()),
+            4 => versions.is_empty() && committed.first_child_change(path, from, to).is_none(),
+            _ => versions.iter().all(|(_, znode)| znode.is_none()),
+        }
+    }
+
+    /// Removes the watch for this notification. Returns `false` if there is none.
+    fn fired(&mut self, event_type: i32, path: &Arc<str>) -> bool {
+        let mut take = |table| self.pending.remove(&(table, path.clone())).is_some();
+        match event_type {
+            1 | 3 => take(WatchTable::Data),
+            4 => take(WatchTable::Children),
+            2 => {
+                let data = take(WatchTable::Data);
+                let children = take(WatchTable::Children);
+                if data && children {
+                    self.may_fire_twice.push(path.clone());
+                }
+                let again = self.may_fire_twice.iter().position(|deleted| deleted == path);
+                data || children || again.map(|at| self.may_fire_twice.remove(at)).is_some()
+            }
+            _ => true,
+        }
+    }
+
+    /// The client must have received notifications for every change up to this reply.
+    fn check_notified(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+        if self.session != reply.session {
+            return;
+        }
+        self.pending.retain(|(table, path), watch| {
+            let missed = watch.missed_change(*table, path, reply.committed, reply.zxid);
+            if let Some(zxid) = missed {
+                let reply = reply.describe();
+                cx.fail(format!("not notified that {path} changed at {zxid} ({reply})"));
+            } else if watch.reregistered {
+                watch.registered_at = watch.registered_at.max(reply.zxid);
+                watch.reregistered = false;
+            }
+            missed.is_none()
+        });
+    }
+
+    /// Adds the watch set by this request.
+    fn add(&mut self, reply: &ClientReply<'_>) {
+        let missing = *reply.outcome == OperationOutcome::ServerError(error_code::NO_NODE);
+        let (table, path) = match (reply.operation, reply.outcome) {
+            (Operation::Exists { path, watch: true }, OperationOutcome::Exists { .. })
+            | (Operation::GetData { path, watch: true }, OperationOutcome::Data { .. }) => {
+                (WatchTable::Data, path)
+            }
+            (Operation::Exists { path, watch: true }, _) if missing => (WatchTable::Data, path),
+            (Operation::GetChildren { path, watch: true }, OperationOutcome::Children(_)) => {
+                (WatchTable::Children, path)
+            }
+            _ => return,
+        };
+        self.session = reply.session;
+        let watch = PendingWatch {
+            registered_at: reply.zxid,
+            awaits_creation: missing,
+            reregistered: false,
+            overdue_since: None,
+        };
+        self.pending.insert((table, path.clone()), watch);
+    }
+
+    fn check_overdue(
+        &mut self,
+        node: NodeId,
+        client: &ObservedZkClient,
+        cx: &mut CheckContext<'_>,
+    ) {
+        let is_well_connected = |server: &NodeId| {
+            cx.world.has_healthy_connection(node, *server)
+                && cx.world.is_healthy(node)
+                && cx.world.is_healthy(*server)
+        };
+        let server = client.server_node.filter(is_well_connected);
+        let server = server.and_then(|server| cx.state.servers.get(&server));
+        let limit = Duration::from_millis(client.timeout_ms * 2) + SLACK;
+        self.pending.retain(|(table, path), watch| {
+            let missed = server.and_then(|server| {
+                let committed = cx.state.committed_state(server);
+                watch.missed_change(*table, path, committed, server.last_processed)
+            });
+            let Some(zxid) = missed else {
+                watch.overdue_since = None;
+                return true;
+            };
+            let since = *watch.overdue_since.get_or_insert(cx.state.now);
+            let overdue = cx.state.now.duration_since(since) > limit;
+            if overdue {
+                let name = &client.name;
+                cx.fail(format!("{name} is not notified that {path} changed at {zxid}"));
+            }
+            !overdue
+        });
+    }
+}
+
+impl PendingWatch {
+    /// The first change up to `until` for which this watch should have fired.
+    fn missed_change(
+        &self,
+        table: WatchTable,
+        path: &str,
+        committed: &CommittedState,
+        until: Zxid,
+    ) -> Option<Zxid> {
+        let exists = committed.znode_at(path, until).is_some();
+        if self.awaits_creation && self.reregistered && !exists {
+            return None;
+        }
+        let changed = committed.first_change(path, self.registered_at, until);
+        match table {
+            WatchTable::Data => changed,
+            WatchTable::Children => {
+                let child_changed = committed.first_child_change(path, self.registered_at, until);
+                if exists { child_changed } else { child_changed.or(changed) }
+            }
+        }
+    }
+}

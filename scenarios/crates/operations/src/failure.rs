@@ -1,0 +1,213 @@
+//! The failures of the table, each at the worst moment of a stage: while another node is down for
+//! its restart, or in the middle of the copy.
+
+use cluster::{Broker, Cluster};
+use explore::runbook::{
+    self, COPY, DUAL_WRITE, Operation, Runbook, START_CONTROLLERS, Safeguard, Stage, TO_KRAFT,
+    TO_MIGRATION,
+};
+use scenario::build::{self, Step};
+
+/// The ids of the first and the last step of a failure.
+pub const FAILURE: &str = "failure";
+pub const HEALED: &str = "healed";
+/// No broker starts with 0 for this key.
+const MISTYPED_KEY: &str = "num.io.threads";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Failure {
+    None,
+    Broker,
+    Controller,
+    ZooKeeperQuorum,
+    ControllerQuorum,
+    Disk,
+    WrongFile,
+    /// Only to justify gates: a roll leaves a broker out, and a broker dies without ZooKeeper.
+    ForgottenBroker,
+    BrokerWithoutZooKeeper,
+}
+
+impl Failure {
+    pub fn columns(cluster: &Cluster) -> Vec<Self> {
+        let mut all = vec![Self::None, Self::Broker, Self::Controller];
+        all.extend((!cluster.is_kraft()).then_some(Self::ZooKeeperQuorum));
+        all.extend(cluster.all_controllers().next().map(|_| Self::ControllerQuorum));
+        all.extend([Self::Disk, Self::WrongFile]);
+        all
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::None => "none",
+            Self::Broker => "broker",
+            Self::Controller => "controller",
+            Self::ZooKeeperQuorum => "zookeeper",
+            Self::ControllerQuorum => "quorum",
+            Self::Disk => "disk",
+            Self::WrongFile => "wrong-file",
+            Self::ForgottenBroker => "forgotten-broker",
+            Self::BrokerWithoutZooKeeper => "broker-and-zookeeper",
+        }
+    }
+
+    /// Its steps in the last of `stages`, which it may also change, and what happens in words.
+    pub fn inject(self, runbook: &Runbook<'_>, stages: &mut [Stage]) -> (Vec<Step>, String) {
+        let cluster = runbook.cluster;
+        let stage = stages.last_mut().expect("a failure has its stage");
+        let (restarted, victim) = weakest_pair(runbook, stage);
+        let name = &victim.name;
+        let moment = if stage.id == COPY {
+            "migration is copying".to_owned()
+        } else if let Some(first) = stage.rolled.first() {
+            let down = if stage.rolled.contains(&restarted.name) { &restarted.name } else { first };
+            format!("victims({}).size > 0 and {down} is down", stage.id)
+        } else {
+            format!("done({})", stage.id)
+        };
+        let at_worst = |step: Step| step.id(FAILURE).when(&*moment);
+        let majority =
+            |count: usize, group| build::kill(&format!("any {} of {group}", count.div_ceil(2)));
+        let zookeepers = majority(cluster.zookeepers.len(), "zk.servers");
+        let mut healed = build::restart(&format!("victims({FAILURE})"));
+        let (mut steps, seconds, story) = match self {
+            Self::None => (vec![at_worst(build::nothing())], 0, "nothing fails".to_owned()),
+            Self::Broker => {
+                (vec![at_worst(build::kill(name))], 60, format!("{name} is dead for a minute"))
+            }
+            // The records are on their way to the followers then.
+            Self::Controller if stage.id == COPY => {
+                let kill = build::kill("controller.leader")
+                    .id(FAILURE)
+                    .on("migration-copy-ends")
+                    .after("26ms");
+                (vec![kill], 60, "the active controller dies at the end of the copy".to_owned())
+            }
+            Self::Controller => {
+                let kill = build::kill("controller")
+                    .id(FAILURE)
+                    .when(format!("{moment} and controller is up"));
+                (vec![kill], 60, "the active controller is dead for a minute".to_owned())
+            }
+            Self::ZooKeeperQuorum => (
+                vec![at_worst(zookeepers)],
+                300,
+                "ZooKeeper has no quorum for five minutes".to_owned(),
+            ),
+            Self::ControllerQuorum => {
+                let kill = majority(cluster.all_controllers().count(), "controllers");
+                (
+                    vec![at_worst(kill)],
+                    300,
+                    "the controllers have no quorum for five minutes".to_owned(),
+                )
+            }
+            Self::Disk => (
+                vec![at_worst(build::wipe(name))],
+                60,
+                format!("{name} returns after a minute with an empty disk"),
+            ),
+            Self::BrokerWithoutZooKeeper => {
+                let cut = build::cut("controllers", "zk.servers")
+                    .id(FAILURE)
+                    .when(format!("done({}) and migration is dual-write", stage.id));
+                let kill = build::kill(name).at(format!("{FAILURE} + 1s")).lasting("25s");
+                (
+                    vec![cut.lasting("35s"), kill],
+                    15,
+                    format!("the controllers do not reach ZooKeeper, and {name} dies"),
+                )
+            }
+            Self::WrongFile | Self::ForgottenBroker
+                if self == Self::ForgottenBroker || matches!(&*stage.id, TO_MIGRATION) =>
+            {
+                let last = stage.rolled.last().expect("it is a roll");
+                stage.step =
+                    stage.step.clone().nodes(format!("({}) - {last}", stage.rolled.join(", ")));
+                (
+                    vec![build::nothing().id(FAILURE).when(format!("done({})", stage.id))],
+                    0,
+                    format!("{last} keeps its old file"),
+                )
+            }
+            Self::WrongFile
+                if matches!(&*stage.id, START_CONTROLLERS | COPY | TO_KRAFT | DUAL_WRITE) =>
+            {
+                let name = &cluster.controllers[0].name;
+                let mode =
+                    if runbook.has(Safeguard::ControllerFlag) { "migration" } else { "kraft" };
+                let mut steps = vec![
+                    at_worst(build::kill(name)),
+                    build::restart(name).at(format!("{FAILURE} + 1s")).mode(mode),
+                ];
+                let elsewhere =
+                    build::stop(&format!("controller.leader - {name}")).every("12s").times(8);
+                steps.push(elsewhere.starting(format!("{FAILURE} + 12s")).lasting("4s"));
+                (steps, 110, format!("{name} starts without the flag, and later wins an election"))
+            }
+            Self::WrongFile | Self::ForgottenBroker => {
+                let node = cluster
+                    .kafka_nodes()
+                    .find(|it| stage.rolled.first() == Some(&it.name))
+                    .unwrap_or(victim);
+                let begun = if stage.rolled.is_empty() {
+                    moment.clone()
+                } else {
+                    format!("victims({}).size > 0", stage.id)
+                };
+                healed = runbook::restore(healed, node, [MISTYPED_KEY].into_iter());
+                let edit = build::restart(&node.name)
+                    .id(FAILURE)
+                    .when(begun)
+                    .kafka_config(MISTYPED_KEY, 0);
+                (
+                    vec![edit],
+                    180,
+                    format!(
+                        "for three minutes, {} has a file with which it does not start",
+                        node.name
+                    ),
+                )
+            }
+        };
+        if seconds == 0 {
+            healed = build::nothing();
+        }
+        steps.push(healed.at(format!("{FAILURE} + {seconds}s")));
+        // Some processes exit when they start without their quorum.
+        let stays = cluster
+            .kafka_nodes()
+            .filter(|it| *runbook.operation != Operation::Remove(it.name.clone()));
+        let stays: Vec<_> = stays.map(|node| &*node.name).collect();
+        let last = if seconds < 300 { build::nothing() } else { build::restart(&stays.join(", ")) };
+        steps.push(last.id(HEALED).at(format!("{FAILURE} + {}s", seconds + seconds / 12)));
+        (steps.into_iter().map(|step| step.best_effort(true)).collect(), story)
+    }
+}
+
+/// Two brokers that share the partition with the fewest replicas to spare: one that the stage
+/// restarts, if any, and another.
+pub fn weakest_pair<'c>(runbook: &Runbook<'c>, stage: &Stage) -> (&'c Broker, &'c Broker) {
+    let cluster = runbook.cluster;
+    let is_affected = |node: &Broker| {
+        stage.rolled.contains(&node.name)
+            || *runbook.operation == Operation::Remove(node.name.clone())
+    };
+    let partitions = cluster
+        .topics
+        .iter()
+        .flat_map(|topic| topic.assignment.values().map(move |it| (topic, it)));
+    let pairs = partitions.filter_map(|(topic, replicas)| {
+        let mut nodes: Vec<_> = cluster
+            .brokers
+            .iter()
+            .filter(|it| it.id().is_some_and(|id| replicas.contains(&id)))
+            .collect();
+        nodes.sort_by_key(|node| !is_affected(node));
+        let spare = replicas.len().saturating_sub(cluster.min_insync_replicas(topic));
+        Some((*nodes.first()?, *nodes.get(1)?, spare))
+    });
+    let weakest = pairs.min_by_key(|(first, _, spare)| (!is_affected(first), *spare));
+    let brokers = &cluster.brokers;
+    weakest.map_or((&brokers[0], &brokers[brokers.len() - 1]), |(first, second, _)| (first, second))
+}

@@ -1,0 +1,85 @@
+//! Failures of a Kafka cluster in `cargo test`: deterministic, checked after every step, and
+//! repeatable by seed. The servers are this project's own implementation of Kafka's and ZooKeeper's
+//! protocols, on a simulated network, disk and clock.
+//!
+//! ```
+//! # fn main() -> Result<(), rehearsal::ScenarioError> {
+//! use rehearsal::{Scenario, build::*};
+//!
+//! let orders = topic("orders").replication_factor(3).min_insync_replicas(2);
+//! let scenario = Scenario::builder("orders-survive-a-broker")
+//!     .duration("30s")
+//!     .cluster(cluster().controllers(3).brokers(3).topic(orders))
+//!     .client(client("shop").does(produce("orders").rate("20/s").acks("all")))
+//!     .step(kill("leader(orders-0)").at("5s"))
+//!     .build()?;
+//! scenario.seeds(1..=2).assert_holds();
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! | | |
+//! |---|---|
+//! | [`Scenario`] | a cluster, clients, failures and expectations: from a file, a string or [`build`] |
+//! | [`tests!`] | one test for each scenario file of a folder |
+//! | [`Sim`] | a run that the test drives step by step |
+//! | [`Run`] | the result: verdict, violations, interruptions |
+//!
+//! What this documentation shows follows semantic versioning. The hidden modules, and the other
+//! `rehearsal-…` crates, serve the command `rehearsal` and may change in any release.
+//!
+//! With many seeds, let Cargo optimise the simulation. That makes the first build several times
+//! longer, and each run several times faster:
+//!
+//! ```toml
+//! [profile.dev.package."*"]
+//! opt-level = 1
+//! ```
+
+#![warn(missing_docs)]
+
+#[doc(hidden)]
+pub mod testing;
+
+pub use rehearsal_macros::tests;
+#[doc(inline)]
+pub use report::run::{Run, Verdict};
+#[doc(inline)]
+pub use scenario::{ScenarioError, TargetCluster};
+#[doc(inline)]
+pub use testing::{ClusterState, PassedRuns, Scenario, ScenarioFailure, Sim, TimedOut};
+
+/// Builds scenarios in Rust.
+pub mod build {
+    pub use crate::testing::Build;
+    pub use scenario::build::*;
+}
+
+/// The types of the fields of a [`Run`].
+pub mod results {
+    #[doc(inline)]
+    pub use render::search::{PointOutcome, Search, TriedPoint};
+    #[doc(inline)]
+    pub use report::application::{ApplicationReport, ClientProfile, OutputLine};
+    #[doc(inline)]
+    pub use report::diagnosis::Diagnosis;
+    #[doc(inline)]
+    pub use report::known::{KnownBehaviourInfo, ViolationKind};
+    #[doc(inline)]
+    pub use report::not_simulated::NotSimulated;
+    #[doc(inline)]
+    pub use report::run::{
+        AllowedLoss, ClientSummary, ExecutedStep, Outage, ReaderSummary, Statistics, Suspension,
+        Symptom, Violation,
+    };
+}
+
+/// The API for [`Scenario::guest`] programs: [`Net`](guest::Net), and madsim's time, tasks and
+/// randomness. Requires the feature `guests` and `--cfg madsim`.
+#[cfg(feature = "guests")]
+pub mod guest {
+    pub use ::guest::{GuestStream, rand, task, time};
+
+    #[doc(inline)]
+    pub use crate::testing::{GuestOutcome, Net};
+}

@@ -1,0 +1,100 @@
+//! The error that a test reports when a scenario fails.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use render::{html, text};
+use report::run::{Run, Verdict};
+use report::style::Style;
+
+use super::seeds::{SEED_VARIABLE, SEEDS_VARIABLE};
+use crate::ScenarioError;
+
+/// Describes why a scenario failed. `{}` and `{:?}` show the verdict, the first failure with the
+/// events before it, and the commands that reproduce the run.
+#[derive(Clone)]
+pub struct ScenarioFailure {
+    run: Option<Box<Run>>,
+    text: String,
+}
+
+impl ScenarioFailure {
+    /// A failed run, after `passed` runs that did not fail. `command` reproduces it outside of the
+    /// test.
+    pub(super) fn new(run: Run, command: Option<String>, passed: usize) -> Self {
+        let commands: Vec<_> = std::iter::once(run.reproduce.clone()).chain(command).collect();
+        let mut text = text::failure(&run, &commands, &Style::default());
+        if passed > 0 {
+            text = format!("{passed} seeds passed before this one:\n{text}");
+        }
+        if let (Some(folder), Some(page)) = (report_folder(), html::page(&run)) {
+            let path = folder.join(format!("{}-{}.html", run.scenario, run.seed));
+            let written =
+                std::fs::create_dir_all(&folder).and_then(|()| std::fs::write(&path, page));
+            let path = path.display();
+            text.push_str(&match written {
+                Ok(()) => format!("\nTo look at it: {path}\n"),
+                Err(error) => format!("\nThe report {path} could not be written: {error}\n"),
+            });
+        }
+        Self { run: Some(Box::new(run)), text }
+    }
+
+    pub(super) fn mark_not_reached(mark: &str, runs: usize) -> Self {
+        let text = format!(
+            "INCONCLUSIVE  none of {runs} runs reached the mark `{mark}`\n\
+             The scenario expects that some run does: try more seeds ({SEEDS_VARIABLE}=1..500), or \
+             correct the scenario.\n"
+        );
+        Self { run: None, text }
+    }
+
+    /// The failed run, if there is one.
+    pub fn run(&self) -> Option<&Run> {
+        self.run.as_deref()
+    }
+
+    /// The seed of the failed run, if there is one.
+    pub fn seed(&self) -> Option<u64> {
+        self.run().map(|run| run.seed)
+    }
+
+    /// Returns `true` if a check or an expectation failed, and `false` if the run was inconclusive
+    /// or could not be started.
+    pub fn is_broken(&self) -> bool {
+        self.run().is_some_and(|run| run.verdict == Verdict::Fail)
+    }
+}
+
+impl From<ScenarioError> for ScenarioFailure {
+    fn from(error: ScenarioError) -> Self {
+        Self { run: None, text: error.to_string() }
+    }
+}
+
+impl fmt::Display for ScenarioFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl fmt::Debug for ScenarioFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "\n{self}")
+    }
+}
+
+impl std::error::Error for ScenarioFailure {}
+
+/// The folder for reports about failed tests, if one is set in the environment.
+pub(super) fn report_folder() -> Option<PathBuf> {
+    std::env::var_os("REHEARSAL_HTML").map(PathBuf::from)
+}
+
+/// The command that reruns the current test with this seed.
+pub(super) fn rerun_command(seed: u64) -> String {
+    let thread = std::thread::current();
+    let test = thread.name().filter(|name| *name != "main");
+    let test = test.map(|test| format!(" {test}")).unwrap_or_default();
+    format!("{SEED_VARIABLE}={seed} cargo test{test}")
+}

@@ -1,0 +1,398 @@
+//! A scenario that a test can run.
+
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+
+use cluster::Cluster;
+use render::search::Search;
+use report::run::{Run, Verdict};
+use scenario::ScenarioFile;
+use scenario::plan::{self, Plan};
+
+use super::failure::{self, ScenarioFailure};
+#[cfg(feature = "guests")]
+use super::guest::{GuestOutcome, GuestSpec, Net};
+use super::seeds::seeds_to_run;
+use super::sim::Sim;
+use crate::build::Builder;
+use crate::{ScenarioError, TargetCluster};
+use explore::chaos::ChaosSource;
+use explore::diagnosis;
+use explore::search::{self, SearchOptions};
+use runner::RunObserver;
+use runner::add_cluster_errors;
+use runner::interactive::{InteractiveRun, ScheduledGuest};
+use scenario::move_to_platform;
+
+/// A scenario that can be run. It is opened from a file, parsed from a string, or built in Rust.
+///
+/// ```
+/// # fn main() -> Result<(), rehearsal::ScenarioError> {
+/// use rehearsal::Scenario;
+///
+/// let scenario = Scenario::parse(r#"
+///     name     = "a-leader-dies"
+///     duration = "20s"
+///     cluster  = { zookeeper = 3 }
+///     timeline = { steps = [{ id = "down", at = "5s", do = "kill", nodes = "zk.leader" }] }
+///     expect   = { finally = ["zk.quorum", "zk.leader is not victims(down)"] }
+/// "#)?;
+/// scenario.seeds(1..=3).assert_holds();
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    script: ScenarioFile,
+    /// The path of the file, if the scenario was opened from one.
+    path: Option<PathBuf>,
+    target: TargetCluster,
+    seeds: RangeInclusive<u64>,
+    is_chaos: bool,
+    #[cfg(feature = "guests")]
+    guests: Vec<GuestSpec>,
+}
+
+impl Scenario {
+    /// Opens a scenario file.
+    ///
+    /// # Errors
+    /// The file cannot be read or is invalid. All errors are reported with their locations.
+    pub fn open(path: impl AsRef<Path>) -> Result<Self, ScenarioError> {
+        let path = path.as_ref();
+        let name = path.display().to_string();
+        let text = std::fs::read_to_string(path).map_err(|error| {
+            let help = "tests run in the folder of their package; paths are relative to it";
+            ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), help)
+        })?;
+        let scenario = Self::parse_named(&text, &name)?;
+        Ok(Self { path: Some(path.to_path_buf()), ..scenario })
+    }
+
+    /// Parses a scenario from a string in the format of scenario files.
+    ///
+    /// # Errors
+    /// The scenario is invalid. All errors are reported with their locations.
+    pub fn parse(text: &str) -> Result<Self, ScenarioError> {
+        Self::parse_named(text, "scenario")
+    }
+
+    /// Starts building a scenario with this name in Rust.
+    ///
+    /// ```
+    /// # fn main() -> Result<(), rehearsal::ScenarioError> {
+    /// use rehearsal::Scenario;
+    /// use rehearsal::build::*;
+    ///
+    /// let scenario = Scenario::builder("orders-survive-a-broker")
+    ///     .duration("30s")
+    ///     .cluster(cluster().zookeepers(3).brokers(3).kafka_version("2.5").topic(topic("orders").partitions(1)))
+    ///     .client(client("shop").does(produce("orders").rate("5/s")))
+    ///     .step(kill("kafka-*").id("down").at("12s"))
+    ///     .expect(outage("produce(shop)").begins("down..down + 1s").ends("never"))
+    ///     .build()?;
+    /// # drop(scenario);
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn builder(name: &str) -> Builder {
+        Builder::new(name)
+    }
+
+    fn parse_named(text: &str, name: &str) -> Result<Self, ScenarioError> {
+        let script = scenario::parse(text, name)?;
+        Ok(Self {
+            path: None,
+            target: TargetCluster::FromScenario,
+            seeds: script.seed.map_or(1..=1, |seed| seed..=seed),
+            is_chaos: false,
+            script,
+            #[cfg(feature = "guests")]
+            guests: Vec::new(),
+        })
+    }
+
+    /// Runs the scenario on this cluster instead of its own. Accepts a [`Cluster`], or the paths of
+    /// one or more files to import. Errors in these files are reported by the run.
+    #[must_use]
+    pub fn on(mut self, cluster: impl Into<TargetCluster>) -> Self {
+        self.target = cluster.into();
+        self
+    }
+
+    /// Moves the cluster to a platform such as `kafka-4.1-kraft`. If the scenario is written for
+    /// another one, only guarantees fail a run, and unmet expectations are [`Run::differences`].
+    ///
+    /// # Errors
+    /// There is no such platform, or the scenario needs something that it does not have.
+    pub fn on_platform(mut self, name: &str) -> Result<Self, ScenarioError> {
+        let unknown = |help: String| ScenarioError::new("", format!("no platform `{name}`"), &help);
+        let platform = name.parse().map_err(unknown)?;
+        self.script = move_to_platform(&self.script, &self.cluster()?, platform)?;
+        Ok(self)
+    }
+
+    /// Sets the seed, which is 1 by default. The environment variables `REHEARSAL_SEED=17` and
+    /// `REHEARSAL_SEEDS=1..50` take precedence.
+    #[must_use]
+    pub fn seed(self, seed: u64) -> Self {
+        self.seeds(seed..=seed)
+    }
+
+    /// Replaces the timeline and the expectations by random faults, drawn by each seed. All
+    /// guarantees are checked, and in the end everything must work again.
+    #[must_use]
+    pub fn chaos(mut self) -> Self {
+        self.is_chaos = true;
+        self
+    }
+
+    /// Runs the scenario once with each of these seeds. With an empty range, running it is an error.
+    #[must_use]
+    pub fn seeds(mut self, seeds: RangeInclusive<u64>) -> Self {
+        self.seeds = seeds;
+        self
+    }
+
+    /// Adds a guest program: async code on madsim's tokio-like API that runs as a node with this
+    /// name. It starts together with the clients of the scenario, is killed and paused with its
+    /// node, and is started again when the node is restarted. To use it in steps, the scenario must
+    /// declare it (`guests = ["shop"]`).
+    ///
+    /// The run fails if the program panics or returns an error. If its return type is a `Result`,
+    /// it must finish before the run ends.
+    ///
+    /// Use the time, tasks and randomness of madsim ([`crate::guest`]). The program must not depend
+    /// on anything else, or its runs are not reproducible. See
+    /// `scenarios/examples/health-check` for a complete test.
+    #[cfg(feature = "guests")]
+    #[must_use]
+    pub fn guest<F, L>(mut self, name: &str, program: F) -> Self
+    where
+        F: Fn(Net) -> L + Send + Sync + 'static,
+        L: Future<Output: GuestOutcome> + Send + 'static,
+    {
+        self.guests.retain(|guest| guest.name != name);
+        self.guests.push(GuestSpec::new(name, program));
+        if !self.script.guests.iter().any(|guest| guest.value == name) {
+            let value = name.to_owned();
+            let span = self.script.name.span.clone();
+            self.script.guests.push(scenario::Located { value, span });
+        }
+        self
+    }
+
+    /// The parsed scenario file.
+    #[doc(hidden)]
+    pub fn script(&self) -> &ScenarioFile {
+        &self.script
+    }
+
+    /// The cluster on which the scenario runs.
+    ///
+    /// # Errors
+    /// The files are invalid, or the scenario refers to something that this cluster does not have.
+    #[doc(hidden)]
+    pub fn cluster(&self) -> Result<Cluster, ScenarioError> {
+        self.target.resolve(&self.script)
+    }
+
+    /// Runs the scenario with every seed, and returns all runs regardless of their verdicts.
+    ///
+    /// # Errors
+    /// The errors of [`Self::cluster`], or the seeds in the environment variables are invalid.
+    pub fn run(&self) -> Result<Vec<Run>, ScenarioError> {
+        let cluster = self.cluster()?;
+        Ok(seeds_to_run(&self.seeds)?.map(|seed| self.run_on(&cluster, seed)).collect())
+    }
+
+    /// Runs the scenario with every seed and stops at the first failure.
+    ///
+    /// With more than one seed, at least one run must reach each coverage mark expected by
+    /// `sometimes`.
+    ///
+    /// # Errors
+    /// The first run whose verdict is not [`Verdict::Pass`], or the reason why nothing could be
+    /// run.
+    pub fn holds(&self) -> Result<PassedRuns, ScenarioFailure> {
+        let cluster = self.cluster()?;
+        let mut runs = Vec::new();
+        for seed in seeds_to_run(&self.seeds)? {
+            let run = self.run_on(&cluster, seed);
+            if run.verdict != Verdict::Pass {
+                return Err(ScenarioFailure::new(run, self.command(seed), runs.len()));
+            }
+            runs.push(run);
+        }
+        let is_missing =
+            |mark: &str| runs.iter().all(|run| run.marks.iter().all(|one| one != mark));
+        let mut marks = self.script.expect.sometimes.iter();
+        match marks.find(|mark| runs.len() > 1 && is_missing(mark)) {
+            Some(mark) => Err(ScenarioFailure::mark_not_reached(mark, runs.len())),
+            None => Ok(PassedRuns(runs)),
+        }
+    }
+
+    /// Like [`Self::holds`], but panics with a description of the first failure and the commands
+    /// that reproduce it.
+    #[track_caller]
+    pub fn assert_holds(&self) -> PassedRuns {
+        // A closure would hide the place of the caller.
+        match self.holds() {
+            Ok(runs) => runs,
+            Err(failure) => panic!("{failure}"),
+        }
+    }
+
+    /// Starts a run that is controlled by the test.
+    ///
+    /// ```
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// use rehearsal::Scenario;
+    ///
+    /// let scenario = Scenario::parse(r#"
+    ///     name     = "stepping"
+    ///     duration = "60s"
+    ///     cluster  = { zookeeper = 3 }
+    /// "#)?;
+    /// let mut sim = scenario.start(1)?;
+    /// sim.step_until(|state| state.has_quorum())?;
+    /// let dead = sim.kill("zk.leader");
+    /// sim.step_until(|state| state.has_quorum() && state.zookeeper_leader().as_ref() != dead.first())?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// The errors of [`Self::cluster`].
+    pub fn start(&self, seed: u64) -> Result<Sim, ScenarioError> {
+        let cluster = self.cluster()?;
+        let run = self.interactive(&cluster, seed, failure::rerun_command(seed));
+        Ok(Sim::new(run, self.script.clone(), cluster, seed))
+    }
+
+    /// Tries the scenario's application with one fault after the other, as `rehearsal test` does,
+    /// with the first seed. If the scenario has steps, only those are played.
+    ///
+    /// # Errors
+    /// The scenario has no application, or does not fit its cluster.
+    pub fn search(&self) -> Result<Search, ScenarioError> {
+        let seed = *seeds_to_run(&self.seeds)?.start();
+        search::search(
+            &self.script,
+            &self.target,
+            &SearchOptions { seed, ..SearchOptions::default() },
+        )
+    }
+
+    fn run_on(&self, cluster: &Cluster, seed: u64) -> Run {
+        // Determine the command on this thread: it contains the name of the current test.
+        let command = failure::rerun_command(seed);
+        let mut run = with_large_stack(|| {
+            let run = self.interactive(cluster, seed, command.clone()).finish();
+            // The page says why. That takes further runs, which must not repeat a test's guests.
+            let has_page = run.verdict == Verdict::Fail && run.story.is_some();
+            if has_page && run.application.is_none() && self.guest_programs(cluster).is_empty() {
+                return diagnosis::run(&self.plan(cluster, seed), cluster, &mut observer(command));
+            }
+            run
+        });
+        add_cluster_errors(&mut run, cluster);
+        run
+    }
+
+    fn interactive(&self, cluster: &Cluster, seed: u64, command: String) -> InteractiveRun {
+        let plan = self.plan(cluster, seed);
+        let guests = self.guest_programs(cluster);
+        InteractiveRun::new(plan, cluster, observer(command), &guests)
+    }
+
+    fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
+        let drawn = self.is_chaos.then(|| {
+            let base = (Box::new(self.script.clone()), Box::new(cluster.clone()));
+            let drawn = ChaosSource::Scenario(base.0, base.1).draw(seed);
+            drawn.unwrap_or_else(|error| panic!("seed {seed} drew a wrong scenario: {error}")).0
+        });
+        plan::make_plan(drawn.as_ref().unwrap_or(&self.script), cluster, seed)
+    }
+
+    #[cfg(feature = "guests")]
+    fn guest_programs(&self, cluster: &Cluster) -> Vec<ScheduledGuest> {
+        self.guests.iter().map(|guest| guest.on_cluster(cluster)).collect()
+    }
+
+    #[cfg(not(feature = "guests"))]
+    fn guest_programs(&self, _: &Cluster) -> Vec<ScheduledGuest> {
+        Vec::new()
+    }
+
+    /// The shell command that runs the scenario outside of tests, if there is one.
+    fn command(&self, seed: u64) -> Option<String> {
+        if !self.script.guests.is_empty() {
+            return None;
+        }
+        let file = self.path.as_ref()?.display();
+        let cluster = match &self.target {
+            TargetCluster::FromScenario => String::new(),
+            TargetCluster::Files(files) => {
+                let files = files.iter().map(|file| format!(" {}", file.display()));
+                format!(" --cluster{}", files.collect::<String>())
+            }
+            TargetCluster::Cluster(_) => return None,
+        };
+        let chaos = if self.is_chaos { " --chaos" } else { "" };
+        let platform = self.script.cluster_section.platform;
+        let platform = platform.map(|name| format!(" --platform {name}")).unwrap_or_default();
+        Some(format!("rehearsal run {file}{chaos} --seed {seed}{platform}{cluster}"))
+    }
+}
+
+fn observer(reproduce_command: String) -> RunObserver<'static> {
+    let records_story = failure::report_folder().is_some();
+    RunObserver { reproduce_command, records_story, ..RunObserver::default() }
+}
+
+/// Calls `run` on a thread with a stack large enough for unoptimised builds, because test threads
+/// have a smaller one. Propagates panics.
+fn with_large_stack<R: Send>(run: impl FnOnce() -> R + Send) -> R {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().stack_size(16 << 20).spawn_scoped(scope, run);
+        let result = thread.expect("the system has room for one more thread").join();
+        result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+/// Finishes a [`Builder`].
+pub trait Build {
+    /// Finishes the scenario.
+    ///
+    /// # Errors
+    /// The scenario is invalid. Locations refer to the output of [`Builder::to_toml`].
+    fn build(&self) -> Result<Scenario, ScenarioError>;
+}
+
+impl Build for Builder {
+    fn build(&self) -> Result<Scenario, ScenarioError> {
+        Scenario::parse_named(&self.to_toml(), "built scenario")
+    }
+}
+
+/// The runs of a scenario that passed, ordered by seed.
+#[derive(Clone)]
+pub struct PassedRuns(Vec<Run>);
+
+impl std::ops::Deref for PassedRuns {
+    type Target = [Run];
+
+    fn deref(&self) -> &[Run] {
+        &self.0
+    }
+}
+
+/// Shows only the seeds, because a run is too long.
+impl std::fmt::Debug for PassedRuns {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let seeds: Vec<_> = self.0.iter().map(|run| run.seed).collect();
+        write!(f, "passed with seeds {seeds:?}")
+    }
+}

@@ -1,0 +1,209 @@
+//! A run that is controlled by a test, step by step.
+
+use std::fmt;
+use std::time::Duration;
+
+use cluster::Cluster;
+use machine::Instant;
+use report::run::Run;
+use runner::add_cluster_errors;
+use runner::cluster_view::ClusterView;
+use runner::interactive::InteractiveRun;
+use scenario::{ScenarioFile, plan};
+
+use super::cluster_state::ClusterState;
+use crate::ScenarioError;
+use crate::build::{self, Step};
+
+/// How long a test waits for a condition by default.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A run in progress. Simulated time advances only in the methods of this type; the steps planned
+/// by the scenario are executed as it does.
+///
+/// ```
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use rehearsal::{Scenario, Verdict, build::*};
+///
+/// let scenario = Scenario::builder("step-by-step")
+///     .duration("40s")
+///     .cluster(cluster().controllers(1).brokers(3).topic(topic("orders").replication_factor(3)))
+///     .client(client("shop").does(produce("orders").rate("5/s")))
+///     .build()?;
+/// let mut sim = scenario.start(1)?;
+/// sim.run_until("acked(shop) > 10")?;
+/// sim.kill("leader(orders-0)");
+/// sim.run_until("leader(orders-0) is up and leader-epoch(orders-0) > 0")?;
+/// let run = sim.finish();
+/// assert_eq!(run.verdict, Verdict::Pass);
+/// assert_eq!(run.outages[0].operation, "produce(shop)");
+/// # Ok(())
+/// # }
+/// ```
+pub struct Sim {
+    run: InteractiveRun,
+    script: ScenarioFile,
+    cluster: Cluster,
+    seed: u64,
+    timeout: Duration,
+}
+
+/// A condition did not become true in time. The message includes the state of the cluster.
+#[derive(Clone, PartialEq, Eq)]
+pub struct TimedOut(String);
+
+impl Sim {
+    pub(super) fn new(
+        run: InteractiveRun,
+        script: ScenarioFile,
+        cluster: Cluster,
+        seed: u64,
+    ) -> Self {
+        Self { run, script, cluster, seed, timeout: DEFAULT_TIMEOUT }
+    }
+
+    /// Sets how long to wait for a condition, in simulated time. The default is 60 s.
+    pub fn set_timeout(&mut self, timeout: Duration) {
+        self.timeout = timeout;
+    }
+
+    /// The current state of the cluster.
+    pub fn inspect<R>(&self, look: impl FnOnce(&ClusterState<'_>) -> R) -> R {
+        look(&ClusterState(&self.run.view()))
+    }
+
+    /// The simulated time since the start of the run.
+    pub fn now(&self) -> Duration {
+        Duration::from_micros(self.run.now().as_micros())
+    }
+
+    /// Advances until the condition is true. It is evaluated after every event.
+    ///
+    /// # Errors
+    /// The condition did not become true in time, or the scenario ended first.
+    pub fn step_until(
+        &mut self,
+        mut is_true: impl FnMut(&ClusterState<'_>) -> bool,
+    ) -> Result<(), TimedOut> {
+        self.advance_until("the condition", &mut |view| is_true(&ClusterState(view)))
+    }
+
+    /// Advances until a condition of the scenario language is true (`leader(orders-0) is kafka-2
+    /// and zk.quorum`).
+    ///
+    /// # Errors
+    /// The errors of [`Self::step_until`].
+    ///
+    /// # Panics
+    /// If the condition is invalid or refers to something unknown.
+    #[track_caller]
+    pub fn run_until(&mut self, condition: &str) -> Result<(), TimedOut> {
+        let script = self.script.with_condition(condition, &self.cluster);
+        let script = script.unwrap_or_else(|error| panic!("{}", ScenarioError::from(error)));
+        let expectations = plan::make_plan(&script, &self.cluster, self.seed).expectations;
+        let wanted = &expectations.finally[0].condition;
+        self.advance_until(&format!("`{condition}`"), &mut |view| wanted.is_true(view))
+    }
+
+    /// Advances by this time, but not beyond the end of the scenario.
+    pub fn run_for(&mut self, span: Duration) {
+        self.run.run_until(self.after(span), &mut |_| false);
+    }
+
+    /// Executes this step immediately, ignoring its time, and returns the nodes to which it was
+    /// applied. [`crate::build`] has a function for every verb.
+    ///
+    /// # Errors
+    /// The step is invalid.
+    pub fn perform(&mut self, step: Step) -> Result<Vec<String>, ScenarioError> {
+        let step = step.immediately(&format!("step-{}", self.script.steps.len() + 1));
+        let script = self.script.with_step(&build::Value::from(step).to_string(), &self.cluster)?;
+        let mut plan = plan::make_plan(&script, &self.cluster, self.seed);
+        self.script = script;
+        let step = plan.steps.pop().expect("the step that was added comes last");
+        Ok(self.run.run_step(step))
+    }
+
+    /// Runs the rest of the scenario and returns the evaluated run.
+    pub fn finish(self) -> Run {
+        let mut run = self.run.finish();
+        add_cluster_errors(&mut run, &self.cluster);
+        // The test may have added steps since the plan was made.
+        run.not_simulated = self.script.not_simulated(&self.cluster);
+        run
+    }
+
+    fn after(&self, span: Duration) -> Instant {
+        let micros = u64::try_from(span.as_micros()).unwrap_or(u64::MAX);
+        Instant::from_micros(self.run.now().as_micros().saturating_add(micros))
+    }
+
+    fn advance_until(
+        &mut self,
+        what: &str,
+        is_true: &mut dyn FnMut(&ClusterView<'_>) -> bool,
+    ) -> Result<(), TimedOut> {
+        let started_at = self.now();
+        if self.run.run_until(self.after(self.timeout), is_true) {
+            return Ok(());
+        }
+        let is_over = self.run.now() >= self.run.end_time();
+        let over = if is_over { ", and the scenario is over" } else { "" };
+        let waited = (self.now() - started_at).as_secs_f64();
+        let state = self.inspect(|state| state.to_string());
+        Err(TimedOut(format!("{what} did not come true in {waited:.3} s{over}\n{state}")))
+    }
+}
+
+macro_rules! actions {
+    ($($(#[$about:meta])* $name:ident($($side:ident),+);)*) => {
+        impl Sim {
+            $($(#[$about])*
+            ///
+            /// # Panics
+            /// If the selector is invalid or refers to something unknown.
+            #[track_caller]
+            pub fn $name(&mut self, $($side: &str),+) -> Vec<String> {
+                self.perform(build::$name($($side),+)).unwrap_or_else(|error| panic!("{error}"))
+            })*
+        }
+    };
+}
+
+actions! {
+    /// Kills the processes of these nodes, given as names or selectors (`leader(orders-0)`, `any 2
+    /// of zk-*`).
+    kill(nodes);
+    /// Stops the processes (SIGTERM).
+    stop(nodes);
+    /// Restarts dead processes.
+    restart(nodes);
+    /// Pauses the processes (SIGSTOP).
+    pause(nodes);
+    /// Resumes paused processes.
+    resume(nodes);
+    /// Powers off the hosts of the nodes.
+    power_loss(nodes);
+    /// Disconnects the nodes from all others.
+    isolate(nodes);
+    /// Reconnects isolated nodes.
+    rejoin(nodes);
+    /// Drops all packets between two sides.
+    cut(from, to);
+    /// Reconnects two sides.
+    heal(from, to);
+}
+
+impl fmt::Display for TimedOut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl fmt::Debug for TimedOut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "\n{self}")
+    }
+}
+
+impl std::error::Error for TimedOut {}

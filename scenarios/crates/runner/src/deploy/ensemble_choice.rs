@@ -1,0 +1,75 @@
+//! Determines which Kafka cluster a broker joins: the one below its chroot, in the ensemble that
+//! its connect string leads to.
+//!
+//! If a connect string names servers of several ensembles, the broker may connect to any of them.
+//! In the simulation each incarnation of a broker picks one at random and keeps it. A real broker
+//! may switch when its server dies.
+use std::sync::Arc;
+
+use broker::config::KafkaConfig;
+use history::ObservedZkServer;
+use machine::{Duration, Rng, RngKey, SortedMap};
+use world::NodeId;
+use zookeeper::client::ConnectString;
+
+/// The ensemble and the chroot in which a Kafka cluster keeps its znodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ClusterRoot {
+    pub ensemble: usize,
+    pub chroot: String,
+    pub tick_time: Duration,
+}
+
+pub(super) struct EnsembleChoice {
+    /// The possible ensembles, each with its part of the connect string.
+    pub candidates: Vec<(ClusterRoot, String)>,
+    seed: u64,
+}
+
+impl EnsembleChoice {
+    /// `found` maps the addresses of the connect string to the servers that answer there.
+    pub(super) fn new(
+        connect: &str,
+        found: &SortedMap<Arc<str>, NodeId>,
+        servers: &SortedMap<NodeId, ObservedZkServer>,
+        seed: u64,
+    ) -> Self {
+        let Ok(connect) = connect.parse::<ConnectString>() else {
+            return Self { candidates: Vec::new(), seed };
+        };
+        let chroot = connect.chroot().map(ToString::to_string).unwrap_or_default();
+        let mut by_ensemble: SortedMap<usize, (ClusterRoot, Vec<&str>)> = SortedMap::new();
+        for address in connect.servers() {
+            let server = found.get(address).and_then(|node| servers.get(node));
+            let Some(server) = server else { continue };
+            let ensemble = server.ensemble;
+            let tick_time = server.ensemble_config.tick_time;
+            let root = ClusterRoot { ensemble, chroot: chroot.clone(), tick_time };
+            by_ensemble.entry(ensemble).or_insert((root, Vec::new())).1.push(address);
+        }
+        let candidates = by_ensemble.into_values();
+        let candidates =
+            candidates.map(|(root, servers)| (root, format!("{}{chroot}", servers.join(","))));
+        Self { candidates: candidates.collect(), seed }
+    }
+
+    /// Picks an ensemble for this incarnation. `None` if no server is reachable.
+    pub(super) fn draw(&self, name: &str, incarnation: u64) -> Option<&(ClusterRoot, String)> {
+        let key = RngKey { component: 0, purpose: "island" };
+        Rng::for_key(self.seed, name, incarnation, key).choose(&self.candidates)
+    }
+
+    /// The configuration of this incarnation. Since 2.4 (KAFKA-7335) a broker whose logs belong to
+    /// another cluster refuses to start. Older brokers would join the other cluster with their old
+    /// logs; this is not simulated, so they keep their first choice.
+    pub(super) fn config(&self, config: &KafkaConfig, name: &str, incarnation: u64) -> KafkaConfig {
+        let incarnation = if config.release.broker.checks_cluster_id { incarnation } else { 1 };
+        let mut config = config.clone();
+        if self.candidates.len() > 1
+            && let Some((_, connect)) = self.draw(name, incarnation)
+        {
+            config.zookeeper_connect.clone_from(connect);
+        }
+        config
+    }
+}

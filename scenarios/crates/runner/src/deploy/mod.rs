@@ -1,0 +1,869 @@
+//! Deploys a cluster and the clients of a plan in a simulated world.
+
+mod ensemble_choice;
+mod ensemble_index;
+mod feeder;
+mod generated_ids;
+mod kraft_nodes;
+mod node;
+mod node_changes;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use application::{Bridge, BridgeConfig};
+use broker::defect::InjectedDefect;
+use broker::mechanism::Mechanisms;
+use broker::zk::zookeeper_shell::ZooKeeperShell;
+use cluster::migration::FilesPhase;
+use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
+use history::zk_server::EnsembleConfig;
+use history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
+use invariants::obstacles::ObstacleLog;
+use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command, ConsumerConfig, GroupProtocol};
+use kafka_proxy::{Proxy, Rule, Rules};
+use kafka_wire::id::{BrokerId, TopicPartition};
+use kafka_wire::release::KafkaRelease;
+use machine::{Duration, SortedMap, SortedSet};
+use scenario::action::ActionKind;
+use scenario::admin::{AdminAction, AdminToolCommand};
+use scenario::application::Application;
+use scenario::client::ClientWorkload;
+use scenario::plan::{self, Plan, Trigger};
+use world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
+use zookeeper::client::ConnectString;
+use zookeeper::quorum_peer::QuorumPeer;
+use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
+
+use ensemble_choice::{ClusterRoot, EnsembleChoice};
+use ensemble_index::{EnsembleIndex, ListedServer};
+pub(crate) use feeder::Feed;
+use generated_ids::GeneratedIds;
+use kraft_nodes::{KRaftNodes, SharedFormat};
+use node::RealExit;
+pub use node::{Node, NodeView};
+use node_changes::{NodeChanges, StartConfig};
+
+/// How long a process takes to open a file that existed when it started.
+const FILE_OPEN_TIME: Duration = Duration::from_micros(200);
+/// `terminationGracePeriodSeconds` of Kubernetes, for a step that stops the application.
+const APPLICATION_GRACE_PERIOD: Duration = Duration::from_secs(30);
+
+/// A simulated world with all nodes. None of them is started yet.
+pub struct Deployment {
+    /// The world.
+    pub world: World<Node>,
+    /// Node ids by name.
+    pub nodes: SortedMap<String, NodeId>,
+    /// The history, to be updated with the events of the nodes.
+    pub history: History,
+    /// Why clients have waited.
+    pub obstacles: ObstacleLog,
+    /// ZooKeeper servers, in the order of the cluster.
+    pub servers: Vec<NodeId>,
+    /// Dedicated KRaft controllers, in the order of the cluster.
+    pub controllers: Vec<NodeId>,
+    /// Brokers, in the order of the cluster.
+    pub brokers: Vec<NodeId>,
+    /// Clients, in the order of the plan.
+    pub clients: Vec<NodeId>,
+    /// Guest programs of a test, in the order in which they were added.
+    pub guests: Vec<NodeId>,
+    /// The application: its nodes, the producer of its input, and what its processes share.
+    pub(crate) copies: Vec<NodeId>,
+    pub(crate) feeder: Option<NodeId>,
+    pub(crate) site: Option<Rc<BridgeConfig>>,
+    request_rules: Rc<RefCell<Rules>>,
+    /// Admin tools that create the scenario's topics, in the order of the topics.
+    pub topic_creators: Vec<NodeId>,
+    /// Admin tools of steps, by the step's index in the plan.
+    pub step_admins: Vec<(usize, NodeId)>,
+    /// Nodes in containers that start their server.
+    pub containers: SortedMap<NodeId, Container>,
+    /// The version of the first broker. It determines the defaults and messages of clients.
+    pub release: &'static KafkaRelease,
+    /// Remarks for the report, such as assumptions and unsupported settings.
+    pub notices: Vec<String>,
+    /// All networks of the cluster. Nodes outside of the cluster are connected to all of them.
+    networks: SortedSet<String>,
+    /// By step: the node whose coverage mark has triggered it.
+    pub(crate) marked_nodes: SortedMap<String, NodeId>,
+    /// Where clients reach the brokers.
+    broker_addresses: Vec<String>,
+    /// The client port of each ZooKeeper server.
+    client_ports: Vec<(NodeId, u16)>,
+    generated_ids: GeneratedIds,
+    changes: NodeChanges,
+    /// The nodes that wait for a step to start them.
+    pub(crate) new_nodes: SortedSet<NodeId>,
+    /// Whether the files are those of a migration in which KRaft has taken over.
+    pub(crate) begins_after_copy: bool,
+    /// By step: what its tool is waiting for, or why it has given up.
+    pub unfinished_rolls: SortedMap<String, String>,
+    dns_cache: Duration,
+    pub(crate) kraft_nodes: KRaftNodes,
+    /// The settings for the next process of each Kafka client.
+    client_configs: SortedMap<NodeId, Rc<RefCell<ClientConfig>>>,
+    /// The published ports of the Docker host, each with its container.
+    published_ports: Vec<(PublishedPort, HostId)>,
+    injected_defects: SortedSet<InjectedDefect>,
+    /// The Kafka cluster that is observed, and the addresses of brokers in other clusters.
+    observed_cluster: Option<ClusterRoot>,
+    other_cluster_brokers: SortedSet<String>,
+    /// `None` if the nodes are simulated.
+    pub(crate) real_exits: Option<SortedMap<NodeId, RealExit>>,
+}
+
+/// What runs on the nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Processes {
+    Simulated,
+    /// The world only keeps track of faults. See [`crate::runner::real_run`].
+    Real,
+}
+
+/// Deploys a cluster and the clients of the plan. Each client gets its own host.
+pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deployment {
+    let mut world = World::new(plan.seed);
+    world.set_hardware(Hardware {
+        link_speed: cluster.hardware.link_speed,
+        host_speed: cluster.hardware.host_speed.unwrap_or(0),
+        disk_speed: cluster.hardware.disk_speed,
+        file_open_time: FILE_OPEN_TIME,
+        work_time: cluster.hardware.work_time,
+    });
+    let mut hosts: SortedMap<&str, HostId> = SortedMap::new();
+    let mut all_networks = SortedSet::new();
+    for host in &cluster.hosts {
+        all_networks.extend(host.networks.iter().map(|network| network.name.clone()));
+        let networks = host.networks.iter().map(|one| (one.name.clone(), one.aliases.clone()));
+        let spec = HostSpec { name: host.name.clone(), networks: networks.collect() };
+        hosts.insert(&host.name, world.add_host(spec));
+    }
+    let mut deployment = Deployment {
+        published_ports: publish_ports(&mut world, cluster, &hosts),
+        injected_defects: plan.kafka_mechanisms(Mechanisms::default()).injected_defects,
+        world,
+        nodes: SortedMap::new(),
+        history: History::default(),
+        obstacles: ObstacleLog::default(),
+        servers: Vec::new(),
+        controllers: Vec::new(),
+        brokers: Vec::new(),
+        clients: Vec::new(),
+        guests: Vec::new(),
+        copies: Vec::new(),
+        feeder: None,
+        site: None,
+        request_rules: Rc::new(RefCell::new(request_rules(plan))),
+        topic_creators: Vec::new(),
+        step_admins: Vec::new(),
+        containers: SortedMap::new(),
+        release: cluster
+            .brokers
+            .first()
+            .or(cluster.controllers.first())
+            .map_or(KafkaRelease::FIXED, |one| one.release),
+        notices: Vec::new(),
+        networks: all_networks,
+        marked_nodes: SortedMap::new(),
+        broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
+        client_ports: Vec::new(),
+        generated_ids: GeneratedIds::default(),
+        changes: NodeChanges::new(cluster),
+        new_nodes: SortedSet::new(),
+        unfinished_rolls: SortedMap::new(),
+        begins_after_copy: FilesPhase::of(cluster) > Some(FilesPhase::BeforeCopy),
+        dns_cache: cluster.hardware.dns_cache,
+        kraft_nodes: KRaftNodes::default(),
+        client_configs: SortedMap::new(),
+        observed_cluster: None,
+        other_cluster_brokers: SortedSet::new(),
+        real_exits: (processes == Processes::Real).then(SortedMap::new),
+    };
+    let mut ensembles = EnsembleIndex::default();
+    for zookeeper in &cluster.zookeepers {
+        deployment.add_server(zookeeper, plan, hosts[&*zookeeper.host], &mut ensembles);
+    }
+    deployment.open_secure_ports(cluster, &hosts);
+    deployment.observe_ensembles(&ensembles);
+    for node in cluster.brokers.iter().chain(&cluster.controllers) {
+        deployment.add_kafka_node(node, plan, hosts[&*node.host]);
+    }
+    if cluster.is_kraft() {
+        deployment.history.kafka.hand_metadata_to(MetadataOwner::KRaft);
+    }
+    deployment.history.kafka.migration = cluster.is_migrating().then(Box::default);
+    deployment.new_nodes = cluster.new_nodes.iter().map(|name| deployment.nodes[name]).collect();
+    let cluster_nodes = [&deployment.servers[..], &deployment.controllers, &deployment.brokers];
+    deployment.history.faults.set_cluster_nodes(cluster_nodes.concat());
+    let Deployment { world, servers, controllers, brokers, .. } = &mut deployment;
+    for (nodes, start_time) in [
+        (servers, cluster.hardware.zookeeper_start_time),
+        (controllers, cluster.hardware.controller_start_time),
+        (brokers, cluster.hardware.broker_start_time),
+    ] {
+        for node in nodes.iter().copied() {
+            match start_time {
+                _ if processes == Processes::Real => {}
+                StartTime::Always(shortest, longest) => {
+                    world.set_start_time(node, shortest, longest);
+                }
+                StartTime::Restarts(shortest, longest) => {
+                    world.set_start_time(node, shortest, longest);
+                    world.set_first_start_time(node, Duration::ZERO, cluster.hardware.start_spread);
+                }
+            }
+        }
+    }
+    for client in &plan.clients {
+        let node = match client.kafka_config(deployment.release) {
+            Some(config) => deployment.add_kafka_client(config),
+            None => deployment.add_zk_client(client),
+        };
+        deployment.clients.push(node);
+    }
+    if let Some(application) = &plan.application {
+        deployment.add_application(application);
+    }
+    deployment.add_admins(plan);
+    deployment.notices.extend(cluster.not_deployed.iter().cloned());
+    let mut seen = SortedSet::new();
+    deployment.notices.retain(|notice| seen.insert(notice.clone()));
+    deployment
+}
+
+/// The partitions that do not begin empty, with their sizes.
+fn old_bytes(plan: &Plan) -> SortedMap<TopicPartition, u64> {
+    let mut sizes = SortedMap::new();
+    for topic in &plan.topics {
+        for (number, size) in &topic.sizes {
+            sizes.insert(TopicPartition::new(&*topic.name, *number), *size);
+        }
+    }
+    sizes
+}
+
+fn request_rules(plan: &Plan) -> Rules {
+    let mut rules = Rules::default();
+    for (index, step) in plan.steps.iter().enumerate() {
+        let Trigger::OnRequest { pattern, clients, .. } = step.trigger.clone() else { continue };
+        let (fault, lasts) = match step.action.kind {
+            ActionKind::Request { fault, lasts } if !plan.left_out.contains(&step.id) => {
+                (Some(fault), lasts)
+            }
+            _ => (None, Duration::ZERO),
+        };
+        rules.add(Rule { step: index, pattern, clients, fault, lasts });
+    }
+    rules
+}
+
+/// Publishes container ports on the hosts that carry the containers. Returns those of the Docker
+/// host, which need not be a host of the cluster.
+fn publish_ports(
+    world: &mut World<Node>,
+    cluster: &Cluster,
+    hosts: &SortedMap<&str, HostId>,
+) -> Vec<(PublishedPort, HostId)> {
+    let mut of_docker_host = Vec::new();
+    for port in &cluster.published_ports {
+        let Some(host) = hosts.get(&*port.host) else { continue };
+        if let Some(machine) = hosts.get(&*port.published_by).filter(|machine| *machine != host) {
+            world.forward_port(*machine, port.host_port, *host, port.container_port);
+        }
+        if port.published_by == DOCKER_HOST {
+            of_docker_host.push((port.clone(), *host));
+        }
+    }
+    of_docker_host
+}
+
+impl Deployment {
+    // -- ZooKeeper
+
+    fn add_server(
+        &mut self,
+        zookeeper: &ZooKeeper,
+        plan: &Plan,
+        host: HostId,
+        ensembles: &mut EnsembleIndex,
+    ) {
+        let ZooKeeper { name, release, startup_failure, .. } = zookeeper;
+        let mechanisms = plan.mechanisms(release.mechanisms());
+        let config = match startup_failure {
+            Some(why) => Err(why.clone()),
+            None => zookeeper.config(release, mechanisms).map_err(|error| error.to_string()),
+        };
+        let config = self.note_warnings(name, config);
+        let sid = config.as_ref().map(|config| config.id).unwrap_or_default();
+        let node = self.add_node(name, host, {
+            let config = config.clone();
+            move |_| match &config {
+                Ok(config) => Node::ZooKeeper(Box::new(QuorumPeer::new(config.clone()))),
+                Err(why) => Node::FailsToStart(why.clone()),
+            }
+        });
+        let server = ObservedZkServer::new(name, sid, 0);
+        self.history.servers.insert(node, server);
+        if config.is_ok() {
+            self.containers.extend(zookeeper.container.map(|it| (node, it)));
+        }
+        let resolve = |address: &str| self.world.resolve(host, address);
+        ensembles.add(ListedServer::new(node, config.ok(), resolve));
+        self.servers.push(node);
+        let missing = release.not_modelled;
+        let notices =
+            missing.iter().map(|what| format!("ZooKeeper {release}, not modelled: {what}"));
+        self.notices.extend(notices);
+    }
+
+    /// Adds the warnings about a configuration to the notices.
+    fn note_warnings<C, W: std::fmt::Display>(
+        &mut self,
+        name: &str,
+        config: Result<(C, Vec<W>), String>,
+    ) -> Result<C, String> {
+        let (config, warnings) = config?;
+        self.notices.extend(warnings.iter().map(|warning| format!("{name}: {warning}")));
+        Ok(config)
+    }
+
+    /// Determines the ensemble of each server, and which servers actually run at the configured
+    /// addresses.
+    fn observe_ensembles(&mut self, ensembles: &EnsembleIndex) {
+        let mut count = 0;
+        for (number, listed, voters) in ensembles.assign() {
+            count = count.max(number + 1);
+            let server = self.history.servers.get_mut(&listed.node);
+            let server = server.expect("every listed server is observed");
+            server.ensemble = number;
+            let Some(config) = &listed.config else { continue };
+            let here = self.world.host_of(listed.node);
+            let others = config.servers.iter().filter(|(sid, _)| **sid != config.id);
+            let peers = others.filter_map(|(sid, peer)| {
+                let address = format!("{}:{}", peer.host, peer.election_port);
+                let (host, _) = self.world.resolve(here, &address)?;
+                let is_there = |other: &&ListedServer| {
+                    let id = other.config.as_ref().map(|its| its.id);
+                    id == Some(*sid) && self.world.host_of(other.node) == host
+                };
+                ensembles.servers().iter().find(is_there).map(|peer| peer.node)
+            });
+            server.ensemble_config = EnsembleConfig {
+                voters,
+                tick_time: config.tick_time,
+                init_limit: config.init_limit,
+                sync_limit: config.sync_limit,
+                syncs_history: config.force_sync && config.mechanisms.syncs_history(),
+                peers: peers.collect(),
+            };
+            let address = config.client_port_address.as_ref();
+            let port = address.and_then(|address| address.rsplit_once(':')?.1.parse().ok());
+            self.client_ports.extend(port.map(|port| (listed.node, port)));
+        }
+        self.history.ensembles = vec![CommittedState::default(); count];
+    }
+
+    /// Leads the port for clients with TLS to the client port: TLS is not simulated.
+    fn open_secure_ports(&mut self, cluster: &Cluster, hosts: &SortedMap<&str, HostId>) {
+        for server in &cluster.zookeepers {
+            let config = server.config(server.release, server.release.mechanisms()).ok();
+            let address = config.and_then(|(config, _)| config.client_port_address);
+            let port = address.and_then(|address| address.rsplit_once(':')?.1.parse().ok());
+            if let (Some(secure), Some(port)) = (server.secure_client_port(), port)
+                && secure != port
+            {
+                let host = hosts[&*server.host];
+                self.world.forward_port(host, secure, host, port);
+            }
+        }
+    }
+
+    /// The ZooKeeper servers behind the addresses of a connect string, as seen from this host.
+    fn servers_at(&self, host: HostId, connect: &str) -> SortedMap<Arc<str>, NodeId> {
+        let Ok(connect) = connect.parse::<ConnectString>() else { return SortedMap::new() };
+        let found = connect.servers().iter().filter_map(|address| {
+            let (host, port) = self.world.resolve(host, address)?;
+            let mut ports = self.client_ports.iter();
+            let (node, _) =
+                ports.find(|(node, open)| *open == port && self.world.host_of(*node) == host)?;
+            Some((address.clone(), *node))
+        });
+        found.collect()
+    }
+
+    fn add_zk_client(&mut self, client: &plan::Client) -> NodeId {
+        let host = self.add_external_host(&client.id);
+        let config = WorkloadConfig {
+            connect: client.connect.clone(),
+            session_timeout: client.session_timeout,
+            kind: workload_kind(&client.work),
+            start_after: Duration::ZERO,
+        };
+        let wrong = config.check().err().map(|error| error.to_string());
+        let node = self.add_node(&client.id, host, move |_| match &wrong {
+            None => Node::ZooKeeperClient(Box::new(WorkloadClient::new(config.clone()))),
+            Some(why) => Node::FailsToStart(why.clone()),
+        });
+        let observed = ObservedZkClient::new(&client.id, self.servers_at(host, &client.connect));
+        self.history.clients.insert(node, observed);
+        node
+    }
+
+    // -- Kafka
+
+    fn start_config(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) -> StartConfig {
+        let name = &broker.name;
+        let release = broker.release;
+        let mechanisms = plan.kafka_mechanisms(broker.mechanisms());
+        let config = match &broker.startup_failure {
+            Some(why) => Err(why.clone()),
+            None => broker.config(mechanisms).map_err(|error| error.to_string()),
+        };
+        let config = self.note_warnings(name, config).map(|mut config| {
+            config.kraft_mechanisms =
+                plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));
+            // Controllers are formatted with the id that ZooKeeper has.
+            config.new_cluster_id =
+                self.changes.first.migration_controller().map(|it| it.format.cluster_id.clone());
+            config
+                .migration
+                .iter_mut()
+                .for_each(|it| it.begins_after_copy = self.begins_after_copy);
+            config.old_bytes = Arc::new(old_bytes(plan));
+            let found = self.servers_at(host, &config.zookeeper_connect);
+            let servers = &self.history.servers;
+            let choice = EnsembleChoice::new(&config.zookeeper_connect, &found, servers, plan.seed);
+            (config, choice)
+        });
+        let missing = release.not_modelled();
+        self.notices
+            .extend(missing.iter().map(|what| format!("Kafka {release}, not modelled: {what}")));
+        config
+    }
+
+    /// Adds a broker, a dedicated controller, or a node that is both.
+    fn add_kafka_node(&mut self, broker: &cluster::Broker, plan: &Plan, host: HostId) {
+        let name = &broker.name;
+        let config = self.start_config(broker, plan, host);
+        let mut is_observed = true;
+        if let Ok((config, choice)) = &config {
+            if broker.is_kraft() {
+                if config.migration.is_some()
+                    && let Some((root, _)) = choice.draw(name, 1)
+                {
+                    self.is_observed_cluster(root);
+                }
+                is_observed =
+                    self.kraft_nodes.observe(config, &|address| self.world.resolve(host, address));
+                if !is_observed {
+                    self.notices.push(format!(
+                        "{name} is in another quorum: checks and clients use that of the first node"
+                    ));
+                }
+            } else if let Some((root, connect)) = choice.draw(name, 1) {
+                is_observed = self.is_observed_cluster(root);
+                let count = choice.candidates.len();
+                if count > 1 {
+                    self.notices.push(format!(
+                        "{name}: its connect string names {count} separate ensembles; until it \
+                         restarts it uses {connect}"
+                    ));
+                }
+                if !is_observed {
+                    self.notices.push(format!(
+                        "{name} is in another Kafka cluster ({connect}): checks and clients use \
+                         that of the first broker"
+                    ));
+                }
+            }
+            if is_observed {
+                self.history.kafka.limits.add_broker_config(config);
+            }
+        }
+        let id = match &config {
+            Ok((config, _)) => config.id,
+            Err(_) => broker.id().map_or(BrokerId::NONE, BrokerId),
+        };
+        let kraft_config =
+            if broker.is_kraft() { config.as_ref().ok().map(|it| it.0.clone()) } else { None };
+        let format = SharedFormat::new(broker.format.clone().into());
+        format.borrow_mut().is_from_zookeeper = self.begins_after_copy && broker.is_broker();
+        let is_startable = config.is_ok();
+        let log_dir =
+            config.as_ref().map_or("", |(config, _)| config.log_dir.trim_end_matches('/'));
+        let log_dir = log_dir.to_owned();
+        let generated_id = self.generated_ids.add(broker, id);
+        let config = Rc::new(RefCell::new(config));
+        let node = self.add_node(name, host, {
+            let name = name.clone();
+            let generated_id = generated_id.clone();
+            let format = format.clone();
+            let config = config.clone();
+            move |start| match &*config.borrow() {
+                Ok((config, choice)) => {
+                    let mut config = choice.config(config, &name, start.incarnation);
+                    config.format = format.borrow().clone();
+                    if let Some(id) = &config.new_cluster_id {
+                        config.format.cluster_id.clone_from(id);
+                    }
+                    config.is_first_process = start.incarnation == 1;
+                    format.borrow_mut().force_standalone = false;
+                    format.borrow_mut().is_from_zookeeper = false;
+                    if let Some(id) = &generated_id {
+                        config.id = id.get();
+                        config.originals.insert("broker.id".to_owned(), config.id.to_string());
+                    }
+                    Node::Broker(Box::new(broker::kafka_process::KafkaProcess::new(config)))
+                }
+                Err(why) => Node::FailsToStart(why.clone()),
+            }
+        });
+        if let Some(config) = kraft_config {
+            if is_observed && broker.is_controller() {
+                self.history.kafka.add_controller(node, name, &config);
+            }
+            let config = config.raft_config();
+            if is_observed {
+                self.history.raft.add_node(node, &config);
+            }
+            let address = if config.is_controller { config.advertised_address } else { None };
+            self.kraft_nodes.add(node, format, address);
+        }
+        if !broker.is_broker() {
+            self.controllers.push(node);
+        } else if is_observed {
+            self.history.kafka.add_broker(node, name, id);
+            let observed = self.history.kafka.brokers.last_mut().expect("just added");
+            observed.log_dir = log_dir;
+        } else {
+            self.other_cluster_brokers.insert(broker.client_address());
+            self.history.kafka.has_foreign_brokers = true;
+        }
+        if is_startable {
+            self.containers.extend(broker.container.map(|it| (node, it)));
+        }
+        if is_startable && is_observed {
+            self.changes.add(node, broker, config);
+        }
+        self.brokers.extend(broker.is_broker().then_some(node));
+    }
+
+    /// Called when the disk of a node was emptied.
+    pub(crate) fn disk_wiped(&mut self, node: NodeId) {
+        self.generated_ids.disk_wiped(self.world.name_of(node));
+        // A container formats an empty disk as it did the first time.
+        if !self.containers.contains_key(&node) {
+            self.kraft_nodes.disk_replaced(node);
+        }
+    }
+
+    /// Tells the admin tool of a step which controller or broker it is about. `None` if it is none.
+    pub(crate) fn choose_target(&self, tool: NodeId, name: &str) -> Option<()> {
+        let node = *self.nodes.get(name)?;
+        let replica = self.history.raft.replica(node)?;
+        if let ClientKind::Admin(admin) = &mut self.client_configs.get(&tool)?.borrow_mut().kind {
+            let id = replica.id;
+            let directory_id = replica.directory_id;
+            admin.command =
+                match (&admin.command, self.kraft_nodes.controller_address(node).cloned()) {
+                    (Command::UnregisterBroker { .. }, _) => Command::UnregisterBroker { id },
+                    (_, None) => return None,
+                    (Command::AddVoter { .. }, Some(address)) => {
+                        Command::AddVoter { id, directory_id, address }
+                    }
+                    _ => Command::RemoveVoter { id },
+                };
+        }
+        Some(())
+    }
+
+    /// Called before a process starts: a broker that has lost its generated id gets the next one.
+    pub(crate) fn process_starts(&mut self, node: NodeId) {
+        if let Some(id) = self.generated_ids.replace_lost_id(self.world.name_of(node)) {
+            self.history.kafka.broker_id_changed(node, id);
+        }
+    }
+
+    /// Whether this is the observed Kafka cluster: the one of the first broker that joins any.
+    fn is_observed_cluster(&mut self, root: &ClusterRoot) -> bool {
+        let kafka = &mut self.history.kafka;
+        let observed = self.observed_cluster.get_or_insert_with(|| {
+            kafka.ensemble = root.ensemble;
+            kafka.chroot = root.chroot.clone();
+            kafka.limits.tick_time = root.tick_time;
+            root.clone()
+        });
+        (observed.ensemble, &observed.chroot) == (root.ensemble, &root.chroot)
+    }
+
+    /// Adds a producer, consumer or admin tool on its own host. It only connects to the observed
+    /// cluster if it knows any broker there.
+    fn add_kafka_client(&mut self, mut config: ClientConfig) -> NodeId {
+        if let ClientKind::Consumer(ConsumerConfig { group: Some(group), .. }) = &mut config.kind
+            && matches!(group.protocol, GroupProtocol::Consumer { .. })
+        {
+            group.session_timeout = self.kraft_nodes.consumer_session_timeout.unwrap_or_default();
+        }
+        let is_observed = |address: &String| !self.other_cluster_brokers.contains(address);
+        if config.bootstrap.iter().any(is_observed) {
+            config.bootstrap.retain(is_observed);
+        }
+        config.injected_defects = self.injected_defects.clone();
+        let name = config.id.clone();
+        let host = self.add_external_host(&name);
+        let config = Rc::new(RefCell::new(config));
+        let node = self.add_node(&name, host, {
+            let config = config.clone();
+            move |_| Node::KafkaClient(Box::new(kafka_client::Client::new(config.borrow().clone())))
+        });
+        self.history.kafka.add_client(node, &config.borrow());
+        self.client_configs.insert(node, config);
+        node
+    }
+
+    /// Adds the admin tools that create topics, and those used by steps.
+    fn add_admins(&mut self, plan: &Plan) {
+        let commands = plan.steps.iter().filter_map(|step| match &step.action.kind {
+            ActionKind::Admin(admin) => Some(&admin.command),
+            _ => None,
+        });
+        let steps = commands.filter_map(|command| match command {
+            AdminToolCommand::CreateTopic(topic) => Some(topic),
+            _ => None,
+        });
+        let manual = plan.topics.iter().chain(steps).filter(|topic| !topic.assignment.is_empty());
+        let manual = manual.map(|topic| Arc::from(&*topic.name));
+        self.history.kafka.manually_assigned_topics.extend(manual);
+        for topic in &plan.topics {
+            let command = AdminToolCommand::CreateTopic(topic.clone());
+            let node = self.add_own_admin(format!("create-{}", topic.name), command);
+            self.topic_creators.push(node);
+        }
+        for (index, step) in plan.steps.iter().enumerate() {
+            self.add_step_admin(index, step);
+        }
+    }
+
+    /// Adds the client that reads everything back at the end of the run.
+    pub(crate) fn add_final_read_back(&mut self) -> NodeId {
+        self.add_own_admin("final read-back".to_owned(), AdminToolCommand::ReadBack)
+    }
+
+    /// Adds an admin tool that no step has asked for.
+    fn add_own_admin(&mut self, name: String, command: AdminToolCommand) -> NodeId {
+        let admin = AdminAction {
+            command,
+            bootstrap: self.broker_addresses.clone(),
+            timeout: None,
+            expect_exit: None,
+            expected_output: Vec::new(),
+        };
+        self.add_admin(name, &admin)
+    }
+
+    /// Adds the admin tool of a step, if the step uses one.
+    pub fn add_step_admin(&mut self, index: usize, step: &plan::Step) {
+        let name = match step.repetition {
+            1 => step.id.clone(),
+            repetition => format!("{}-{repetition}", step.id),
+        };
+        let node = match &step.action.kind {
+            ActionKind::Admin(admin) => self.add_admin(name, admin),
+            // It gets its commands from `start_check`.
+            ActionKind::Roll(_) => self.add_own_admin(name, AdminToolCommand::ListTopics),
+            ActionKind::ZooKeeperShell(command) => {
+                let host = self.add_external_host(&name);
+                let controller = self.changes.first.migration_controller();
+                let connect = controller.and_then(|it| {
+                    it.property("zookeeper.connect")?.value.parse::<ConnectString>().ok()
+                });
+                let command = command.clone();
+                self.add_node(&name, host, move |_| match connect.clone() {
+                    Some(connect) => {
+                        Node::ZooKeeperShell(ZooKeeperShell::new(connect, command.clone()).into())
+                    }
+                    None => Node::FailsToStart("there is no zookeeper.connect".to_owned()),
+                })
+            }
+            _ => return,
+        };
+        self.step_admins.push((index, node));
+    }
+
+    /// Gives the tool of a roll its next command, and returns the fault that starts it.
+    pub(crate) fn start_check(&self, tool: NodeId, command: Command) -> Fault {
+        let mut config = self.client_configs[&tool].borrow_mut();
+        config.bootstrap = match command {
+            Command::CheckQuorum(_) => self
+                .history
+                .kafka
+                .controllers
+                .iter()
+                .filter_map(|it| self.files_of(it.node)?.controller_address())
+                .collect(),
+            _ => self.broker_addresses.clone(),
+        };
+        if let ClientKind::Admin(admin) = &mut config.kind {
+            admin.command = command;
+        }
+        Fault::Restart { node: tool }
+    }
+
+    /// The settings of a producer, a consumer or an admin tool.
+    pub fn client_config(&self, node: NodeId) -> Option<ClientConfig> {
+        Some(self.client_configs.get(&node)?.borrow().clone())
+    }
+
+    /// The error of an admin tool that has exited; `None` if it has succeeded.
+    pub(crate) fn admin_error(&self, tool: NodeId) -> Option<String> {
+        let Some(client) = self.history.kafka.client_on(tool) else {
+            return self
+                .world
+                .exit_of(tool)
+                .filter(|(code, _)| *code != 0)
+                .map(|(_, why)| why.to_owned());
+        };
+        let results = &client.admin_results;
+        let result = results.get(self.world.name_of(tool)).filter(|it| it.exit_code != 0)?;
+        let mut lines = result.output.lines();
+        let mut error = lines.next().unwrap_or("no output").to_owned();
+        if error.ends_with(':') {
+            error = format!("{error} {}", lines.next().unwrap_or_default().trim());
+        }
+        Some(error.trim_end_matches('.').to_owned())
+    }
+
+    fn add_admin(&mut self, name: String, admin: &AdminAction) -> NodeId {
+        let kind = AdminConfig {
+            step_id: Arc::from(&*name),
+            command: (&admin.command).into(),
+            timeout: admin.timeout.unwrap_or(self.release.client_defaults.admin_timeout),
+        };
+        self.add_kafka_client(ClientConfig {
+            id: name,
+            bootstrap: admin.bootstrap.clone(),
+            release: self.release,
+            start_delay: Duration::ZERO,
+            kind: ClientKind::Admin(kind),
+            injected_defects: self.injected_defects.clone(),
+        })
+    }
+
+    // -- the application
+
+    fn add_application(&mut self, application: &Application) {
+        let site = Rc::new(BridgeConfig::new(application.clone(), self.broker_addresses.clone()));
+        for (copy, name) in (1..).zip(application.nodes()) {
+            let host = self.add_external_host(&name);
+            let site = site.clone();
+            let node = self.add_node(&name, host, move |start| {
+                Node::Application(Box::new(Bridge::new(site.clone(), &start.node, copy)))
+            });
+            let container = Container {
+                restart_policy: application.restart,
+                stop_grace_period: APPLICATION_GRACE_PERIOD,
+                pod: None,
+            };
+            self.containers.insert(node, container);
+            self.copies.push(node);
+        }
+        if let Some(config) = feeder::config(application, Feed::Main, self.release) {
+            self.feeder = Some(self.add_kafka_client(ClientConfig {
+                id: format!("input of {}", application.name),
+                bootstrap: self.broker_addresses.clone(),
+                release: self.release,
+                start_delay: Duration::ZERO,
+                kind: ClientKind::Producer(config),
+                injected_defects: SortedSet::new(),
+            }));
+        }
+        self.site = Some(site);
+        self.history.has_guests = true;
+    }
+
+    /// Prepares the next process of the feeder, and returns the faults that start it.
+    pub(crate) fn feed(&self, feed: Feed) -> Vec<Fault> {
+        let (Some(node), Some(site)) = (self.feeder, &self.site) else { return Vec::new() };
+        let config =
+            feeder::config(&site.application, feed, self.release).expect("it has an input");
+        self.client_configs[&node].borrow_mut().kind = ClientKind::Producer(config);
+        vec![Fault::Kill { node }, Fault::Restart { node }]
+    }
+
+    // -- nodes
+
+    /// Adds a guest program of a test.
+    #[cfg(feature = "guests")]
+    pub fn add_guest(&mut self, name: &str, guest: guest::GuestMachine) -> NodeId {
+        let host = self.add_external_host(name);
+        let node = self.add_node(name, host, move |_| Node::Guest(guest.clone()));
+        self.guests.push(node);
+        self.history.has_guests = true;
+        node
+    }
+
+    fn add_node(
+        &mut self,
+        name: &str,
+        host: HostId,
+        make: impl Fn(&world::ProcessStart) -> Node + 'static,
+    ) -> NodeId {
+        let node = match &mut self.real_exits {
+            None if self.request_rules.borrow().concern(name) => {
+                let rules = self.request_rules.clone();
+                self.world.add_node(name, host, move |start| {
+                    Node::Proxied(Box::new(Proxy::new(make(start), &start.node, rules.clone())))
+                })
+            }
+            None => self.world.add_node(name, host, make),
+            Some(exits) => {
+                let exit = RealExit::default();
+                let of_process = exit.clone();
+                let node = self.world.add_node(name, host, move |_| Node::Real(of_process.clone()));
+                exits.insert(node, exit);
+                node
+            }
+        };
+        self.history.faults.add_node(node, host);
+        self.nodes.insert(name.to_owned(), node);
+        node
+    }
+
+    /// Adds a host that is connected to all networks and has the published ports.
+    fn add_external_host(&mut self, name: &str) -> HostId {
+        let networks = self.networks.iter().map(|name| (name.clone(), Vec::new())).collect();
+        let host = self.world.add_host(HostSpec { name: name.to_owned(), networks });
+        for (port, to) in &self.published_ports {
+            if port.is_loopback {
+                self.world.forward_to_loopback(host, port.host_port, *to)
+            } else {
+                self.world.forward_port(host, port.host_port, *to, port.container_port)
+            }
+        }
+        host
+    }
+}
+
+fn workload_kind(work: &ClientWorkload) -> WorkloadKind {
+    match work.clone() {
+        ClientWorkload::Write { path, every, bytes, checked } => {
+            let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
+            WorkloadKind::Writer { path, interval: every, bytes, checked }
+        }
+        ClientWorkload::Read { path, every, sync } => {
+            WorkloadKind::Reader { path, interval: every, sync }
+        }
+        ClientWorkload::Lock { path, queued } => WorkloadKind::LockHolder { path, queued },
+        ClientWorkload::Watch { path, children } => WorkloadKind::Watcher { path, children },
+        ClientWorkload::Sequence { path, every } => {
+            WorkloadKind::Sequencer { path, interval: every }
+        }
+        ClientWorkload::Multi { path, every } => WorkloadKind::Multi { path, interval: every },
+        ClientWorkload::Produce(_) | ClientWorkload::Consume(_) => {
+            unreachable!("Kafka's clients are added by another function")
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The machine type that represents every kind of node.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use application::Bridge;
+use broker::kafka_process::{BrokerView, KafkaProcess};
+use broker::zk::zookeeper_shell::ZooKeeperShell;
+use history::NodeEvent;
+use kafka_client::KafkaClientView;
+use kafka_proxy::Proxy;
+use machine::{Context, Input, Instant, Machine};
+use serde::Serialize;
+use zookeeper::event::QuorumPeerEvent;
+use zookeeper::quorum_peer::{QuorumPeer, QuorumPeerView};
+use zookeeper::workload::{WorkloadClient, WorkloadClientView};
+
+/// The exit code and the reason, once a real process has ended.
+pub type RealExit = Rc<RefCell<Option<(i32, String)>>>;
+
+/// A node of any kind.
+pub enum Node {
+    /// A ZooKeeper server.
+    ZooKeeper(Box<QuorumPeer>),
+    /// A ZooKeeper client with its workload.
+    ZooKeeperClient(Box<WorkloadClient>),
+    /// A Kafka broker.
+    Broker(Box<KafkaProcess>),
+    /// The tool of a step that edits a znode.
+    ZooKeeperShell(Box<ZooKeeperShell>),
+    /// A producer, a consumer or an admin tool.
+    KafkaClient(Box<kafka_client::Client>),
+    /// A process of the user's application.
+    Application(Box<Bridge>),
+    /// One of these two, if a step waits for one of its requests.
+    Proxied(Box<Proxy<Node>>),
+    /// A guest program of a test.
+    #[cfg(feature = "guests")]
+    Guest(guest::GuestMachine),
+    /// A container that exits before it starts a server, with the reason.
+    FailsToStart(String),
+    /// Stands for a process of real Kafka, and does nothing but end with it.
+    Real(RealExit),
+}
+
+/// The visible state of any kind of node.
+#[derive(Clone, Debug, Serialize)]
+#[serde(untagged)]
+pub enum NodeView {
+    /// Of a ZooKeeper server.
+    ZooKeeper(Box<QuorumPeerView>),
+    /// Of a ZooKeeper client.
+    ZooKeeperClient(Box<WorkloadClientView>),
+    /// Of a broker.
+    Broker(Box<BrokerView>),
+    /// Of a Kafka client.
+    KafkaClient(Box<KafkaClientView>),
+    /// Any other node.
+    Empty,
+}
+
+impl Node {
+    /// The process of the application, if this is one.
+    pub(crate) fn bridge(&self) -> Option<&Bridge> {
+        match self {
+            Self::Application(bridge) => Some(bridge),
+            Self::Proxied(proxy) => proxy.client().bridge(),
+            _ => None,
+        }
+    }
+}
+
+impl Machine for Node {
+    type Event = NodeEvent;
+    type View = NodeView;
+
+    #[inline(always)]
+    fn handle(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) {
+        match self {
+            Self::ZooKeeper(server) => {
+                cx.with_component("server", NodeEvent::ZooKeeper, |cx| server.handle(input, cx));
+            }
+            Self::ZooKeeperClient(client) => {
+                cx.with_component("client", NodeEvent::ZooKeeperClient, |cx| {
+                    client.handle(input, cx)
+                });
+            }
+            Self::Broker(broker) => {
+                cx.with_component("broker", NodeEvent::Broker, |cx| broker.handle(input, cx));
+            }
+            Self::KafkaClient(client) => {
+                cx.with_component("kafka", NodeEvent::KafkaClient, |cx| client.handle(input, cx));
+            }
+            #[cfg(feature = "guests")]
+            Self::Guest(guest) => guest.handle(input, cx, NodeEvent::Guest),
+            Self::ZooKeeperShell(shell) => {
+                cx.with_component("shell", NodeEvent::Broker, |cx| shell.handle(input, cx))
+            }
+            Self::Application(bridge) => bridge.handle(input, cx),
+            Self::Proxied(proxy) => proxy.handle(input, cx),
+            Self::Real(exit) => {
+                if input == Input::Booted {
+                    exit.take();
+                    // So that wiping the disk is a change.
+                    cx.disk().append("/data", b".").expect("no fault reaches this disk");
+                } else if let Some((code, why)) = exit.take() {
+                    cx.exit(code, &why);
+                }
+            }
+            Self::FailsToStart(why) => {
+                let why = why.strip_prefix("exit 1: ").unwrap_or(why);
+                cx.emit(NodeEvent::ZooKeeper(QuorumPeerEvent::StartupFailed(why.to_owned())));
+                cx.exit(1, why);
+            }
+        }
+    }
+
+    fn wake_at(&self) -> Option<Instant> {
+        match self {
+            Self::ZooKeeper(server) => server.wake_at(),
+            Self::ZooKeeperClient(client) => client.wake_at(),
+            Self::Broker(broker) => broker.wake_at(),
+            Self::KafkaClient(client) => client.wake_at(),
+            #[cfg(feature = "guests")]
+            Self::Guest(_) => None,
+            Self::ZooKeeperShell(shell) => shell.wake_at(),
+            Self::Application(bridge) => bridge.wake_at(),
+            Self::Proxied(proxy) => proxy.wake_at(),
+            Self::FailsToStart(_) | Self::Real(_) => None,
+        }
+    }
+
+    fn view(&self) -> NodeView {
+        match self {
+            Self::ZooKeeper(server) => NodeView::ZooKeeper(Box::new(server.view())),
+            Self::ZooKeeperClient(client) => NodeView::ZooKeeperClient(Box::new(client.view())),
+            Self::Broker(broker) => NodeView::Broker(Box::new(broker.view())),
+            Self::KafkaClient(client) => NodeView::KafkaClient(Box::new(client.view())),
+            #[cfg(feature = "guests")]
+            Self::Guest(_) => NodeView::Empty,
+            Self::Proxied(proxy) => proxy.view(),
+            Self::ZooKeeperShell(_)
+            | Self::Application(_)
+            | Self::FailsToStart(_)
+            | Self::Real(_) => NodeView::Empty,
+        }
+    }
+}

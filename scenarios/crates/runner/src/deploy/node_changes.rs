@@ -1,0 +1,132 @@
+//! Nodes that come back changed. A step edits the files of a node, and its next process reads them.
+
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use broker::config::KafkaConfig;
+use cluster::{Broker, Cluster};
+use kafka_wire::release::KafkaRelease;
+use machine::{Instant, SortedMap, SortedSet};
+use scenario::node_change::NodeChange;
+use scenario::plan::Plan;
+use world::{Fault, NodeId};
+
+use super::Deployment;
+use super::ensemble_choice::EnsembleChoice;
+
+/// What a process of a Kafka node starts with, or why it does not start.
+pub(super) type StartConfig = Result<(KafkaConfig, EnsembleChoice), String>;
+
+#[derive(Default)]
+pub(super) struct NodeChanges {
+    /// The hardware, and in a migration the nodes as they were at first.
+    pub first: Cluster,
+    /// The Kafka nodes that could start at first.
+    nodes: SortedMap<NodeId, KafkaNode>,
+    /// Their next process has a new address.
+    moving: SortedSet<NodeId>,
+    /// The files with which nodes have started after an edit, in order.
+    applied: Vec<(Instant, Broker)>,
+}
+
+struct KafkaNode {
+    first_release: &'static KafkaRelease,
+    /// Its files now, and whether a process has read them.
+    current: Broker,
+    is_applied: bool,
+    /// Shared with the function that creates its processes.
+    config: Rc<RefCell<StartConfig>>,
+}
+
+impl NodeChanges {
+    pub fn new(cluster: &Cluster) -> Self {
+        let mut first = Cluster { hardware: cluster.hardware, ..Cluster::default() };
+        if cluster.is_migrating() {
+            first.zookeepers.clone_from(&cluster.zookeepers);
+            first.controllers.clone_from(&cluster.controllers);
+            first.brokers.clone_from(&cluster.brokers);
+        }
+        Self { first, ..Self::default() }
+    }
+
+    pub fn add(&mut self, node: NodeId, broker: &Broker, config: Rc<RefCell<StartConfig>>) {
+        let first_release = broker.release;
+        self.nodes.insert(
+            node,
+            KafkaNode { current: broker.clone(), first_release, is_applied: true, config },
+        );
+    }
+}
+
+impl Deployment {
+    /// Returns whether this node can have the change.
+    pub(crate) fn change_node(&mut self, node: NodeId, change: &NodeChange, step: &str) -> bool {
+        self.changes.moving.extend(change.has_new_address.then_some(node));
+        let Some(known) = self.changes.nodes.get_mut(&node) else { return !change.needs_kafka() };
+        change.apply_to(&mut known.current, &self.changes.first, step);
+        known.is_applied &= !change.needs_kafka();
+        true
+    }
+
+    /// The files of a Kafka node now.
+    pub fn files_of(&self, node: NodeId) -> Option<&Broker> {
+        Some(&self.changes.nodes.get(&node)?.current)
+    }
+
+    /// Whether a change still waits for the next process of the node.
+    pub(crate) fn has_pending_change(&self, node: NodeId) -> bool {
+        let changes = &self.changes;
+        changes.moving.contains(&node) || changes.nodes.get(&node).is_some_and(|it| !it.is_applied)
+    }
+
+    /// Called just before a process starts. Returns the fault that gives it a new address.
+    pub(crate) fn apply_changes(&mut self, node: NodeId, plan: &Plan) -> Option<Fault> {
+        if let Some(known) = self.changes.nodes.get_mut(&node).filter(|it| !it.is_applied) {
+            known.is_applied = true;
+            self.reconfigure(node, plan);
+        }
+        if let Some(known) = self.changes.nodes.get(&node)
+            && let Ok((config, _)) = &mut *known.config.borrow_mut()
+        {
+            if self.world.now() > Instant::ZERO {
+                config.catch_up_time = self.changes.first.hardware.catch_up_time;
+                config.migration.iter_mut().for_each(|it| it.begins_after_copy = false);
+            }
+            self.history.broker_starts(node, config);
+        }
+        let fault =
+            Fault::NewAddress { host: self.world.host_of(node), cached_for: self.dns_cache };
+        self.changes.moving.remove(&node).then_some(fault)
+    }
+
+    fn reconfigure(&mut self, node: NodeId, plan: &Plan) {
+        let broker = self.changes.nodes[&node].current.clone();
+        let mut config = self.start_config(&broker, plan, self.world.host_of(node));
+        let known = &self.changes.nodes[&node];
+        if let Ok((config, _)) = &mut config {
+            if config.roles.is_some() {
+                config.inter_node_release = known.first_release;
+            }
+            self.history.node_reconfigured(node, config);
+            self.kraft_nodes.add_timeouts(config);
+        }
+        *known.config.borrow_mut() = config;
+        let all: Vec<_> = self.changes.nodes.values().map(|it| it.config.borrow()).collect();
+        let configs = all.iter().filter_map(|it| Some(&it.as_ref().ok()?.0));
+        self.history.kafka.limits.replace_topic_defaults(configs);
+        self.changes.applied.push((self.world.now(), broker));
+    }
+
+    /// The cluster that was deployed, with the releases and settings that its nodes had at a time.
+    pub fn cluster_at<'c>(&self, at: Instant, first: &'c Cluster) -> Cow<'c, Cluster> {
+        let mut cluster = Cow::Borrowed(first);
+        for (_, changed) in self.changes.applied.iter().take_while(|(since, _)| *since <= at) {
+            let Cluster { brokers, controllers, .. } = cluster.to_mut();
+            for node in brokers.iter_mut().chain(controllers).filter(|it| it.name == changed.name) {
+                node.clone_from(changed);
+            }
+        }
+        cluster
+    }
+}

@@ -1,0 +1,84 @@
+//! Compares the topics of the scenario with those that the setup has created. A run with other
+//! topics says nothing about the declared ones, so it is inconclusive.
+
+use cluster::Topic;
+use history::KafkaState;
+use kafka_wire::id::BrokerId;
+use machine::SortedSet;
+use scenario::plan::Plan;
+use world::NodeId;
+
+use crate::deploy::Deployment;
+
+#[derive(Default)]
+pub(super) struct DeclaredTopics {
+    /// Those that the setup has tried to create, as indices into the plan.
+    attempted: SortedSet<usize>,
+    problems: Vec<String>,
+}
+
+impl DeclaredTopics {
+    /// Looks at a topic when the tool that creates it has exited. Later, steps may change it.
+    pub fn process_exited(&mut self, node: NodeId, plan: &Plan, deployment: &Deployment) {
+        let Ok(index) = deployment.topic_creators.binary_search(&node) else { return };
+        let topic = &plan.topics[index];
+        self.attempted.insert(index);
+        if plan.best_effort_topics.contains(&topic.name) {
+            return;
+        }
+        let Some(difference) = difference(topic, &deployment.history.kafka) else { return };
+        let name = &topic.name;
+        self.problems.push(match deployment.admin_error(node) {
+            Some(error) => format!("topic `{name}` {difference}. Its creation failed: {error}"),
+            None => format!("topic `{name}` {difference}"),
+        });
+    }
+
+    /// Why the run is inconclusive.
+    pub fn finish(mut self, plan: &Plan, deployment: &Deployment) -> Vec<String> {
+        let is_missing = |topic: &&Topic| {
+            !plan.best_effort_topics.contains(&topic.name)
+                && difference(topic, &deployment.history.kafka).is_some()
+        };
+        let left = (0..plan.topics.len()).filter(|index| !self.attempted.contains(index));
+        let mut missing = left.map(|index| &plan.topics[index]).filter(is_missing);
+        if let Some(Topic { name, .. }) = missing.next() {
+            let which = match missing.count() {
+                0 => format!("topic `{name}` was"),
+                more => format!("topic `{name}` and {more} more were"),
+            };
+            self.problems.push(format!("{which} not created before the end of the run"));
+        }
+        self.problems
+    }
+}
+
+/// How the cluster's topic of this name differs from the declared one.
+fn difference(topic: &Topic, kafka: &KafkaState) -> Option<String> {
+    let Some(actual) = kafka.topics.get(topic.name.as_str()).filter(|known| known.exists) else {
+        return Some("does not exist when the clients start".to_owned());
+    };
+    let declared = topic.partitions;
+    let count = actual.assignment.len();
+    if usize::try_from(declared) != Ok(count) {
+        return Some(format!("has a partition count of {count} instead of {declared}"));
+    }
+    for (number, replicas) in actual.assignment.iter() {
+        let ids: Vec<i32> = replicas.iter().map(|BrokerId(id)| *id).collect();
+        let factor = topic.replication_factor;
+        let count = ids.len();
+        match topic.assignment.get(number) {
+            Some(declared) if *declared != ids => {
+                return Some(format!("has partition {number} on {ids:?} instead of {declared:?}"));
+            }
+            None if usize::try_from(factor) != Ok(count) => {
+                return Some(format!("has a replication factor of {count} instead of {factor}"));
+            }
+            _ => {}
+        }
+    }
+    let mut config = topic.config.iter();
+    let (key, value) =
+        config.find(|(key, value)| kafka.topic_config(&topic.name, key) != Some(value.trim()))?;
+    Some(format!("lacks {key}={value}"))
+}

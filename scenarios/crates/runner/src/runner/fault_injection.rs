@@ -1,0 +1,205 @@
+//! Translates the actions of steps into faults of the simulated world.
+
+use history::faults::{DEFAULT_LINK_LATENCY, DEFAULT_SYNC_LATENCY};
+use kafka_proxy::RequestPattern;
+use machine::{Duration, SortedSet};
+use scenario::action::{Action, ActionKind, DiskAction};
+use scenario::plan::Plan;
+use scenario::selector::Selector;
+use world::{ClockFault, DiskFault, Fault, HostId, NodeId};
+
+use crate::deploy::Deployment;
+
+/// The faults that apply an action to `targets`, with `peers` on the other side.
+pub fn faults_of(
+    action: &ActionKind,
+    targets: &[String],
+    peers: &[String],
+    plan: &Plan,
+    deployment: &Deployment,
+) -> Vec<Fault> {
+    let id = |name: &String| deployment.nodes.get(name).copied();
+    let nodes: Vec<NodeId> = targets.iter().filter_map(id).collect();
+    let others: Vec<NodeId> = peers.iter().filter_map(id).collect();
+    let rest = || -> Vec<NodeId> {
+        deployment.world.nodes().filter(|node| !nodes.contains(node)).collect()
+    };
+    let host = |node: &NodeId| deployment.world.host_of(*node);
+    // Every link from one side to the other, and back if `both`. Nodes on the same host cannot be
+    // disconnected.
+    let links =
+        |from: &[NodeId], to: &[NodeId], both: bool, make: &dyn Fn(HostId, HostId) -> Fault| {
+            let mut faults = Vec::new();
+            for from in from.iter().map(host) {
+                for to in to.iter().map(host).filter(|to| *to != from) {
+                    faults.push(make(from, to));
+                    if both {
+                        faults.push(make(to, from));
+                    }
+                }
+            }
+            faults
+        };
+    let each = |make: &dyn Fn(NodeId) -> Fault| -> Vec<Fault> {
+        nodes.iter().map(|node| make(*node)).collect()
+    };
+    match action {
+        ActionKind::Kill => each(&|node| Fault::Kill { node }),
+        ActionKind::Stop => each(&|node| Fault::Stop { node }),
+        ActionKind::Restart | ActionKind::AddMembers { .. } => {
+            each(&|node| Fault::Restart { node })
+        }
+        ActionKind::Pause => each(&|node| Fault::Pause { node }),
+        ActionKind::Resume => each(&|node| Fault::Resume { node }),
+        ActionKind::PowerLoss => {
+            let together = plan.nodes_on_same_hosts(targets);
+            let hosts = together.iter().filter_map(id).map(|node| deployment.world.host_of(node));
+            let mut hosts: Vec<HostId> = hosts.collect();
+            hosts.sort();
+            hosts.dedup();
+            hosts.into_iter().map(|host| Fault::PowerLoss { host }).collect()
+        }
+        ActionKind::Wipe => {
+            let kill_and_wipe =
+                |node: &NodeId| [Fault::Kill { node: *node }, Fault::Wipe { node: *node }];
+            nodes.iter().flat_map(kill_and_wipe).collect()
+        }
+        ActionKind::ForceStandalone => {
+            [each(&|node| Fault::Kill { node }), each(&|node| Fault::Restart { node })].concat()
+        }
+        ActionKind::Cut { one_way } => {
+            links(&nodes, &others, !one_way, &|from, to| Fault::Cut { from, to })
+        }
+        ActionKind::Heal => links(&nodes, &others, true, &|from, to| Fault::Heal { from, to }),
+        ActionKind::HealAll => vec![Fault::HealAll],
+        ActionKind::Admin(_)
+        | ActionKind::Roll(_)
+        | ActionKind::ZooKeeperShell(_)
+        | ActionKind::Nothing
+        | ActionKind::Request { .. } => Vec::new(),
+        ActionKind::Isolate => links(&nodes, &rest(), true, &|from, to| Fault::Cut { from, to }),
+        ActionKind::Rejoin => links(&nodes, &rest(), true, &|from, to| Fault::Heal { from, to }),
+        ActionKind::Latency { bounds } => {
+            let (low, high) = bounds.unwrap_or(DEFAULT_LINK_LATENCY);
+            links(&nodes, &others, true, &|from, to| Fault::Latency { from, to, low, high })
+        }
+        ActionKind::Loss { per_million } => {
+            let per_million = *per_million;
+            links(&nodes, &others, true, &|from, to| Fault::Loss { from, to, per_million })
+        }
+        ActionKind::CorruptPacket => {
+            links(&nodes, &others, false, &|from, to| Fault::CorruptPacket { from, to })
+        }
+        ActionKind::Disk(action) => {
+            let fault = disk_fault(action);
+            each(&|node| Fault::Disk { node, fault: fault.clone() })
+        }
+        ActionKind::ClockJump { by } => {
+            each(&|node| Fault::Clock { node, change: ClockFault::Step { micros: *by } })
+        }
+        ActionKind::ClockDrift { ppm } => {
+            each(&|node| Fault::Clock { node, change: ClockFault::Drift { ppm: *ppm } })
+        }
+        ActionKind::ServiceTime { per_input, per_byte_nanos } => each(&|node| Fault::ServiceTime {
+            node,
+            per_input: *per_input,
+            per_byte_nanos: *per_byte_nanos,
+        }),
+    }
+}
+
+/// The hosts that are isolated. They stay so when another one rejoins.
+#[derive(Default)]
+pub struct Isolations(SortedSet<HostId>);
+
+impl Isolations {
+    /// Notes an action, and removes those of its faults that would end the isolation of others.
+    pub fn apply(
+        &mut self,
+        action: &ActionKind,
+        targets: &[String],
+        deployment: &Deployment,
+        faults: &mut Vec<Fault>,
+    ) {
+        let nodes = targets.iter().filter_map(|name| deployment.nodes.get(name));
+        let hosts = nodes.map(|node| deployment.world.host_of(*node));
+        match action {
+            ActionKind::Isolate => self.0.extend(hosts),
+            ActionKind::HealAll => self.0.clear(),
+            ActionKind::Rejoin => {
+                hosts.for_each(|host| _ = self.0.remove(&host));
+                faults.retain(|fault| match fault {
+                    Fault::Heal { from, to } => !self.0.contains(from) && !self.0.contains(to),
+                    _ => true,
+                });
+            }
+            _ => {}
+        }
+    }
+}
+
+fn disk_fault(action: &DiskAction) -> DiskFault {
+    match action {
+        DiskAction::SyncLatency { bounds } => {
+            let (low, high) = bounds.unwrap_or(DEFAULT_SYNC_LATENCY);
+            DiskFault::SyncLatency { low, high }
+        }
+        &DiskAction::Slow { reads, writes, latency } => DiskFault::Slow { reads, writes, latency },
+        DiskAction::Stall => DiskFault::Stall,
+        DiskAction::Resume => DiskFault::Resume,
+        DiskAction::Full { free } => DiskFault::Full { free_bytes: *free },
+        DiskAction::Freed => DiskFault::FreeSpace,
+        DiskAction::FailWrites => DiskFault::FailWrites,
+        DiskAction::FailSyncs => DiskFault::FailSyncs,
+        DiskAction::Repair => DiskFault::Repair,
+        DiskAction::BitRot { path } => DiskFault::BitRot { path_contains: path.clone() },
+        DiskAction::LyingSync { on } => DiskFault::LyingSync(*on),
+        DiskAction::LoseRenames { on } => DiskFault::LoseRenames(*on),
+        DiskAction::TornTail { on } => DiskFault::TornTail(*on),
+    }
+}
+
+/// The same action, limited to exactly these nodes.
+pub fn with_fixed_targets(action: &Action, targets: &[String], peers: &[String]) -> Action {
+    Action {
+        kind: action.kind.clone(),
+        change: action.change.clone(),
+        targets: Selector::Nodes(targets.to_vec()),
+        peers: action.peers.as_ref().map(|_| Selector::Nodes(peers.to_vec())),
+    }
+}
+
+/// Describes the action for the timeline, with the names of all nodes.
+pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]) -> String {
+    let who = if targets.is_empty() { "no node".to_owned() } else { targets.join(", ") };
+    match (action, peers.is_empty()) {
+        _ if !action.has_targets() => action.to_string(),
+        (_, true) => format!("{action} {who}"),
+        (ActionKind::Cut { one_way: true } | ActionKind::CorruptPacket, false) => {
+            format!("{action} {who} to {}", peers.join(", "))
+        }
+        (_, false) => {
+            let mut others = peers.to_vec();
+            others.retain(|peer| peers.len() == 1 || *peer != who);
+            format!("{action} {who} and {}", others.join(", "))
+        }
+    }
+}
+
+/// Adds to that description the request of `client` that has triggered the step.
+pub fn with_request(
+    description: &str,
+    action: &ActionKind,
+    pattern: &RequestPattern,
+    client: &str,
+) -> String {
+    match action {
+        ActionKind::Request { fault, lasts: Duration::ZERO } => {
+            format!("{fault} {pattern} from {client}")
+        }
+        ActionKind::Request { fault, lasts } => {
+            format!("{fault} {pattern} from {client}, and the next ones for {lasts}")
+        }
+        _ => format!("{description} at {pattern} from {client}"),
+    }
+}

@@ -1,0 +1,68 @@
+//! Judges the loss of the metadata after the disks of a quorum were wiped. It fails the run, unless
+//! `allowed-losses` names it.
+
+use history::History;
+use invariants::{CheckFailure, metadata_loss};
+use machine::Instant;
+use report::run::AllowedMetadataLoss;
+use scenario::plan::Plan;
+
+use crate::deploy::Deployment;
+
+const HINT: &str =
+    "; `allowed-losses` with `{ records = \"metadata\", rule = \"E5\" }` would allow it";
+
+pub(super) struct MetadataLoss {
+    /// `None` if the scenario does not allow it.
+    allowed: Option<AllowedMetadataLoss>,
+}
+
+impl MetadataLoss {
+    pub fn new(plan: &Plan) -> Self {
+        Self { allowed: plan.expectations.allows_metadata_loss.then(AllowedMetadataLoss::default) }
+    }
+
+    /// Returns the failure, unless the scenario allows it.
+    pub fn judge(
+        &mut self,
+        mut failure: CheckFailure,
+        at: Instant,
+        history: &History,
+    ) -> Option<CheckFailure> {
+        if !metadata_loss::explains(failure.check, at, history) {
+            return Some(failure);
+        }
+        let Some(allowed) = &mut self.allowed else {
+            failure.message.push_str(HINT);
+            return Some(failure);
+        };
+        if !allowed.excused_checks.iter().any(|name| name == failure.check.name) {
+            allowed.excused_checks.push(failure.check.name.to_owned());
+        }
+        None
+    }
+
+    /// Returns the loss if it is allowed, and otherwise a failure for each time that it happened.
+    pub fn finish(
+        &mut self,
+        deployment: &Deployment,
+    ) -> (Option<AllowedMetadataLoss>, Vec<(CheckFailure, Instant)>) {
+        let Deployment { history, world, .. } = deployment;
+        let mut failures = Vec::new();
+        for wipe in history.metadata_wipes.all() {
+            let Some((leader, at)) = wipe.loss else { continue };
+            if let Some(allowed) = &mut self.allowed {
+                allowed.at.get_or_insert(at.as_micros());
+            }
+            let message = format!(
+                "{} leads without committed metadata: the disks of a quorum were empty at {}",
+                world.name_of(leader),
+                wipe.from
+            );
+            let check = metadata_loss::check_of(wipe.store);
+            let failure = CheckFailure { check, message, anomaly: None };
+            failures.extend(self.judge(failure, at, history).map(|failure| (failure, at)));
+        }
+        (self.allowed.take(), failures)
+    }
+}

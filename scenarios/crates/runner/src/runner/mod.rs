@@ -1,0 +1,1205 @@
+//! Runs a plan: advances the simulated world, injects faults, and evaluates all checks.
+//!
+//! ```text
+//! next scheduled action ─┐
+//!                        ├─ the earlier one ─► world ─► events ─► history
+//! next step of the world ┘
+//!
+//! history ─► checks, expectations, outages, timeline
+//! ```
+
+mod application_run;
+pub mod cluster_view;
+mod declared_topics;
+mod expectations;
+mod fault_injection;
+pub mod interactive;
+mod liveness_probe;
+mod metadata_loss;
+pub mod outages;
+mod read_back;
+pub mod real_run;
+mod recovery;
+mod restart_manager;
+mod roller;
+mod run_log;
+mod schedule;
+mod setup;
+mod step_effects;
+mod story_recorder;
+mod summary;
+mod traffic;
+mod verdict;
+
+use std::io::Write;
+use std::sync::Arc;
+
+use application::Bridge;
+use cluster::Cluster;
+use guarantees::{KafkaModel, ServerProperties};
+use history::{History, MetadataOwner, NodeEvent};
+use invariants::{ALL_CHECKS, Anomaly, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses};
+use kafka_proxy::RuleFired;
+use machine::{Duration, Event, Instant, Level, SortedMap, SortedSet};
+use report::application::ApplicationReport;
+use report::run::{ExecutedStep, Run, StepEffect, Verdict};
+use report::timeline::{TimelineEntry, TimelineKind};
+use scenario::action::{Action, ActionKind};
+use scenario::plan::{Client, Plan, Step, Trigger};
+use scenario::selector::Selector;
+use world::{Fault, NodeId, Output, Trace};
+
+use crate::check_list::{self, KnownBehaviour};
+use crate::deploy::{self, Deployment, Node, Processes};
+use application_run::{ApplicationRun, StoryProgress};
+pub use cluster_view::SimWorldQuery;
+use cluster_view::{ClusterView, StepFiring, StepFirings};
+use declared_topics::DeclaredTopics;
+use expectations::ExpectationTracker;
+use fault_injection::Isolations;
+use metadata_loss::MetadataLoss;
+use outages::JudgedOutages;
+use recovery::RecoveryTracker;
+use restart_manager::RestartManager;
+use roller::{RollAction, Roller};
+use run_log::RunLog;
+use schedule::{Schedule, ScheduledAction};
+use setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
+use step_effects::{Execution, StepEffects};
+use story_recorder::StoryRecorder;
+use traffic::TrafficRecorder;
+pub use traffic::TrafficWindow;
+
+/// Callbacks and outputs of a run.
+#[derive(Default)]
+pub struct RunObserver<'a> {
+    /// Receives the complete trace at the end of the run. The trace is kept in memory until then.
+    pub trace: Option<&'a mut dyn Write>,
+    /// Called periodically with the simulated time.
+    pub on_progress: Option<&'a mut dyn FnMut(Instant)>,
+    /// Called for every event.
+    pub on_event: Option<&'a mut EventListener<'a>>,
+    /// The command that reproduces this run.
+    pub reproduce_command: String,
+    /// Whether to record [`Run::story`], for a report as a web page.
+    pub records_story: bool,
+    /// The time in which the story also has the messages and timeouts.
+    pub traffic: Option<TrafficWindow>,
+}
+
+/// Called with the name of a node, its event, and the history that includes it.
+pub type EventListener<'a> = dyn FnMut(&str, &NodeEvent, &History) + 'a;
+
+/// Runs a plan on a cluster until it ends or there are too many violations. Takes the outputs out
+/// of `observer`.
+pub fn run(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Run {
+    run_with_deployment(plan, cluster, observer).0
+}
+
+/// Like [`run`], and also returns the history. The world has gone on for the final read-back.
+pub fn run_with_deployment(
+    plan: &Plan,
+    cluster: &Cluster,
+    observer: &mut RunObserver<'_>,
+) -> (Run, Deployment) {
+    run_to_end(plan, cluster, observer).finish(FinalReadBack::Run)
+}
+
+/// Like [`run`] without the final read-back, so that all nodes and their disks are returned as they
+/// are at the end of the scenario.
+pub fn run_for_final_state(
+    plan: &Plan,
+    cluster: &Cluster,
+    observer: &mut RunObserver<'_>,
+) -> (Run, Deployment) {
+    run_to_end(plan, cluster, observer).finish(FinalReadBack::Skip)
+}
+
+/// Repeats a run that has a story, to add the traffic from shortly before its first interruption
+/// or failure. The picture of a large cluster would be too crowded for that.
+pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
+    let Some(story) = &run.story else { return };
+    let troubles =
+        run.outages.iter().map(|it| it.from).chain(run.violations.iter().map(|it| it.at));
+    let Some(first) = troubles.min() else { return };
+    if story.servers.len() + story.brokers.len() + story.clients.len() > 30
+        || story.partitions.len() > 300
+        || !run.is_repeatable()
+    {
+        return;
+    }
+    let spacing = Duration::from_secs(1);
+    let from = Instant::from_micros(first.saturating_sub(spacing.as_micros()));
+    let traffic = Some(TrafficWindow { from, messages_max: 3_000, spacing });
+    let mut observer = RunObserver { records_story: true, traffic, ..RunObserver::default() };
+    run.story = self::run(plan, cluster, &mut observer).story;
+}
+
+fn run_to_end<'w>(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'w>) -> Runner<'w> {
+    let mut runner = Runner::new(
+        Arc::new(plan.clone()),
+        cluster,
+        std::mem::take(observer),
+        Processes::Simulated,
+    );
+    runner.boot_servers();
+    let end = runner.end_time();
+    while runner.step(end) == StepOutcome::Progressed {}
+    runner
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FinalReadBack {
+    Run,
+    Skip,
+}
+
+/// Those of the beginning, and all that steps could make of them.
+fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
+    let of_server = |server: &cluster::Broker| {
+        server.properties.iter().map(|it| (it.key.clone(), it.value.clone())).collect()
+    };
+    let mut all = Vec::new();
+    for mut server in cluster.brokers.iter().chain(&cluster.controllers).cloned() {
+        all.push(of_server(&server));
+        for change in plan.steps.iter().flat_map(|step| &step.action.change) {
+            change.apply_to(&mut server, cluster, "");
+            all.push(of_server(&server));
+        }
+    }
+    ServerProperties(all)
+}
+
+const IN_PROGRESS: &str = "is in progress";
+/// How often progress is reported, in simulated time.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+/// Clients may start this much later than a step without missing anything of note.
+const LATE_START: Duration = Duration::from_secs(5);
+/// How long an application may go on after the `duration` of its scenario.
+const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(4 * 3_600);
+/// A run ends early after this number of violations, not counting those by known behaviours.
+const VIOLATIONS_MAX: usize = 20;
+
+/// A run in progress.
+pub struct Runner<'w> {
+    plan: Arc<Plan>,
+    observer: RunObserver<'w>,
+    deployment: Deployment,
+    schedule: Schedule,
+    setup: SetupPhase,
+    firings: StepFirings,
+    checks: CheckSet,
+    known: KnownCauses,
+    /// Whether an accepted known behaviour has corrupted data, which ends the run.
+    is_cut_short: bool,
+    /// Why clients have missed a part of the story.
+    late_start: Option<String>,
+    expectations: ExpectationTracker,
+
+    recovery: RecoveryTracker,
+    restart_manager: RestartManager,
+    liveness_probe: Option<Duration>,
+    step_effects: StepEffects,
+    declared_topics: DeclaredTopics,
+    metadata_loss: MetadataLoss,
+    log: RunLog,
+    story: Option<StoryRecorder>,
+    traffic: Option<Box<TrafficRecorder>>,
+    trace: Option<Trace<Vec<u8>>>,
+    next_progress_at: Instant,
+    /// Guest programs that must finish before the run ends.
+    unfinished_guests: SortedSet<String>,
+    /// From the start of the application on.
+    application: Option<Box<ApplicationRun>>,
+    /// By step: the client whose request has triggered it.
+    senders: SortedMap<String, String>,
+    isolations: Isolations,
+    /// By the index of their step.
+    rollers: SortedMap<usize, Roller>,
+    /// Why a KRaft cluster last had no active controller; `None` before it had one.
+    controller_problem: Option<Option<String>>,
+    /// In a real run: the faults that are still to be applied to the real processes.
+    real_faults: Option<Vec<Fault>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StepOutcome {
+    Progressed,
+    /// Nothing is due before the given time.
+    ReachedLimit,
+    /// There are too many violations, or the run ends with the recovery of the cluster.
+    Finished,
+}
+
+impl<'w> Runner<'w> {
+    fn new(
+        plan: Arc<Plan>,
+        cluster: &Cluster,
+        observer: RunObserver<'w>,
+        processes: Processes,
+    ) -> Self {
+        let mut deployment = deploy::deploy(&plan, cluster, processes);
+        let is_real = processes == Processes::Real;
+        let checks = if is_real { CHECKS_OF_REAL_RUNS } else { ALL_CHECKS };
+        let trace = observer.trace.is_some();
+        let trace = trace
+            .then(|| Trace::new(Vec::new(), plan.seed).expect("writing to memory cannot fail"));
+        if trace.is_none() && observer.traffic.is_none() {
+            deployment.world.record_only_exits();
+        }
+        let mut schedule = Schedule::default();
+        for (client, node) in plan.clients.iter().zip(&deployment.clients) {
+            // Kafka clients start after the setup.
+            if let (None, Some(start)) = (client.work.topic(), client.start) {
+                schedule.add(start, ScheduledAction::StartClient(*node));
+            }
+        }
+        schedule.add_steps(&plan);
+        for at in ExpectationTracker::evaluation_times(&plan, |_| None) {
+            schedule.add(at, ScheduledAction::Evaluate);
+        }
+        Self {
+            schedule,
+            setup: SetupPhase::new(&deployment),
+            firings: StepFirings::new(),
+            checks: CheckSet::with_model(
+                checks,
+                KafkaModel::new(server_properties(cluster, &plan)),
+            ),
+            known: KnownCauses::default(),
+            is_cut_short: false,
+            late_start: None,
+            expectations: ExpectationTracker::new(&plan),
+
+            recovery: RecoveryTracker::new(&plan),
+            restart_manager: RestartManager::new(&deployment.containers),
+            liveness_probe: cluster.hardware.liveness_probe,
+            step_effects: StepEffects::default(),
+            declared_topics: DeclaredTopics::default(),
+            metadata_loss: MetadataLoss::new(&plan),
+            log: RunLog::new(&plan),
+            story: observer.records_story.then(|| StoryRecorder::new(&plan, cluster, &deployment)),
+            traffic: observer.traffic.map(|window| Box::new(TrafficRecorder::new(window))),
+            trace,
+            next_progress_at: Instant::ZERO,
+            unfinished_guests: SortedSet::new(),
+            application: None,
+            senders: SortedMap::new(),
+            isolations: Isolations::default(),
+            rollers: SortedMap::new(),
+            controller_problem: None,
+            real_faults: is_real.then(Vec::new),
+            observer,
+            plan,
+            deployment,
+        }
+    }
+
+    /// Starts ZooKeeper servers, controllers and brokers.
+    fn boot_servers(&mut self) {
+        let Deployment { servers, controllers, brokers, .. } = &self.deployment;
+        for node in [&servers[..], controllers, brokers].concat() {
+            if self.deployment.new_nodes.contains(&node) {
+                continue;
+            }
+            self.restart_manager.started(node, Instant::ZERO);
+            self.apply_fault(&Fault::Boot { node });
+        }
+        if self.setup == SetupPhase::Done {
+            self.start_guests(Instant::ZERO);
+        }
+    }
+
+    /// The end of the scenario. An application ends the run before that, when it has caught up.
+    fn end_time(&self) -> Instant {
+        let extension =
+            if self.plan.application.is_some() { CATCH_UP_TIME_MAX } else { Duration::ZERO };
+        Instant::ZERO + self.plan.duration + extension
+    }
+
+    /// Whether the rest of the scenario is left out.
+    #[inline]
+    fn ends_early(&self) -> bool {
+        self.is_cut_short || self.recovery.ends_run(&self.plan)
+    }
+
+    fn now(&self) -> Instant {
+        self.deployment.world.now()
+    }
+
+    fn view(&self) -> ClusterView<'_> {
+        ClusterView { plan: &self.plan, deployment: &self.deployment, firings: &self.firings }
+    }
+
+    /// The time of the next step of the world or scheduled action.
+    fn next_at(&self) -> Option<Instant> {
+        self.schedule.next_at().into_iter().chain(self.deployment.world.next_at()).min()
+    }
+
+    // -- the loop
+
+    /// Executes one step of the world or one scheduled action, whichever is due first, unless it is
+    /// due after `until`.
+    fn step(&mut self, until: Instant) -> StepOutcome {
+        let is_over = match &self.application {
+            Some(application) => self.is_cut_short || application.is_done(),
+            None => self.ends_early(),
+        };
+        if self.log.other_violations >= VIOLATIONS_MAX || is_over {
+            return StepOutcome::Finished;
+        }
+        let due = self.schedule.next_at();
+        let limit = due.unwrap_or(until).min(until);
+        if self.step_world(limit) {
+            return StepOutcome::Progressed;
+        }
+        self.deployment.world.advance_to(limit);
+        if due.is_none_or(|at| at > until) {
+            return StepOutcome::ReachedLimit;
+        }
+        let action = self.schedule.pop().expect("something is due");
+        self.run_scheduled(action);
+        StepOutcome::Progressed
+    }
+
+    #[inline(always)]
+    fn step_world(&mut self, limit: Instant) -> bool {
+        let world = &mut self.deployment.world;
+        let Some(step) = world.step_until(limit) else { return false };
+        let node = step.node;
+        let at = step.at;
+        let panicked = step.panicked.clone();
+        let exited = step.outputs.iter().any(|output| matches!(output, Output::Exited { .. }));
+        let is_quiet = step.events.is_empty() && panicked.is_none();
+        self.log.timeline.add_step(node.0, step.cause);
+        if self.trace.is_some() || self.traffic.is_some() {
+            let step = step.clone();
+            self.record_io(&step);
+        }
+        if is_quiet {
+            // Most steps have no events. Only time limits need to be checked then.
+            self.deployment.history.now = at;
+            if exited {
+                self.process_exited(node, at);
+                self.evaluate(at);
+            }
+            self.on_time_advanced(at);
+            return true;
+        }
+        self.deployment.history.now = at;
+        self.deployment.history.step = self.log.timeline.current_step();
+        let events = self.deployment.world.take_events();
+        for event in &events {
+            self.on_event(at, node, event);
+        }
+        if let (Some(story), Some(traffic)) = (&mut self.story, &mut self.traffic)
+            && traffic.takes_sample(at)
+        {
+            story.sample(at, &self.deployment.history);
+        }
+        self.deployment.world.recycle_events(events);
+        if let Some(message) = &panicked {
+            self.node_panicked(node, message, at);
+        }
+        if exited || panicked.is_some() {
+            self.process_exited(node, at);
+        }
+        self.evaluate(at);
+        true
+    }
+
+    #[cold]
+    fn record_io(&mut self, step: &world::Step<NodeEvent>) {
+        if let Some(trace) = &mut self.trace {
+            let name = self.deployment.world.name_of(step.node);
+            trace.step(name, step).expect("writing to memory cannot fail");
+        }
+        if let Some(traffic) = &mut self.traffic {
+            traffic.on_step(step, &self.deployment);
+        }
+    }
+
+    fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
+        let Deployment { history, world, marked_nodes, release, .. } = &mut self.deployment;
+        history.apply_event(at, node, event);
+        if let Some(listener) = &mut self.observer.on_event {
+            listener(world.name_of(node), event, history);
+        }
+        self.known.on_event(node, event, history);
+        if let Some(mark) = event.coverage_mark() {
+            self.log.marks.insert(mark);
+            for step in self.schedule.mark_reached(mark, at, &self.plan) {
+                marked_nodes.insert(step.id.clone(), node);
+            }
+        }
+        let kind = match event.level() {
+            Level::Debug => None,
+            // A roll tells the results of its checks itself.
+            _ if self.rollers.values().any(|roller| roller.tool == node) => None,
+            Level::Info => Some(TimelineKind::Event),
+            Level::Notice | Level::Warning => Some(TimelineKind::KeyEvent),
+        };
+        if let Some(kind) = kind {
+            let text = event.text(release);
+            let entry = TimelineEntry::new(at.as_micros(), kind, world.name_of(node), text);
+            let partition = event.partition().map(ToString::to_string);
+            self.log.add_entry(TimelineEntry { rule: event.rule(), partition, ..entry });
+        }
+
+        let mut failures = self.checks.on_event(node, event, history, &SimWorldQuery(world));
+        if let NodeEvent::KafkaClient(event) = event {
+            failures.extend(self.checks.on_kafka_client_event(
+                node,
+                event,
+                history,
+                &SimWorldQuery(world),
+            ));
+            if let Some(application) = &mut self.application
+                && self.deployment.feeder == Some(node)
+            {
+                application.on_feeder_event(event);
+            }
+        } else if let NodeEvent::Proxy(fired) = event {
+            self.request_reached(node, fired, at);
+        }
+        if !failures.is_empty() {
+            self.add_failures(failures, at, true);
+        }
+        if kind.is_some() {
+            self.note_missing_controller(at);
+            self.log.timeline.mark_notable(node.0);
+        }
+        if let Some(story) = &mut self.story {
+            let Deployment { history, world, .. } = &self.deployment;
+            story.on_event(at, node, event, history, world);
+        }
+    }
+
+    /// Schedules the step that has waited for a request of this client.
+    #[cold]
+    fn request_reached(&mut self, client: NodeId, fired: &RuleFired, now: Instant) {
+        let Step { id, trigger, .. } = &self.plan.steps[fired.step];
+        let Trigger::OnRequest { after, .. } = trigger else { unreachable!("only it has a rule") };
+        let Deployment { world, marked_nodes, .. } = &mut self.deployment;
+        if let Some((broker, _)) = world.listener_at(client, &fired.address) {
+            marked_nodes.insert(id.clone(), broker);
+        }
+        self.senders.insert(id.clone(), world.name_of(client).to_owned());
+        self.schedule(now + *after, ScheduledAction::RunStep(fired.step));
+    }
+
+    /// Adds a line when a KRaft cluster loses its active controller, or the reason changes.
+    fn note_missing_controller(&mut self, now: Instant) {
+        if self.view().metadata_owner() != MetadataOwner::KRaft {
+            return;
+        }
+        let problem = self.view().why_no_controller();
+        if self.controller_problem.as_ref().map_or(problem.is_some(), |known| *known == problem) {
+            return;
+        }
+        if let Some(why) = &problem {
+            self.log.add_line(
+                now,
+                TimelineKind::KeyEvent,
+                "quorum",
+                format!("no active controller: {why}"),
+            );
+        }
+        self.controller_problem = Some(problem);
+    }
+
+    fn add_failures(&mut self, failures: Vec<CheckFailure>, at: Instant, is_event: bool) {
+        for failure in failures {
+            if self.is_cut_short {
+                return;
+            }
+            let Deployment { history, world, .. } = &self.deployment;
+            let Some(failure) = self.metadata_loss.judge(failure, at, history) else { continue };
+            if invariants::metadata_loss::explains(failure.check, at, history) {
+                self.log.add_violation(failure.check, at, failure.message, is_event);
+                continue;
+            }
+            let explain = |anomaly| self.known.explain(anomaly, history, &SimWorldQuery(world));
+            let known = failure.anomaly.as_ref().and_then(explain);
+            let corrupts_data = failure.anomaly.as_ref().is_some_and(Anomaly::corrupts_data);
+            self.log.add_broken_invariant(failure, known, at, is_event);
+            if corrupts_data && let Some(behaviour) = known {
+                self.data_corrupted(behaviour);
+            }
+        }
+    }
+
+    /// The node has stopped in the middle of an input, so nothing that follows can be judged.
+    #[cold]
+    fn node_panicked(&mut self, node: NodeId, message: &str, at: Instant) {
+        let name = self.deployment.world.name_of(node);
+        self.log.add_panic(format!("an assertion of {name} has failed: {message}"), at);
+        self.is_cut_short = true;
+    }
+
+    /// Nothing that follows can be judged, so a run that accepts the behaviour ends here.
+    fn data_corrupted(&mut self, behaviour: KnownBehaviour) {
+        self.log.is_corrupted = true;
+        if self.log.accepts(behaviour.name()) && !self.is_cut_short {
+            self.is_cut_short = true;
+            let now = self.now();
+            let name = behaviour.name();
+            let notice = format!("the run ends at {now}: after {name}, a server has wrong data");
+            self.log.add_line(now, TimelineKind::KeyEvent, "run", notice.clone());
+            self.deployment.notices.push(notice);
+        }
+    }
+
+    /// Checks time limits, if one can have passed.
+    #[inline(always)]
+    fn on_time_advanced(&mut self, now: Instant) {
+        if self.checks.is_tick_due(now) || self.recovery.is_due(now) || now >= self.next_progress_at
+        {
+            self.check_time_limits(now);
+        }
+    }
+
+    #[inline(never)]
+    fn check_time_limits(&mut self, now: Instant) {
+        let Deployment { history, world, obstacles, .. } = &mut self.deployment;
+        if self.checks.is_tick_due(now) {
+            obstacles.update(history, &SimWorldQuery(world));
+        }
+        let failures = self.checks.on_time_advanced(history, &SimWorldQuery(world));
+
+        self.add_failures(failures, now, false);
+
+        if self.recovery.is_due(now) {
+            let Self { plan, deployment, firings, recovery, known, .. } = self;
+            let view = ClusterView { plan, deployment, firings };
+            for (behaviour, message) in recovery.check(now, &view, known) {
+                let failure = CheckFailure { check: &check_list::RECOVERY, message, anomaly: None };
+                self.log.add_broken_invariant(failure, behaviour, now, false);
+            }
+        }
+        if now >= self.next_progress_at {
+            self.next_progress_at = now + PROGRESS_INTERVAL;
+            if let Some(on_progress) = &mut self.observer.on_progress {
+                on_progress(now);
+            }
+        }
+    }
+
+    /// Evaluates everything that depends on the state of the cluster.
+    #[inline]
+    fn evaluate(&mut self, now: Instant) {
+        self.on_time_advanced(now);
+        if self.setup != SetupPhase::Done
+            || self.schedule.has_triggers()
+            || self.expectations.has_conditions()
+        {
+            self.evaluate_conditions(now);
+        }
+    }
+
+    #[inline(never)]
+    fn evaluate_conditions(&mut self, now: Instant) {
+        while let Some(step) = self.setup.advance(now, &self.deployment) {
+            match step {
+                SetupStep::CreateTopics(nodes) => {
+                    nodes.into_iter().for_each(|node| self.apply_fault(&Fault::Boot { node }));
+                }
+                SetupStep::StartClients => self.start_kafka_clients(now + FIRST_FETCH_BACKOFF),
+            }
+        }
+        let Self { plan, deployment, firings, schedule, expectations, log, .. } = self;
+        let view = ClusterView { plan, deployment, firings };
+        schedule.check_triggers(now, &view);
+        for message in expectations.check_now(now, &view) {
+            log.add_unmet(now, message, true);
+        }
+    }
+
+    fn process_exited(&mut self, node: NodeId, now: Instant) {
+        if self.deployment.world.exit_of(node).is_some_and(|(code, _)| code != 0) {
+            self.deployment.history.kafka.client_crashes(node, now);
+        }
+        self.deployment.history.process_exited(node);
+        self.known.process_exited(node, &self.deployment.history);
+        self.step_effects.process_exited(node, &self.deployment);
+        self.declared_topics.process_exited(node, &self.plan, &self.deployment);
+        if self.step_effects.has_waiting_start(node) {
+            self.schedule(now, ScheduledAction::StartAfterExit(node));
+        }
+        let Deployment { world, history, .. } = &self.deployment;
+        if let Some(story) = &mut self.story {
+            story.on_fault(now, None, history, world);
+        }
+        // The events of Kafka clients already report how they ended.
+        let is_client = matches!(world.machine(node), Some(Node::KafkaClient(_)))
+            || self.rollers.values().any(|roller| roller.tool == node);
+        if let Some((code, why)) = world.exit_of(node)
+            && !is_client
+        {
+            let message = format!("exits {code}: {why}");
+            let is_decisive = code != 0
+                && (self.deployment.clients.contains(&node)
+                    || self.deployment.copies.contains(&node));
+            let kind = if is_decisive { TimelineKind::KeyEvent } else { TimelineKind::Event };
+            self.log.add_line(now, kind, world.name_of(node), message);
+            if let Some(pause) = self.restart_manager.exited(node, code, now) {
+                self.schedule(now + pause, ScheduledAction::RestartContainer(node));
+            }
+        }
+    }
+
+    // -- scheduled actions
+
+    fn schedule(&mut self, at: Instant, action: ScheduledAction) {
+        self.schedule.add(at.max(self.now()), action);
+    }
+
+    fn start_guests(&mut self, at: Instant) {
+        for node in [&self.deployment.guests[..], &self.deployment.copies].concat() {
+            self.schedule(at, ScheduledAction::StartClient(node));
+        }
+        if let Some(site) = self.deployment.site.clone() {
+            self.application = Some(Box::new(ApplicationRun::new(site, at)));
+            self.schedule(at, ScheduledAction::PollApplication);
+        }
+    }
+
+    fn poll_application(&mut self, now: Instant) {
+        let story = StoryProgress {
+            is_over: now >= Instant::ZERO + self.plan.duration || self.ends_early(),
+            has_pending_steps: self.schedule.has_pending_steps(),
+            last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at)),
+        };
+        let application = self.application.as_mut().expect("it has started");
+        let faults = application.poll(&story, &self.deployment, &self.restart_manager);
+        for fault in &faults {
+            self.control_containers(fault, now);
+            self.apply_fault(fault);
+        }
+        self.schedule(now + application_run::POLL_INTERVAL, ScheduledAction::PollApplication);
+    }
+
+    fn start_kafka_clients(&mut self, at: Instant) {
+        self.start_guests(at);
+        let plan = self.plan.clone();
+        for (client, node) in plan.clients.iter().zip(self.deployment.clients.clone()) {
+            if let (Some(_), Some(start)) = (client.work.topic(), client.start) {
+                self.schedule(start.max(at), ScheduledAction::StartClient(node));
+                self.note_late_start(start, at);
+            }
+        }
+    }
+
+    /// A client that was due at `start` has missed a part of the story, because its topics only
+    /// existed at `at`.
+    fn note_late_start(&mut self, start: Instant, at: Instant) {
+        let is_scripted =
+            |id: &String| self.plan.steps.iter().any(|it| it.id == *id && !it.is_best_effort);
+        if let Some(step) = self.log.steps.iter().find(|step| is_scripted(&step.id))
+            && start.max(Instant::from_micros(step.at)) + LATE_START < at
+        {
+            self.late_start = Some(format!(
+                "clients started only at {at}, because step `{}` came before their topics were \
+                 created",
+                step.id
+            ));
+        }
+    }
+
+    #[inline(never)]
+    fn run_scheduled(&mut self, action: ScheduledAction) {
+        let now = self.now();
+        self.deployment.history.now = now;
+        match action {
+            ScheduledAction::StartClient(node) => self.apply_fault(&Fault::Boot { node }),
+            ScheduledAction::RestartContainer(node) => {
+                let is_up = self.deployment.world.machine(node).is_some();
+                if !is_up && self.restart_manager.restart(node, now) {
+                    let name = self.deployment.world.name_of(node);
+                    let message = "is started again by its restart policy";
+                    self.log.add_line(now, TimelineKind::Event, name, message.to_owned());
+                    self.apply_fault(&Fault::Restart { node });
+                }
+            }
+            ScheduledAction::KillContainer(node, incarnation) => {
+                let world = &self.deployment.world;
+                if world.machine(node).is_some() && world.incarnation(node) == incarnation {
+                    let message = "is killed: it did not stop within its grace period";
+                    let name = world.name_of(node);
+                    self.log.add_line(now, TimelineKind::Event, name, message.to_owned());
+                    self.apply_fault(&Fault::Kill { node });
+                    self.start_after_exit(node, now);
+                }
+            }
+            ScheduledAction::ProbeLiveness(node, process) => self.probe_liveness(node, process),
+            ScheduledAction::StartAfterExit(node) => self.start_after_exit(node, now),
+            ScheduledAction::RunStep(index) => self.run_step(index, now),
+            ScheduledAction::UndoStep(index, undo) => {
+                self.execute(&self.plan.clone().steps[index], Some(&undo), now);
+            }
+            ScheduledAction::Evaluate | ScheduledAction::RequestFaultEnds => {}
+            ScheduledAction::PollRoll(index) => self.poll_roll(index, now),
+            ScheduledAction::PollApplication => self.poll_application(now),
+        }
+        self.evaluate(now);
+    }
+
+    /// Carries out a `restart` that has waited for the end of the process.
+    fn start_after_exit(&mut self, node: NodeId, now: Instant) {
+        if self.step_effects.take_waiting_start(node) {
+            let message = "is started again, now that it has exited".to_owned();
+            let name = self.deployment.world.name_of(node);
+            self.log.add_line(now, TimelineKind::KeyEvent, name, message);
+            self.restart_manager.started(node, now);
+            self.apply_fault(&Fault::Restart { node });
+        }
+    }
+
+    fn run_step(&mut self, index: usize, now: Instant) {
+        let plan = self.plan.clone();
+        let step = &plan.steps[index];
+        let is_left_out = plan.left_out.contains(&step.id);
+        let firing = if is_left_out {
+            self.resolve(&step.action, now)
+        } else {
+            self.execute(step, None, now)
+        };
+        if !is_left_out && let Some((after, undo)) = &step.undo {
+            // Undo the action on the same nodes, even if the selector would now match others.
+            let undo = fault_injection::with_fixed_targets(undo, &firing.targets, &firing.peers);
+            self.schedule(now + *after, ScheduledAction::UndoStep(index, Box::new(undo)));
+        }
+        let nodes: Vec<_> = firing
+            .targets
+            .iter()
+            .filter_map(|name| self.deployment.nodes.get(name).copied())
+            .collect();
+        let target = firing.targets.first().cloned().unwrap_or_default();
+        let firings = self.firings.entry(step.id.clone()).or_default();
+        firings.push(firing);
+        let is_first = firings.len() == 1;
+        if is_first {
+            for (other, after) in plan.steps.iter().enumerate() {
+                if let Trigger::After { step: anchor, offset } = &after.trigger
+                    && *anchor == step.id
+                {
+                    let at = now + Duration::from_micros(*offset);
+                    self.schedule(at, ScheduledAction::RunStep(other));
+                }
+            }
+        }
+        let fired = |id: &str| (id == step.id).then_some(now);
+        for at in ExpectationTracker::evaluation_times(&plan, fired) {
+            self.schedule(at, ScheduledAction::Evaluate);
+        }
+        // Start the admin tool, or restart it if it was already used.
+        let mut admins = self.deployment.step_admins.iter();
+        if !is_left_out && let Some((_, node)) = admins.find(|(step, _)| *step == index) {
+            let node = *node;
+            if let ActionKind::Roll(roll) = &step.action.kind {
+                // A roll of the same nodes is abandoned, as in a rollback.
+                self.rollers.retain(|_, earlier| !earlier.has_any_of(&nodes));
+                self.rollers
+                    .insert(index, Roller::new((**roll).clone(), node, nodes, &self.deployment));
+                self.deployment.unfinished_rolls.insert(step.id.clone(), IN_PROGRESS.to_owned());
+                self.schedule(now, ScheduledAction::PollRoll(index));
+            } else if !step.action.kind.has_targets()
+                || self.deployment.choose_target(node, &target).is_some()
+            {
+                self.step_effects.tool_starts(node);
+                self.apply_fault(&Fault::Restart { node });
+            }
+        }
+    }
+
+    fn poll_roll(&mut self, index: usize, now: Instant) {
+        let plan = self.plan.clone();
+        let step = &plan.steps[index];
+        let Some(roller) = self.rollers.get_mut(&index) else { return };
+        let tool = roller.tool;
+        let action = roller.poll(now, &self.deployment);
+        if matches!(action, Some(RollAction::Done | RollAction::GivenUp(_))) {
+            self.rollers.remove(&index);
+        }
+        self.schedule(now + roller::POLL_INTERVAL, ScheduledAction::PollRoll(index));
+        let unfinished = &mut self.deployment.unfinished_rolls;
+        match action {
+            None => {}
+            Some(RollAction::Apply(kind, node)) => {
+                unfinished.insert(step.id.clone(), IN_PROGRESS.to_owned());
+                let targets = Selector::Nodes(vec![self.deployment.world.name_of(node).to_owned()]);
+                let change =
+                    if kind == ActionKind::Restart { step.action.change.clone() } else { None };
+                let action = Action { kind, targets, peers: None, change };
+                self.execute(&Step { action, is_best_effort: true, ..step.clone() }, None, now);
+            }
+            Some(RollAction::Ask(command)) => {
+                self.apply_fault(&self.deployment.start_check(tool, command))
+            }
+            Some(RollAction::Blocked(text) | RollAction::GivenUp(text)) => {
+                let previous = unfinished.insert(step.id.clone(), text.clone());
+                if previous.as_ref() != Some(&text) {
+                    self.log.add_line(now, TimelineKind::Event, &step.id, text);
+                }
+            }
+            Some(RollAction::Done) => {
+                unfinished.remove(&step.id);
+                self.log.add_line(now, TimelineKind::KeyEvent, &step.id, "has ended".to_owned());
+            }
+        }
+    }
+
+    /// The nodes that the selectors of an action match now.
+    fn resolve(&self, action: &Action, now: Instant) -> StepFiring {
+        let view = self.view();
+        let mut targets = action.targets.resolve(&view);
+        if action.kind.changes_voters() {
+            targets.retain(|node| self.plan.servers.contains(node));
+            targets.truncate(1);
+        } else if let ActionKind::Admin(_) = action.kind {
+            let Deployment { nodes, brokers, .. } = &self.deployment;
+            targets.retain(|name| nodes.get(name).is_some_and(|it| brokers.contains(it)));
+            targets.truncate(1);
+        }
+        let peers = action.peers.as_ref().map(|peers| peers.resolve(&view)).unwrap_or_default();
+        StepFiring { at: now, targets, peers }
+    }
+
+    /// Applies the action of a step, or the one that undoes it.
+    fn execute(&mut self, step: &Step, undo: Option<&Action>, now: Instant) -> StepFiring {
+        let action = undo.unwrap_or(&step.action);
+        let id = &if undo.is_some() { format!("{} ends", step.id) } else { step.id.clone() };
+        let StepFiring { mut targets, peers, .. } = self.resolve(action, now);
+        if let ActionKind::Request { lasts, .. } = action.kind {
+            self.schedule(now + lasts, ScheduledAction::RequestFaultEnds);
+            targets.push(self.senders[id].clone());
+        }
+        if let (ActionKind::ForceStandalone, [survivor]) = (&action.kind, &targets[..]) {
+            self.deployment.kraft_nodes.force_standalone(self.deployment.nodes[survivor]);
+        }
+        let mut faults = fault_injection::faults_of(
+            &action.kind,
+            &targets,
+            &peers,
+            &self.plan,
+            &self.deployment,
+        );
+        self.isolations.apply(&action.kind, &targets, &self.deployment, &mut faults);
+        let execution = Execution {
+            action,
+            targets: &targets,
+            peers: &peers,
+            is_best_effort: step.is_best_effort,
+            is_undo: undo.is_some(),
+        };
+        let Self { step_effects, deployment, restart_manager, .. } = self;
+        step_effects.before_faults(&execution, &mut faults, deployment, restart_manager);
+        if let Some(change) = &action.change
+            && action.kind == ActionKind::Restart
+        {
+            for node in targets
+                .iter()
+                .filter_map(|it| deployment.nodes.get(it).copied())
+                .collect::<Vec<_>>()
+            {
+                let is_possible = deployment.change_node(node, change, id);
+                step_effects.node_changed(node, is_possible, deployment);
+            }
+        }
+        for fault in &faults {
+            self.control_containers(fault, now);
+            self.apply_fault(fault);
+        }
+        let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
+        text.extend(action.change.iter().map(|change| format!(" with {change}")));
+        if let (Trigger::OnRequest { pattern, after: Duration::ZERO, .. }, None) =
+            (&step.trigger, undo)
+        {
+            text = fault_injection::with_request(&text, &action.kind, pattern, &self.senders[id]);
+        }
+
+        let nodes: Vec<_> = targets.iter().chain(&peers).cloned().collect();
+        let entry = TimelineEntry::new(now.as_micros(), TimelineKind::Fault, id, text.clone());
+        self.log.add_entry(TimelineEntry { targets: nodes.clone(), ..entry });
+        if let Some(story) = &mut self.story {
+            story.on_step(now, id, &text, &action.kind, &nodes);
+        }
+        let id = id.to_owned();
+        let at = now.as_micros();
+        // The effect is set at the end of the run.
+        self.log.steps.push(ExecutedStep { id, at, action: text, nodes, effect: StepEffect::Full });
+        self.note_missing_controller(now);
+        StepFiring { at: now, targets, peers }
+    }
+
+    /// Tells Docker which containers a step starts and stops.
+    fn control_containers(&mut self, fault: &Fault, now: Instant) {
+        let Deployment { world, containers, .. } = &self.deployment;
+        match fault {
+            Fault::Boot { node } | Fault::Restart { node } => {
+                self.restart_manager.started(*node, now);
+            }
+            Fault::Kill { node } => self.restart_manager.stopped(*node),
+            Fault::Stop { node } => {
+                self.restart_manager.stopped(*node);
+                if let Some(container) = containers.get(node)
+                    && !self.rollers.values().any(|roller| roller.is_stopping(*node))
+                {
+                    let kill = ScheduledAction::KillContainer(*node, world.incarnation(*node));
+                    self.schedule(now + container.stop_grace_period, kill);
+                }
+            }
+            Fault::PowerLoss { host } => {
+                let nodes = world.nodes().filter(|node| world.host_of(*node) == *host);
+                nodes.for_each(|node| self.restart_manager.stopped(node));
+            }
+            _ => {}
+        }
+    }
+
+    // -- faults
+
+    fn apply_fault(&mut self, fault: &Fault) {
+        if let Fault::Boot { node } | Fault::Restart { node } = *fault
+            && self.deployment.world.would_change(fault)
+            && let Some(new_address) = self.deployment.apply_changes(node, &self.plan)
+        {
+            self.apply_fault(&new_address);
+        }
+        let now = self.now();
+        if let Some(trace) = &mut self.trace {
+            trace.fault(now, fault).expect("writing to memory cannot fail");
+        }
+        let world = &self.deployment.world;
+        let on_host = |host| world.nodes().filter(move |node| world.host_of(*node) == host);
+        let killed: Vec<NodeId> = match fault {
+            Fault::Kill { node } | Fault::Wipe { node } => vec![*node],
+            Fault::PowerLoss { host } => on_host(*host).collect(),
+            _ => Vec::new(),
+        };
+        let started = match fault {
+            Fault::Boot { node } | Fault::Restart { node } => {
+                Some((*node, world.incarnation(*node)))
+            }
+            _ => None,
+        };
+        if let Some((node, _)) = started {
+            self.deployment.process_starts(node);
+        }
+        if let Fault::Wipe { node } = fault {
+            self.deployment.disk_wiped(*node);
+        }
+        if let Some(faults) = &mut self.real_faults {
+            faults.push(fault.clone());
+        }
+        let bridge = |node: &NodeId| self.deployment.world.machine(*node)?.bridge();
+        match fault {
+            Fault::Pause { node } => bridge(node).into_iter().for_each(Bridge::pause),
+            Fault::Resume { node } => bridge(node).into_iter().for_each(Bridge::resume),
+            _ => {}
+        }
+        self.deployment.world.apply(fault);
+        let Deployment { history: state, world, .. } = &mut self.deployment;
+        state.now = now;
+        for node in &killed {
+            state.process_exited(*node);
+            self.known.process_exited(*node, state);
+        }
+        state.apply_fault(fault, &SimWorldQuery(world));
+        if let Some((node, before)) = started
+            && world.incarnation(node) != before
+        {
+            state.process_started(node);
+            let clients = self.deployment.clients.iter().zip(&self.plan.clients);
+            for (_, Client { work, .. }) in clients.filter(|(it, _)| **it == node) {
+                self.checks.kafka_client_started(node, work.written_topics().chain(work.topic()));
+            }
+            self.schedule_liveness_probe(node);
+        }
+        let Deployment { world, history, .. } = &self.deployment;
+        if let Some(story) = &mut self.story {
+            story.on_fault(now, Some(fault), history, world);
+        }
+    }
+
+    // -- the end
+
+    /// Adds the violations of the application, after its topics have been read back.
+    fn judge_application(
+        &mut self,
+        end: Instant,
+        undecided: &mut Vec<String>,
+    ) -> Option<Box<ApplicationReport>> {
+        let site = self.deployment.site.clone()?;
+        let application =
+            self.application.get_or_insert_with(|| ApplicationRun::new(site, end).into());
+        let judgement = application.judge(&self.log, &self.deployment);
+        for (check, message) in judgement.violations {
+            self.log.add_violation(check, end, message, false);
+        }
+        undecided.splice(0..0, judgement.undecided);
+        Some(Box::new(judgement.report))
+    }
+
+    fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
+        let end = self.now();
+        let has_ended_early = self.ends_early();
+        self.deployment.history.now = end;
+        let Deployment { history, world, obstacles, .. } = &mut self.deployment;
+        obstacles.update(history, &SimWorldQuery(world));
+        let failures = self.checks.finish(history, &SimWorldQuery(world));
+        self.add_failures(failures, end, false);
+        let (losses, violations) = verdict::judge_losses(&self.plan, &mut self.checks);
+        for (CheckFailure { check, message, .. }, at) in violations {
+            self.log.add_violation(check, at, message, false);
+        }
+        let view = self.view();
+        let (admin_steps, mut failed) = verdict::judge_admin_steps(&view);
+        let mut results = self.expectations.evaluate(&view);
+        results.expectations.extend(admin_steps);
+        failed.append(&mut results.failed);
+        for message in failed {
+            self.log.add_unmet(end, message, false);
+        }
+        let JudgedOutages { outages, timeline, never_worked, mut unexpected } =
+            outages::judge(&self.view());
+        timeline.into_iter().for_each(|entry| self.log.timeline.add(entry));
+        if let Some(differences) = &mut self.log.differences {
+            differences.extend(unexpected.drain(..).map(|(_, message)| message));
+        }
+        for (at, message) in never_worked.into_iter().chain(unexpected) {
+            self.log.add_violation(&check_list::OUTAGE, at, message, false);
+        }
+        let (metadata_loss, failures) = self.metadata_loss.finish(&self.deployment);
+        for (CheckFailure { check, message, .. }, at) in failures {
+            self.log.add_violation(check, at, message, false);
+            // What follows from the loss comes after it.
+            self.log.violations.sort_by_key(|violation| violation.at);
+        }
+        let mut undecided =
+            std::mem::take(&mut self.declared_topics).finish(&self.plan, &self.deployment);
+        undecided.extend(
+            std::mem::take(&mut self.step_effects).finish(&mut self.log.steps, &self.deployment),
+        );
+        self.deployment.notices.extend(step_effects::partial_effects(&self.log.steps));
+        self.log.mark_idle_steps();
+        for step in &self.plan.steps {
+            if let Some(status) = self.deployment.unfinished_rolls.get(&step.id) {
+                let remarks = if step.is_best_effort || self.is_cut_short {
+                    &mut self.deployment.notices
+                } else {
+                    &mut undecided
+                };
+                remarks.push(format!("the roll `{}` has not ended: it {status}", step.id));
+            }
+            let may_miss = step.is_best_effort
+                && matches!(
+                    step.trigger,
+                    Trigger::OnMark { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
+                );
+            if !self.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
+                undecided.push(format!(
+                    "step `{}` was never executed: its trigger did not fire",
+                    step.id
+                ));
+            }
+        }
+        if self.recovery.is_undecided()
+            && !self.is_cut_short
+            && self.log.accepted.is_empty()
+            && undecided.is_empty()
+            && self.application.is_none()
+        {
+            let mut rolls = self.deployment.unfinished_rolls.iter();
+            let why =
+                rolls.next().map(|(id, status)| format!(": `{id}` {status}")).unwrap_or_default();
+            undecided.push(format!("the time for `recovers` has never begun{why}"));
+        }
+        undecided.extend(self.late_start.take());
+        if !has_ended_early {
+            for client in &self.plan.clients {
+                if let Some(start) = client.start.filter(|start| *start >= end) {
+                    undecided.push(format!("client `{}` would only start at {start}", client.id));
+                }
+            }
+        }
+        undecided.dedup();
+        undecided.extend(results.undecided);
+        let late = self.unfinished_guests.iter();
+        undecided.extend(late.map(|guest| format!("guest `{guest}` was still running at the end")));
+        for guest in &self.plan.guests {
+            if !self.deployment.nodes.contains_key(guest) {
+                let notice = format!("guest `{guest}` is a program of a test and did not run");
+                self.deployment.notices.push(notice);
+            }
+        }
+        if let (Some(out), Some(trace)) = (&mut self.observer.trace, self.trace.take()) {
+            let bytes = trace.into_inner().expect("writing to memory cannot fail");
+            if let Err(error) = out.write_all(&bytes) {
+                undecided.push(format!("the trace could not be written: {error}"));
+            }
+        }
+        self.deployment.notices.extend(self.recovery.take_excused());
+        let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
+        let clients = summary::clients(&self.plan, &self.deployment);
+        let final_state = summary::final_state(&self.plan, &self.deployment);
+        let statistics = summary::statistics(end, self.deployment.world.step_count());
+        let mut unread = Vec::new();
+        // After a violation it would only show the consequences. Guests need their test to go on.
+        if read_back == FinalReadBack::Run
+            && !self.deployment.brokers.is_empty()
+            && self.log.violations.is_empty()
+            && !self.is_cut_short
+            && self.deployment.guests.is_empty()
+        {
+            unread = self.read_back();
+        }
+        let application = self.judge_application(end, &mut undecided);
+        let verdict = match (self.log.violations.is_empty(), undecided.is_empty()) {
+            (false, _) => Verdict::Fail,
+            (true, false) => Verdict::Inconclusive,
+            (true, true) => Verdict::Pass,
+        };
+        let story = self.story.map(|story| {
+            let expected = outages::expected_interruptions(&self.plan, &self.firings, end);
+            let state = &self.deployment.history;
+            let mut story = story.finish(end, state, expected, &self.log.timeline);
+            story.traffic = self.traffic.map(|traffic| traffic.finish(end, &self.deployment));
+            Box::new(story)
+        });
+        let run = Run {
+            scenario: self.plan.scenario.clone(),
+            seed: self.plan.seed,
+            verdict,
+            fingerprint,
+            violations: self.log.violations,
+            accepted: self.log.accepted,
+            inconclusive_reasons: undecided,
+            not_simulated: self.plan.not_simulated.clone(),
+            platform: None,
+            differences: self.log.differences.unwrap_or_default(),
+            outages,
+            clients,
+            readers: summary::readers(&self.deployment.history.kafka),
+            application,
+            diagnoses: Vec::new(),
+            suspensions: [summary::suspensions(&self.checks, &self.deployment), unread].concat(),
+            steps: self.log.steps,
+            expectations: results.expectations,
+            marks: self.log.marks.iter().map(|mark| (*mark).to_owned()).collect(),
+            timeline: self.log.timeline,
+            final_state,
+            read_back: self.log.read_back,
+            topics: summary::describe_topics(&self.deployment),
+            losses,
+            metadata_loss,
+            remarks: std::mem::take(&mut self.deployment.notices),
+            statistics,
+            reproduce: self.observer.reproduce_command,
+            shrink: None,
+            confirm: None,
+            story,
+        };
+        (run, self.deployment)
+    }
+}

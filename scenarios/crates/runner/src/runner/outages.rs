@@ -1,0 +1,387 @@
+//! Compares the interruptions in the history with those that the scenario expects.
+
+use history::waits::{INTERRUPTION_MIN, Interruption};
+use history::{History, Service};
+use machine::{Duration, Instant, SortedMap};
+use report::run::{Outage, Symptom, Work};
+use report::timeline::{TimelineEntry, TimelineKind};
+use scenario::client::ClientWorkload;
+use scenario::expect::OutageEnd;
+use scenario::plan::{ExpectedOutage, Plan};
+use scenario::time::{Anchor, TimePoint, Window};
+use world::NodeId;
+
+use super::cluster_view::{ClusterView, StepFirings};
+
+/// Something that a client of the scenario does.
+#[derive(Clone, Debug)]
+pub struct ClientService {
+    /// `write(w1)`, `session(w1)`
+    pub name: String,
+    pub node: NodeId,
+    pub service: Service,
+    work: Work,
+    topic: Option<String>,
+}
+
+/// The services of all clients. `nodes` are those of the plan's clients, in the same order.
+pub fn services(plan: &Plan, nodes: &[NodeId]) -> Vec<ClientService> {
+    let mut services = Vec::new();
+    for (client, &node) in plan.clients.iter().zip(nodes) {
+        let work = match client.work {
+            ClientWorkload::Produce(_) => Work::Produce,
+            ClientWorkload::Consume(_) => Work::Consume,
+            _ => Work::ZooKeeper,
+        };
+        let mut add = |keyword: &str, service| {
+            let name = format!("{keyword}({})", client.id);
+            let topic = client.work.topic().map(str::to_owned);
+            services.push(ClientService { name, node, service, work, topic });
+        };
+        add(client.work.keyword(), Service::Operations);
+        if work == Work::ZooKeeper {
+            add("session", Service::Session);
+        }
+    }
+    services
+}
+
+/// A time in which the scenario expects a service to be interrupted, at the longest.
+#[derive(Debug)]
+pub struct ExpectedInterruption {
+    pub service: String,
+    pub from: Instant,
+    pub to: Instant,
+}
+
+/// All times in which the scenario expects interruptions.
+pub fn expected_interruptions(
+    plan: &Plan,
+    firings: &StepFirings,
+    end: Instant,
+) -> Vec<ExpectedInterruption> {
+    let expected = plan.expectations.outages.iter().map(|one| Expected::new(one, plan, firings));
+    let interruptions = expected.flat_map(|expected| {
+        let Expected { outage, services, opens, closes } = expected;
+        let windows = opens.into_iter().enumerate().map(|(round, (from, last))| {
+            let longest = outage.lasts.max.map_or(end, |max| last + max);
+            (from, closes.get(round).map_or(longest, |(_, to)| *to))
+        });
+        let windows: Vec<_> = windows.collect();
+        services.into_iter().flat_map(move |service| {
+            let name =
+                move |&(from, to)| ExpectedInterruption { service: service.clone(), from, to };
+            windows.iter().map(name).collect::<Vec<_>>()
+        })
+    });
+    interruptions.collect()
+}
+
+/// The running clients that are waiting for too long now, by name, each with its service
+/// (`produce(p1)`).
+pub fn interrupted_now<'v>(view: &ClusterView<'v>) -> Vec<(&'v str, String)> {
+    let history = &view.deployment.history;
+    let mut services = services(view.plan, &view.deployment.clients);
+    services.retain(|one| {
+        let mut waits = history.open_waits(one.node, one.service).into_iter();
+        waits.any(|wait| wait.symptom != Symptom::Exited && wait.is_overdue(history.now))
+    });
+    services.into_iter().map(|one| (view.deployment.world.name_of(one.node), one.name)).collect()
+}
+
+/// The interruptions of a run that has ended.
+#[derive(Debug, Default)]
+pub struct JudgedOutages {
+    pub outages: Vec<Outage>,
+    /// Their beginnings and ends.
+    pub timeline: Vec<TimelineEntry>,
+    /// Clients that never succeeded, which fails every scenario.
+    pub never_worked: Vec<(Instant, String)>,
+    /// Interruptions that the scenario does not expect, and expected ones that did not happen.
+    pub unexpected: Vec<(Instant, String)>,
+}
+
+pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
+    let ClusterView { plan, deployment, firings } = *view;
+    let history = &deployment.history;
+    let mut judged = JudgedOutages::default();
+    let expected: Vec<_> =
+        plan.expectations.outages.iter().map(|one| Expected::new(one, plan, firings)).collect();
+    let mut matched = vec![Vec::new(); expected.len()];
+    for service in services(plan, &deployment.clients) {
+        let ClientService { name, node, .. } = &service;
+        let has_worked =
+            history.wait_log(*node, service.service).is_some_and(|it| it.has_ever_worked());
+        for interruption in history.interruptions(*node, service.service) {
+            let from = interruption.from;
+            let to = interruption.to.map(|to| to.at);
+            let mut candidates = expected.iter().enumerate().filter(|(_, one)| one.names(name));
+            let found = candidates.clone().find(|(_, one)| one.matches(from, to, history.now));
+            if let Some((index, _)) = found {
+                matched[index].push(name.clone());
+            } else if !has_worked && to.is_none() {
+                let error = history.kafka.client_on(*node).and_then(|client| client.last_error);
+                let error = error.map(|error| error.text(deployment.release));
+                let error = error.map(|error| format!(": {error}")).unwrap_or_default();
+                judged.never_worked.push((from, format!("{name} never succeeded{error}")));
+            } else if plan.expectations.are_given {
+                let until = to.map_or("the end".to_owned(), |to| to.to_string());
+                let near = candidates.find(|(_, one)| one.opens_at(from));
+                if let (true, Some((index, _))) = (plan.is_moved, near) {
+                    // The expected interruption with other times is one difference, not two.
+                    matched[index].push(name.clone());
+                }
+                let why = match near {
+                    Some((_, one)) => format!("expected: {}", one.describe()),
+                    None => "not expected by the scenario".to_owned(),
+                };
+                let message = format!("{name} was interrupted from {from} to {until}: {why}");
+                judged.unexpected.push((from, message));
+            }
+            let topic = service.topic.as_ref().and_then(|name| history.kafka.topics.get(&name[..]));
+            let outage = Outage {
+                operation: name.clone(),
+                from: from.as_micros(),
+                to: to.map(|to| to.as_micros()),
+                symptom: interruption.symptom(history.now),
+                work: service.work,
+                topic: service.topic.clone(),
+                topic_partitions: topic.map_or(0, |topic| topic.assignment.len()),
+                partitions: partitions_of(&interruption, history),
+                expected: found.map(|(_, one)| one.describe()),
+            };
+            judged.timeline.extend(timeline_entries(&outage, &interruption));
+            judged.outages.push(outage);
+        }
+    }
+    for (one, matched) in expected.iter().zip(&matched) {
+        if !one.outage.must || one.opens.is_empty() {
+            continue;
+        }
+        for name in one.services.iter().filter(|name| !matched.contains(name)) {
+            let message = format!("{name} was not interrupted; expected: {}", one.describe());
+            judged.unexpected.push((history.now, message));
+        }
+    }
+    judged.outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
+    judged.unexpected.sort();
+    judged
+}
+
+/// The partitions for which the client waited, that which it waited for last first.
+fn partitions_of(interruption: &Interruption, history: &History) -> Vec<String> {
+    let mut ends = SortedMap::new();
+    for wait in &interruption.waits {
+        if let Some(partition) = wait.partition {
+            let end = ends.entry(partition).or_insert(Instant::ZERO);
+            *end = wait.to.map_or(Instant::NEVER, |to| to.at).max(*end);
+        }
+    }
+    let mut ends: Vec<_> = ends.into_iter().collect();
+    ends.sort_by_key(|(_, end)| std::cmp::Reverse(*end));
+    ends.iter().map(|(index, _)| history.kafka.partitions[*index].name.to_string()).collect()
+}
+
+fn timeline_entries(outage: &Outage, interruption: &Interruption) -> Vec<TimelineEntry> {
+    let entry = |at: Instant, step, message| TimelineEntry {
+        step,
+        partition: outage.partitions.first().cloned(),
+        ..TimelineEntry::new(at.as_micros(), TimelineKind::Outage, &outage.operation, message)
+    };
+    let begins = entry(interruption.from, 0, format!("interrupted: {}", outage.symptom.words()));
+    let ends = interruption.to.map(|to| {
+        let length = Duration::from_millis(to.at.duration_since(interruption.from).as_millis());
+        entry(to.at, to.step, format!("works again after {length}"))
+    });
+    [begins].into_iter().chain(ends).collect()
+}
+
+/// An expected outage with its windows: one for each execution of the step they are relative to.
+struct Expected<'a> {
+    outage: &'a ExpectedOutage,
+    services: Vec<String>,
+    opens: Vec<(Instant, Instant)>,
+    closes: Vec<(Instant, Instant)>,
+}
+
+impl<'a> Expected<'a> {
+    fn new(outage: &'a ExpectedOutage, plan: &Plan, firings: &StepFirings) -> Self {
+        let closes = match &outage.closes {
+            OutageEnd::Within(window) => window_times(window, plan, firings),
+            OutageEnd::Anytime | OutageEnd::Never => Vec::new(),
+        };
+        let name = |client: &String| format!("{}({client})", outage.work);
+        let services = outage.clients.iter().map(name).collect();
+        Self { outage, services, opens: window_times(&outage.opens, plan, firings), closes }
+    }
+
+    fn names(&self, service: &str) -> bool {
+        self.services.iter().any(|one| one == service)
+    }
+
+    fn opens_at(&self, from: Instant) -> bool {
+        self.opens.iter().any(|(first, last)| *first <= from && from <= *last)
+    }
+
+    fn matches(&self, from: Instant, to: Option<Instant>, end: Instant) -> bool {
+        // An operation that was already pending at the start of the window was requested just
+        // before it.
+        let was_pending = self.opens.iter().any(|(first, _)| {
+            from < *first
+                && first.duration_since(from) <= INTERRUPTION_MIN
+                && to.is_none_or(|to| *first < to)
+        });
+        let closes = match (&self.outage.closes, to) {
+            (OutageEnd::Anytime, _) => true,
+            (OutageEnd::Never, to) => to.is_none(),
+            (OutageEnd::Within(_), to) => to.is_some_and(|to| {
+                self.closes.iter().any(|(first, last)| *first <= to && to <= *last)
+            }),
+        };
+        let length = to.unwrap_or(end).duration_since(from);
+        let lasts = self.outage.lasts;
+        (was_pending || self.opens_at(from))
+            && closes
+            && lasts.min.is_none_or(|min| min <= length)
+            && lasts.max.is_none_or(|max| length <= max)
+    }
+
+    /// Describes the expectation in the keywords of the scenario language.
+    fn describe(&self) -> String {
+        let ExpectedOutage { opens, closes, lasts, .. } = self.outage;
+        let closes = match closes {
+            OutageEnd::Anytime => String::new(),
+            OutageEnd::Within(window) => format!(", ends {window}"),
+            OutageEnd::Never => ", never ends".to_owned(),
+        };
+        let is_limited = lasts.min.is_some() || lasts.max.is_some();
+        let lasts = if is_limited { format!(", lasts {lasts}") } else { String::new() };
+        format!("begins {opens}{closes}{lasts}")
+    }
+}
+
+fn window_times(window: &Window, plan: &Plan, firings: &StepFirings) -> Vec<(Instant, Instant)> {
+    let rounds = |moment: &TimePoint| match &moment.anchor {
+        Anchor::Step(step) => firings.get(step).map_or(0, Vec::len),
+        _ => 1,
+    };
+    let time = |moment: &TimePoint, round: usize| {
+        plan.time_of(moment, |step| {
+            let firings = firings.get(step)?;
+            firings.get(round).or(firings.last()).map(|firing| firing.at)
+        })
+    };
+    let rounds = 0..rounds(&window.from).max(rounds(&window.to));
+    rounds
+        .filter_map(|round| Some((time(&window.from, round)?, time(&window.to, round)?)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use report::run::{Run, Verdict};
+    use scenario::plan;
+
+    use crate::runner::{RunObserver, run};
+
+    #[test]
+    fn outages_end_with_their_client_and_start_anew() {
+        let cases = [
+            (
+                r#"{ id = "gone", at = "25s", do = "kill", nodes = "p1" },"#,
+                r#"ends = "gone..gone""#,
+                1,
+            ),
+            (
+                r#"{ id = "still", at = "25s", do = "pause", nodes = "p1" },"#,
+                r#"ends = "still..still""#,
+                1,
+            ),
+            (
+                r#"{ id = "still", at = "25s", do = "pause", nodes = "p1" },
+                   { id = "on", at = "30s", do = "resume", nodes = "p1" },"#,
+                r#"ends = "still..still" },
+                { operation = "produce(p1)", begins = "on..on + 1ms", ends = "back..back + 10s""#,
+                2,
+            ),
+        ];
+        for (steps, outage, count) in cases {
+            let source = format!(
+                r#"
+name     = "clients-that-end"
+about    = "A producer is gone or paused while its brokers are down."
+duration = "60s"
+
+[cluster]
+zookeeper     = 1
+brokers       = 1
+kafka-version = "2.3"
+topics        = [{{ name = "orders", replicas = [[1]] }}]
+
+[[clients]]
+id      = "p1"
+produce = {{ topic = "orders", rate = "10/s", acks = "all" }}
+
+[timeline]
+steps = [
+  {{ id = "dark", at = "20s", do = "kill", nodes = "kafka-1" }},
+  {steps}
+  {{ id = "back", at = "40s", do = "restart", nodes = "kafka-1" }},
+]
+
+[expect]
+outage = [{{ operation = "produce(p1)", begins = "dark - 1s..dark + 1s", {outage} }}]
+"#
+            );
+            let script = scenario::parse(&source, "clients").expect("the scenario parses");
+            let cluster = script.build_cluster(None).expect("it has its own cluster");
+            let plan = plan::make_plan(&script, &cluster, 1);
+            let run = run(&plan, &cluster, &mut RunObserver::default());
+            assert_eq!(run.verdict, Verdict::Pass, "{steps}: {:?}", run.violations);
+            assert_eq!(run.outages.len(), count, "{steps}: {:?}", run.outages);
+        }
+    }
+
+    fn run_of(cluster: &str, rest: &str) -> Run {
+        let source = format!(
+            "name = \"run\"\nabout = \"run\"\nduration = \"60s\"\n[cluster]\n\
+             zookeeper = 1\nbrokers = 3\n{cluster}\n{rest}"
+        );
+        let script = scenario::parse(&source, "clients").expect("the scenario parses");
+        let cluster = script.build_cluster(None).expect("it has its own cluster");
+        run(&plan::make_plan(&script, &cluster, 1), &cluster, &mut RunObserver::default())
+    }
+
+    #[test]
+    fn a_producer_that_never_succeeds_is_interrupted_from_its_first_attempt() {
+        let run = run_of(
+            "kafka-config = { \"min.insync.replicas\" = 2 }\n\
+             topics = [{ name = \"orders\", partitions = 1, replication-factor = 1 }]",
+            "[[clients]]\nid = \"p\"\nproduce = { topic = \"orders\", rate = \"5/s\" }",
+        );
+        assert_eq!(run.verdict, Verdict::Fail);
+        assert_eq!(run.violations[0].message, "produce(p) never succeeded: NOT_ENOUGH_REPLICAS");
+        let [outage] = &run.outages[..] else { panic!("{:?}", run.outages) };
+        assert!(outage.from < 5_000_000 && outage.to.is_none(), "{outage:?}");
+        assert_eq!(run.clients[0].acknowledged, 0);
+        assert!(run.clients[0].offered > 250, "{:?}", run.clients);
+    }
+
+    /// The high watermark stands still until the leader has removed the dead follower from the ISR.
+    /// Without an `[expect]` table this is reported and does not fail the run.
+    #[test]
+    fn a_consumer_that_receives_nothing_is_interrupted() {
+        let run = run_of(
+            "kafka-version = \"2.3\"\n\
+             topics = [{ name = \"orders\", replicas = [[1, 2, 3]], min-insync-replicas = 2 }]",
+            "[[clients]]\nid = \"p\"\nproduce = { topic = \"orders\", rate = \"5/s\", acks = 1 }\n\
+             [[clients]]\nid = \"c\"\nconsume = { topic = \"orders\" }\n\
+             [timeline]\nsteps = [{ id = \"down\", at = \"20s\", do = \"kill\", nodes = \"kafka-3\" }]",
+        );
+        assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
+        let [outage] = &run.outages[..] else { panic!("{:?}", run.outages) };
+        assert_eq!(outage.operation, "consume(c)");
+        let length = outage.to.expect("it ends") - outage.from;
+        assert!((5_000_000..20_000_000).contains(&length), "{outage:?}");
+    }
+}

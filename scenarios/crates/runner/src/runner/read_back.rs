@@ -1,0 +1,162 @@
+//! The read-back at the end of a run: a client reads everything through the protocol, and the
+//! checks from outside compare it with what was asked and answered.
+//!
+//! The world goes on for that, without further steps and without other checks. Nothing of it enters
+//! the fingerprint, the timeline or the history of the run.
+
+use history::NodeEvent;
+use invariants::{CheckFailure, OutdatedAnswer};
+use kafka_client::cluster_contents::Visibility;
+use kafka_client::event::KafkaClientEvent;
+use kafka_wire::id::TopicPartition;
+use machine::{Duration, Instant};
+use report::run::Suspension;
+use world::{Fault, NodeId, Output};
+
+use super::{Runner, SimWorldQuery};
+use crate::check_list;
+use crate::deploy::Deployment;
+
+/// The pause before everything is read again, if a broker seems to be behind or has not answered.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// `transaction.max.timeout.ms`, and time for the coordinator to notice.
+const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(16 * 60);
+
+impl Runner<'_> {
+    /// Adds the violations that a read-back shows, and returns what it could not judge. Afterwards
+    /// the world is later than the history.
+    pub(super) fn read_back(&mut self) -> Vec<Suspension> {
+        let end = self.now();
+        let history_at_end = self.deployment.history.clone();
+        let client = self.deployment.add_final_read_back();
+        let mut failures = self.read_once(client);
+        let limits = &self.deployment.history.kafka.limits;
+        let failover_time = limits.max_failover_time();
+        let limit = failover_time + limits.socket_timeout;
+        while failures.is_empty() && self.may_read_more() && self.now() <= end + failover_time {
+            self.checks.take_outdated_answers();
+            failures = self.read_again(client);
+        }
+        while failures.is_empty()
+            && self.has_open_results()
+            && self.now() <= end + TRANSACTION_TIME_MAX
+        {
+            failures = self.read_again(client);
+        }
+        let mut outdated = self.checks.take_outdated_answers();
+        while failures.is_empty() && !outdated.is_empty() {
+            let history = &self.deployment.history;
+            let world = SimWorldQuery(&self.deployment.world);
+            let Some(stable) = self.checks.read_brokers_stable_for(history, &world) else { break };
+            if self.now() > end + limit {
+                if stable > limit {
+                    failures.extend(outdated.into_iter().map(|answer| answer.failure));
+                }
+                break;
+            }
+            failures = self.read_again(client);
+            let earlier = std::mem::replace(&mut outdated, self.checks.take_outdated_answers());
+            outdated.retain(|answer: &OutdatedAnswer| earlier.iter().any(|it| it.is_like(answer)));
+        }
+        self.add_failures(failures, end, false);
+        self.deployment.history = history_at_end;
+        match &self.log.unread {
+            Some(partitions) => partitions.iter().map(|it| not_read(Some(it), end)).collect(),
+            None => vec![not_read(None, end)],
+        }
+    }
+
+    /// Whether something was not read, and a broker runs that could take it over.
+    fn may_read_more(&self) -> bool {
+        let Deployment { world, brokers, history, .. } = &self.deployment;
+        let Some(unread) = &self.log.unread else {
+            return brokers.iter().any(|broker| world.is_up(*broker));
+        };
+        let kafka = &history.kafka;
+        let mut partitions =
+            unread.iter().filter_map(|it| kafka.find_partition(&it.topic, it.partition));
+        partitions.any(|partition| {
+            let mut electable = partition.isr.iter().chain(&partition.elr);
+            electable.any(|broker| world.is_up(kafka.broker(*broker).node))
+        })
+    }
+
+    /// Whether the application has left a transaction open.
+    fn has_open_results(&self) -> bool {
+        let mut batches = self.log.application_logs.values().flat_map(|log| &log.batches);
+        batches.any(|batch| batch.visibility == Visibility::Unstable)
+    }
+
+    fn read_again(&mut self, client: NodeId) -> Vec<CheckFailure> {
+        let mut failures = self.advance_unobserved(self.now() + RETRY_INTERVAL, None);
+        failures.extend(self.read_once(client));
+        failures
+    }
+
+    fn read_once(&mut self, client: NodeId) -> Vec<CheckFailure> {
+        self.deployment.world.apply(&Fault::Restart { node: client });
+        self.advance_unobserved(Instant::NEVER, Some(client))
+    }
+
+    /// Lets the world go on until a time, or until this client exits.
+    fn advance_unobserved(&mut self, until: Instant, client: Option<NodeId>) -> Vec<CheckFailure> {
+        let Self { plan, deployment, checks, known, log, .. } = self;
+        let world = &mut deployment.world;
+        let history = &mut deployment.history;
+        let mut failures = Vec::new();
+        while let Some(step) = world.step_until(until) {
+            let node = step.node;
+            let at = step.at;
+            let has_exited = step.outputs.iter().any(|it| matches!(it, Output::Exited { .. }));
+            if let Some(message) = step.panicked.clone() {
+                let name = world.name_of(node);
+                let message = format!("an assertion of {name} has failed: {message}");
+                return vec![CheckFailure { check: &check_list::PANIC, message, anomaly: None }];
+            }
+            let events = world.take_events();
+            history.now = at;
+            for event in &events {
+                history.apply_event(at, node, event);
+                known.on_event(node, event, history);
+                let NodeEvent::KafkaClient(event) = event else { continue };
+                let found =
+                    checks.on_kafka_client_event(node, event, history, &SimWorldQuery(world));
+                if let KafkaClientEvent::ReadBack(contents) = event {
+                    failures.extend(found);
+                    log.read_back = Some(contents.to_string());
+                    for topic in plan.application.iter().flat_map(|it| it.topics()) {
+                        let own = contents.logs.iter().filter(|(name, _)| *name.topic == *topic);
+                        log.application_logs
+                            .extend(own.map(|(name, it)| (name.clone(), it.clone())));
+                    }
+                    if !contents.is_empty() {
+                        let unread = log.unread.get_or_insert_with(|| contents.unread_partitions());
+                        unread.retain(|partition| !contents.logs.contains_key(partition));
+                    }
+                }
+            }
+            world.recycle_events(events);
+            if has_exited {
+                history.process_exited(node);
+                if client == Some(node) {
+                    return failures;
+                }
+            }
+        }
+        world.advance_to(until);
+        failures
+    }
+}
+
+/// Says that the log of a partition, or of all partitions, was not judged from outside.
+fn not_read(partition: Option<&TopicPartition>, end: Instant) -> Suspension {
+    Suspension {
+        exemption: "not-read-back",
+        subject: partition.map(ToString::to_string),
+        reason: "it could not be read back after the run",
+        from: end.as_micros(),
+        to: None,
+        checks: vec!["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"],
+        is_routine: false,
+    }
+}

@@ -1,0 +1,182 @@
+//! Collects the results of a run in progress: the timeline, executed steps, violations and coverage
+//! marks.
+
+use invariants::{Anomaly, CheckFailure};
+use kafka_client::cluster_contents::FetchedLog;
+use kafka_wire::id::TopicPartition;
+use machine::{Instant, SortedMap, SortedSet};
+use report::known::ViolationKind;
+use report::run::{ExecutedStep, Violation};
+use report::timeline::{Timeline, TimelineEntry, TimelineKind};
+use scenario::plan::Plan;
+
+use crate::check_list::{self, CheckDescription, KnownBehaviour};
+
+/// The number of timeline entries that are shown with a violation.
+const TRAIL_LENGTH: usize = 12;
+/// The maximum number of reported violations per check. Those of each known behaviour count apart.
+const VIOLATIONS_PER_CHECK: usize = 3;
+
+#[derive(Default)]
+pub(super) struct RunLog {
+    pub timeline: Timeline,
+    pub steps: Vec<ExecutedStep>,
+    pub violations: Vec<Violation>,
+    /// The violations by known behaviours that the scenario accepts.
+    pub accepted: Vec<Violation>,
+    /// How many of `violations` are not by known behaviours.
+    pub other_violations: usize,
+    accepted_behaviours: Vec<KnownBehaviour>,
+    /// Whether all nodes behave as their releases do.
+    is_faithful: bool,
+    /// Whether a known behaviour has left a server with wrong data.
+    pub is_corrupted: bool,
+    /// Whether an assertion of a node has failed. That is the last violation of a run.
+    has_panicked: bool,
+    /// Unmet expectations, if the scenario is written for another platform.
+    pub differences: Option<Vec<String>>,
+    pub marks: SortedSet<&'static str>,
+    /// What the read-back at the end has found.
+    pub read_back: Option<String>,
+    /// The partitions that it could not read in any attempt; `None` if no broker has answered.
+    pub unread: Option<Vec<TopicPartition>>,
+    /// What it has last read of the topics of the application.
+    pub application_logs: SortedMap<TopicPartition, FetchedLog>,
+}
+
+impl RunLog {
+    pub(super) fn new(plan: &Plan) -> Self {
+        Self {
+            differences: plan.is_moved.then(Vec::new),
+            accepted_behaviours: plan.expectations.known.clone(),
+            is_faithful: plan.is_faithful(),
+            ..Self::default()
+        }
+    }
+
+    /// Adds a line about something that happens in the current step.
+    pub(super) fn add_line(
+        &mut self,
+        at: Instant,
+        kind: TimelineKind,
+        node: &str,
+        message: String,
+    ) {
+        let entry = TimelineEntry::new(at.as_micros(), kind, node, message);
+        self.add_entry(entry);
+    }
+
+    pub(super) fn add_entry(&mut self, entry: TimelineEntry) {
+        self.timeline.add(TimelineEntry { step: self.timeline.current_step(), ..entry });
+    }
+
+    /// Steps that changed nothing are no faults: they lead to nothing, and decide nothing.
+    pub(super) fn mark_idle_steps(&mut self) {
+        let entries = self.timeline.entries_mut().filter(|entry| entry.kind == TimelineKind::Fault);
+        for (entry, step) in entries.zip(&self.steps) {
+            if !step.had_effect() {
+                entry.kind = TimelineKind::IdleStep;
+                entry.targets.clear();
+            }
+        }
+    }
+
+    /// An expectation of the scenario is not met.
+    pub(super) fn add_unmet(&mut self, at: Instant, message: String, is_event: bool) {
+        match &mut self.differences {
+            Some(differences) => differences.push(message),
+            None => self.add_violation(&check_list::EXPECT, at, message, is_event),
+        }
+    }
+
+    /// Something that the scenario itself demands or forbids. `is_event`: whether the current step
+    /// has violated the rule, and not the passing of time.
+    pub(super) fn add_violation(
+        &mut self,
+        check: &'static CheckDescription,
+        at: Instant,
+        message: String,
+        is_event: bool,
+    ) {
+        self.add(
+            CheckFailure { check, message, anomaly: None },
+            ViolationKind::Scenario,
+            at,
+            is_event,
+        );
+    }
+
+    /// An invariant is broken, by this known behaviour or by something else.
+    pub(super) fn add_broken_invariant(
+        &mut self,
+        failure: CheckFailure,
+        known: Option<KnownBehaviour>,
+        at: Instant,
+        is_event: bool,
+    ) {
+        let kind = match known {
+            Some(behaviour) => ViolationKind::Known(check_list::describe_known(behaviour).into()),
+            None if self.is_corrupted => ViolationKind::Consequence,
+            None if self.is_faithful => ViolationKind::Unexplained,
+            None => ViolationKind::Scenario,
+        };
+        self.add(failure, kind, at, is_event);
+    }
+
+    /// No behaviour of a real release explains that an assertion of ours has failed.
+    pub(super) fn add_panic(&mut self, message: String, at: Instant) {
+        let kind =
+            if self.is_faithful { ViolationKind::Unexplained } else { ViolationKind::Scenario };
+        self.add(
+            CheckFailure { check: &check_list::PANIC, message, anomaly: None },
+            kind,
+            at,
+            true,
+        );
+        self.has_panicked = true;
+    }
+
+    pub(super) fn accepts(&self, name: &str) -> bool {
+        self.accepted_behaviours.iter().any(|behaviour| behaviour.name() == name)
+    }
+
+    fn add(
+        &mut self,
+        CheckFailure { check, message, anomaly }: CheckFailure,
+        kind: ViolationKind,
+        at: Instant,
+        is_event: bool,
+    ) {
+        let CheckDescription { name: check, rule, .. } = *check;
+        let all = self.violations.iter().chain(&self.accepted);
+        let alike = all.filter(|one| one.check == check && one.kind.known() == kind.known());
+        if self.has_panicked || alike.count() >= VIOLATIONS_PER_CHECK {
+            return;
+        }
+        let step = is_event.then(|| self.timeline.current_step());
+        let partition = anomaly.as_ref().and_then(Anomaly::partition).map(ToString::to_string);
+        let trail = self.timeline.lead_up(step, at.as_micros(), partition.as_deref(), TRAIL_LENGTH);
+        let preceding_steps =
+            trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
+        let entry =
+            TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
+        self.timeline.add(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
+        let is_accepted = kind.known().is_some_and(|behaviour| self.accepts(&behaviour.name));
+        self.other_violations += usize::from(kind.known().is_none());
+        let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
+        list.push(Violation {
+            check: check.to_owned(),
+            property: rule.to_owned(),
+            at: at.as_micros(),
+            message,
+            kind,
+            preceding_steps,
+        });
+    }
+}
+
+fn trail_line(line: &TimelineEntry) -> String {
+    let at = Instant::from_micros(line.at);
+    let mark = line.kind.mark();
+    format!("{at} {mark} {} {}", line.node, line.message)
+}

@@ -1,0 +1,395 @@
+//! Finds out what each step changes. A step that changes nothing tests nothing, so it makes the run
+//! inconclusive, unless it has `best-effort = true`.
+//!
+//! Most effects are known when the step is executed. Three are known later: that of an admin tool,
+//! of a bit that waits for a packet, and of a `restart` that waits for its process to exit.
+
+use history::KafkaState;
+use kafka_wire::id::{BrokerId, TopicPartition};
+use machine::{Instant, SortedMap};
+use report::run::{ExecutedStep, StepEffect};
+use scenario::action::{Action, ActionKind, DiskAction};
+use scenario::admin::{AdminAction, AdminToolCommand};
+use scenario::selector::Selector;
+use world::{Fault, NodeId};
+
+use super::restart_manager::RestartManager;
+use crate::deploy::Deployment;
+
+/// An action that is about to be executed, with the nodes that its selectors match.
+pub(super) struct Execution<'a> {
+    pub action: &'a Action,
+    pub targets: &'a [String],
+    pub peers: &'a [String],
+    pub is_best_effort: bool,
+    /// The end of a step with `for`. If another step has undone it already, the scenario says so.
+    pub is_undo: bool,
+}
+
+#[derive(Default)]
+pub(super) struct StepEffects {
+    /// One for each executed step, in their order.
+    outcomes: Vec<Outcome>,
+    /// The process of each node that was last asked to stop.
+    stopping: SortedMap<NodeId, u64>,
+    /// Nodes to start when their process has exited, each with the index of its outcome.
+    waiting_starts: SortedMap<NodeId, usize>,
+    /// Admin tools that run, each with the index of its outcome.
+    tools: SortedMap<NodeId, usize>,
+    /// The same for the nodes that steps have changed.
+    changed_nodes: SortedMap<NodeId, usize>,
+}
+
+struct Outcome {
+    effect: StepEffect,
+    /// Whether the run stays conclusive, whatever the effect is.
+    is_excused: bool,
+    /// Whether the step says how its admin tool ends. That is judged as an expectation.
+    has_expectation: bool,
+    /// What it has left undone: for example, `any 2 of` has found only one node.
+    shortfall: Option<String>,
+    /// Bits that flip in the next packet of a link.
+    corruptions: Vec<Fault>,
+}
+
+impl StepEffects {
+    /// Judges an action before its faults are applied. Removes the restarts that have to wait.
+    pub fn before_faults(
+        &mut self,
+        execution: &Execution<'_>,
+        faults: &mut Vec<Fault>,
+        deployment: &Deployment,
+        containers: &RestartManager,
+    ) {
+        let Execution { action, targets, peers, is_best_effort, is_undo } = *execution;
+        let world = &deployment.world;
+        let mut outcome = Outcome {
+            effect: StepEffect::Full,
+            is_excused: is_best_effort || is_undo,
+            has_expectation: false,
+            shortfall: shortfall(&action.targets, targets)
+                .or_else(|| shortfall(action.peers.as_ref()?, peers)),
+            corruptions: Vec::new(),
+        };
+        if action.kind.has_targets() && targets.is_empty()
+            || action.peers.is_some() && peers.is_empty()
+        {
+            let what = if action.kind.changes_voters() { "controller" } else { "node" };
+            outcome.effect = StepEffect::None(format!("its selector matches no {what}"));
+        } else if let ActionKind::Admin(admin) = &action.kind {
+            outcome.has_expectation = has_expectation(admin);
+            if let Some(why) = already_done(&admin.command, &deployment.history.kafka) {
+                outcome.effect = StepEffect::None(why.to_owned());
+                outcome.is_excused |= !admin.expected_output.is_empty()
+                    || admin.expect_exit.is_some_and(|code| code != 0);
+            }
+        } else if matches!(
+            action.kind,
+            ActionKind::Request { .. }
+                | ActionKind::Roll(_)
+                | ActionKind::ZooKeeperShell(_)
+                | ActionKind::Nothing
+        ) {
+            // A proxy or a tool carries it out.
+        } else if faults.is_empty() || faults.iter().any(|fault| node_of(fault).is_none()) {
+            if !faults.iter().any(|fault| world.would_change(fault)) {
+                let why = why_links_stay(&action.kind, !faults.is_empty());
+                outcome.effect = StepEffect::None(why.to_owned());
+            } else if action.kind == ActionKind::CorruptPacket {
+                outcome.corruptions.clone_from(faults);
+            }
+        } else {
+            outcome.effect = self.effect_on_nodes(execution, faults, deployment, containers);
+            // The restart policy has done the work of the step.
+            outcome.is_excused |= action.kind == ActionKind::Restart
+                && action.change.is_none()
+                && faults.iter().filter_map(node_of).any(|node| containers.has_restarted(node));
+        }
+        self.track_processes(faults, is_best_effort, deployment);
+        self.outcomes.push(outcome);
+    }
+
+    fn effect_on_nodes(
+        &self,
+        execution: &Execution<'_>,
+        faults: &[Fault],
+        deployment: &Deployment,
+        containers: &RestartManager,
+    ) -> StepEffect {
+        let world = &deployment.world;
+        let will_start =
+            |node| containers.is_waiting(node) || self.waiting_starts.contains_key(&node);
+        let changes = |fault: &Fault| match *fault {
+            Fault::Kill { node } | Fault::Stop { node } if will_start(node) => true,
+            Fault::Stop { node } if self.is_stopping(node, deployment) => false,
+            _ => world.would_change(fault),
+        };
+        let mut reasons = Vec::new();
+        let mut has_changed = false;
+        for name in execution.targets {
+            let Some(&node) = deployment.nodes.get(name) else { continue };
+            if faults.iter().any(|fault| node_of(fault) == Some(node) && changes(fault)) {
+                has_changed = true;
+            } else {
+                let why = self.why_node_stays(&execution.action.kind, node, deployment);
+                reasons.push(format!("{name} {why}"));
+            }
+        }
+        match (has_changed, reasons.is_empty()) {
+            (true, true) => StepEffect::Full,
+            (true, false) => StepEffect::Partial(reasons.join(", ")),
+            (false, _) => StepEffect::None(reasons.join(", ")),
+        }
+    }
+
+    fn why_node_stays(&self, kind: &ActionKind, node: NodeId, deployment: &Deployment) -> String {
+        let world = &deployment.world;
+        let why = match kind {
+            ActionKind::Kill | ActionKind::Stop | ActionKind::Pause | ActionKind::Resume
+                if world.machine(node).is_none() =>
+            {
+                "is down"
+            }
+            ActionKind::Resume => "is not paused",
+            ActionKind::Pause => "is already paused",
+            ActionKind::Stop | ActionKind::Restart if self.is_stopping(node, deployment) => {
+                "is still stopping"
+            }
+            ActionKind::Restart if !world.is_up(node) => "is paused, not down",
+            ActionKind::Restart | ActionKind::AddMembers { .. } => "is already running",
+            ActionKind::Wipe => "is down and has an empty disk",
+            ActionKind::Disk(DiskAction::BitRot { path }) => {
+                return format!("has no file with data whose path contains `{path}`");
+            }
+            ActionKind::Disk(DiskAction::Resume) => "has no stalled disk",
+            ActionKind::Disk(DiskAction::Freed) => "has no full disk",
+            ActionKind::Disk(DiskAction::Repair) => "has no failing disk",
+            ActionKind::Disk(_) => "already has such a disk",
+            ActionKind::ClockJump { .. } | ActionKind::ClockDrift { .. } => {
+                "already has such a clock"
+            }
+            _ => "is already in that state",
+        };
+        why.to_owned()
+    }
+
+    fn is_stopping(&self, node: NodeId, deployment: &Deployment) -> bool {
+        let world = &deployment.world;
+        world.machine(node).is_some() && self.stopping.get(&node) == Some(&world.incarnation(node))
+    }
+
+    /// As with systemd, a start waits for a stop that is in progress, and a later stop cancels it.
+    fn track_processes(
+        &mut self,
+        faults: &mut Vec<Fault>,
+        is_best_effort: bool,
+        deployment: &Deployment,
+    ) {
+        let world = &deployment.world;
+        faults.retain(|fault| {
+            match *fault {
+                Fault::Restart { node }
+                    if (!is_best_effort || deployment.copies.contains(&node))
+                        && self.is_stopping(node, deployment) =>
+                {
+                    self.waiting_starts.entry(node).or_insert(self.outcomes.len());
+                    return false;
+                }
+                Fault::Stop { node } => {
+                    self.stopping.insert(node, world.incarnation(node));
+                    self.waiting_starts.remove(&node);
+                }
+                Fault::Kill { node } => {
+                    self.stopping.remove(&node);
+                    self.waiting_starts.remove(&node);
+                }
+                Fault::PowerLoss { host } => {
+                    self.waiting_starts.retain(|node, _| world.host_of(*node) != host);
+                }
+                _ => {}
+            }
+            true
+        });
+    }
+
+    /// Whether a `restart` has waited for the process of this node. The caller starts it.
+    pub fn take_waiting_start(&mut self, node: NodeId) -> bool {
+        let Some(index) = self.waiting_starts.remove(&node) else { return false };
+        self.outcomes[index].effect = StepEffect::Full;
+        true
+    }
+
+    pub fn has_waiting_start(&self, node: NodeId) -> bool {
+        self.waiting_starts.contains_key(&node)
+    }
+
+    /// The last step has a change for this node.
+    pub fn node_changed(&mut self, node: NodeId, is_possible: bool, deployment: &Deployment) {
+        let index = self.outcomes.len() - 1;
+        self.changed_nodes.insert(node, index);
+        if !is_possible {
+            let name = deployment.world.name_of(node);
+            self.outcomes[index].shortfall =
+                Some(format!("{name} is no Kafka node that has been in the cluster"));
+        }
+    }
+
+    /// The last step is about to start this admin tool.
+    pub fn tool_starts(&mut self, tool: NodeId) {
+        let index = self.outcomes.len() - 1;
+        if self.tools.contains_key(&tool) {
+            let why = "its admin tool still runs from the last time";
+            self.outcomes[index].effect = StepEffect::None(why.to_owned());
+        } else {
+            self.tools.insert(tool, index);
+        }
+    }
+
+    /// Notes the result, if this node is the admin tool of a step.
+    pub fn process_exited(&mut self, node: NodeId, deployment: &Deployment) {
+        let Some(index) = self.tools.remove(&node) else { return };
+        if let Some(error) = deployment.admin_error(node) {
+            self.outcomes[index].tool_failed(format!("its admin tool failed: {error}"));
+        }
+    }
+
+    /// Sets the effect of each step. Returns why the run is inconclusive: one reason for each id.
+    pub fn finish(mut self, steps: &mut [ExecutedStep], deployment: &Deployment) -> Vec<String> {
+        for index in self.tools.into_values() {
+            self.outcomes[index]
+                .tool_failed("its admin tool had not ended with the run".to_owned());
+        }
+        for (node, index) in self.waiting_starts {
+            let name = deployment.world.name_of(node);
+            self.outcomes[index].shortfall = Some(format!("{name} never finished stopping"));
+            self.outcomes[index].is_excused = false;
+        }
+        for (node, index) in self.changed_nodes {
+            if deployment.has_pending_change(node) {
+                let name = deployment.world.name_of(node);
+                self.outcomes[index].shortfall =
+                    Some(format!("{name} was not started with the change; `stop` it first"));
+            }
+        }
+        let mut reasons: Vec<(String, String, usize)> = Vec::new();
+        for (step, mut outcome) in steps.iter_mut().zip(self.outcomes) {
+            let is_unused = |fault| !deployment.world.would_change(fault);
+            if !outcome.corruptions.is_empty() && outcome.corruptions.iter().all(is_unused) {
+                outcome.effect = StepEffect::None("no packet was sent there afterwards".to_owned());
+            }
+            let at = Instant::from_micros(step.at);
+            let problem = match (&outcome.effect, &outcome.shortfall) {
+                _ if outcome.is_excused => None,
+                (StepEffect::None(why), _) => Some(format!("had no effect at {at}: {why}")),
+                (StepEffect::Unknown(why), _) => Some(format!("did not succeed at {at}: {why}")),
+                (_, Some(why)) => Some(format!("did too little at {at}: {why}")),
+                _ => None,
+            };
+            step.effect = outcome.effect;
+            let Some(problem) = problem else { continue };
+            match reasons.iter_mut().find(|(id, ..)| *id == step.id) {
+                Some((.., count)) => *count += 1,
+                None => reasons.push((step.id.clone(), problem, 1)),
+            }
+        }
+        let text = |(id, problem, count)| {
+            let times =
+                if count > 1 { format!(" (the first of {count} times)") } else { String::new() };
+            format!("step `{id}` {problem}{times}; `best-effort = true` would allow that")
+        };
+        reasons.into_iter().map(text).collect()
+    }
+}
+
+impl Outcome {
+    fn tool_failed(&mut self, why: String) {
+        self.effect = StepEffect::Unknown(why);
+        self.is_excused |= self.has_expectation;
+    }
+}
+
+/// Remarks about steps that left some of their nodes as they were.
+pub(super) fn partial_effects(steps: &[ExecutedStep]) -> impl Iterator<Item = String> {
+    steps.iter().filter_map(|step| {
+        let StepEffect::Partial(why) = &step.effect else { return None };
+        let at = Instant::from_micros(step.at);
+        Some(format!("step `{}` changed only some of its nodes at {at}: {why}", step.id))
+    })
+}
+
+fn has_expectation(admin: &AdminAction) -> bool {
+    admin.expect_exit.is_some() || !admin.expected_output.is_empty()
+}
+
+fn shortfall(selector: &Selector, found: &[String]) -> Option<String> {
+    let Selector::Any { count, .. } = selector else { return None };
+    let found = found.len() as u64;
+    (found < *count).then(|| format!("its selector asks for {count} nodes and finds {found}"))
+}
+
+/// `None` for a fault of hosts or links.
+fn node_of(fault: &Fault) -> Option<NodeId> {
+    match *fault {
+        Fault::Boot { node }
+        | Fault::Kill { node }
+        | Fault::Stop { node }
+        | Fault::Pause { node }
+        | Fault::Resume { node }
+        | Fault::Restart { node }
+        | Fault::Wipe { node }
+        | Fault::Disk { node, .. }
+        | Fault::Clock { node, .. }
+        | Fault::ServiceTime { node, .. } => Some(node),
+        _ => None,
+    }
+}
+
+fn why_links_stay(kind: &ActionKind, has_faults: bool) -> &'static str {
+    match kind {
+        ActionKind::Heal | ActionKind::HealAll | ActionKind::Rejoin => "nothing is cut there",
+        ActionKind::Cut { .. }
+        | ActionKind::Latency { .. }
+        | ActionKind::Loss { .. }
+        | ActionKind::CorruptPacket
+            if !has_faults =>
+        {
+            "both sides are on the same host"
+        }
+        _ if !has_faults => "there is nothing to apply it to",
+        ActionKind::PowerLoss => "the power is already off",
+        ActionKind::Cut { .. } | ActionKind::Isolate => "these links are already cut",
+        _ => "these links are already in that state",
+    }
+}
+
+/// Why a command that succeeds changes nothing, if the cluster is already as it asks.
+fn already_done(command: &AdminToolCommand, kafka: &KafkaState) -> Option<&'static str> {
+    match command {
+        AdminToolCommand::AlterConfig { topic, config } => {
+            let is_set = |(key, value): (&String, &String)| {
+                kafka.topic_config(topic, key) == Some(value.trim())
+            };
+            config.iter().all(is_set).then_some("the topic already has these settings")
+        }
+        AdminToolCommand::ReassignPartitions { topic, replicas, .. } => {
+            let known = kafka.topics.get(topic.as_str()).filter(|known| known.exists)?;
+            let stays = |(number, target): (&i32, &Option<Vec<i32>>)| {
+                let now = kafka.replicas(topic, *number);
+                let is_target = |ids: &Vec<i32>| ids.iter().copied().map(BrokerId).eq(now);
+                !known.reassignments.contains_key(number) && target.as_ref().is_none_or(is_target)
+            };
+            replicas.iter().all(stays).then_some("no replica has to move")
+        }
+        AdminToolCommand::ElectLeaders { partitions, unclean, .. } => {
+            let all = || kafka.active_partitions().map(|(_, it)| it.name.clone()).collect();
+            let needs_none = |TopicPartition { topic, partition }: &TopicPartition| {
+                let preferred = kafka.replicas(topic, *partition).first().copied();
+                let leader = kafka.leader(topic, *partition);
+                leader.is_some() && (*unclean || leader == preferred)
+            };
+            let partitions: Vec<_> = partitions.clone().unwrap_or_else(all);
+            partitions.iter().all(needs_none).then_some("no partition needs an election")
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,252 @@
+//! The final state of a run, for its report.
+
+use history::MetadataOwner;
+use history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
+use invariants::{CheckSet, Exemption, Scope};
+use kafka_client::describe::{self, PartitionDescription, TopicDescription};
+use kafka_wire::id::BrokerId;
+use machine::{Instant, Machine};
+use report::run::{ClientSummary, ReaderSummary, Statistics, Suspension, Table};
+use scenario::plan::{Client, Plan};
+use world::NodeId;
+
+use crate::deploy::{Deployment, NodeView};
+
+pub fn final_state(plan: &Plan, deployment: &Deployment) -> Vec<Table> {
+    let mut tables = Vec::new();
+    if !deployment.servers.is_empty() {
+        tables.push(zookeeper_table(deployment));
+    }
+    if deployment.history.kafka.metadata_owner() == MetadataOwner::KRaft {
+        tables.push(controller_table(plan, deployment));
+    }
+    if !deployment.brokers.is_empty() {
+        tables.push(broker_table(deployment));
+    }
+    tables
+}
+
+fn zookeeper_table(deployment: &Deployment) -> Table {
+    let columns = ["server", "myid", "state", "leader", "epoch", "last zxid", "znodes", "sessions"];
+    let rows = deployment.servers.iter().map(|node| {
+        let name = deployment.world.name_of(*node).to_owned();
+        let view =
+            if deployment.world.is_up(*node) { deployment.world.machine(*node) } else { None };
+        match view.map(Machine::view) {
+            Some(NodeView::ZooKeeper(view)) => vec![
+                name,
+                view.id.to_string(),
+                view.state.to_owned(),
+                view.leader.map_or("-".to_owned(), |leader| leader.to_string()),
+                view.current_epoch.to_string(),
+                view.last_zxid.to_string(),
+                view.znodes.to_string(),
+                view.sessions.to_string(),
+            ],
+            _ => {
+                let exit = deployment.world.exit_of(*node);
+                let state = exit.map_or("down".to_owned(), |(code, _)| format!("exited {code}"));
+                let mut row = vec![name, "-".to_owned(), state];
+                row.resize(columns.len(), "-".to_owned());
+                row
+            }
+        }
+    });
+    let rows = rows.collect();
+    Table { columns: columns.map(str::to_owned).to_vec(), rows }
+}
+
+fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
+    let columns = ["controller", "id", "state", "votes", "leader", "epoch", "log end", "committed"];
+    let raft = &deployment.history.raft;
+    let world = &deployment.world;
+    let rows = plan.servers.iter().map(|name| {
+        let node = deployment.nodes[name];
+        let replica = raft.replica(node);
+        let running = if world.is_up(node) { replica } else { None };
+        let state = match (world.is_up(node), world.exit_of(node), replica.map(|it| it.state)) {
+            (true, _, Some(Some(role))) => format!("{role:?}").to_lowercase(),
+            (true, _, Some(None)) => "starting".to_owned(),
+            (true, _, None) => "in another cluster".to_owned(),
+            (false, Some((code, _)), _) => format!("exited {code}"),
+            (false, None, _) => "down".to_owned(),
+        };
+        let cells = [
+            Some(name.clone()),
+            replica.map(|it| it.id.to_string()),
+            Some(state),
+            Some(if raft.voters().contains(&node) { "yes" } else { "no" }.to_owned()),
+            running.and_then(|it| it.leader).map(|id| id.to_string()),
+            replica.map(|it| it.epoch.to_string()),
+            replica.map(|it| it.log_end.to_string()),
+            running.and_then(|it| it.high_watermark).map(|offset| offset.to_string()),
+        ];
+        cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).into()
+    });
+    Table { columns: columns.map(str::to_owned).to_vec(), rows: rows.collect() }
+}
+
+fn broker_table(deployment: &Deployment) -> Table {
+    let columns = ["broker", "id", "state", "registered", "leads", "follows"];
+    let kafka = &deployment.history.kafka;
+    let world = &deployment.world;
+    let partitions: Vec<_> =
+        kafka.describe_topics().into_iter().flat_map(|topic| topic.partitions).collect();
+    let rows = deployment.brokers.iter().map(|node| {
+        let known = kafka.broker_on(*node);
+        let id = known.map_or(BrokerId::NONE, |broker| broker.id);
+        // If two brokers have the same id, the registered one is shown.
+        let counts = kafka.node_of(id) == Some(*node);
+        let is_serving = known.is_some_and(|broker| broker.is_serving);
+        let is_controller = kafka.active_epoch_on(*node).is_some();
+        let state = match (world.is_up(*node), world.exit_of(*node)) {
+            (true, _) if known.is_none() => "in another cluster".to_owned(),
+            (true, _) if !is_serving => "starting".to_owned(),
+            (true, _) if is_controller => "controller".to_owned(),
+            (true, _) => "serving".to_owned(),
+            (false, Some((code, _))) => format!("exited {code}"),
+            (false, None) => "down".to_owned(),
+        };
+        let count = |role: &dyn Fn(&PartitionSummary) -> bool| {
+            partitions.iter().filter(|one| counts && role(one)).count().to_string()
+        };
+        let registered = if counts && kafka.is_id_registered(id) {
+            "yes"
+        } else if deployment.history.raft.replica(*node).is_some() && kafka.is_fenced(id) {
+            "fenced"
+        } else {
+            "no"
+        };
+        vec![
+            world.name_of(*node).to_owned(),
+            if id == BrokerId::NONE { "-".to_owned() } else { id.to_string() },
+            state,
+            registered.to_owned(),
+            count(&|one| one.leader == id),
+            count(&|one| one.leader != id && one.replicas.contains(&id)),
+        ]
+    });
+    Table { columns: columns.map(str::to_owned).to_vec(), rows: rows.collect() }
+}
+
+/// What each client has done and experienced.
+pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
+    let state = &deployment.history;
+    let now = deployment.world.now();
+    let age = |since: Option<Instant>| now.duration_since(since.unwrap_or(now)).as_micros();
+    let summary = |(client, node): (&Client, &NodeId)| {
+        let operation = format!("{}({})", client.work.keyword(), client.id);
+        if let Some(known) = state.kafka.client_on(*node) {
+            let counts = known.counts;
+            let oldest = known.pending_batches().map(|batch| batch.offered_at).min();
+            return ClientSummary {
+                operation,
+                counts_records: true,
+                offered: counts.offered,
+                acknowledged: counts.acknowledged,
+                refused: counts.refused,
+                given_up: counts.given_up,
+                expired: counts.expired,
+                stranded: counts.stranded,
+                waiting: known.pending_records(),
+                oldest_waiting: age(oldest),
+                never_arrived: state.kafka.never_arrived(known, now),
+                lost: counts.lost,
+                read: counts.read,
+                duplicated: counts.duplicated,
+                longest_wait: known.longest_wait(now).as_micros(),
+            };
+        }
+        let known = state.clients.get(node);
+        let pending = known.map_or(0, |known| known.pending.len() as u64);
+        let (done, failed) = known.map_or((0, 0), |known| (known.acked, known.failed));
+        ClientSummary {
+            operation,
+            offered: done + failed + pending,
+            acknowledged: done,
+            given_up: failed,
+            waiting: pending,
+            oldest_waiting: age(known.and_then(|known| known.waiting_since())),
+            longest_wait: known.map_or(0, |known| known.longest_wait(now).as_micros()),
+            ..ClientSummary::default()
+        }
+    };
+    plan.clients.iter().zip(&deployment.clients).map(summary).collect()
+}
+
+/// The books of all readers that have started.
+pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
+    let summary = |reader: &Reader| {
+        let ReaderCounts { committed, read, skipped, unread, unnoticed } =
+            kafka.reader_counts(reader);
+        assert_eq!(committed, read + skipped + unread, "the books of {} balance", reader.name);
+        ReaderSummary {
+            name: reader.name.to_string(),
+            is_group: reader.is_group,
+            topic: reader.topic.to_string(),
+            resets_to_end: reader.resets_to_end,
+            committed,
+            read,
+            skipped,
+            unread,
+            unnoticed,
+        }
+    };
+    kafka.readers.iter().filter(|reader| reader.has_started).map(summary).collect()
+}
+
+pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension> {
+    let summary = |(suspension, checks): (invariants::Suspension, _)| Suspension {
+        exemption: suspension.exemption.name(),
+        subject: match suspension.scope {
+            Scope::Cluster => None,
+            Scope::Node(node) => Some(deployment.world.name_of(node).to_owned()),
+            Scope::Partition(key) => Some(deployment.history.kafka.partition(key).name.to_string()),
+        },
+        reason: suspension.exemption.reason(),
+        from: suspension.from.as_micros(),
+        to: suspension.to.map(Instant::as_micros),
+        checks,
+        is_routine: suspension.exemption == Exemption::Disturbed,
+    };
+    checks.suspensions().into_iter().map(summary).collect()
+}
+
+/// Formats the topics like `kafka-topics --describe`.
+pub fn describe_topics(deployment: &Deployment) -> String {
+    let kafka = &deployment.history.kafka;
+    let mut topics = kafka.describe_topics();
+    topics.sort_by_key(|topic| broker::topic_names::is_internal(&topic.name));
+    let described: Vec<_> = topics
+        .into_iter()
+        .map(|topic| TopicDescription {
+            topic: topic.name.clone(),
+            id: kafka.metadata.topics.get(&*topic.name).map(|it| it.id).unwrap_or_default(),
+            configs: topic.config.into_iter().collect(),
+            partitions: topic
+                .partitions
+                .into_iter()
+                .map(|one| PartitionDescription {
+                    partition: one.number,
+                    leader: Some(one.leader),
+                    replicas: one.replicas,
+                    isr: one.isr,
+                    reassignment: None,
+                    elr: kafka
+                        .metadata
+                        .topics
+                        .get(&*topic.name)
+                        .and_then(|it| it.partition(one.number))
+                        .map(|it| (it.elr.clone(), it.last_known_elr.clone())),
+                })
+                .collect(),
+        })
+        .collect();
+    describe::topics(deployment.release, &described)
+}
+
+/// Statistics about the simulation. The caller adds the CPU time and memory.
+pub fn statistics(end: Instant, events: u64) -> Statistics {
+    let simulated_seconds = end.as_micros() as f64 / 1e6;
+    Statistics { simulated_seconds, events, ..Statistics::default() }
+}

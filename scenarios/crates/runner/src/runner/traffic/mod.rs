@@ -1,0 +1,349 @@
+//! Records what moves in a run. Like a packet capture, it reads the bytes that nodes send and
+//! receive; the timeouts are those that the nodes list themselves.
+
+mod kafka;
+mod meaning;
+mod zookeeper;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use history::NodeEvent;
+use machine::{Conn, Countdowns, Duration, Input, Instant, Peer, SortedMap, Timeout};
+use report::traffic::{Countdown, CountdownKind, Message, MessageKind, Purpose, Tally, Traffic};
+use world::{NodeId, Output, Step};
+
+use crate::deploy::{Deployment, Node};
+use meaning::{Decoder, Meaning, Side};
+
+/// A deadline that moves by less is the same countdown.
+const RESTART_MIN: Duration = Duration::from_millis(20);
+/// Every follower lags for a moment after each append.
+const LAG_MIN: Duration = Duration::from_secs(1);
+
+/// The part of a run whose traffic is recorded.
+#[derive(Clone, Copy, Debug)]
+pub struct TrafficWindow {
+    /// Its beginning.
+    pub from: Instant,
+    /// It ends after this many messages.
+    pub messages_max: usize,
+    /// Of equal messages on a link, only one in this time is recorded. Those of elections, of
+    /// controllers and of groups are all recorded.
+    pub spacing: Duration,
+}
+
+impl TrafficWindow {
+    /// All messages from this time on, as many as a browser takes in its stride.
+    pub fn complete(from: Instant) -> Self {
+        Self { from, messages_max: 30_000, spacing: Duration::ZERO }
+    }
+}
+
+pub(super) struct TrafficRecorder {
+    window: TrafficWindow,
+    traffic: Traffic,
+    connections: Vec<Connection>,
+    /// The index of the connection that each process knows by this name.
+    ends: SortedMap<(NodeId, u64, Conn), (usize, Side)>,
+    /// Who has last listened at an address, as each node understands it.
+    listeners: SortedMap<(NodeId, Arc<str>), (NodeId, &'static str)>,
+    /// The places of the countdowns that run, by owner, and then by subject and kind.
+    running: SortedMap<NodeId, SortedMap<(NodeId, CountdownKind), usize>>,
+    /// When the next message of a type is recorded, by sender and receiver.
+    next_recorded_at: SortedMap<(NodeId, NodeId, usize), Instant>,
+    next_sample_at: Instant,
+    tallies: SortedMap<NodeId, Option<Tally>>,
+}
+
+struct Connection {
+    /// By [`Side`].
+    nodes: [NodeId; 2],
+    streams: [Stream; 2],
+    decoder: Box<dyn Decoder>,
+    /// The message that stands for the attempt to connect, until that succeeds.
+    attempt: Option<usize>,
+}
+
+/// What one side sends.
+#[derive(Default)]
+struct Stream {
+    sent_bytes: usize,
+    received_bytes: usize,
+    /// The messages on their way, each with the place where it ends.
+    in_flight: VecDeque<(usize, usize)>,
+}
+
+impl TrafficRecorder {
+    pub(super) fn new(window: TrafficWindow) -> Self {
+        let from = window.from.as_micros();
+        Self {
+            window,
+            traffic: Traffic { from, until: u64::MAX, ..Traffic::default() },
+            connections: Vec::new(),
+            ends: SortedMap::new(),
+            listeners: SortedMap::new(),
+            running: SortedMap::new(),
+            next_recorded_at: SortedMap::new(),
+            next_sample_at: window.from,
+            tallies: SortedMap::new(),
+        }
+    }
+
+    /// Whether the story is to have the logs of this moment, so that they fit the messages.
+    pub(super) fn takes_sample(&mut self, now: Instant) -> bool {
+        let is_due = self.is_recording(now) && self.next_sample_at <= now;
+        if is_due {
+            self.next_sample_at = now + self.window.spacing.divided_by(4);
+        }
+        is_due
+    }
+
+    fn is_recording(&self, now: Instant) -> bool {
+        (self.traffic.from..self.traffic.until).contains(&now.as_micros())
+    }
+
+    pub(super) fn on_step(&mut self, step: &Step<NodeEvent>, deployment: &Deployment) {
+        if self.traffic.messages.len() >= self.window.messages_max {
+            self.traffic.until = self.traffic.until.min(step.at.as_micros() + 1);
+        }
+        self.on_input(step, deployment);
+        if step.at.as_micros() >= self.traffic.until {
+            return;
+        }
+        for output in &step.outputs {
+            match output {
+                Output::Connecting { conn, address } => {
+                    self.connecting(step, *conn, address, deployment);
+                }
+                Output::Sent { conn, bytes } => self.sent(step, *conn, bytes, deployment),
+                _ => {}
+            }
+        }
+        self.record_countdowns(step.node, step.at, deployment);
+    }
+
+    fn end_of(&self, step: &Step<NodeEvent>, conn: Conn) -> Option<(usize, Side)> {
+        self.ends.get(&(step.node, step.incarnation, conn)).copied()
+    }
+
+    fn on_input(&mut self, step: &Step<NodeEvent>, deployment: &Deployment) {
+        let world = &deployment.world;
+        let now = step.at.as_micros();
+        match &step.input {
+            Input::Opened { conn, peer: Peer::Accepted { .. } } => {
+                let Some((peer, its_conn)) = world.peer_of(step.node, *conn) else { return };
+                if let Some(&(index, _)) = self.ends.get(&(peer, world.incarnation(peer), its_conn))
+                {
+                    self.ends.insert((step.node, step.incarnation, *conn), (index, Side::Server));
+                }
+            }
+            Input::Opened { conn, .. } => {
+                let Some((index, _)) = self.end_of(step, *conn) else { return };
+                if let Some(attempt) = self.connections[index].attempt.take() {
+                    self.traffic.messages[attempt].arrived = Some(now);
+                }
+            }
+            Input::Received { conn, bytes } => {
+                let Some((index, side)) = self.end_of(step, *conn) else { return };
+                let stream = &mut self.connections[index].streams[side.other() as usize];
+                stream.received_bytes += bytes.len();
+                let received = stream.received_bytes;
+                while let Some((_, message)) = stream.in_flight.pop_front_if(|it| it.0 <= received)
+                {
+                    self.traffic.messages[message].arrived = Some(now);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn connecting(
+        &mut self,
+        step: &Step<NodeEvent>,
+        conn: Conn,
+        address: &Arc<str>,
+        deployment: &Deployment,
+    ) {
+        let key = (step.node, address.clone());
+        let found = deployment.world.listener_at(step.node, address);
+        let found = found.or_else(|| self.listeners.get(&key).copied());
+        let Some((server, listener)) = found else { return };
+        self.listeners.insert(key, (server, listener));
+        let is_zookeeper = deployment.servers.contains(&server);
+        let decoder = if is_zookeeper {
+            zookeeper::decoder(listener)
+        } else {
+            kafka::decoder(deployment.release, deployment.brokers.contains(&step.node))
+        };
+        let purpose = if listener == "election" { Purpose::Votes } else { Purpose::Other };
+        let meaning = Meaning::new(MessageKind::Connect, purpose, "SYN");
+        let attempt = self.add_message(step, server, meaning, deployment);
+        let nodes = [step.node, server];
+        self.ends
+            .insert((step.node, step.incarnation, conn), (self.connections.len(), Side::Client));
+        self.connections.push(Connection { nodes, streams: Default::default(), decoder, attempt });
+    }
+
+    fn sent(&mut self, step: &Step<NodeEvent>, conn: Conn, bytes: &Bytes, deployment: &Deployment) {
+        let Some((index, side)) = self.end_of(step, conn) else { return };
+        let connection = &mut self.connections[index];
+        let to = connection.nodes[side.other() as usize];
+        connection.streams[side as usize].sent_bytes += bytes.len();
+        for meaning in connection.decoder.read(side, bytes) {
+            if let Some(message) = self.add_message(step, to, meaning, deployment) {
+                let stream = &mut self.connections[index].streams[side as usize];
+                stream.in_flight.push_back((stream.sent_bytes, message));
+            }
+        }
+    }
+
+    /// Returns its index, unless it is outside of the window or stays in its process.
+    fn add_message(
+        &mut self,
+        step: &Step<NodeEvent>,
+        to: NodeId,
+        meaning: Meaning,
+        deployment: &Deployment,
+    ) -> Option<usize> {
+        if !self.is_recording(step.at) || to == step.node {
+            return None;
+        }
+        let world = &deployment.world;
+        let Traffic { types, messages, .. } = &mut self.traffic;
+        let known = types.iter().position(|known| *known == meaning.message_type);
+        let message_type = known.unwrap_or(types.len());
+        let purpose = meaning.message_type.purpose;
+        types.extend(known.is_none().then_some(meaning.message_type));
+        let next_at = self.next_recorded_at.entry((step.node, to, message_type)).or_insert(step.at);
+        if step.at < *next_at
+            && !matches!(purpose, Purpose::Votes | Purpose::Control | Purpose::Groups)
+        {
+            return None;
+        }
+        *next_at = step.at + self.window.spacing;
+        messages.push(Message {
+            from: step.node.0,
+            to: to.0,
+            sent: step.at.as_micros(),
+            arrived: None,
+            meets_cut: !world.reachable(world.host_of(step.node), world.host_of(to)),
+            message_type,
+            number: meaning.number,
+        });
+        Some(messages.len() - 1)
+    }
+
+    fn record_countdowns(&mut self, owner: NodeId, now: Instant, deployment: &Deployment) {
+        let countdowns = countdowns_of(owner, deployment);
+        let tally = countdowns.tally.map(|it| Tally {
+            candidate: it.candidate,
+            votes: it.votes,
+            is_pre_vote: it.is_pre_vote,
+        });
+        if self.tallies.insert(owner, tally).flatten() != tally {
+            self.traffic.tallies.push((owner.0, now.as_micros(), tally));
+        }
+        let all = &mut self.traffic.countdowns;
+        let mut before = self.running.remove(&owner).unwrap_or_default();
+        let mut running = SortedMap::new();
+        for ((subject, kind), left) in by_subject(owner, countdowns, deployment) {
+            let deadline = (now + left).as_micros();
+            let continues = |index: &usize| {
+                // One that has run out stays so until its owner acts.
+                let expected = all[*index].deadline.max(now.as_micros());
+                deadline.abs_diff(expected) < RESTART_MIN.as_micros()
+            };
+            let index = match before.get(&(subject, kind)).copied().filter(continues) {
+                Some(index) => {
+                    before.remove(&(subject, kind));
+                    index
+                }
+                None if left == Duration::ZERO => continue,
+                None => {
+                    let from = now.as_micros();
+                    let until = u64::MAX;
+                    all.push(Countdown {
+                        kind,
+                        owner: owner.0,
+                        subject: subject.0,
+                        from,
+                        deadline,
+                        until,
+                    });
+                    all.len() - 1
+                }
+            };
+            running.insert((subject, kind), index);
+        }
+        before.values().for_each(|index| all[*index].until = now.as_micros());
+        self.running.insert(owner, running);
+    }
+
+    pub(super) fn finish(self, end: Instant, deployment: &Deployment) -> Traffic {
+        let world = &deployment.world;
+        let mut traffic = self.traffic;
+        traffic.until = traffic.until.min(end.as_micros());
+        traffic.nodes = world.nodes().map(|node| world.name_of(node).to_owned()).collect();
+        traffic.spacing = self.window.spacing.as_micros();
+        let Traffic { from, until, types, messages, countdowns, .. } = &mut traffic;
+        // A connection that was opened shows in its messages.
+        messages.retain(|message| {
+            let is_connect = types[message.message_type].kind == MessageKind::Connect;
+            message.sent < *until
+                && !(is_connect && message.arrived.is_some() && !message.meets_cut)
+        });
+        countdowns.retain_mut(|countdown| {
+            countdown.until = countdown.until.min(*until);
+            let length = Duration::from_micros(countdown.until.saturating_sub(countdown.from));
+            let shortest =
+                if countdown.kind == CountdownKind::Lag { LAG_MIN } else { Duration::ZERO };
+            countdown.until > *from && length > shortest
+        });
+        traffic
+    }
+}
+
+fn countdowns_of(owner: NodeId, deployment: &Deployment) -> Countdowns {
+    let world = &deployment.world;
+    let mut countdowns = Countdowns::new(world.clock_of(owner), world.wall_time_of(owner));
+    match world.machine(owner) {
+        Some(Node::ZooKeeper(server)) => server.list_countdowns(&mut countdowns),
+        Some(Node::Broker(process)) => process.list_countdowns(&mut countdowns),
+        _ => {}
+    }
+    countdowns
+}
+
+/// The time that is left of the timeouts of a node, by subject and kind. Of several, the first one.
+fn by_subject(
+    owner: NodeId,
+    countdowns: Countdowns,
+    deployment: &Deployment,
+) -> SortedMap<(NodeId, CountdownKind), Duration> {
+    let brokers = &deployment.history.kafka.brokers;
+    let with_id = |id: i32| brokers.iter().find(|it| it.id.0 == id).map(|it| it.node);
+    let mut first = SortedMap::new();
+    for (timeout, left) in countdowns.running {
+        let (subject, kind) = match timeout {
+            Timeout::Election => (Some(owner), CountdownKind::Election),
+            Timeout::Leader => (Some(owner), CountdownKind::Leader),
+            Timeout::Majority => (Some(owner), CountdownKind::Majority),
+            Timeout::ZooKeeperSession(session) => {
+                let broker = brokers.iter().find(|it| it.zk_session.0.cast_unsigned() == session);
+                (broker.map(|it| it.node), CountdownKind::Session)
+            }
+            Timeout::BrokerSession(id) => (with_id(id), CountdownKind::Session),
+            Timeout::GroupSession(client) => {
+                (deployment.nodes.get(&client).copied(), CountdownKind::Session)
+            }
+            Timeout::ReplicaLag(id) => (with_id(id), CountdownKind::Lag),
+        };
+        if let Some(subject) = subject {
+            let known = first.entry((subject, kind)).or_insert(left);
+            *known = left.min(*known);
+        }
+    }
+    first
+}

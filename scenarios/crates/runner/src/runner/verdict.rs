@@ -1,0 +1,85 @@
+//! Results that are only evaluated at the end of a run: lost records compared with the allowed
+//! losses, and the results of admin tools.
+
+use invariants::{CheckFailure, CheckSet};
+use machine::Instant;
+use report::run::{AllowedLoss, Expectation};
+use scenario::action::ActionKind;
+use scenario::plan::Plan;
+
+use super::cluster_view::ClusterView;
+
+/// Returns the allowed losses, each with the number of records that were actually lost, and the
+/// losses that the scenario does not allow. Results of the application are left to its own
+/// verdict, which knows whether it has written them again.
+pub(super) fn judge_losses(
+    plan: &Plan,
+    checks: &mut CheckSet,
+) -> (Vec<AllowedLoss>, Vec<(CheckFailure, Instant)>) {
+    let allowed = &plan.expectations.allowed_losses;
+    let allowed_loss = |loss: &scenario::expect::LossEntry| AllowedLoss {
+        topic: loss.topic.clone(),
+        allowed_by: loss.exception.keyword().to_owned(),
+        records: 0,
+    };
+    let mut losses: Vec<AllowedLoss> = allowed.iter().map(allowed_loss).collect();
+    let mut violations = Vec::new();
+    for (mut failure, loss) in checks.permissible_losses() {
+        let is_allowed = |one: &scenario::expect::LossEntry| {
+            *one.topic == *loss.topic && loss.cause.is_allowed_by(one.exception)
+        };
+        if let Some(index) = allowed.iter().position(is_allowed) {
+            losses[index].records = losses[index].records.max(loss.records);
+        } else if plan.application.as_ref().is_none_or(|it| !it.has_results_in(&loss.topic)) {
+            let cause = loss.cause.keyword();
+            failure
+                .message
+                .push_str(&format!("; `allowed-losses` with rule {cause} would allow it"));
+            violations.push((failure, loss.first_detected_at));
+        }
+    }
+    (losses, violations)
+}
+
+/// Compares the results of admin tools with the expectations of their steps. Returns all
+/// expectations and those that failed.
+pub(super) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Vec<String>) {
+    let mut expectations = Vec::new();
+    let mut failed = Vec::new();
+    for (index, node) in &view.deployment.step_admins {
+        let step = &view.plan.steps[*index];
+        let ActionKind::Admin(admin) = &step.action.kind else { continue };
+        if !view.firings.contains_key(&step.id) {
+            continue;
+        }
+        let name = view.deployment.world.name_of(*node);
+        let client = view.deployment.history.kafka.client_on(*node);
+        let result = client.and_then(|client| client.admin_results.get(name));
+        let exit = admin.expect_exit.map(|exit| {
+            (format!("exits {exit}"), result.is_some_and(|result| result.exit_code == exit))
+        });
+        let output = admin.expected_output.iter().map(|text| {
+            (format!("prints `{text}`"), result.is_some_and(|result| result.output.contains(text)))
+        });
+        for (what, held) in exit.into_iter().chain(output) {
+            let explanation = match result {
+                None => "it has not ended".to_owned(),
+                Some(result) => {
+                    let first_line = result.output.lines().next().unwrap_or("no output");
+                    format!("exit {}, {first_line}", result.exit_code)
+                }
+            };
+            let condition = format!("{} {what}", step.id);
+            if !held {
+                failed.push(format!("{condition}: {explanation}"));
+            }
+            expectations.push(Expectation {
+                condition,
+                held: Some(held),
+                after: None,
+                explanation,
+            });
+        }
+    }
+    (expectations, failed)
+}

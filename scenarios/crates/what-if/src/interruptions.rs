@@ -1,0 +1,397 @@
+//! The interruptions of all runs, grouped by the interrupted operation, by topics that behave
+//! alike, and by the step after which they began.
+
+use explore::diagnosis::rules::Hindrance;
+use history::waits::INTERRUPTION_MIN;
+use kafka_wire::id::TopicPartition;
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use report::diagnosis::DecidingSetting;
+use scenario::client::Acks;
+use serde::Serialize;
+
+use super::experiment::Experiment;
+use super::measurement::{Measurement, Wait};
+
+/// An interruption that begins later than this after its step is reported with its beginning.
+const AT_ONCE: Duration = Duration::from_secs(3);
+/// Later interruptions that are shorter are not reported beside others.
+const SHORT_PAUSE_MS: u64 = 2_000;
+/// More topics are counted instead of listed.
+const LISTED_TOPICS_MAX: usize = 4;
+
+/// An interrupted operation of clients.
+#[derive(Clone, Debug, Serialize)]
+pub struct Interruption {
+    /// The kind of operation.
+    pub work: ClientWork,
+    /// The operation in words (`produce to orders (acks=all)`).
+    pub operation: String,
+    /// The interrupted topics; empty if the operation does not concern topics.
+    pub topics: Vec<String>,
+    /// `None` if the operation does not concern partitions.
+    pub partitions: Option<AffectedPartitions>,
+    /// The id of the last step before the interruption.
+    pub after_step: String,
+    /// The minimum and maximum time from that step to the beginning, in ms.
+    pub begins_ms: (u64, u64),
+    /// The minimum and maximum duration in ms; `None` if it lasted until the end.
+    pub duration_ms: Option<(u64, u64)>,
+    /// Whether the interruption would have ended by itself after the end of the run.
+    pub would_recover: bool,
+    /// The number of runs in which the interruption occurred.
+    pub runs: usize,
+    /// The number of all runs.
+    pub total_runs: usize,
+    /// The error printed by an admin command.
+    pub error: Option<String>,
+
+    /// The settings that decide this interruption (`min.insync.replicas=2`).
+    pub decided_by: Vec<String>,
+}
+
+impl Interruption {
+    /// Whether it begins later than the step itself.
+    pub fn is_late(&self) -> bool {
+        self.begins_ms.0 > AT_ONCE.as_millis()
+    }
+}
+
+/// The number of affected partitions of the interrupted topics.
+#[derive(Clone, Debug, Serialize)]
+pub struct AffectedPartitions {
+    /// The lowest number in any run.
+    pub min: usize,
+    /// The highest number in any run.
+    pub max: usize,
+    /// The number of partitions of these topics.
+    pub total: usize,
+    /// The affected partitions (`orders-0`), if they are the same in all runs.
+    pub names: Vec<String>,
+}
+
+/// The operations of clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ClientWork {
+    /// Writing to a topic.
+    Produce,
+    /// Reading a topic.
+    Consume,
+    /// Creating a topic.
+    Admin,
+    /// Writing to ZooKeeper.
+    Session,
+}
+
+impl ClientWork {
+    /// The operation in words.
+    pub fn description(self, acks: Acks, topics: &[&str]) -> String {
+        let acks = super::question::acks_name(acks);
+        let topics = list_topics(topics);
+        match self {
+            Self::Produce => format!("produce to {topics} (acks={acks})"),
+            Self::Consume => format!("consume {topics}"),
+            Self::Admin => "admin commands".to_owned(),
+            Self::Session => "ZooKeeper for its own clients".to_owned(),
+        }
+    }
+}
+
+/// `orders, payments`, or `orders and 11 others`.
+pub fn list_topics(names: &[&str]) -> String {
+    match names {
+        [first, others @ ..] if names.len() > LISTED_TOPICS_MAX => {
+            format!("{first} and {} other topics", others.len())
+        }
+        names => names.join(", "),
+    }
+}
+
+/// An operation on one topic, or without a topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Operation {
+    pub work: ClientWork,
+    /// An index of [`Experiment::topics`].
+    pub topic: Option<usize>,
+}
+
+impl Operation {
+    /// All operations that are possible on this cluster.
+    pub fn all(experiment: &Experiment) -> Vec<Self> {
+        let topics = || (0..experiment.topics.len()).map(Some);
+        let on_topics = |work| topics().map(move |topic| Self { work, topic });
+        let mut all: Vec<_> =
+            on_topics(ClientWork::Produce).chain(on_topics(ClientWork::Consume)).collect();
+        all.extend(topics().next().map(|_| Self { work: ClientWork::Admin, topic: None }));
+        all.extend(
+            experiment.session.iter().map(|_| Self { work: ClientWork::Session, topic: None }),
+        );
+        all
+    }
+
+    /// Whether the operation succeeded in every run before the loss. Admin commands only run
+    /// afterwards.
+    pub fn had_started(self, experiment: &Experiment, runs: &[Measurement]) -> bool {
+        let client = match (self.work, self.topic) {
+            (ClientWork::Produce, Some(topic)) => &experiment.topics[topic].producer,
+            (ClientWork::Consume, Some(topic)) => &experiment.topics[topic].consumer,
+            (ClientWork::Session, _) if let Some(session) = &experiment.session => session,
+            // Without a controller, no broker ever serves.
+            _ if experiment.is_kraft() => return runs.iter().all(|run| run.had_controller),
+            _ => return true,
+        };
+        runs.iter().all(|run| run.started_clients.contains(client))
+    }
+
+    /// The longest time that this operation waited after the first loss, in ms.
+    pub fn longest_wait_ms(self, experiment: &Experiment, runs: &[Measurement]) -> u64 {
+        let Some(topic) = self.topic else { return 0 };
+        let waits = runs.iter().flat_map(|run| {
+            let waits = waits_for(self.work, topic, experiment, run);
+            waits.map(|(_, wait)| wait.to.unwrap_or(run.final_state.at).duration_since(wait.from))
+        });
+        waits.max().unwrap_or_default().as_millis()
+    }
+}
+
+/// Adds a setting, unless it is known.
+fn add_setting(settings: &mut Vec<DecidingSetting>, new: &DecidingSetting) {
+    if settings.iter().all(|known| known.setting != new.setting) {
+        settings.push(new.clone());
+    }
+}
+
+/// One interruption in one run.
+struct ObservedInterruption {
+    run: usize,
+    operation: Operation,
+    partition: Option<TopicPartition>,
+    from: Instant,
+    to: Option<Instant>,
+    hindrances: Vec<Hindrance>,
+    /// The error of an admin command.
+    error: Option<String>,
+    kind: InterruptionKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct InterruptionKind {
+    /// The index of the last step before it.
+    step: usize,
+    work: ClientWork,
+    is_late: bool,
+    is_open: bool,
+}
+
+/// All interruptions of one kind.
+#[derive(Default)]
+struct InterruptionGroup {
+    would_recover: bool,
+    /// The affected partitions by run.
+    partitions: SortedMap<usize, SortedSet<TopicPartition>>,
+    begins_ms: Vec<u64>,
+    lengths_ms: Vec<u64>,
+    error: Option<String>,
+    settings: Vec<DecidingSetting>,
+}
+
+/// Groups the interruptions of these runs, and lists the settings that decide them.
+pub fn find_interruptions(
+    acks: Acks,
+    experiment: &Experiment,
+    runs: &[Measurement],
+) -> (Vec<Interruption>, Vec<DecidingSetting>) {
+    let mut settings = Vec::new();
+    let all: Vec<_> =
+        (0..runs.len()).flat_map(|run| interruptions_of_run(experiment, runs, run)).collect();
+    // Topics with the same settings and the same kinds of interruptions behave alike, and are
+    // reported together. A rolling restart hits all partitions in turn.
+    let kinds_of = |topic| {
+        let of_topic = all.iter().filter(|one| one.operation.topic == Some(topic));
+        let kinds: SortedSet<_> = if experiment.is_restart() {
+            SortedSet::new()
+        } else {
+            of_topic.map(|one| one.kind).collect()
+        };
+        (experiment.topics[topic].replication(), kinds)
+    };
+    let kinds: Vec<_> = (0..experiment.topics.len()).map(kinds_of).collect();
+    let alike = |topic: usize| kinds.iter().position(|other| *other == kinds[topic]);
+    let mut groups: SortedMap<(InterruptionKind, Option<usize>), InterruptionGroup> =
+        SortedMap::new();
+    for one in all {
+        let run = &runs[one.run];
+        let group = groups.entry((one.kind, one.operation.topic.and_then(alike))).or_default();
+        group.partitions.entry(one.run).or_default().extend(one.partition);
+        let (_, since) = step_before(experiment, run, one.from);
+        group.begins_ms.push(one.from.duration_since(since).as_millis());
+        group.lengths_ms.extend(one.to.map(|to| to.duration_since(one.from).as_millis()));
+        group.error = group.error.take().or(one.error);
+        let passes = !one.hindrances.is_empty() && one.hindrances.iter().all(Hindrance::passes);
+        group.would_recover |= one.to.is_none() && passes;
+        for hindrance in &one.hindrances {
+            add_setting(&mut group.settings, &hindrance.rule);
+            add_setting(&mut settings, &hindrance.rule);
+        }
+    }
+    let steps: Vec<_> = experiment.anchor_steps().collect();
+    let interruption = |((kind, group), found): ((_, Option<usize>), InterruptionGroup)| {
+        let InterruptionKind { step, work, is_open, .. } = kind;
+        let of_group = (0..kinds.len()).filter(|topic| group.is_some() && alike(*topic) == group);
+        let topics: Vec<_> = of_group.map(|topic| &experiment.topics[topic].topic).collect();
+        let names: Vec<_> = topics.iter().map(|topic| topic.name.as_str()).collect();
+        let total = topics.iter().map(|topic| topic.partitions as usize).sum();
+        Interruption {
+            work,
+            operation: work.description(acks, &names),
+            topics: names.iter().map(|name| (*name).to_owned()).collect(),
+            partitions: affected_partitions(&found, total),
+            after_step: steps[step].to_owned(),
+            begins_ms: range(&found.begins_ms).unwrap_or_default(),
+            duration_ms: if is_open { None } else { range(&found.lengths_ms) },
+            would_recover: found.would_recover,
+            runs: found.partitions.len(),
+            total_runs: runs.len(),
+            error: found.error,
+            decided_by: found.settings.iter().map(|rule| rule.setting.clone()).collect(),
+        }
+    };
+    let mut found: Vec<Interruption> = groups.into_iter().map(interruption).collect();
+    // A short pause when leaders change is not worth a line beside a long interruption.
+    let longer: Vec<_> = found.iter().filter(|one| !one.is_late()).cloned().collect();
+    found.retain(|one| {
+        let is_same = |other: &Interruption| other.work == one.work && other.topics == one.topics;
+        let is_short = one.duration_ms.is_some_and(|(_, longest)| longest < SHORT_PAUSE_MS);
+        !(one.is_late() && is_short && longer.iter().any(is_same))
+    });
+    (found, settings)
+}
+
+fn range(values: &[u64]) -> Option<(u64, u64)> {
+    values.iter().min().copied().zip(values.iter().max().copied())
+}
+
+fn affected_partitions(group: &InterruptionGroup, total: usize) -> Option<AffectedPartitions> {
+    let counts =
+        || group.partitions.values().map(|partitions| partitions.len()).filter(|count| *count > 0);
+    let mut all = group.partitions.values();
+    let first = all.next()?;
+    let names = if all.all(|other| other == first) {
+        first.iter().map(ToString::to_string).collect()
+    } else {
+        Vec::new()
+    };
+    Some(AffectedPartitions { min: counts().min()?, max: counts().max()?, total, names })
+}
+
+/// The index and the time of the last step before `at`. All steps of a rolling restart count as the
+/// first one.
+fn step_before(experiment: &Experiment, run: &Measurement, at: Instant) -> (usize, Instant) {
+    let times = experiment.anchor_steps().enumerate().filter_map(|(index, id)| {
+        let (when, _) = run.steps.get(id)?;
+        (*when <= at + INTERRUPTION_MIN).then_some((index, *when))
+    });
+    match times.last() {
+        Some((_, when)) if experiment.is_restart() => (0, when),
+        found => found.unwrap_or((0, run.first_loss_at)),
+    }
+}
+
+/// The waits for the partitions of a topic.
+fn waits_for<'r>(
+    work: ClientWork,
+    topic: usize,
+    experiment: &Experiment,
+    run: &'r Measurement,
+) -> impl Iterator<Item = (&'r TopicPartition, &'r Wait)> {
+    let waits = match work {
+        ClientWork::Produce => &run.produce_waits,
+        _ => &run.consume_waits,
+    };
+    let name = experiment.topics[topic].topic.name.clone();
+    let of_topic = waits.iter().filter(move |(partition, _)| *partition.topic == *name);
+    of_topic.flat_map(|(partition, waits)| waits.iter().map(move |wait| (partition, wait)))
+}
+
+/// All interruptions of a run after the first loss.
+fn interruptions_of_run(
+    experiment: &Experiment,
+    runs: &[Measurement],
+    index: usize,
+) -> Vec<ObservedInterruption> {
+    let run = &runs[index];
+    let mut all = Vec::new();
+    let mut add = |operation: Operation, partition, wait: &Wait, error| {
+        let Wait { from, to, hindrances, .. } = wait.clone();
+        let (step, since) = step_before(experiment, run, from);
+        let is_late = from.duration_since(since) > AT_ONCE && !experiment.is_restart();
+        let kind = InterruptionKind { step, work: operation.work, is_late, is_open: to.is_none() };
+        let run = index;
+        all.push(ObservedInterruption {
+            run,
+            operation,
+            partition,
+            from,
+            to,
+            hindrances,
+            error,
+            kind,
+        });
+    };
+    // A client of ZooKeeper that moves to another server loses an operation, and goes on at once.
+    let is_long = |wait: &Wait| {
+        wait.is_interruption
+            && wait.to.is_none_or(|to| to.duration_since(wait.from) > INTERRUPTION_MIN)
+    };
+    let operations = Operation::all(experiment);
+    for operation in operations.into_iter().filter(|one| one.had_started(experiment, runs)) {
+        if let Some(topic) = operation.topic {
+            let waits = waits_for(operation.work, topic, experiment, run);
+            for (partition, wait) in waits.filter(|(_, wait)| wait.is_interruption) {
+                add(operation, Some(partition.clone()), wait, None);
+            }
+        } else if operation.work == ClientWork::Session {
+            for wait in run.session_waits.iter().filter(|wait| is_long(wait)) {
+                add(operation, None, wait, None);
+            }
+        } else {
+            for (wait, error) in waits_of_admin_commands(experiment, run) {
+                if is_long(&wait) {
+                    add(operation, None, &wait, error);
+                }
+            }
+        }
+    }
+    all
+}
+
+/// The admin commands that had to wait or failed. If a later one would succeed, the interruption
+/// ended when the command gave up.
+pub fn waits_of_admin_commands(
+    experiment: &Experiment,
+    run: &Measurement,
+) -> Vec<(Wait, Option<String>)> {
+    let mut waits = Vec::new();
+    // There is a controller as long as there is a quorum.
+    let works_at_end = run.final_state.quorum && !run.final_state.brokers_up.is_empty();
+    for admin in &experiment.admin_steps {
+        let Some((wait, result)) = run.admins.get(&admin.id) else { continue };
+        let output = result.as_ref().map_or("no answer", |result| &result.output);
+        let has_succeeded = result.as_ref().is_some_and(|result| result.exit_code == 0);
+        let to = if works_at_end || has_succeeded { wait.to } else { None };
+        let error = (!has_succeeded).then(|| error_name(output).to_owned());
+        waits.push((Wait { to, ..wait.clone() }, error));
+        if to.is_none() {
+            break;
+        }
+    }
+    waits
+}
+
+/// The name of Kafka's exception in a command's output (`TimeoutException`).
+fn error_name(output: &str) -> &str {
+    let line = output.lines().find(|line| line.contains(".errors."));
+    let line = line.or(output.lines().next()).unwrap_or("no output");
+    let error = line.rsplit_once(".errors.").map_or(line, |(_, error)| error);
+    error.split_once(": ").map_or(error, |(name, _)| name)
+}

@@ -1,0 +1,242 @@
+//! A survey as one web page that needs nothing else: the verdict, the zones, the matrix and the
+//! fixes. A cell opens what stands behind it, and its run.
+
+use std::collections::BTreeMap;
+
+use render::html::escape;
+use report::style::pluralize;
+
+use super::verdict::seconds;
+use super::{Column, Damage, Row, SubjectKind, Survey, SurveyNode};
+
+const TEMPLATE: &str = include_str!("page.html");
+/// More losses behind a cell, and more topics of one loss, are counted.
+const LISTED_MAX: usize = 8;
+
+/// Escapes a sentence, and marks what it has in backticks as code.
+fn sentence(text: &str) -> String {
+    let part = |(index, part): (usize, &str)| {
+        if index % 2 == 1 { format!("<code>{part}</code>") } else { part.to_owned() }
+    };
+    escape(text).split('`').enumerate().map(part).collect()
+}
+
+fn definitions(lines: &[(&str, String)]) -> String {
+    let line = |(label, text): &(&str, String)| {
+        let class = label.to_lowercase().replace(' ', "-");
+        format!("<dt class=\"{class}\">{label}</dt><dd>{}</dd>", sentence(text))
+    };
+    format!("<dl>{}</dl>\n", lines.iter().map(line).collect::<String>())
+}
+
+impl Survey {
+    /// `runs` are the pages of the runs, each with the row and the column of its cell.
+    pub fn to_page(&self, runs: &[((usize, usize), String)]) -> String {
+        let columns = self.shown_columns(true);
+        let mut body =
+            format!("<h1>What can this cluster lose?</h1>\n<p>{}</p>\n", escape(&self.inventory()));
+        body += &format!("<section id=\"verdict\">{}</section>\n", definitions(&self.verdict()));
+        body += &self.picture();
+        body += &self.table(&columns);
+        body += &self.fixes_section();
+        if !self.notes().is_empty() {
+            body += &format!("<h2>What this rests on</h2>\n{}", definitions(&self.notes()));
+        }
+        for (row, cells) in self.rows.iter().enumerate() {
+            for column in &columns {
+                body += &self.behind_cell(row, cells, *column);
+            }
+        }
+        // The pages of the runs share most of their lines, which are stored once.
+        let mut lines: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut pages: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+        for ((row, column), page) in runs {
+            let number = |line| {
+                let next = lines.len();
+                *lines.entry(line).or_insert(next)
+            };
+            pages.insert(format!("{row}-{column}"), page.split('\n').map(number).collect());
+        }
+        let mut lines: Vec<(&str, usize)> = lines.into_iter().collect();
+        lines.sort_by_key(|(_, number)| *number);
+        let lines: Vec<&str> = lines.into_iter().map(|(line, _)| line).collect();
+        let data = serde_json::json!({ "lines": lines, "pages": pages })
+            .to_string()
+            .replace('<', "\\u003c");
+        let (head, rest) = TEMPLATE.split_once("{body}").expect("the template has a body");
+        format!("{head}{body}{}", rest.replacen("{runs}", &data, 1))
+    }
+
+    /// `ok`, or how many topics the loss of this name stops.
+    fn cost_of(&self, loss: &str) -> (&'static str, String) {
+        let mut losses = self.single_columns().flat_map(|(_, column)| &column.losses);
+        match losses.find(|one| one.name == loss) {
+            None => ("", String::new()),
+            Some(loss) if !loss.damage.is_empty() => (
+                "stop",
+                format!(
+                    "would stop {}",
+                    self.describe_subjects(loss.damage.iter().map(|one| &*one.subject))
+                ),
+            ),
+            Some(loss) if loss.longest_pause_ms > 0 => {
+                ("pause", format!("pause of {}", seconds(loss.longest_pause_ms)))
+            }
+            Some(_) => ("ok", "no client waits".to_owned()),
+        }
+    }
+
+    /// The zones with their nodes, each with what its loss costs.
+    fn picture(&self) -> String {
+        let mut zones: BTreeMap<(bool, Option<&str>), Vec<&SurveyNode>> = BTreeMap::new();
+        for node in &self.nodes {
+            zones.entry((node.zone.is_none(), node.zone.as_deref())).or_default().push(node);
+        }
+        let mut html = String::from(
+            "<h2>What the loss of each node or zone would cost</h2>\n<div class=\"zones\">",
+        );
+        for ((_, zone), nodes) in &zones {
+            let (class, cost) = self.cost_of(&format!("zone({})", zone.unwrap_or_default()));
+            let title = match zone {
+                Some(zone) => format!("zone {zone}"),
+                None if zones.len() > 1 => "zone not known".to_owned(),
+                None => "nodes".to_owned(),
+            };
+            html += &format!(
+                "<div class=\"zone\"><h3>{} <span class=\"{class}\">{}</span></h3><ul>",
+                escape(&title),
+                escape(&cost)
+            );
+            for node in nodes {
+                let (class, cost) = if node.is_down {
+                    ("stop", "down now".to_owned())
+                } else {
+                    self.cost_of(&node.name)
+                };
+                let role = if node.is_voter { " voter" } else { "" };
+                html += &format!(
+                    "<li class=\"{class}{role}\"><b>{}</b>{}</li>",
+                    escape(&node.name),
+                    escape(&cost)
+                );
+            }
+            html += "</ul></div>";
+        }
+        html + "</div>\n<p class=\"note\">Round boxes are the voters of the quorum.</p>\n"
+    }
+
+    fn table(&self, columns: &[usize]) -> String {
+        let heading = |index: &usize| {
+            format!("<th scope=\"col\">{}</th>", escape(&self.columns[*index].class.heading))
+        };
+        let headings: String = columns.iter().map(heading).collect();
+        let mut html = format!(
+            "<h2>Topics against losses</h2>\n<div class=\"wide\">\
+             <table><tr><th colspan=\"2\">if you lose →</th>{headings}</tr>\n"
+        );
+        for (number, row) in self.rows.iter().enumerate() {
+            let lines = self.matrix_lines(row, columns);
+            let operations: String =
+                lines.iter().map(|line| format!("<span>{}</span>", line.operation)).collect();
+            html += &format!(
+                "<tr><th scope=\"row\">{}<small>{}</small></th><td \
+                 class=\"operations\">{operations}</td>",
+                escape(&self.title(row)),
+                self.replication(row)
+            );
+            for (place, column) in columns.iter().enumerate() {
+                let value = |text: &str| {
+                    let class = match text.chars().next() {
+                        Some('A'..='Z') => "stop",
+                        Some('0'..='9') => "pause",
+                        _ => "ok",
+                    };
+                    format!("<span class=\"{class}\">{text}</span>")
+                };
+                let values: String = lines.iter().map(|line| value(&line.cells[place])).collect();
+                html +=
+                    &format!("<td><button data-cell=\"{number}-{column}\">{values}</button></td>");
+            }
+            html += "</tr>\n";
+        }
+        format!(
+            "{html}</table></div>\n<p class=\"note\">{} A cell opens its partitions and its \
+             run.</p>\n",
+            escape(&self.legend())
+        )
+    }
+
+    fn fixes_section(&self) -> String {
+        if self.fixes.is_empty() {
+            return String::new();
+        }
+        let mut html = String::from("<h2>Fixes, tried together</h2>\n<ol>");
+        for fix in &self.fixes {
+            let effect =
+                definitions(&[("before", fix.before.clone()), ("after", fix.after.clone())]);
+            html += &format!("<li><b>{}</b>{effect}</li>", escape(&fix.describe()));
+        }
+        html += "</ol>\n";
+        for (title, text) in
+            [("For kafka-reassign-partitions", self.reassignment()), ("Commands", self.script())]
+        {
+            if let Some(text) = text {
+                html += &format!(
+                    "<details><summary>{title}</summary><pre>{}</pre></details>\n",
+                    escape(&text)
+                );
+            }
+        }
+        html
+    }
+
+    /// The losses of a cell with what they do to its topics.
+    fn behind_cell(&self, number: usize, row: &Row, index: usize) -> String {
+        let column: &Column = &self.columns[index];
+        let is_of_row = |damage: &&Damage| {
+            row.subjects.iter().any(|one| self.subjects[*one].name == damage.subject)
+        };
+        let title = escape(&format!("{}: {}", self.title(row), column.class.heading));
+        let mut html = format!("<template id=\"cell-{number}-{index}\"><h2>{title}</h2>");
+        let cell = &row.cells[index];
+        let harmful = cell
+            .stop_writing
+            .max(cell.stop_reading)
+            .max(cell.lose_records)
+            .max(cell.give_up_records);
+        let losses = column
+            .losses
+            .iter()
+            .map(|loss| (loss, loss.damage.iter().filter(is_of_row).collect::<Vec<_>>()));
+        for (loss, damage) in
+            losses.filter(|(_, damage)| !damage.is_empty()).take(harmful.min(LISTED_MAX))
+        {
+            html += &format!("<h3>{}</h3><ul>", escape(&loss.name));
+            for one in damage.iter().take(LISTED_MAX) {
+                html += &format!("<li>{}</li>", sentence(&self.describe_damage(one)));
+            }
+            if damage.len() > LISTED_MAX {
+                html += &format!("<li>and {} more topics</li>", damage.len() - LISTED_MAX);
+            }
+            html += "</ul>";
+        }
+        html += &match (harmful, cell.write_pause_ms.max(cell.read_pause_ms)) {
+            (0, 0) => "<p>No client is interrupted.</p>".to_owned(),
+            (0, ms) => {
+                format!("<p>Clients wait for up to {}, and go on by themselves.</p>", seconds(ms))
+            }
+            (..=LISTED_MAX, _) => String::new(),
+            (all, _) => format!(
+                "<p>And {} like these.</p>",
+                pluralize((all - LISTED_MAX) as u64, "more loss", "more losses")
+            ),
+        };
+        if self.subjects[row.subjects[0]].kind == SubjectKind::Topic {
+            html += &format!(
+                "<p class=\"note\">Topics of this row: {}</p>",
+                escape(&self.names(row).join(", "))
+            );
+        }
+        html + "</template>\n"
+    }
+}

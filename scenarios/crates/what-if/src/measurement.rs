@@ -1,0 +1,328 @@
+//! What one run of an experiment has shown, as its history tells it.
+
+use cluster::Cluster;
+use explore::diagnosis::rules::{self, Hindrance};
+use history::{MetadataOwner, Service, waits};
+use kafka_client::event::AdminCommandResult;
+use kafka_wire::id::{BrokerId, TopicPartition};
+use machine::{Duration, Instant, SortedMap, SortedSet};
+use report::not_simulated::NotSimulated;
+use report::run::{Outage, Run, Symptom, Violation};
+use runner::SimWorldQuery;
+use runner::check_list::EXPECT;
+use runner::deploy::Deployment;
+use world::NodeId;
+
+use super::experiment::Experiment;
+
+/// The rule by which records are lost that a producer only sends.
+pub const NEVER_ARRIVED: &str = "acks=0";
+/// The same for records that no replica has any more, while no leader shows that.
+pub const NO_COPY_LEFT: &str = "no-copy-left";
+
+/// A client must have worked at least this long before the first loss to count as working.
+const STARTED_BEFORE_LOSS: Duration = Duration::from_secs(2);
+
+/// A time after the first loss in which a client waited.
+#[derive(Clone, Debug)]
+pub struct Wait {
+    pub from: Instant,
+    /// `None` if it lasted to the end of the run.
+    pub to: Option<Instant>,
+    /// Whether it is an interruption. Only those have hindrances.
+    pub is_interruption: bool,
+    pub hindrances: Vec<Hindrance>,
+    /// Whether fetches still failed at the end, rather than finding nothing new.
+    pub cannot_read: bool,
+}
+
+/// The measurements of one run. Partitions are those of the tested topics.
+#[derive(Clone, Debug, Default)]
+pub struct Measurement {
+    pub seed: u64,
+    /// Failed checks. Interruptions and losses are measured separately.
+    pub violations: Vec<Violation>,
+    /// How the run differs from the question: steps without effect, topics that were not created.
+    pub inconclusive_reasons: Vec<String>,
+    pub not_simulated: Vec<NotSimulated>,
+    /// When each step fired, and the nodes to which it was applied.
+    pub steps: SortedMap<String, (Instant, Vec<String>)>,
+    pub first_loss_at: Instant,
+
+    /// Clients that worked before the first loss.
+    pub started_clients: SortedSet<String>,
+    /// How long producers waited for partitions after the first loss.
+    pub produce_waits: SortedMap<TopicPartition, Vec<Wait>>,
+    /// The same for consumers.
+    pub consume_waits: SortedMap<TopicPartition, Vec<Wait>>,
+    /// The same for the client of ZooKeeper.
+    pub session_waits: Vec<Wait>,
+    /// Whether the quorum has ever elected a controller.
+    pub had_controller: bool,
+    /// The number of acknowledged records.
+    pub acknowledged: u64,
+    /// The number of records that the producers failed to deliver.
+    pub given_up: u64,
+    /// The producers that have given up any, as `produce(NAME)`.
+    pub giving_up: SortedSet<String>,
+    /// By member of a group or transactional producer: when it has committed.
+    pub commits: SortedMap<String, Vec<Instant>>,
+    pub outages: Vec<Outage>,
+    /// The admin commands by step id, each with its result if it has ended.
+    pub admins: SortedMap<String, (Wait, Option<AdminCommandResult>)>,
+    /// The number of lost records by topic and by the rule that allows the loss (`acks=1`, `E2`);
+    /// the rule is empty if there is none.
+    pub lost: SortedMap<(String, &'static str), u64>,
+    /// Nodes whose last process refused to start, each with the reason.
+    pub refused_starts: Vec<(String, String)>,
+    pub final_state: FinalState,
+}
+
+/// The state of the cluster at the end of a run.
+#[derive(Clone, Debug, Default)]
+pub struct FinalState {
+    pub at: Instant,
+    /// Whether the ensemble used by the brokers, or their controllers, have a leader with a quorum.
+    pub quorum: bool,
+    pub voters: usize,
+    pub owner: MetadataOwner,
+    /// ZooKeeper servers or KRaft voters.
+    pub servers_up: Vec<String>,
+    /// More than one if the servers are not configured as one ensemble.
+    pub ensembles: usize,
+    /// Brokers that are running and serving.
+    pub brokers_up: Vec<String>,
+    /// The leader of each partition, if it is running.
+    pub leaders: SortedMap<TopicPartition, Option<String>>,
+    pub isr: SortedMap<TopicPartition, Vec<String>>,
+
+    /// The number of partitions, of all topics, whose leader is not registered.
+    pub offline_partitions: usize,
+}
+
+impl Measurement {
+    pub fn new(
+        experiment: &Experiment,
+        run: &Run,
+        deployment: &Deployment,
+        cluster: &Cluster,
+    ) -> Self {
+        let history = &deployment.history;
+        let kafka = &history.kafka;
+        let steps = run
+            .steps
+            .iter()
+            .map(|step| (step.id.clone(), (Instant::from_micros(step.at), step.nodes.clone())));
+        let steps: SortedMap<_, _> = steps.collect();
+        let first_loss = steps.get(&experiment.losses[0].id);
+        let first_loss_at = first_loss.map_or(history.now, |(at, _)| *at);
+        let failed =
+            run.violations.iter().filter(|it| !it.is_about_outages() && it.check != EXPECT.name);
+        let producers = || run.clients.iter().filter(|client| client.counts_records);
+        let is_tested = |name: &str| experiment.topics.iter().any(|it| it.topic.name == name);
+        let mut measurement = Self {
+            seed: run.seed,
+            violations: failed.cloned().collect(),
+            steps,
+            first_loss_at,
+            had_controller: kafka
+                .brokers
+                .iter()
+                .any(|broker| kafka.is_id_registered(broker.id) || kafka.is_fenced(broker.id)),
+            acknowledged: producers().map(|client| client.acknowledged).sum(),
+            given_up: producers().map(|client| client.given_up + client.refused).sum(),
+            giving_up: producers()
+                .filter(|client| client.given_up > 0)
+                .map(|client| client.operation.clone())
+                .collect(),
+            outages: run.outages.clone(),
+            inconclusive_reasons: run.inconclusive_reasons.clone(),
+            not_simulated: run.not_simulated.clone(),
+            final_state: FinalState::of(deployment, is_tested),
+            ..Self::default()
+        };
+        measurement
+            .add_waits(experiment, &WaitReader { deployment, cluster, since: first_loss_at });
+        for loss in kafka.losses() {
+            let rule = loss.cause.map_or("", |cause| cause.keyword());
+            *measurement.lost.entry((loss.topic.to_string(), rule)).or_default() += loss.records;
+        }
+        for partition in kafka.partitions.iter().filter(|it| it.confirmed_leader.is_none()) {
+            let longest = partition.replicas.iter().map(|replica| replica.log.end()).max();
+            let missing = partition.committed.end().0 - longest.unwrap_or_default().0;
+            if let Ok(missing @ 1..) = u64::try_from(missing) {
+                let key = (partition.name.topic.to_string(), NO_COPY_LEFT);
+                *measurement.lost.entry(key).or_default() += missing;
+            }
+        }
+        for client in &kafka.clients {
+            if let (Some(topic), missing @ 1..) =
+                (&client.topic, kafka.never_arrived(client, history.now))
+            {
+                *measurement.lost.entry((topic.to_string(), NEVER_ARRIVED)).or_default() += missing;
+            }
+        }
+        let servers = history.servers.values().map(|it| (&it.name, &it.startup_failure));
+        for (name, why) in
+            servers.chain(kafka.brokers.iter().map(|it| (&it.name, &it.startup_failure)))
+        {
+            measurement.refused_starts.extend(why.clone().map(|why| (name.clone(), why)));
+        }
+        if experiment.returns_after.is_none() && !experiment.is_restart() {
+            // Paused and isolated servers still have their processes.
+            let losses =
+                experiment.losses.iter().filter_map(|loss| measurement.steps.get(&loss.id));
+            let victims: SortedSet<_> = losses.flat_map(|(_, nodes)| nodes).collect();
+            measurement.final_state.servers_up.retain(|name| !victims.contains(name));
+        }
+        measurement
+    }
+
+    fn add_waits(&mut self, experiment: &Experiment, reader: &WaitReader<'_>) {
+        let Deployment { history, nodes, .. } = reader.deployment;
+        for topic in &experiment.topics {
+            self.produce_waits.extend(reader.by_partition(nodes[&topic.producer]));
+            self.consume_waits.extend(reader.by_partition(nodes[&topic.consumer]));
+        }
+        if let Some(session) = &experiment.session {
+            let node = nodes[session];
+            self.session_waits =
+                reader.waits(node, None, history.waits(node, Service::Operations).collect());
+        }
+        let clients = experiment.topics.iter().flat_map(|topic| [&topic.producer, &topic.consumer]);
+        for name in clients.chain(&experiment.session) {
+            let log = history.wait_log(nodes[name], Service::Operations);
+            let worked_at = log.and_then(|log| log.worked_at());
+            if worked_at.is_some_and(|at| at + STARTED_BEFORE_LOSS < self.first_loss_at) {
+                self.started_clients.insert(name.clone());
+            }
+        }
+        for admin in &experiment.admin_steps {
+            let Some((from, _)) = self.steps.get(&admin.id) else { continue };
+            let node = nodes[&admin.id];
+            let client = history.kafka.client_on(node).expect("admin tools are clients");
+            let result = client.admin_results.get(&admin.id[..]).cloned();
+            let to = history
+                .waits(node, Service::Operations)
+                .last()
+                .map_or(Some(*from), |it| it.to.map(|to| to.at));
+            self.admins
+                .insert(admin.id.clone(), (reader.interruption(node, None, *from, to), result));
+        }
+    }
+}
+
+struct WaitReader<'a> {
+    deployment: &'a Deployment,
+    cluster: &'a Cluster,
+    since: Instant,
+}
+
+impl WaitReader<'_> {
+    /// The waits of a client for each partition of its topic. While `send` blocks, it waits for
+    /// those partitions that have filled the buffer, so that adds nothing.
+    fn by_partition(&self, client: NodeId) -> SortedMap<TopicPartition, Vec<Wait>> {
+        let history = &self.deployment.history;
+        let mut by_partition: SortedMap<usize, Vec<waits::Wait>> = SortedMap::new();
+        for wait in history.waits(client, Service::Operations) {
+            if let Some(partition) = wait.partition {
+                by_partition.entry(partition).or_default().push(wait);
+            }
+        }
+        let named = |(index, all): (usize, _)| {
+            (history.kafka.partitions[index].name.clone(), self.waits(client, Some(index), all))
+        };
+        by_partition.into_iter().map(named).collect()
+    }
+
+    /// The interruptions that these waits amount to, and the shorter ones.
+    fn waits(
+        &self,
+        client: NodeId,
+        partition: Option<usize>,
+        mut all: Vec<waits::Wait>,
+    ) -> Vec<Wait> {
+        let history = &self.deployment.history;
+        all.retain(|wait| wait.to.is_none_or(|to| to.at > self.since));
+        let short = all.iter().filter(|wait| !wait.is_overdue(history.now)).map(|wait| Wait {
+            from: wait.from.max(self.since),
+            to: wait.to.map(|to| to.at),
+            is_interruption: false,
+            hindrances: Vec::new(),
+            cannot_read: false,
+        });
+        let mut found: Vec<_> = short.collect();
+        for one in waits::interruptions(all, &history.faults, history.now) {
+            let to = one.to.map(|to| to.at);
+            let wait = self.interruption(client, partition, one.from.max(self.since), to);
+            let mut open = one.waits.iter().filter(|wait| wait.to.is_none());
+            found.push(Wait {
+                cannot_read: open.any(|it| it.symptom == Symptom::CannotRead),
+                ..wait
+            });
+        }
+        found
+    }
+
+    fn interruption(
+        &self,
+        client: NodeId,
+        partition: Option<usize>,
+        from: Instant,
+        to: Option<Instant>,
+    ) -> Wait {
+        let wait = rules::Wait { client, partition, from, to };
+        let hindrances = rules::hindrances(&wait, self.deployment, self.cluster);
+        Wait { from, to, is_interruption: true, hindrances, cannot_read: false }
+    }
+}
+
+impl FinalState {
+    fn of(
+        Deployment { history, world, .. }: &Deployment,
+        is_tested: impl Fn(&str) -> bool,
+    ) -> Self {
+        let kafka = &history.kafka;
+        let name = |node: NodeId| world.name_of(node).to_owned();
+        let is_up = |node: &NodeId| world.is_up(*node);
+        let (leader, voters, servers) = if kafka.metadata_owner() == MetadataOwner::KRaft {
+            let voters = history.raft.voters();
+            (history.raft.leader(&SimWorldQuery(world)), voters.len(), voters)
+        } else {
+            let members = history.members(kafka.ensemble).map(|(node, _)| node);
+            let leader = history.leader(kafka.ensemble, &SimWorldQuery(world));
+            (leader, history.voters(kafka.ensemble).len(), members.collect())
+        };
+        let serving = kafka.brokers.iter().filter(|one| is_up(&one.node) && one.is_serving);
+        let names: SortedMap<_, _> =
+            kafka.brokers.iter().map(|broker| (broker.id, broker.name.clone())).collect();
+        let names_of = |ids: &[BrokerId]| -> Vec<String> {
+            ids.iter().filter_map(|id| names.get(id).cloned()).collect()
+        };
+        let mut state = Self {
+            at: world.now(),
+            quorum: leader.is_some(),
+            voters,
+            owner: kafka.metadata_owner(),
+            servers_up: servers.into_iter().filter(is_up).map(name).collect(),
+            ensembles: history.ensembles.len(),
+            brokers_up: serving.map(|broker| broker.name.clone()).collect(),
+            ..Self::default()
+        };
+        for described in kafka.describe_topics() {
+            for partition in &described.partitions {
+                let node = kafka.node_of(partition.leader);
+                let is_registered = kafka.is_id_registered(partition.leader);
+                state.offline_partitions += usize::from(node.is_none() || !is_registered);
+                if !is_tested(&described.name) {
+                    continue;
+                }
+                let leader = node.filter(is_up).map(name);
+                let key = TopicPartition::new(described.name.as_str(), partition.number);
+                state.leaders.insert(key.clone(), leader);
+                state.isr.insert(key, names_of(&partition.isr));
+            }
+        }
+        state
+    }
+}

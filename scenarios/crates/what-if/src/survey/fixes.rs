@@ -1,0 +1,268 @@
+//! For each weakness against a single loss, the smallest change that removes it. No fix makes
+//! records less safe than two copies, and none allows an unclean election.
+
+use std::sync::Arc;
+
+use cluster::{Broker, Cluster, MIN_IN_SYNC, Topic};
+use import::join_names;
+use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use machine::SortedMap;
+use scenario::cluster_section::add_voters;
+use zookeeper::quorum::majority_of;
+
+use crate::matrix::{Fix, LossOutcome, Move, Row, SubjectKind, Survey};
+use crate::source::SourceCluster;
+
+/// The name of a zone that the cluster does not have yet.
+const NEW_ZONE: &str = "a-third-zone";
+
+/// The fixes, the most urgent first, and the cluster with all of them. They are not tried yet.
+pub fn propose(
+    source: &SourceCluster,
+    topics: &[Topic],
+    assumed: &[String],
+    survey: &Survey,
+) -> (SourceCluster, Vec<Fix>) {
+    let mut mended = source.clone();
+    let cluster = &mut mended.cluster;
+    cluster.topics.extend(topics.iter().filter(|topic| assumed.contains(&topic.name)).cloned());
+    let mut fixes: Vec<Fix> = recover(cluster, survey).into_iter().collect();
+    fixes.extend(mend_quorum(cluster, survey));
+    let mut placer = Placer::new(&mended);
+    for row in survey.rows.iter().filter(|row| survey.is_weak(row)) {
+        fixes.extend(placer.mend(&mut mended.cluster, row, survey));
+    }
+    (mended, fixes)
+}
+
+fn names_of<'s>(survey: &Survey, rows: impl Iterator<Item = &'s Row>) -> Vec<Arc<str>> {
+    rows.flat_map(|row| &row.subjects).map(|index| survey.subjects[*index].name.clone()).collect()
+}
+
+/// Brings back what is down or behind.
+fn recover(cluster: &mut Cluster, survey: &Survey) -> Option<Fix> {
+    let is_behind = |topic: &&Topic| {
+        let mut states = cluster.state.partitions.get(&topic.name).into_iter().flatten();
+        states.any(|(number, state)| state.isr.len() < topic.assignment[number].len())
+    };
+    let mut subjects: Vec<Arc<str>> =
+        cluster.topics.iter().filter(is_behind).map(|topic| Arc::from(&*topic.name)).collect();
+    let down: Vec<&String> = cluster.state.down.iter().collect();
+    let change = match (&down[..], &subjects[..]) {
+        ([], []) => return None,
+        ([], _) => "let the replicas that are behind catch up".to_owned(),
+        _ => format!("bring {} back", join_names(&down)),
+    };
+    if !down.is_empty() {
+        subjects = names_of(survey, survey.rows.iter());
+    }
+    cluster.state.down.clear();
+    cluster.state.partitions.clear();
+    Some(Fix::new(change, subjects))
+}
+
+/// Moves as few voters as possible out of a zone. If that cannot help, replaces them by three.
+fn mend_quorum(cluster: &mut Cluster, survey: &Survey) -> Option<Fix> {
+    let voters: Vec<String> = cluster.voters().into_iter().map(Into::into).collect();
+    let may_fail = voters.len().checked_sub(majority_of(voters.len()))?;
+    let mut zones: Vec<(String, Vec<String>)> = Vec::new();
+    for (zone, nodes) in cluster.nodes_by_zone() {
+        zones.push((
+            zone.to_owned(),
+            voters.iter().filter(|one| nodes.contains(&one.as_str())).cloned().collect(),
+        ));
+    }
+    if zones.len() == 2 {
+        zones.push((NEW_ZONE.to_owned(), Vec::new()));
+    }
+    let has_zones = zones.len() > 2;
+    let singles = survey.single_columns().flat_map(|(_, column)| &column.losses);
+    let takes_quorum = |loss: &&LossOutcome| {
+        loss.nodes.iter().filter(|node| voters.contains(node)).count() > may_fail
+    };
+    let fatal: Vec<_> = singles
+        .filter(takes_quorum)
+        .filter(|loss| has_zones || !loss.name.starts_with("zone("))
+        .collect();
+    // A single broker is no better off with more voters.
+    if fatal.is_empty() || cluster.brokers.len() < 2 {
+        return None;
+    }
+    let subjects = names_of(survey, survey.rows.iter());
+    let is_combined = cluster.brokers.iter().any(Broker::is_controller);
+    if !is_combined && fatal.iter().all(|loss| loss.name.starts_with("zone(")) {
+        let moves = spread_voters(cluster, zones.clone(), may_fail);
+        // Four voters in three zones cannot be placed well.
+        if !moves.is_empty() {
+            return Some(Fix::new(format!("move {}", join_names(&moves)), subjects));
+        }
+    }
+    add_voters(cluster, 3);
+    if has_zones {
+        let added: Vec<String> = cluster.voters().into_iter().map(Into::into).collect();
+        cluster.zones.extend(added.into_iter().zip(zones.into_iter().map(|(zone, _)| zone)));
+    }
+    let noun = if cluster.is_kraft() { "dedicated controllers" } else { "ZooKeepers" };
+    let place = if has_zones { "in three zones" } else { "on machines of their own" };
+    Some(Fix::new(format!("run three {noun}, {place}"), subjects))
+}
+
+/// Moves voters from the fullest zone to the emptiest, and tells which.
+fn spread_voters(
+    cluster: &mut Cluster,
+    mut zones: Vec<(String, Vec<String>)>,
+    may_fail: usize,
+) -> Vec<String> {
+    let mut moves = Vec::new();
+    loop {
+        zones.sort_by_key(|(_, there)| there.len());
+        let [(to, emptiest), .., (_, fullest)] = &mut zones[..] else { return moves };
+        if fullest.len() <= may_fail || fullest.len() <= emptiest.len() + 1 {
+            return moves;
+        }
+        let voter = fullest.pop().expect("it has too many");
+        moves.push(if to == NEW_ZONE {
+            format!("{voter} to a third zone")
+        } else {
+            format!("{voter} to zone {to}")
+        });
+        cluster.zones.insert(voter.clone(), to.clone());
+        emptiest.push(voter);
+    }
+}
+
+/// Chooses brokers for replicas.
+struct Placer {
+    /// The zone of each broker, or else its machine.
+    domain_of: SortedMap<i32, String>,
+    /// The number of replicas on each broker.
+    load: SortedMap<i32, usize>,
+    has_zones: bool,
+}
+
+impl Placer {
+    fn new(source: &SourceCluster) -> Self {
+        let cluster = &source.cluster;
+        let mut zones = cluster.nodes_by_zone();
+        zones.retain(|_, nodes| cluster.brokers.iter().any(|one| nodes.contains(&&*one.name)));
+        let has_zones = zones.len() > 1;
+        let machines = source.declared_hosts();
+        let mut domain_of = SortedMap::new();
+        for broker in &cluster.brokers {
+            let zone = zones.iter().find(|(_, nodes)| has_zones && nodes.contains(&&*broker.name));
+            let machine = machines.iter().find(|(_, nodes)| nodes.contains(&broker.name));
+            let machine = machine.map_or(cluster.machine_of(&broker.host), |(name, _)| name);
+            let domain =
+                zone.map_or(format!("host({machine})"), |(zone, _)| format!("zone({zone})"));
+            domain_of.extend(broker.id().map(|id| (id, domain)));
+        }
+        let mut load: SortedMap<i32, usize> = domain_of.keys().map(|id| (*id, 0)).collect();
+        for id in cluster.topics.iter().flat_map(|topic| topic.assignment.values().flatten()) {
+            *load.entry(*id).or_default() += 1;
+        }
+        Self { domain_of, load, has_zones }
+    }
+
+    /// The fewest replicas, from `factor` on, of which `needed` can be outside of every domain.
+    fn factor_for(&self, factor: usize, needed: usize) -> Option<usize> {
+        let mut sizes: SortedMap<&String, usize> = SortedMap::new();
+        self.domain_of.values().for_each(|domain| *sizes.entry(domain).or_default() += 1);
+        let fits = |count: &usize| {
+            sizes.values().map(|size| (*size).min(count - needed)).sum::<usize>() >= *count
+        };
+        (factor.max(needed + 1)..=self.domain_of.len()).find(fits)
+    }
+
+    /// Keeps as many replicas as possible, the preferred leader above all.
+    fn place(&mut self, replicas: &[i32], needed: usize) -> Option<Vec<i32>> {
+        let factor = self.factor_for(replicas.len(), needed)?;
+        let mut placed: Vec<i32> = Vec::new();
+        let beside = |placed: &[i32], id: &i32| {
+            placed
+                .iter()
+                .filter(|other| self.domain_of.get(*other) == self.domain_of.get(id))
+                .count()
+        };
+        for id in replicas.iter().filter(|id| self.domain_of.contains_key(*id)) {
+            if beside(&placed, id) < factor - needed {
+                placed.push(*id);
+            }
+        }
+        while placed.len() < factor {
+            let free = self.domain_of.keys().filter(|id| !placed.contains(id));
+            placed.push(*free.min_by_key(|id| (beside(&placed, id), self.load[*id]))?);
+        }
+        placed.iter().for_each(|id| *self.load.entry(*id).or_default() += 1);
+        replicas.iter().for_each(|id| *self.load.entry(*id).or_insert(1) -= 1);
+        Some(placed)
+    }
+
+    /// The topics of a row are replicated alike.
+    fn mend(&mut self, cluster: &mut Cluster, row: &Row, survey: &Survey) -> Option<Fix> {
+        let first = &survey.subjects[row.subjects[0]];
+        if first.kind == SubjectKind::Metadata {
+            return None;
+        }
+        let subjects = names_of(survey, std::iter::once(row));
+        let factor = first.replication_factor;
+        let lowers_minimum = factor > 2 && first.min_insync_replicas >= factor;
+        let needed = if lowers_minimum { factor - 1 } else { first.min_insync_replicas };
+        let wanted = self.factor_for(factor, needed);
+        let mut fix = Fix::new(String::new(), subjects.clone());
+        let mut changes = Vec::new();
+        if lowers_minimum {
+            changes.push(format!("lower {MIN_IN_SYNC} to {needed}"));
+        }
+        for index in 0..cluster.topics.len() {
+            let topic = &mut cluster.topics[index];
+            if !subjects.iter().any(|name| **name == *topic.name) {
+                continue;
+            }
+            let name = topic.name.clone();
+            if lowers_minimum {
+                topic.config.insert(MIN_IN_SYNC.to_owned(), needed.to_string());
+                fix.commands.push(format!(
+                    "kafka-configs.sh --bootstrap-server \"$BOOTSTRAP\" --alter --topic {name} \
+                     --add-config {MIN_IN_SYNC}={needed}"
+                ));
+            }
+            if topic.assignment.is_empty() {
+                topic.replication_factor = wanted.unwrap_or(factor) as i16;
+            }
+            for (partition, old) in topic.assignment.clone() {
+                let Some(replicas) = self.place(&old, needed).filter(|new| *new != old) else {
+                    continue;
+                };
+                let copies = replicas.iter().filter(|id| !old.contains(id)).count();
+                fix.moves.push(Move {
+                    topic: name.clone(),
+                    partition,
+                    replicas: replicas.clone(),
+                    copies,
+                });
+                cluster.reassign(index, partition, replicas);
+            }
+        }
+        let spread = if self.has_zones { "zones" } else { "machines" };
+        match wanted {
+            Some(wanted) if wanted > factor => changes
+                .push(format!("raise {} to {wanted}", factor_key(&first.name, first.is_assumed))),
+            Some(_) if !fix.moves.is_empty() => {
+                changes.push(format!("spread the replicas over the {spread}"))
+            }
+            _ => {}
+        }
+        fix.change = format!("{}: {}", survey.title(row), join_names(&changes));
+        (!changes.is_empty()).then_some(fix)
+    }
+}
+
+/// What sets the number of replicas. For a topic that does not exist yet, that is a broker setting.
+fn factor_key(topic: &str, is_assumed: bool) -> &'static str {
+    match topic {
+        _ if !is_assumed => "the replication factor",
+        CONSUMER_OFFSETS => "offsets.topic.replication.factor",
+        TRANSACTION_STATE => "transaction.state.log.replication.factor",
+        _ => "default.replication.factor",
+    }
+}

@@ -1,0 +1,355 @@
+//! What is alike in a cluster, so that it is simulated once and counted otherwise.
+//!
+//! - Nodes are of one kind if they differ only in their names, ids, addresses and racks.
+//! - Losses are of one kind if they take as many nodes of each kind. Beyond the number of replicas
+//!   that a partition has, more lost brokers change nothing for it.
+//! - In a loss, partitions are of one kind if they have the same settings, their leaders fare
+//!   alike, and so do as many of their followers.
+
+use cluster::{Broker, Cluster, MIN_IN_SYNC, Topic, UNCLEAN_ELECTION, is_key_of_one_node};
+use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use machine::{Duration, SortedMap, SortedSet};
+
+use super::losses::Loss;
+use crate::experiment::absent_nodes;
+use crate::matrix::SubjectKind;
+use crate::question::FailureMode;
+
+/// The topic configs that decide what a loss does to a partition.
+const DECIDING_KEYS: [&str; 4] = ["flush.messages", "flush.ms", MIN_IN_SYNC, UNCLEAN_ELECTION];
+/// In a broken cluster of up to this many nodes, none stands for another.
+const DISTINCT_NODES_MAX: usize = 12;
+/// Replicas beyond these are left out.
+const REPLICAS_MAX: usize = 64;
+
+/// The nodes of a cluster, in the order of [`Cluster::nodes`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeKinds {
+    pub names: Vec<String>,
+    /// The broker id of each node that is a broker.
+    pub ids: Vec<Option<i32>>,
+    /// The nodes of each kind. Brokers that are down are of none, unless they are voters.
+    pub members: Vec<Vec<usize>>,
+    pub kind_of: Vec<Option<usize>>,
+    /// By kind: whether its nodes are voters.
+    are_voters: Vec<bool>,
+}
+
+fn signature(node: &Broker) -> String {
+    let shared = node.properties.iter().filter(|line| !is_key_of_one_node(&line.key));
+    let settings: SortedMap<&str, &str> = shared.map(|line| (&*line.key, &*line.value)).collect();
+    let roles = (node.is_broker(), node.is_controller());
+    format!(
+        "{} {roles:?} {:?} {:?} {settings:?}",
+        node.release, node.container, node.startup_failure
+    )
+}
+
+/// Whether every server has one vote, and every broker knows them all.
+fn is_symmetric_ensemble(cluster: &Cluster) -> bool {
+    let mut lines = cluster.zookeepers.iter().flat_map(|server| &server.properties);
+    let knows_all =
+        |broker: &Broker| broker.list("zookeeper.connect").count() == cluster.zookeepers.len();
+    !lines.any(|line| line.key.starts_with("group.") || line.value.contains("observer"))
+        && cluster.brokers.iter().all(knows_all)
+}
+
+impl NodeKinds {
+    pub fn new(cluster: &Cluster) -> Self {
+        let names: Vec<String> = cluster.nodes().map(|(name, _)| name.to_owned()).collect();
+        let hosts: SortedSet<&str> = cluster.nodes().map(|(_, host)| host).collect();
+        let is_irregular = cluster.simulated_errors().next().is_some()
+            || hosts.len() < names.len()
+            || cluster.findings.iter().any(|finding| matches!(finding.rule, "K25" | "K26" | "K30"));
+        let is_distinct = is_irregular && names.len() <= DISTINCT_NODES_MAX;
+        let is_symmetric = is_symmetric_ensemble(cluster);
+        let servers = cluster.zookeepers.iter().map(|server| {
+            let times = server
+                .properties
+                .iter()
+                .filter(|line| line.key.ends_with("Time") || line.key.ends_with("Limit"));
+            let times: Vec<_> = times.map(|line| &line.value).collect();
+            (if is_symmetric { format!("{times:?}") } else { server.name.clone() }, true, None)
+        });
+        let broker_id = |node: &Broker| if node.is_broker() { node.id() } else { None };
+        let others = cluster
+            .kafka_nodes()
+            .map(|node| (signature(node), node.is_controller(), broker_id(node)));
+        let mut kinds = Self {
+            names,
+            ids: Vec::new(),
+            members: Vec::new(),
+            kind_of: Vec::new(),
+            are_voters: Vec::new(),
+        };
+        let mut known: SortedMap<String, usize> = SortedMap::new();
+        for (node, (signature, is_voter, id)) in servers.chain(others).enumerate() {
+            kinds.ids.push(id);
+            let is_down = cluster.state.down.contains(&kinds.names[node]);
+            if is_down && !is_voter {
+                kinds.kind_of.push(None);
+                continue;
+            }
+            let signature = if is_distinct || is_down { node.to_string() } else { signature };
+            let kind = *known.entry(signature).or_insert(kinds.members.len());
+            if kind == kinds.members.len() {
+                kinds.members.push(Vec::new());
+                kinds.are_voters.push(is_voter);
+            }
+            kinds.members[kind].push(node);
+            kinds.kind_of.push(Some(kind));
+        }
+        kinds
+    }
+
+    /// `width` is the largest number of replicas that a partition has.
+    pub fn kind_of_loss(&self, loss: &Loss, width: usize) -> LossKind {
+        let count = |(kind, members): (usize, &Vec<usize>)| {
+            let lost = loss.nodes.iter().filter(|node| self.kind_of[**node] == Some(kind)).count();
+            let kept =
+                if self.are_voters[kind] { members.len() } else { members.len().min(2 * width) };
+            let left = (members.len() - lost).min(kept - lost.min(width).min(kept));
+            NodeCounts { lost: kept - left, left }
+        };
+        let nodes = self.members.iter().enumerate().map(count).collect();
+        LossKind { how: loss.how, return_after: loss.return_after, nodes }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LossKind {
+    pub how: FailureMode,
+    pub return_after: Option<Duration>,
+    /// By kind of node.
+    pub nodes: Vec<NodeCounts>,
+}
+
+/// How many nodes of a kind a run needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct NodeCounts {
+    pub lost: usize,
+    pub left: usize,
+}
+
+/// What becomes of a replica, with the kind of its broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Replica {
+    Lost(usize),
+    Left(usize),
+    /// It was not in sync before the loss.
+    Behind,
+}
+
+/// What the partitions of a topic have in common.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TopicKind {
+    pub subject: SubjectKind,
+    pub config: Vec<(String, String)>,
+}
+
+impl TopicKind {
+    pub fn of(topic: &Topic) -> Self {
+        let subject = match &*topic.name {
+            CONSUMER_OFFSETS => SubjectKind::Groups,
+            TRANSACTION_STATE => SubjectKind::Transactions,
+            _ => SubjectKind::Topic,
+        };
+        let config = topic.config.iter().filter(|(key, _)| DECIDING_KEYS.contains(&key.as_str()));
+        Self { subject, config: config.map(|(key, value)| (key.clone(), value.clone())).collect() }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PartitionKind {
+    pub topic: TopicKind,
+    /// The leader first.
+    pub replicas: Vec<Replica>,
+}
+
+/// A partition before the loss.
+#[derive(Clone, Debug)]
+pub struct Placement {
+    /// `None` if it stands for any partition of a topic whose placement is not known.
+    pub number: Option<i32>,
+    /// The nodes of its in-sync replicas, the leader first.
+    pub in_sync: Vec<usize>,
+    /// An index of [`Partitions::shapes`].
+    shape: usize,
+}
+
+/// The partitions of the topics of a survey.
+pub struct Partitions<'a> {
+    nodes: &'a NodeKinds,
+    /// By topic; empty if its placement is not known.
+    placed: Vec<Vec<Placement>>,
+    topics: &'a [Topic],
+    /// The brokers, by rack.
+    racks: Vec<Vec<usize>>,
+    /// Those that are down, or in no ISR.
+    away: Vec<usize>,
+    spreads_evenly: bool,
+    /// Kinds of partitions of which nothing is lost.
+    shapes: Vec<PartitionKind>,
+    shape_ids: SortedMap<PartitionKind, usize>,
+    /// By shape: the index into `kinds` for each set of lost replicas, as bits.
+    kind_ids: Vec<Vec<(u64, usize)>>,
+    pub kinds: Vec<PartitionKind>,
+}
+
+impl<'a> Partitions<'a> {
+    pub fn new(cluster: &Cluster, topics: &'a [Topic], nodes: &'a NodeKinds) -> Self {
+        let is_up = |node: &usize| !cluster.state.down.contains(&nodes.names[*node]);
+        let first_broker = nodes.names.len() - cluster.brokers.len();
+        let running: Vec<usize> = (first_broker..nodes.names.len()).filter(is_up).collect();
+        let node_of: SortedMap<i32, usize> =
+            running.iter().filter_map(|node| Some((nodes.ids[*node]?, *node))).collect();
+        let mut racks: SortedMap<Option<&str>, Vec<usize>> = SortedMap::new();
+        let absent = absent_nodes(cluster);
+        let mut away = Vec::new();
+        for (node, broker) in (first_broker..).zip(&cluster.brokers) {
+            racks.entry(broker.rack()).or_default().push(node);
+            if absent.contains(&broker.name) {
+                away.push(node);
+            }
+        }
+        let racks: Vec<Vec<usize>> = racks.into_values().collect();
+        let spreads_evenly =
+            cluster.is_kraft() || racks.iter().all(|rack| rack.len() == racks[0].len());
+        let mut partitions = Self {
+            nodes,
+            placed: Vec::new(),
+            topics,
+            racks,
+            away,
+            spreads_evenly,
+            shapes: Vec::new(),
+            shape_ids: SortedMap::new(),
+            kind_ids: Vec::new(),
+            kinds: Vec::new(),
+        };
+        for topic in topics {
+            let states = cluster.state.partitions.get(&topic.name);
+            let mut placed = Vec::new();
+            for (number, replicas) in &topic.assignment {
+                let state = states.and_then(|states| states.get(number));
+                let mut ids = replicas.clone();
+                ids.retain(|id| state.is_none_or(|state| state.isr.contains(id)));
+                ids.sort_by_key(|id| state.is_some_and(|state| state.leader != Some(*id)));
+                let in_sync = ids.iter().filter_map(|id| node_of.get(id).copied()).collect();
+                placed.push(partitions.placement(topic, Some(*number), in_sync, replicas.len()));
+            }
+            partitions.placed.push(placed);
+        }
+        partitions
+    }
+
+    fn placement(
+        &mut self,
+        topic: &Topic,
+        number: Option<i32>,
+        mut in_sync: Vec<usize>,
+        factor: usize,
+    ) -> Placement {
+        in_sync.truncate(REPLICAS_MAX);
+        let kind_of =
+            |node: &usize| Replica::Left(self.nodes.kind_of[*node].expect("it is running"));
+        let mut replicas: Vec<Replica> = in_sync.iter().map(kind_of).collect();
+        replicas.resize(factor.min(REPLICAS_MAX), Replica::Behind);
+        let kind = PartitionKind { topic: TopicKind::of(topic), replicas };
+        let shape = *self.shape_ids.entry(kind.clone()).or_insert(self.shapes.len());
+        if shape == self.shapes.len() {
+            self.shapes.push(kind);
+            self.kind_ids.push(Vec::new());
+        }
+        Placement { number, in_sync, shape }
+    }
+
+    /// Calls `visit` with the index of the topic, the partition, and the index of its kind in this
+    /// loss. A topic whose placement is not known has one partition of each kind that it can have.
+    pub fn visit(&mut self, loss: &Loss, mut visit: impl FnMut(usize, &Placement, usize)) {
+        let mut is_lost = vec![false; self.nodes.names.len()];
+        loss.nodes.iter().for_each(|node| is_lost[*node] = true);
+        let placed = std::mem::take(&mut self.placed);
+        for (index, (topic, known)) in self.topics.iter().zip(&placed).enumerate() {
+            let possible = if known.is_empty() {
+                self.possible_placements(topic, &is_lost)
+            } else {
+                Vec::new()
+            };
+            for partition in known.iter().chain(&possible) {
+                visit(index, partition, self.kind_of(partition, &is_lost));
+            }
+        }
+        self.placed = placed;
+    }
+
+    fn kind_of(&mut self, partition: &Placement, is_lost: &[bool]) -> usize {
+        let bit = |(place, node): (usize, &usize)| u64::from(is_lost[*node]) << place;
+        let lost: u64 = partition.in_sync.iter().enumerate().map(bit).sum();
+        let known = &mut self.kind_ids[partition.shape];
+        if let Some((_, kind)) = known.iter().find(|(bits, _)| *bits == lost) {
+            return *kind;
+        }
+        let mut kind = self.shapes[partition.shape].clone();
+        for (replica, node) in kind.replicas.iter_mut().zip(&partition.in_sync) {
+            if let (Replica::Left(of), true) = (*replica, is_lost[*node]) {
+                *replica = Replica::Lost(of);
+            }
+        }
+        // The order of those that are left decides which one is elected.
+        kind.replicas[1..]
+            .sort_by_key(|one| if let Replica::Left(_) = one { Replica::Left(0) } else { *one });
+        known.push((lost, self.kinds.len()));
+        self.kinds.push(kind);
+        self.kinds.len() - 1
+    }
+
+    /// Placements with each number of lost or absent replicas that Kafka's own placement allows,
+    /// led by a lost one and by another. With too few brokers, the topic has no replica at all.
+    fn possible_placements(&mut self, topic: &Topic, is_lost: &[bool]) -> Vec<Placement> {
+        let factor = usize::try_from(topic.replication_factor).unwrap_or(1);
+        let brokers = self.racks.iter().flatten();
+        let (gone, left): (Vec<usize>, Vec<usize>) =
+            brokers.partition(|node| is_lost[**node] || self.away.contains(node));
+        if factor > gone.len() + left.len() {
+            return vec![self.placement(topic, None, Vec::new(), 1)];
+        }
+        let lost: Vec<usize> = gone.iter().copied().filter(|it| !self.away.contains(it)).collect();
+        let most_lost = self.most_replicas_on(&lost, factor);
+        let most_away = self.most_replicas_on(&self.away, factor);
+        let fewest = factor - self.most_replicas_on(&left, factor);
+        let mut all = Vec::new();
+        for count in fewest..=self.most_replicas_on(&gone, factor) {
+            let left = &left[..factor - count];
+            for lost_count in count.saturating_sub(most_away)..=count.min(most_lost) {
+                let lost = &lost[..lost_count];
+                for in_sync in [[lost, left].concat(), [left, lost].concat()] {
+                    all.push(self.placement(topic, None, in_sync, factor));
+                }
+            }
+        }
+        all
+    }
+
+    /// How many replicas of one partition Kafka may put on these brokers. It gives each rack one in
+    /// turn (`StripedReplicaPlacer`). With ZooKeeper and racks of different sizes, only the first
+    /// round is certain (`AdminUtils.assignReplicasToBrokersRackAware`).
+    fn most_replicas_on(&self, brokers: &[usize], factor: usize) -> usize {
+        let among = |rack: &Vec<usize>| rack.iter().filter(|node| brokers.contains(node)).count();
+        let mut placed = 0;
+        let mut found = 0;
+        for round in 1.. {
+            let racks = self.racks.iter().filter(|rack| rack.len() >= round).count();
+            let hits = self.racks.iter().filter(|rack| among(rack) >= round).count();
+            if round > 1 && !self.spreads_evenly {
+                return found + (factor - placed).min(brokers.len() - found);
+            }
+            found += hits.min(factor - placed);
+            placed += racks;
+            if placed >= factor {
+                break;
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,311 @@
+//! The losses that a survey tries: nodes, disks, machines and zones, alone and together.
+
+use cluster::Cluster;
+use machine::{Duration, SortedMap};
+use scenario::ScenarioError;
+
+use crate::matrix::{LossClass, Prominence};
+use crate::question::{FailureMode, POD_RESTART_AFTER, Question};
+use crate::source::SourceCluster;
+
+/// More combinations are not enumerated.
+const LOSSES_MAX: usize = 200_000;
+
+/// Nodes that are lost at once.
+#[derive(Clone, Debug)]
+pub struct Loss {
+    /// As a selector: `kafka-1, kafka-2` or `zone(a)`.
+    pub name: String,
+    /// Indices into [`Cluster::nodes`].
+    pub nodes: Vec<usize>,
+    pub how: FailureMode,
+    pub return_after: Option<Duration>,
+}
+
+/// The losses of one column.
+#[derive(Clone, Debug)]
+pub struct LossSet {
+    pub class: LossClass,
+    pub losses: Vec<Loss>,
+}
+
+/// A part of a cluster that fails as a whole.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unit {
+    Broker,
+    /// The disk of a broker.
+    Disk,
+    /// A dedicated controller or a ZooKeeper server.
+    Voter,
+    Node,
+    Machine,
+    Zone,
+}
+
+/// What can be lost in a cluster, in the way that a question asks about.
+pub struct Units<'a> {
+    source: &'a SourceCluster,
+    cluster: &'a Cluster,
+    question: &'a Question,
+    names: Vec<&'a str>,
+}
+
+impl<'a> Units<'a> {
+    pub fn new(source: &'a SourceCluster, question: &'a Question) -> Self {
+        let cluster = &source.cluster;
+        Self { source, cluster, question, names: cluster.nodes().map(|(name, _)| name).collect() }
+    }
+
+    /// The loss of these nodes. Those that are down already are left out.
+    pub fn loss(&self, name: &str, nodes: &[impl AsRef<str>]) -> Loss {
+        let mut nodes: Vec<String> = nodes.iter().map(|node| node.as_ref().to_owned()).collect();
+        if self.question.how == FailureMode::PowerLoss {
+            let shared =
+                self.machines().into_values().filter(|on| on.iter().any(|it| nodes.contains(it)));
+            nodes = shared.flatten().chain(nodes.clone()).collect();
+        }
+        let is_lost = |node: &&str| {
+            nodes.iter().any(|one| one == node) && !self.cluster.state.down.contains(*node)
+        };
+        // A rolling restart takes one node at a time, for as long as that needs.
+        let how = match self.question.how {
+            FailureMode::Restart => FailureMode::Stop,
+            how => how,
+        };
+        Loss {
+            name: name.to_owned(),
+            nodes: (0..self.names.len()).filter(|index| is_lost(&self.names[*index])).collect(),
+            how,
+            return_after: self.question.return_after,
+        }
+    }
+
+    fn machines(&self) -> SortedMap<String, Vec<String>> {
+        let mut machines: SortedMap<_, _> = self.source.declared_hosts().into_iter().collect();
+        for (node, host) in self.cluster.nodes() {
+            if machines.values().flatten().all(|declared| declared != node) {
+                machines
+                    .entry(self.cluster.machine_of(host).to_owned())
+                    .or_default()
+                    .push(node.to_owned());
+            }
+        }
+        machines
+    }
+
+    fn each(&self, unit: Unit) -> Vec<Loss> {
+        let alone = |name: &str| self.loss(name, &[name]);
+        let brokers = self.cluster.brokers.iter().map(|one| alone(&one.name));
+        let dedicated = &self.names[..self.names.len() - self.cluster.brokers.len()];
+        let mut all: Vec<Loss> = match unit {
+            Unit::Broker => brokers.collect(),
+            Unit::Disk => brokers.map(|loss| Loss { how: FailureMode::Wipe, ..loss }).collect(),
+            Unit::Voter if dedicated.is_empty() => {
+                self.cluster.voters().into_iter().map(alone).collect()
+            }
+            Unit::Voter => dedicated.iter().map(|name| alone(name)).collect(),
+            Unit::Node => self.names.iter().map(|name| alone(name)).collect(),
+            Unit::Machine => self
+                .machines()
+                .iter()
+                .map(|(name, nodes)| self.loss(&format!("host({name})"), nodes))
+                .collect(),
+            Unit::Zone => {
+                let zones = self.cluster.nodes_by_zone();
+                zones
+                    .iter()
+                    .map(|(name, nodes)| self.loss(&format!("zone({name})"), nodes))
+                    .collect()
+            }
+        };
+        all.retain(|loss| !loss.nodes.is_empty());
+        all
+    }
+
+    fn noun(&self, unit: Unit) -> &'static str {
+        match unit {
+            Unit::Broker => "broker",
+            Unit::Disk => "disk",
+            Unit::Voter if self.cluster.is_kraft() => "controller",
+            Unit::Voter => "ZooKeeper",
+            Unit::Node => "node",
+            Unit::Machine => "machine",
+            Unit::Zone => "zone",
+        }
+    }
+
+    /// Every choice of `count` units. `None` if there are too many.
+    pub fn any(&self, count: usize, unit: Unit) -> Option<LossSet> {
+        choose(count, self.noun(unit), &self.each(unit))
+    }
+
+    /// Every node that has something to lose, alone, with the zone or machine around it, and in
+    /// pairs.
+    pub fn all(&self) -> Vec<LossSet> {
+        let mut units = vec![Unit::Broker];
+        if !self.cluster.controllers.is_empty() || !self.cluster.zookeepers.is_empty() {
+            units.push(Unit::Voter);
+        }
+        if self.machines().values().any(|nodes| nodes.len() > 1) {
+            units.push(Unit::Machine);
+        }
+        units.push(Unit::Zone);
+        let mut sets: Vec<_> = units.iter().filter_map(|unit| self.any(1, *unit)).collect();
+        if self.question.how == FailureMode::Kill && self.question.return_after.is_none() {
+            sets.splice(1..1, self.any(1, Unit::Disk).into_iter().chain(self.pods()));
+        }
+        sets.extend(self.zones_at_worst(1));
+        sets.extend(units.iter().filter_map(|unit| self.any(2, *unit)));
+        if units.contains(&Unit::Voter) {
+            sets.push(self.broker_and_voter());
+        }
+        sets.retain(|set| !set.losses.is_empty());
+        sets
+    }
+
+    /// Every pod is killed, and started again.
+    fn pods(&self) -> Option<LossSet> {
+        let restarted = |loss: Loss| {
+            let pod = self.cluster.container_of(&loss.name)?.pod?;
+            let how = if pod.keeps_data { FailureMode::Kill } else { FailureMode::Wipe };
+            Some(Loss { how, return_after: Some(POD_RESTART_AFTER), ..loss })
+        };
+        let pods: Vec<_> = self.each(Unit::Node).into_iter().filter_map(restarted).collect();
+        choose(1, "pod restart", &pods)
+    }
+
+    /// Every choice of zones, together with all nodes whose zone is not known.
+    pub fn zones_at_worst(&self, count: usize) -> Option<LossSet> {
+        let unknown = self.cluster.nodes_without_zone();
+        if unknown.is_empty() {
+            return None;
+        }
+        let others = self.loss(&unknown.join(", "), &unknown);
+        let LossSet { class, losses } = self.any(count, Unit::Zone)?;
+        let class = LossClass {
+            heading: "zone at worst".to_owned(),
+            prominence: Prominence::WorstCase,
+            ..class
+        };
+        Some(LossSet { class, losses: losses.iter().map(|loss| together(loss, &others)).collect() })
+    }
+
+    /// The column for the cluster as it is.
+    pub fn nothing(&self) -> LossSet {
+        let loss = Loss {
+            name: "nothing".to_owned(),
+            nodes: Vec::new(),
+            how: FailureMode::Kill,
+            return_after: None,
+        };
+        LossSet { class: LossClass::of_one("now", 0), losses: vec![loss] }
+    }
+
+    /// The column of one loss. That of a zone is followed by its worst case, if it has one.
+    pub fn named(&self, name: &str, nodes: &[String]) -> Vec<LossSet> {
+        let loss = self.loss(name, nodes);
+        let unknown = self.cluster.nodes_without_zone();
+        let is_one_place = name.starts_with("zone(") || name.starts_with("host(");
+        let size = if is_one_place { name.split(',').count() } else { nodes.len().max(1) };
+        let mut sets =
+            vec![LossSet { class: LossClass::of_one(name, size), losses: vec![loss.clone()] }];
+        if name.contains("zone(") && !unknown.is_empty() {
+            let class =
+                LossClass { prominence: Prominence::WorstCase, ..LossClass::of_one(name, size) };
+            sets.push(LossSet {
+                class,
+                losses: vec![together(&loss, &self.loss(&unknown.join(", "), &unknown))],
+            });
+        }
+        sets
+    }
+
+    fn broker_and_voter(&self) -> LossSet {
+        let noun = self.noun(Unit::Voter);
+        let voters = self.each(Unit::Voter);
+        let with_each = |broker: Loss| voters.iter().map(move |voter| together(&broker, voter));
+        let class = LossClass {
+            heading: format!("broker + {noun}"),
+            all: format!("any broker with any {noun}"),
+            plural: format!("pairs of a broker and a {noun}"),
+            size: 2,
+            prominence: Prominence::Detail,
+        };
+        LossSet { class, losses: self.each(Unit::Broker).into_iter().flat_map(with_each).collect() }
+    }
+
+    /// Reads `any zone`, `any two brokers` or `any 2 of brokers`. `None` if it names something
+    /// else.
+    ///
+    /// # Errors
+    /// The cluster has too few of them, or too many.
+    pub fn parse(&self, text: &str) -> Result<Option<Vec<LossSet>>, ScenarioError> {
+        let text = text.trim().to_lowercase();
+        let words: Vec<&str> = text.split_whitespace().filter(|word| *word != "of").collect();
+        let (count, noun) = match words[..] {
+            ["any" | "a" | "one", noun] | ["any", "one", noun] => (1, noun),
+            ["any", "two", noun] | ["two", noun] => (2, noun),
+            ["any", "three", noun] => (3, noun),
+            ["any", count, noun] | [count, noun] if let Ok(count @ 1..) = count.parse() => {
+                (count, noun)
+            }
+            _ => return Ok(None),
+        };
+        let unit = match noun.strip_suffix('s').unwrap_or(noun) {
+            "broker" => Unit::Broker,
+            "disk" => Unit::Disk,
+            "controller" | "voter" | "zookeeper" => Unit::Voter,
+            "node" => Unit::Node,
+            "machine" | "host" => Unit::Machine,
+            "zone" | "rack" => Unit::Zone,
+            _ => return Ok(None),
+        };
+        // A rolling restart takes one at a time.
+        let count = if self.question.how == FailureMode::Restart { 1 } else { count };
+        let set = self.any(count, unit).ok_or_else(|| too_many(&text))?;
+        if set.losses.is_empty() {
+            let there = self.each(unit).len();
+            let message = format!("`{text}`: this cluster has {there} {}s", self.noun(unit));
+            let help =
+                if unit == Unit::Zone { "tell where its nodes are: --zone NAME=NODES" } else { "" };
+            return Err(ScenarioError::new("", message, help));
+        }
+        let at_worst = if unit == Unit::Zone { self.zones_at_worst(count) } else { None };
+        Ok(Some([set].into_iter().chain(at_worst).collect()))
+    }
+}
+
+pub fn too_many(text: &str) -> ScenarioError {
+    ScenarioError::new("", format!("`{text}` are more than {LOSSES_MAX} losses"), "ask about zones")
+}
+
+fn together(one: &Loss, other: &Loss) -> Loss {
+    let mut nodes = [&one.nodes[..], &other.nodes].concat();
+    nodes.sort_unstable();
+    nodes.dedup();
+    Loss { name: format!("{}, {}", one.name, other.name), nodes, ..one.clone() }
+}
+
+/// Every choice of `count` of these losses. `None` if there are too many.
+pub fn choose(count: usize, noun: &str, units: &[Loss]) -> Option<LossSet> {
+    // Each with the index of its last unit.
+    let mut chosen: Vec<(Loss, usize)> = units.iter().cloned().zip(0..).collect();
+    for _ in 1..count.min(units.len() + 1) {
+        let mut larger = Vec::new();
+        for (loss, last) in &chosen {
+            larger.extend((last + 1..units.len()).map(|next| (together(loss, &units[next]), next)));
+            if larger.len() > LOSSES_MAX {
+                return None;
+            }
+        }
+        chosen = larger;
+    }
+    let (heading, plural) = match count {
+        1 => (noun.to_owned(), format!("{noun}s")),
+        2 => (format!("2 {noun}s"), format!("pairs of {noun}s")),
+        _ => (format!("{count} {noun}s"), format!("sets of {count} {noun}s")),
+    };
+    let all = format!("any {heading}");
+    let class = LossClass { heading, all, plural, size: count, prominence: Prominence::Usual };
+    Some(LossSet { class, losses: chosen.into_iter().map(|(loss, _)| loss).collect() })
+}

@@ -1,0 +1,561 @@
+//! "What can I lose?": what each of many losses does to each partition. Few of them are simulated.
+//!
+//! ```text
+//! losses × partitions ─► their kinds ─► a reduced run for each kind of loss ─► outcomes by kind
+//!                                                  losses × partitions × outcomes ─► Survey
+//! ```
+
+mod fixes;
+mod kinds;
+mod losses;
+mod reduced;
+mod tally;
+#[cfg(test)]
+mod tests;
+
+use std::path::Path;
+
+use cluster::{Cluster, PartitionState, Topic};
+use explore::parallel::in_parallel;
+use kafka_wire::id::TopicPartition;
+use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use machine::{Duration, SortedMap, SortedSet};
+use render::html;
+use scenario::client::Acks;
+use scenario::selector::{Role, Selector, matches_pattern};
+use scenario::{ScenarioError, ScenarioNames};
+
+use super::QuestionRunner;
+use super::answer::{assumptions, describe_cluster, file_errors};
+use super::experiment::{choose_topics, is_state_reproducible};
+use super::question::{COPYING_TIME, FailureMode, Question, acks_name};
+use super::source::SourceCluster;
+use crate::matrix::{Column, SubjectKind, Survey, SurveyNode};
+use kinds::{LossKind, NodeKinds, PartitionKind, Partitions};
+use losses::{Loss, LossSet, Units};
+use reduced::{ChosenNodes, Outcome, Outcomes, ReducedRun};
+use tally::Tally;
+
+/// A cluster with more partitions is not simulated as a whole unless that is asked for.
+pub(super) const FULL_PARTITIONS_MAX: i32 = 200;
+/// More kinds of partitions go into further runs.
+const KINDS_PER_RUN_MAX: usize = 60;
+
+/// Called with the number of finished and of all runs.
+pub type Progress<'a> = &'a (dyn Fn(usize, usize) + Sync);
+
+/// What a survey looks at, besides its question.
+#[derive(Clone, Debug, Default)]
+pub struct SurveyOptions {
+    /// Losses in words (`any zone`) or as selectors. Without any, those of the question, or all.
+    pub losses: Vec<String>,
+    /// Names or patterns of topics. Without any, all topics and admin commands.
+    pub topics: Vec<String>,
+    /// A longer pause is recorded as damage.
+    pub longest_pause: Option<Duration>,
+}
+
+/// Answers questions about a cluster and changes of it, and remembers what it has simulated.
+pub struct Surveyor<'a> {
+    question: &'a Question,
+    options: &'a SurveyOptions,
+    on_progress: Progress<'a>,
+    /// The nodes for which the outcomes hold.
+    nodes: Option<NodeKinds>,
+    outcomes: SortedMap<LossKind, KnownOutcomes>,
+    runs: usize,
+}
+
+/// What is known about one kind of loss.
+#[derive(Default)]
+struct KnownOutcomes {
+    partitions: SortedMap<PartitionKind, Outcome>,
+    metadata: Option<Outcome>,
+    doubts: SortedSet<String>,
+    not_simulated: SortedSet<String>,
+}
+
+pub(super) fn partition_count(cluster: &Cluster) -> i32 {
+    cluster.user_topics().map(|topic| topic.partitions).sum()
+}
+
+/// Whether a question is answered by a survey rather than by simulating the whole cluster: it
+/// leaves open what is lost, the cluster is large, or it is in a state from which no scenario can
+/// start.
+///
+/// # Errors
+/// The question is invalid for this cluster.
+pub fn needs_survey(question: &Question, source: &SourceCluster) -> Result<bool, ScenarioError> {
+    let [text] = &question.lose[..] else { return Ok(question.lose.is_empty()) };
+    let cluster = &source.cluster;
+    let is_large = question.topic.is_none() && partition_count(cluster) > FULL_PARTITIONS_MAX;
+    let is_choice = text.trim_start().starts_with("any") && question.how != FailureMode::Restart;
+    Ok((is_choice || is_large || !is_state_reproducible(cluster))
+        && loss_sets(text, question, source)?.is_some())
+}
+
+/// The losses that a text names. `None` if they depend on the course of a run.
+fn loss_sets(
+    text: &str,
+    question: &Question,
+    source: &SourceCluster,
+) -> Result<Option<Vec<LossSet>>, ScenarioError> {
+    let units = Units::new(source, question);
+    if let Some(sets) = units.parse(text)? {
+        return Ok(Some(sets));
+    }
+    let runner = QuestionRunner { source, folder: Path::new(""), name: "choice" };
+    let (names, selectors) =
+        runner.selectors(&Question { lose: vec![text.to_owned()], ..question.clone() })?;
+    let each =
+        |nodes: Vec<String>| nodes.iter().map(|node| units.loss(node, &[node])).collect::<Vec<_>>();
+    let choose = |count: u64, noun, units: &[Loss]| {
+        let mut set =
+            losses::choose(count as usize, noun, units).ok_or_else(|| losses::too_many(text))?;
+        // These may be only some of the nodes.
+        let text = text.trim();
+        set.class.all =
+            if text.starts_with("any") { text.to_owned() } else { format!("any 1 of {text}") };
+        Ok(Some(vec![set]))
+    };
+    match &selectors[0] {
+        Selector::Any { count, selector, .. } => match nodes_now(selector, &names, &source.cluster)
+        {
+            Some(nodes) => choose(*count, "node", &each(nodes)),
+            None => Ok(None),
+        },
+        Selector::AnyHosts { count, pattern } => {
+            let host =
+                |name: &String| units.loss(name, &names.on_hosts(std::slice::from_ref(name)));
+            choose(*count, "machine", &names.hosts(pattern).iter().map(host).collect::<Vec<_>>())
+        }
+        selector => match nodes_now(selector, &names, &source.cluster) {
+            Some(nodes) if question.how == FailureMode::Restart && nodes.len() > 1 => {
+                choose(1, "node", &each(nodes))
+            }
+            Some(nodes) => Ok(Some(units.named(text.trim(), &nodes))),
+            None => Ok(None),
+        },
+    }
+}
+
+/// The nodes that a selector means in the state of the files, if those tell.
+fn nodes_now(selector: &Selector, names: &ScenarioNames, cluster: &Cluster) -> Option<Vec<String>> {
+    let now = |selector| nodes_now(selector, names, cluster);
+    let replicas = |partition: &TopicPartition| {
+        let topic = cluster.topics.iter().find(|topic| *topic.name == *partition.topic)?;
+        topic.assignment.get(&partition.partition).cloned()
+    };
+    let state = |partition: &TopicPartition| {
+        let known = cluster.state.partitions.get(&*partition.topic);
+        let isr = replicas(partition)?;
+        let usual = PartitionState { leader: isr.first().copied(), isr };
+        Some(known.and_then(|all| all.get(&partition.partition)).cloned().unwrap_or(usual))
+    };
+    let ids: Vec<i32> = match selector {
+        Selector::Union(parts) => {
+            return Some(parts.iter().map(now).collect::<Option<Vec<_>>>()?.concat());
+        }
+        Selector::Role { role: Role::Controller, seen_by: None } => {
+            return Some(vec![cluster.state.active_controller.clone()?]);
+        }
+        Selector::Role { role: Role::PartitionLeader(partition), seen_by: None } => {
+            vec![state(partition)?.leader?]
+        }
+        Selector::Role { role: Role::Isr(partition), seen_by: None } => state(partition)?.isr,
+        Selector::Replicas { partition } => replicas(partition)?,
+        _ => return names.static_nodes(selector),
+    };
+    let brokers = cluster.brokers.iter().filter(|one| one.id().is_some_and(|id| ids.contains(&id)));
+    Some(brokers.map(|one| one.name.clone()).collect())
+}
+
+impl<'a> Surveyor<'a> {
+    pub fn new(
+        question: &'a Question,
+        options: &'a SurveyOptions,
+        on_progress: Progress<'a>,
+    ) -> Self {
+        Self { question, options, on_progress, nodes: None, outcomes: SortedMap::new(), runs: 0 }
+    }
+
+    /// Tries the losses of the options, or those that the question leaves open.
+    ///
+    /// # Errors
+    /// The question is invalid for this cluster.
+    pub fn survey(&mut self, source: &SourceCluster) -> Result<Survey, ScenarioError> {
+        let sets = self.losses(source)?;
+        self.survey_of(source, sets)
+    }
+
+    fn losses(&self, source: &SourceCluster) -> Result<Vec<LossSet>, ScenarioError> {
+        let texts =
+            if self.options.losses.is_empty() { &self.question.lose } else { &self.options.losses };
+        if texts.is_empty() {
+            return Ok(Units::new(source, self.question).all());
+        }
+        let mut sets = Vec::new();
+        for text in texts {
+            sets.extend(loss_sets(text, self.question, source)?.ok_or_else(|| {
+                let help = "name the nodes, or write `any broker`, `any 2 brokers`, \
+                            `any machine`, `any zone` or `any disk`";
+                ScenarioError::new("", format!("`{text}` depends on the course of a run"), help)
+            })?);
+        }
+        Ok(sets)
+    }
+
+    /// The topics that are asked about, then the internal ones. Those of the second list are
+    /// assumed.
+    fn topics(&self, cluster: &Cluster) -> Result<(Vec<Topic>, Vec<String>), ScenarioError> {
+        let mut chosen = choose_topics(self.question, cluster)?;
+        for name in [CONSUMER_OFFSETS, TRANSACTION_STATE] {
+            match cluster.topics.iter().find(|topic| topic.name == name) {
+                Some(topic) => chosen.push((topic.clone(), false)),
+                None => chosen
+                    .extend(cluster.internal_topic_by_settings(name).map(|topic| (topic, true))),
+            }
+        }
+        let patterns = &self.options.topics;
+        let is_unused = |pattern: &&String| {
+            chosen.iter().all(|(topic, _)| !matches_pattern(pattern, &topic.name))
+        };
+        if let Some(pattern) = patterns.iter().find(is_unused) {
+            let help = cluster::did_you_mean(pattern, chosen.iter().map(|(topic, _)| &*topic.name));
+            return Err(ScenarioError::new(
+                "",
+                format!("there is no topic `{pattern}`"),
+                &help.unwrap_or_default(),
+            ));
+        }
+        chosen.retain(|(topic, _)| {
+            patterns.is_empty() || patterns.iter().any(|one| matches_pattern(one, &topic.name))
+        });
+        let assumed = chosen
+            .iter()
+            .filter(|(_, is_added)| *is_added)
+            .map(|(topic, _)| topic.name.clone())
+            .collect();
+        Ok((chosen.into_iter().map(|(topic, _)| topic).collect(), assumed))
+    }
+
+    fn survey_of(
+        &mut self,
+        source: &SourceCluster,
+        mut sets: Vec<LossSet>,
+    ) -> Result<Survey, ScenarioError> {
+        let cluster = &source.cluster;
+        if cluster.is_migrating() {
+            let message = "there is no table of losses for a cluster in the middle of a migration";
+            let help =
+                "`plan migrate` has one for each step; or name nodes with --lose, and a --topic";
+            return Err(ScenarioError::new("", message, help));
+        }
+        let (topics, assumed) = self.topics(cluster)?;
+        let nodes = NodeKinds::new(cluster);
+        if self.nodes.replace(nodes.clone()).as_ref() != Some(&nodes) {
+            self.outcomes.clear();
+        }
+        sets.insert(0, Units::new(source, self.question).nothing());
+        let mut partitions = Partitions::new(cluster, &topics, &nodes);
+        let mut needed: SortedMap<LossKind, SortedSet<usize>> = SortedMap::new();
+        for loss in sets.iter().flat_map(|set| &set.losses) {
+            let kinds = needed.entry(nodes.kind_of_loss(loss, width(&topics))).or_default();
+            let mut last = None;
+            partitions.visit(loss, |_, _, kind| {
+                if last.replace(kind) != Some(kind) {
+                    kinds.insert(kind);
+                }
+            });
+        }
+        self.simulate(source, &nodes, &needed, &partitions.kinds)?;
+
+        let mut tally = Tally::new(cluster, &topics, &assumed, self.options);
+        let mut columns = Vec::new();
+        let has_zones = sets.iter().flat_map(|set| &set.losses).any(|it| it.name.contains("zone("));
+        let guesses = cluster.findings.iter();
+        let guesses = guesses.filter(|one| one.rule == "F10" || (one.rule == "F09" && has_zones));
+        let mut doubts: Vec<String> = guesses.map(|finding| finding.message.clone()).collect();
+        let mut not_simulated = SortedSet::new();
+        let mut seen = SortedSet::new();
+        for set in sets {
+            tally.begin_column();
+            let mut results = Vec::new();
+            for loss in &set.losses {
+                let kind = nodes.kind_of_loss(loss, width(&topics));
+                let known = &self.outcomes[&kind];
+                let mut by_kind = vec![None; partitions.kinds.len()];
+                needed[&kind]
+                    .iter()
+                    .for_each(|id| by_kind[*id] = Some(known.partitions[&partitions.kinds[*id]]));
+                partitions.visit(loss, |topic, partition, id| {
+                    tally.add(topic, partition.number, by_kind[id].expect("it was simulated"))
+                });
+                results.push(tally.end_loss(
+                    loss,
+                    &nodes,
+                    known.metadata.expect("every run measures it"),
+                ));
+                if seen.insert(kind) {
+                    doubts.extend(
+                        known
+                            .doubts
+                            .first()
+                            .map(|doubt| format!("in the run for {}: {doubt}", loss.name)),
+                    );
+                    not_simulated.extend(known.not_simulated.iter().cloned());
+                }
+            }
+            columns.push(Column { class: set.class, losses: results });
+        }
+        let mut assumptions = assumptions(cluster);
+        assumptions.retain(|assumption| !doubts.contains(assumption));
+        if columns.iter().any(|column| column.class.heading.contains("machine")) {
+            let text = "nodes share a machine only where the files or `--host` say so";
+            assumptions.push(text.to_owned());
+        }
+        let (subjects, rows) = tally.finish(&columns);
+        if needed.keys().any(|kind| kind.how == FailureMode::Wipe) {
+            not_simulated
+                .insert(format!("{COPYING_TIME}. What has to wait for it counts as stopped"));
+        }
+        Ok(Survey {
+            cluster: describe_cluster(cluster),
+            how: columns_how(self.question).to_owned(),
+            acks: acks_name(self.question.acks).to_owned(),
+            return_after_seconds: self
+                .question
+                .returns_after()
+                .map(|after| after.as_millis() / 1_000),
+            nodes: survey_nodes(cluster),
+            subjects,
+            columns,
+            rows,
+            fixes: Vec::new(),
+            warnings: self.warnings(cluster),
+            not_simulated: not_simulated.into_iter().collect(),
+            assumptions,
+            doubts,
+            runs: self.runs,
+            seeds: self.question.seeds.clone().count(),
+        })
+    }
+
+    /// Runs what is needed and not known yet, on all cores.
+    fn simulate(
+        &mut self,
+        source: &SourceCluster,
+        nodes: &NodeKinds,
+        needed: &SortedMap<LossKind, SortedSet<usize>>,
+        kinds: &[PartitionKind],
+    ) -> Result<(), ScenarioError> {
+        let mut jobs = Vec::new();
+        for (loss, ids) in needed {
+            let known = self.outcomes.entry(loss.clone()).or_default();
+            let missing = ids
+                .iter()
+                .map(|id| &kinds[*id])
+                .filter(|kind| !known.partitions.contains_key(*kind));
+            let mut batches = batches(missing.collect());
+            if batches.is_empty() && known.metadata.is_none() {
+                batches.push(Vec::new());
+            }
+            // Without a loss there is nothing that chance decides.
+            let is_loss = loss.nodes.iter().any(|counts| counts.lost > 0);
+            let seeds =
+                self.question.seeds.clone().enumerate().take(if is_loss { usize::MAX } else { 1 });
+            for (number, seed) in seeds {
+                jobs.extend(
+                    batches
+                        .iter()
+                        .map(|batch| (loss, batch.clone(), seed, number.is_multiple_of(2))),
+                );
+            }
+        }
+        let question = self.question;
+        let results = in_parallel(&jobs, self.on_progress, |(loss, kinds, seed, loses_leaders)| {
+            ReducedRun { source, question, nodes, loss, kinds, topic_name: None }
+                .measure(*seed, *loses_leaders)
+        });
+        self.runs += jobs.len();
+        for ((loss, kinds, ..), result) in jobs.into_iter().zip(results) {
+            self.outcomes.get_mut(loss).expect("it was added").add(kinds, result?);
+        }
+        Ok(())
+    }
+
+    fn warnings(&self, cluster: &Cluster) -> Vec<String> {
+        let mut warnings: Vec<String> = file_errors(cluster).into_iter().collect();
+        let weaknesses =
+            cluster.findings.iter().filter(|one| matches!(one.rule, "K35" | "K36" | "K37"));
+        warnings.extend(weaknesses.map(|finding| finding.message.clone()));
+        if self.question.acks != Acks::All && self.question.followers_behind.is_none() {
+            let text = "without acks=all, a leader takes with it what its followers have not \
+                        fetched yet: `--behind 5s` shows that";
+            warnings.push(text.to_owned());
+        }
+        warnings
+    }
+
+    /// Adds to a survey of this cluster what would mend its weaknesses, after trying it.
+    ///
+    /// # Errors
+    /// As for [`Surveyor::survey`].
+    pub fn add_fixes(
+        &mut self,
+        source: &SourceCluster,
+        survey: &mut Survey,
+    ) -> Result<(), ScenarioError> {
+        let (topics, assumed) = self.topics(&source.cluster)?;
+        let (mended, mut fixes) = fixes::propose(source, &topics, &assumed, survey);
+        if fixes.is_empty() {
+            return Ok(());
+        }
+        // The topic that was assumed is now one of the cluster.
+        let question = Question { topic: None, ..self.question.clone() };
+        let options = SurveyOptions {
+            topics: topics.into_iter().map(|topic| topic.name).collect(),
+            ..self.options.clone()
+        };
+        let options = if self.question.topic.is_some() { &options } else { self.options };
+        let outcomes = std::mem::take(&mut self.outcomes);
+        let mut again = Surveyor {
+            outcomes,
+            nodes: self.nodes.take(),
+            ..Surveyor::new(&question, options, self.on_progress)
+        };
+        let mut sets = again.losses(&mended)?;
+        sets.retain(|set| set.class.size == 1);
+        let after = again.survey_of(&mended, sets)?;
+        for fix in &mut fixes {
+            fix.before = survey.fate_in_single_losses(&fix.subjects);
+            fix.after = after.fate_in_single_losses(&fix.subjects);
+        }
+        survey.runs += after.runs;
+        survey.fixes = fixes;
+        Ok(())
+    }
+
+    /// The survey as a web page, with a run for each cell in which something happens.
+    ///
+    /// # Errors
+    /// As for [`Surveyor::survey`].
+    pub fn page(&self, source: &SourceCluster, survey: &Survey) -> Result<String, ScenarioError> {
+        let cluster = &source.cluster;
+        let (topics, _) = self.topics(cluster)?;
+        let nodes = NodeKinds::new(cluster);
+        let mut sets = self.losses(source)?;
+        sets.insert(0, Units::new(source, self.question).nothing());
+        let mut partitions = Partitions::new(cluster, &topics, &nodes);
+        let mut jobs = Vec::new();
+        for (row, cells) in survey.rows.iter().enumerate() {
+            for (column, cell) in cells.cells.iter().enumerate() {
+                let Some(example) = &cell.example else { continue };
+                let loss = &sets[column].losses[example.loss];
+                let mut worst: Option<(usize, Vec<usize>, usize)> = None;
+                partitions.visit(loss, |topic, partition, kind| {
+                    let lost =
+                        partition.in_sync.iter().filter(|node| loss.nodes.contains(node)).count();
+                    if topic == example.subject
+                        && partition.number == example.partition
+                        && worst.as_ref().is_none_or(|(most, ..)| lost > *most)
+                    {
+                        worst = Some((lost, partition.in_sync.clone(), kind));
+                    }
+                });
+                let replicas =
+                    worst.as_ref().map(|(_, replicas, _)| replicas.clone()).unwrap_or_default();
+                let kinds: Vec<PartitionKind> =
+                    worst.iter().map(|(.., kind)| partitions.kinds[*kind].clone()).collect();
+                jobs.push((
+                    (row, column),
+                    loss,
+                    kinds,
+                    replicas,
+                    &survey.subjects[example.subject],
+                ));
+            }
+        }
+        let question = self.question;
+        let pages =
+            in_parallel(&jobs, self.on_progress, |(cell, loss, kinds, replicas, subject)| {
+                let kind = nodes.kind_of_loss(loss, width(&topics));
+                let topic_name = (subject.kind != SubjectKind::Metadata).then_some(&*subject.name);
+                let run =
+                    ReducedRun { source, question, nodes: &nodes, loss: &kind, kinds, topic_name };
+                let about = format!("One partition of {}, without {}", subject.name, loss.name);
+                let run = run.tell(
+                    &ChosenNodes::exactly(&nodes, &kind, &loss.nodes, replicas),
+                    *question.seeds.start(),
+                    &about,
+                )?;
+                Ok((*cell, html::page(&run).expect("its story was recorded")))
+            });
+        Ok(survey.to_page(&pages.into_iter().collect::<Result<Vec<_>, ScenarioError>>()?))
+    }
+}
+
+impl KnownOutcomes {
+    fn add(&mut self, kinds: Vec<PartitionKind>, run: Outcomes) {
+        for (kind, outcome) in kinds.into_iter().zip(run.partitions) {
+            let known = self.partitions.entry(kind).or_insert(outcome);
+            *known = known.worse(outcome);
+        }
+        self.metadata = Some(self.metadata.unwrap_or(run.metadata).worse(run.metadata));
+        self.doubts.extend(run.doubts);
+        self.not_simulated.extend(run.not_simulated);
+    }
+}
+
+fn columns_how(question: &Question) -> &'static str {
+    if question.how == FailureMode::Restart {
+        "stopped for a restart"
+    } else {
+        question.how.participle()
+    }
+}
+
+/// The largest number of replicas. It is at least the usual one, so that a fix needs no new runs.
+fn width(topics: &[Topic]) -> usize {
+    topics.iter().map(|topic| topic.replication_factor as usize).max().unwrap_or_default().max(3)
+}
+
+/// Divides kinds of partitions among runs. A run has each internal topic once.
+fn batches(kinds: SortedSet<&PartitionKind>) -> Vec<Vec<PartitionKind>> {
+    let mut batches: Vec<Vec<PartitionKind>> = Vec::new();
+    for kind in kinds {
+        let clashes = |other: &PartitionKind| {
+            kind.topic.subject != SubjectKind::Topic
+                && other.topic.subject == kind.topic.subject
+                && (other.topic != kind.topic || other.replicas.len() != kind.replicas.len())
+        };
+        match batches
+            .iter_mut()
+            .find(|batch| batch.len() < KINDS_PER_RUN_MAX && !batch.iter().any(clashes))
+        {
+            Some(batch) => batch.push(kind.clone()),
+            None => batches.push(vec![kind.clone()]),
+        }
+    }
+    batches
+}
+
+fn survey_nodes(cluster: &Cluster) -> Vec<SurveyNode> {
+    let zones = cluster.nodes_by_zone();
+    let voters = cluster.voters();
+    let node = |(name, _): (&str, &str)| SurveyNode {
+        name: name.to_owned(),
+        is_broker: cluster.brokers.iter().any(|one| one.name == name),
+        is_voter: voters.contains(&name),
+        zone: zones
+            .iter()
+            .find(|(_, nodes)| nodes.contains(&name))
+            .map(|(zone, _)| (*zone).to_owned()),
+        is_down: cluster.state.down.contains(name),
+        may_share_machine: cluster
+            .container_of(name)
+            .and_then(|one| one.pod)
+            .is_some_and(|pod| pod.may_share_machine),
+    };
+    cluster.nodes().map(node).collect()
+}

@@ -1,0 +1,566 @@
+//! The run that stands for a kind of loss. Its cluster has all voters, a few brokers of each kind,
+//! and one partition of each kind with clients of its own.
+
+use std::path::Path;
+
+use broker::mechanism::IsrWrite;
+use cluster::{Cluster, ClusterState, MIN_IN_SYNC, Origin, Property, Topic};
+use explore::diagnosis;
+use history::waits::INTERRUPTION_MIN;
+use kafka_wire::id::TopicPartition;
+use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use machine::{Duration, Instant, SortedMap};
+use report::run::Run;
+use runner::{RunObserver, SimWorldQuery};
+use scenario::ScenarioError;
+use scenario::build::outage;
+use scenario::client::Acks;
+use scenario::plan::make_plan;
+use zookeeper::quorum::majority_of;
+
+use super::kinds::{LossKind, NodeKinds, PartitionKind, Replica};
+use crate::QuestionRunner;
+use crate::experiment::{CoordinatedClient, Experiment, LOSS_WINDOW, free_name};
+use crate::interruptions::waits_of_admin_commands;
+use crate::matrix::{Reason, SubjectKind};
+use crate::measurement::{Measurement, Wait};
+use crate::question::{FailureMode, Question};
+use crate::scenario_text::{COMMIT_INTERVAL, Expected};
+use crate::source::SourceCluster;
+
+/// The topic that groups read and transactions write. Its only replica is not lost, if possible.
+const OTHER_TOPIC: &str = "other-topic";
+/// Records per second for each partition.
+const RATE: usize = 3;
+/// A longer pause may have been cut short by the end of its run.
+const LONG_PAUSE_MS: u64 = 39_000;
+/// A client that has committed nothing in this time before the end does not any more.
+const LAST_COMMIT_WITHIN: Duration = Duration::from_secs(5);
+
+/// What a loss does to one operation. The worse one is the greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Effect {
+    /// It goes on by itself. The longest wait in ms, or 0 if none is an interruption.
+    Pauses(u64),
+    Stops,
+}
+
+/// What a loss does to a partition of some kind, at worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Outcome {
+    pub write: Effect,
+    pub read: Effect,
+    pub loses_records: bool,
+    /// Whether its producer gives up records.
+    pub gives_up: bool,
+    /// Why it stops, if it does.
+    pub reason: Reason,
+}
+
+impl Outcome {
+    fn of_writes(write: Effect, reason: Reason) -> Self {
+        Self { write, read: Effect::Pauses(0), loses_records: false, gives_up: false, reason }
+    }
+
+    pub fn worse(self, other: Self) -> Self {
+        Self {
+            write: self.write.max(other.write),
+            read: self.read.max(other.read),
+            loses_records: self.loses_records || other.loses_records,
+            gives_up: self.gives_up || other.gives_up,
+            reason: if other.write > self.write { other.reason } else { self.reason },
+        }
+    }
+}
+
+/// What one run has shown.
+pub struct Outcomes {
+    /// In the order of the kinds.
+    pub partitions: Vec<Outcome>,
+    /// For admin commands, or for the clients of ZooKeeper if there is no broker.
+    pub metadata: Outcome,
+    /// Failed checks, and what else makes the run doubtful.
+    pub doubts: Vec<String>,
+    pub not_simulated: Vec<String>,
+}
+
+/// The nodes of a run, by kind.
+#[derive(Clone, Debug)]
+pub struct ChosenNodes {
+    lost: Vec<Vec<usize>>,
+    left: Vec<Vec<usize>>,
+}
+
+impl ChosenNodes {
+    /// Takes the nodes of each kind in the order of `rank`: the first ones are lost.
+    pub fn new<K: Ord>(nodes: &NodeKinds, loss: &LossKind, rank: impl Fn(usize) -> K) -> Self {
+        let mut chosen = Self { lost: Vec::new(), left: Vec::new() };
+        for (members, counts) in nodes.members.iter().zip(&loss.nodes) {
+            let mut members = members[..counts.lost + counts.left].to_vec();
+            members.sort_by_key(|node| rank(*node));
+            chosen.left.push(members.split_off(counts.lost));
+            chosen.lost.push(members);
+        }
+        chosen
+    }
+
+    /// The very nodes of a loss and of a partition, and as many others as their kinds need.
+    pub fn exactly(nodes: &NodeKinds, loss: &LossKind, lost: &[usize], replicas: &[usize]) -> Self {
+        let mut chosen = Self { lost: Vec::new(), left: Vec::new() };
+        for (members, counts) in nodes.members.iter().zip(&loss.nodes) {
+            let mut members = members.clone();
+            members.sort_by_key(|node| {
+                replicas.iter().position(|one| one == node).unwrap_or(usize::MAX)
+            });
+            let (gone, left): (Vec<usize>, Vec<usize>) =
+                members.iter().partition(|node| lost.contains(node));
+            chosen.lost.push(gone.into_iter().take(counts.lost).collect());
+            chosen.left.push(left.into_iter().take(counts.left).collect());
+        }
+        chosen
+    }
+}
+
+/// A kind of loss, with some kinds of partitions. Those of an internal topic have the same settings
+/// and as many replicas.
+pub struct ReducedRun<'a> {
+    pub source: &'a SourceCluster,
+    pub question: &'a Question,
+    pub nodes: &'a NodeKinds,
+    pub loss: &'a LossKind,
+    pub kinds: &'a [PartitionKind],
+    /// The name for the topic of the only kind.
+    pub topic_name: Option<&'a str>,
+}
+
+/// What is needed to write the scenario of a run.
+#[derive(Clone)]
+struct Setup {
+    source: SourceCluster,
+    question: Question,
+    experiment: Experiment,
+    /// The partition of each kind.
+    partitions: Vec<TopicPartition>,
+}
+
+impl Setup {
+    fn runner(&self) -> QuestionRunner<'_> {
+        QuestionRunner { source: &self.source, folder: Path::new(""), name: "what-if" }
+    }
+}
+
+impl ReducedRun<'_> {
+    /// With `loses_leaders`, the active controller and ZooKeeper's leader are among the lost nodes
+    /// if they can be, and otherwise they are spared.
+    pub fn measure(&self, seed: u64, loses_leaders: bool) -> Result<Outcomes, ScenarioError> {
+        let leaders = self.find_leaders(seed)?;
+        let rank = |node: usize| leaders.contains(&self.nodes.names[node]) != loses_leaders;
+        let mut setup = self.setup(&ChosenNodes::new(self.nodes, self.loss, rank))?;
+        let mut outcomes = self.outcomes(&setup, seed)?;
+        if outcomes.metadata == Outcome::of_writes(Effect::Stops, Reason::Other) {
+            outcomes.metadata.write = self.later_admin_command(setup.clone(), seed)?;
+        }
+        let is_open = |one: &Outcome| {
+            let unexplained = match one.reason {
+                Reason::Other => one.write.max(one.read),
+                Reason::TooFewInSync => one.read,
+                _ => return false,
+            };
+            unexplained > Effect::Pauses(LONG_PAUSE_MS)
+        };
+        if self.question.observe_for.is_some() || !outcomes.partitions.iter().any(is_open) {
+            return Ok(outcomes);
+        }
+        // Nothing is missing, and yet a client waits. It may need several timeouts.
+        let longer = setup.experiment.observed_for.saturating_mul(3);
+        setup.experiment.observe_longer(longer);
+        Ok(Outcomes { metadata: outcomes.metadata, ..self.outcomes(&setup, seed)? })
+    }
+
+    /// A command that went to a silent node has timed out. One that starts after it may work.
+    fn later_admin_command(&self, mut setup: Setup, seed: u64) -> Result<Effect, ScenarioError> {
+        let delay = setup.experiment.observed_for;
+        setup.experiment.observe_longer(delay);
+        setup.experiment.admin_steps.iter_mut().for_each(|admin| admin.after = admin.after + delay);
+        Ok(match self.outcomes(&setup, seed)?.metadata.write {
+            Effect::Pauses(ms) => Effect::Pauses(delay.as_millis() + ms),
+            Effect::Stops => Effect::Stops,
+        })
+    }
+
+    fn outcomes(&self, setup: &Setup, seed: u64) -> Result<Outcomes, ScenarioError> {
+        let run = setup.runner().measure(&setup.question, &setup.experiment, seed)?;
+        let outcome = |(kind, partition)| outcome_of(kind, partition, setup, &run);
+        // What a known behaviour of Kafka does to clients is measured like anything else.
+        let failed = run.violations.iter().filter(|one| one.kind.known().is_none());
+        let mut doubts: Vec<String> =
+            failed.map(|one| format!("{}: {}", one.check, one.message)).collect();
+        if self.loss.nodes.iter().any(|counts| counts.lost > 0) {
+            doubts.extend(run.inconclusive_reasons.iter().cloned());
+        }
+        let mut outcomes = Outcomes {
+            partitions: self.kinds.iter().zip(&setup.partitions).map(outcome).collect(),
+            metadata: outcome_for_metadata(&setup.experiment, &run),
+            doubts,
+            not_simulated: run.not_simulated.iter().map(ToString::to_string).collect(),
+        };
+        // A majority of empty voters forgets all topics. That checks fail then is the answer.
+        let voters = setup.source.cluster.voters();
+        let lost = setup.experiment.losses[0].selector.split(", ");
+        let wiped = lost.filter(|node| voters.contains(node)).count();
+        if self.loss.how == FailureMode::Wipe && wiped >= majority_of(voters.len()) {
+            outcomes.doubts.clear();
+            outcomes.metadata.loses_records = true;
+            outcomes.partitions.iter_mut().for_each(|outcome| outcome.loses_records = true);
+        }
+        Ok(outcomes)
+    }
+
+    /// The run with its story, for a page. A group gets a member that starts after the loss.
+    pub fn tell(&self, chosen: &ChosenNodes, seed: u64, about: &str) -> Result<Run, ScenarioError> {
+        let mut setup = self.setup(chosen)?;
+        let experiment = &mut setup.experiment;
+        for member in experiment.coordinated.iter_mut().filter(|one| !one.is_transactional) {
+            member.starts_at = experiment.first_loss_at + LOSS_WINDOW;
+        }
+        let mut expected = Expected { about: about.to_owned(), ..Expected::every_loss(experiment) };
+        let operations: &[&str] = match (experiment.topics.is_empty(), experiment.is_kraft()) {
+            (true, _) => &["session", "write"],
+            (false, true) => &["produce", "consume"],
+            (false, false) => &["produce", "consume", "session", "write"],
+        };
+        expected.entries.extend(
+            operations.iter().map(|work| outage(&format!("{work}(*)")).may_begin("0s..end")),
+        );
+        let runner = setup.runner();
+        let (script, cluster) =
+            runner.parse(&runner.scenario(&setup.question, &setup.experiment, &expected))?;
+        let reproduce_command = self.question.command_line.clone();
+        let mut observer =
+            RunObserver { records_story: true, reproduce_command, ..RunObserver::default() };
+        Ok(diagnosis::run(&make_plan(&script, &cluster, seed), &cluster, &mut observer))
+    }
+
+    /// Chance decides who leads, and topics and clients have no part in that. So the same cluster
+    /// is run without them, up to the loss.
+    fn find_leaders(&self, seed: u64) -> Result<Vec<String>, ScenarioError> {
+        let mut setup = self.setup(&ChosenNodes::new(self.nodes, self.loss, |_| ()))?;
+        setup.experiment.topics.clear();
+        setup.experiment.coordinated.clear();
+        let runner = setup.runner();
+        let (script, cluster) = runner.parse(&runner.scenario(
+            &setup.question,
+            &setup.experiment,
+            &Expected::default(),
+        ))?;
+        let mut plan = make_plan(&script, &cluster, seed);
+        plan.topics.clear();
+        plan.duration = setup.experiment.first_loss_at.saturating_sub(Duration::from_secs(1));
+        let (_, deployment) =
+            runner::run_for_final_state(&plan, &cluster, &mut RunObserver::default());
+        let history = &deployment.history;
+        let world = &deployment.world;
+        let of_ensemble = history.leader(history.kafka.ensemble, &SimWorldQuery(world));
+        let leaders = history.kafka.controller_node().into_iter().chain(of_ensemble);
+        Ok(leaders.map(|node| world.name_of(node).to_owned()).collect())
+    }
+
+    fn setup(&self, chosen: &ChosenNodes) -> Result<Setup, ScenarioError> {
+        let mut cluster = self.cluster_with(chosen);
+        let stopped_ids = self.add_stopped_brokers(&mut cluster);
+        let mut partitions = Vec::new();
+        for (number, kind) in (1..).zip(self.kinds) {
+            let name = match kind.topic.subject {
+                SubjectKind::Groups => CONSUMER_OFFSETS.to_owned(),
+                SubjectKind::Transactions => TRANSACTION_STATE.to_owned(),
+                _ => self.topic_name.map_or(format!("kind-{number}"), str::to_owned),
+            };
+            let replicas = self.broker_ids(kind, chosen, &stopped_ids);
+            partitions.push(add_partition(&mut cluster, &name, &kind.topic.config, replicas));
+        }
+        let brokers = chosen.left.iter().chain(&chosen.lost).flatten();
+        let mut running =
+            brokers.filter(|node| !cluster.state.down.contains(&self.nodes.names[**node]));
+        let needs_other_topic = self.kinds.is_empty()
+            || self.kinds.iter().any(|kind| kind.topic.subject != SubjectKind::Topic);
+        if let Some(id) =
+            running.find_map(|node| self.nodes.ids[*node]).filter(|_| needs_other_topic)
+        {
+            add_partition(
+                &mut cluster,
+                OTHER_TOPIC,
+                &[(MIN_IN_SYNC.to_owned(), "1".to_owned())],
+                vec![id],
+            );
+        }
+        let count_of =
+            |topic: &str| partitions.iter().filter(|one| *one.topic == *topic).count() as i32;
+        for (key, topic) in [
+            ("offsets.topic.num.partitions", CONSUMER_OFFSETS),
+            ("transaction.state.log.num.partitions", TRANSACTION_STATE),
+        ] {
+            let count = Property::new(key, &count_of(topic).max(1).to_string(), origin());
+            cluster.brokers.iter_mut().for_each(|broker| broker.set(count.clone()));
+        }
+        let lost: Vec<&str> =
+            chosen.lost.iter().flatten().map(|node| &*self.nodes.names[*node]).collect();
+        let question = Question {
+            lose: vec!["brokers".to_owned()],
+            how: self.loss.how,
+            return_after: self.loss.return_after,
+            topic: None,
+            ..self.question.clone()
+        };
+        let mut experiment =
+            Experiment::new(&question, &cluster, &[], cluster.simulated_errors().next().is_some())?;
+        experiment.losses[0].selector = lost.join(", ");
+        experiment.rate = RATE;
+        experiment.topics.retain(|tested| {
+            tested.topic.name != OTHER_TOPIC || self.kinds.is_empty() || self.topic_name.is_some()
+        });
+        for (kind, partition) in self
+            .kinds
+            .iter()
+            .zip(&partitions)
+            .filter(|(kind, _)| kind.topic.subject != SubjectKind::Topic)
+        {
+            let is_transactional = kind.topic.subject == SubjectKind::Transactions;
+            experiment.coordinated.push(CoordinatedClient {
+                name: CoordinatedClient::name_for(
+                    is_transactional,
+                    partition.partition,
+                    count_of(&partition.topic),
+                ),
+                is_transactional,
+                topic: OTHER_TOPIC.to_owned(),
+                starts_at: experiment.clients_start_at,
+            });
+        }
+        Ok(Setup { source: self.source.with_cluster(cluster), question, experiment, partitions })
+    }
+
+    /// The cluster without its topics, and without the brokers that were not chosen.
+    fn cluster_with(&self, chosen: &ChosenNodes) -> Cluster {
+        let whole = &self.source.cluster;
+        let kept: Vec<&String> = chosen
+            .lost
+            .iter()
+            .chain(&chosen.left)
+            .flatten()
+            .map(|node| &self.nodes.names[*node])
+            .collect();
+        let mut clients = whole.clients.clone();
+        clients.consumer.remove("group.id");
+        let down = whole.state.down.iter().filter(|node| kept.contains(node)).cloned().collect();
+        let mut cluster = Cluster {
+            hosts: whole.hosts.clone(),
+            published_ports: whole.published_ports.clone(),
+            zookeepers: whole.zookeepers.clone(),
+            connect_string: whole.connect_string.clone(),
+            controllers: whole.controllers.clone(),
+            brokers: whole
+                .brokers
+                .iter()
+                .filter(|one| kept.contains(&&one.name))
+                .cloned()
+                .collect(),
+            hardware: whole.hardware,
+            findings: whole.errors().cloned().collect(),
+            state: ClusterState { down, ..ClusterState::default() },
+            clients,
+            ..Cluster::default()
+        };
+        // What shares a machine is already part of the loss.
+        cluster.hosts.iter_mut().for_each(|host| host.machine = None);
+        cluster
+    }
+
+    /// A replica that is behind is simulated as one whose broker was stopped. Returns their ids.
+    fn add_stopped_brokers(&self, cluster: &mut Cluster) -> Vec<i32> {
+        let behind = |kind: &PartitionKind| {
+            kind.replicas.iter().filter(|one| **one == Replica::Behind).count()
+        };
+        let count = self.kinds.iter().map(behind).max().unwrap_or_default();
+        let whole = &self.source.cluster;
+        let is_free = |id: &i32| whole.kafka_nodes().all(|node| node.id() != Some(*id));
+        let ids: Vec<i32> = (900..).filter(is_free).take(count).collect();
+        for (number, id) in (1..).zip(&ids) {
+            let name = free_name(&format!("behind-{number}"), cluster);
+            let model = &whole.brokers[0];
+            let mut host = whole
+                .hosts
+                .iter()
+                .find(|host| host.name == model.host)
+                .expect("it has one")
+                .clone();
+            host.name.clone_from(&name);
+            host.machine = None;
+            host.networks.iter_mut().for_each(|network| network.aliases = vec![name.clone()]);
+            cluster.hosts.push(host);
+            cluster.brokers.push(model.like(&name, *id, &origin()));
+            cluster.state.down.insert(name);
+        }
+        ids
+    }
+
+    fn broker_ids(&self, kind: &PartitionKind, chosen: &ChosenNodes, stopped: &[i32]) -> Vec<i32> {
+        let id = |(place, replica): (usize, &Replica)| {
+            let before = kind.replicas[..place].iter().filter(|other| *other == replica).count();
+            match *replica {
+                Replica::Lost(of) => self.nodes.ids[chosen.lost[of][before]].unwrap_or(-1),
+                Replica::Left(of) => self.nodes.ids[chosen.left[of][before]].unwrap_or(-1),
+                Replica::Behind => stopped[before],
+            }
+        };
+        kind.replicas.iter().enumerate().map(id).collect()
+    }
+}
+
+fn origin() -> Origin {
+    Origin::Derived("the reduced cluster".to_owned())
+}
+
+/// Adds the topic too, if it is new.
+fn add_partition(
+    cluster: &mut Cluster,
+    name: &str,
+    config: &[(String, String)],
+    replicas: Vec<i32>,
+) -> TopicPartition {
+    if cluster.topics.iter().all(|topic| topic.name != name) {
+        cluster.topics.push(Topic {
+            name: name.to_owned(),
+            partitions: 0,
+            replication_factor: replicas.len() as i16,
+            assignment: SortedMap::new(),
+            sizes: SortedMap::new(),
+            config: config.iter().cloned().collect(),
+        });
+    }
+    let topic = cluster.topics.iter_mut().find(|topic| topic.name == name).expect("it was added");
+    topic.assignment.insert(topic.partitions, replicas);
+    topic.partitions += 1;
+    TopicPartition::new(name, topic.partitions - 1)
+}
+
+/// The worst of these waits. One that only waits for a timeout does not stop for good.
+fn effect_of<'w>(waits: impl Iterator<Item = &'w Wait>, end: Instant) -> Effect {
+    let effect = |wait: &Wait| {
+        let passes = !wait.hindrances.is_empty() && wait.hindrances.iter().all(|one| one.passes());
+        match wait.to {
+            None if !passes => Effect::Stops,
+            to => Effect::Pauses(to.unwrap_or(end).duration_since(wait.from).as_millis()),
+        }
+    };
+    let is_long =
+        |wait: &&Wait| wait.to.is_none_or(|to| to.duration_since(wait.from) > INTERRUPTION_MIN);
+    waits
+        .filter(|wait| wait.is_interruption)
+        .filter(is_long)
+        .map(effect)
+        .max()
+        .unwrap_or(Effect::Pauses(0))
+}
+
+fn effect_on_commits(commits: &[Instant], run: &Measurement) -> Effect {
+    if commits.last().is_none_or(|last| *last + LAST_COMMIT_WITHIN < run.final_state.at) {
+        return Effect::Stops;
+    }
+    let gaps = commits.windows(2).filter(|pair| pair[1] > run.first_loss_at);
+    let longest = gaps.map(|pair| pair[1].duration_since(pair[0].max(run.first_loss_at))).max();
+    Effect::Pauses(
+        longest
+            .filter(|gap| *gap > COMMIT_INTERVAL + INTERRUPTION_MIN)
+            .unwrap_or_default()
+            .as_millis(),
+    )
+}
+
+fn outcome_of(
+    kind: &PartitionKind,
+    partition: &TopicPartition,
+    setup: &Setup,
+    run: &Measurement,
+) -> Outcome {
+    let count = |is_it: fn(&&Replica) -> bool| kind.replicas.iter().filter(is_it).count();
+    let left = count(|one| matches!(one, Replica::Left(_)));
+    let lost = count(|one| matches!(one, Replica::Lost(_)));
+    let cluster = &setup.source.cluster;
+    let topic =
+        cluster.topics.iter().find(|one| *one.name == *partition.topic).expect("it was added");
+    let reason = match (left, lost) {
+        (0, 0) => Reason::NoReplica,
+        (0, _) if kind.replicas.len() == 1 => Reason::OnlyReplica,
+        (0, _) => Reason::NoInSyncReplica,
+        _ if !run.final_state.quorum => Reason::NoQuorum,
+        _ if left < cluster.min_insync_replicas(topic) => Reason::TooFewInSync,
+        _ => Reason::Other,
+    };
+    let has_lost =
+        run.lost.iter().any(|((name, _), records)| **name == *partition.topic && *records > 0);
+    // The replica that is behind would be elected. In the run it is stopped.
+    let elects_uncleanly = left == 0
+        && lost > 0
+        && lost < kind.replicas.len()
+        && cluster.allows_unclean_election(topic);
+    let reason = if elects_uncleanly { Reason::UncleanElection } else { reason };
+    let is_wiped = setup.question.how == FailureMode::Wipe && lost > 0;
+    // Filling a new disk takes seconds here and hours in production: what waits for it stops.
+    let waits_for_copy = is_wiped && reason == Reason::TooFewInSync;
+    // Up to Kafka 2.6, handlers wait with a leader that cannot write its ISR to ZooKeeper. Whether
+    // any is left for this partition depends on the load of the others.
+    let mut victims = setup.experiment.losses[0].selector.split(", ");
+    let blocks_handlers = !run.final_state.quorum
+        && victims.any(|node| cluster.brokers.iter().any(|broker| broker.name == node))
+        && cluster.brokers.iter().any(|it| it.mechanisms().isr_write != IsrWrite::AlterPartition);
+    let Some(tested) = setup.experiment.topics.iter().find(|one| one.topic.name == topic.name)
+    else {
+        let is_transactional = kind.topic.subject == SubjectKind::Transactions;
+        let name =
+            CoordinatedClient::name_for(is_transactional, partition.partition, topic.partitions);
+        let write = effect_on_commits(run.commits.get(&name).map_or(&[], Vec::as_slice), run);
+        let write = if waits_for_copy || blocks_handlers { Effect::Stops } else { write };
+        let loses_records = elects_uncleanly || ((has_lost || is_wiped) && left == 0);
+        return Outcome { loses_records, ..Outcome::of_writes(write, reason) };
+    };
+    let end = run.final_state.at;
+    let write = if run.started_clients.contains(&tested.producer) {
+        effect_of(run.produce_waits.get(partition).into_iter().flatten(), end)
+    } else {
+        Effect::Stops
+    };
+    // Where nothing can be written, a consumer that finds nothing new misses nothing.
+    let misses_records =
+        |wait: &&Wait| wait.to.is_some() || wait.cannot_read || write != Effect::Stops;
+    let read = if run.started_clients.contains(&tested.consumer) {
+        effect_of(
+            run.consume_waits.get(partition).into_iter().flatten().filter(misses_records),
+            end,
+        )
+    } else {
+        Effect::Stops
+    };
+    // A request that meets the change of the leader fails, however rarely one does here.
+    let never_retries = cluster.clients.producer.get("retries").is_some_and(|it| it.value == "0");
+    let gives_up = run.giving_up.contains(&format!("produce({})", tested.producer))
+        || (never_retries && matches!(kind.replicas[0], Replica::Lost(_)));
+    let stops = blocks_handlers || (waits_for_copy && setup.question.acks == Acks::All);
+    let write = if stops { Effect::Stops } else { write };
+    let loses_records = has_lost || elects_uncleanly || (is_wiped && left == 0);
+    let read = if blocks_handlers { Effect::Stops } else { read };
+    Outcome { write, read, loses_records, gives_up, reason }
+}
+
+fn outcome_for_metadata(experiment: &Experiment, run: &Measurement) -> Outcome {
+    let (admins, errors): (Vec<Wait>, Vec<Option<String>>) =
+        waits_of_admin_commands(experiment, run).into_iter().unzip();
+    let waits = if experiment.admin_steps.is_empty() { &run.session_waits } else { &admins };
+    let state = &run.final_state;
+    if !state.quorum {
+        return Outcome::of_writes(Effect::Stops, Reason::NoQuorum);
+    }
+    if errors.iter().flatten().any(|error| error == "TimeoutException") {
+        return Outcome::of_writes(Effect::Stops, Reason::Other);
+    }
+    Outcome::of_writes(effect_of(waits.iter(), state.at), Reason::Other)
+}

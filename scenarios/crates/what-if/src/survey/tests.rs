@@ -1,0 +1,267 @@
+//! What a survey counts must be what a simulation of the whole cluster shows.
+
+use std::fmt::Write;
+use std::path::Path;
+
+use import::{Source, import_sources};
+use kafka_wire::id::TopicPartition;
+use machine::{Duration, SortedMap, SortedSet};
+use proptest::prelude::*;
+use proptest::sample::{select, subsequence};
+use proptest::test_runner::RngSeed;
+use report::run::Verdict;
+
+use super::{SurveyOptions, Surveyor};
+use crate::matrix::gate::Gate;
+use crate::matrix::{Harm, LossOutcome, Survey};
+use crate::measurement::Wait;
+use crate::{FailureMode, Question, QuestionRunner, SourceCluster, source_of_toml};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Quorum {
+    ZooKeeper,
+    Dedicated,
+    /// The first three brokers.
+    Combined,
+}
+
+/// Each topic has one partition, so that no other partition holds up its clients.
+#[derive(Clone, Debug)]
+struct SmallCluster {
+    version: &'static str,
+    quorum: Quorum,
+    brokers: i32,
+    /// The broker that is down already.
+    down: Option<i32>,
+    /// The replicas and `min.insync.replicas` of each topic.
+    topics: Vec<(Vec<i32>, usize)>,
+}
+
+fn small_cluster() -> impl Strategy<Value = SmallCluster> {
+    let platforms = vec![
+        ("2.5", Quorum::ZooKeeper),
+        ("3.9", Quorum::ZooKeeper),
+        ("3.9", Quorum::Combined),
+        ("4.1", Quorum::Dedicated),
+        ("4.4", Quorum::Dedicated),
+    ];
+    (select(platforms), 4..=8).prop_flat_map(|((version, quorum), brokers)| {
+        let replicas = subsequence((1..=brokers).collect::<Vec<_>>(), 1..=4).prop_shuffle();
+        let topic = replicas.prop_flat_map(|ids| (Just(ids.clone()), 1..=ids.len()));
+        let down = prop::option::weighted(0.3, Just(brokers));
+        (prop::collection::vec(topic, 8), down).prop_map(move |(topics, down)| SmallCluster {
+            version,
+            quorum,
+            brokers,
+            down,
+            topics,
+        })
+    })
+}
+
+impl SmallCluster {
+    fn snapshot(&self) -> Result<String, std::fmt::Error> {
+        let zone = |id: i32| ["a", "b", "c"][id as usize % 3];
+        let mut text = format!("rehearsal-snapshot: 1\nkafka-version: '{}'\n", self.version);
+        text += "brokers:\n";
+        for id in 1..=self.brokers {
+            let is_down = self.down == Some(id);
+            writeln!(text, "- {{ id: {id}, rack: {}, down: {is_down} }}", zone(id))?;
+        }
+        let (key, first) = match self.quorum {
+            Quorum::ZooKeeper => ("zookeepers", 1),
+            Quorum::Dedicated => ("controllers", 101),
+            Quorum::Combined => ("controllers", 1),
+        };
+        writeln!(text, "{key}:")?;
+        for id in first..first + 3 {
+            writeln!(text, "- {{ id: {id}, zone: {} }}", zone(id))?;
+        }
+        text += "topics:\n";
+        for (number, (replicas, minimum)) in self.topics.iter().enumerate() {
+            let isr: Vec<_> = replicas.iter().filter(|id| self.down != Some(**id)).collect();
+            let leader = isr.first().map_or("null".to_owned(), ToString::to_string);
+            writeln!(text, "- name: t{number}\n  settings: {{ min.insync.replicas: {minimum} }}")?;
+            let state = format!("leader: {leader}, replicas: {replicas:?}, isr: {isr:?}");
+            writeln!(text, "  partitions: [{{ {state} }}]")?;
+        }
+        Ok(text)
+    }
+
+    fn source(&self, changes: &[Source]) -> SourceCluster {
+        let text = self.snapshot().expect("a String accepts everything");
+        let files = [&[Source { name: "cluster.yaml".to_owned(), text }], changes].concat();
+        let cluster = import_sources(&files).expect("it is a snapshot");
+        let other = source_of_toml("[cluster]\nzookeeper = 1", "").expect("it is a cluster");
+        other.with_cluster(cluster)
+    }
+}
+
+fn survey(source: &SourceCluster, question: &Question) -> Survey {
+    let options = SurveyOptions::default();
+    let mut surveyor = Surveyor::new(question, &options, &|_, _| {});
+    surveyor.survey(source).expect("it can be asked")
+}
+
+fn harmed(loss: &LossOutcome, harm: Harm) -> SortedSet<String> {
+    let damage = loss.damage.iter().filter(|one| !one.partitions(harm).is_empty());
+    let subjects = damage.map(|one| one.subject.to_string());
+    subjects.filter(|name| name.starts_with('t')).collect()
+}
+
+/// The same few cases each time, unless `PROPTEST_CASES` asks for random ones.
+fn cases(cases: u32) -> ProptestConfig {
+    let config =
+        ProptestConfig { max_shrink_iters: 0, failure_persistence: None, ..Default::default() };
+    if std::env::var("PROPTEST_CASES").is_ok() {
+        return config;
+    }
+    ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), ..config }
+}
+
+proptest! {
+    #![proptest_config(cases(12))]
+
+    #[test]
+    fn what_is_counted_equals_the_full_simulation(
+        cluster in small_cluster(),
+        victims in prop::collection::vec(any::<prop::sample::Index>(), 1..=3),
+        how in select(vec![FailureMode::Kill, FailureMode::PowerLoss, FailureMode::Isolate]),
+    ) {
+        // The clients of 2.5 take minutes to give up a connection to a silent machine.
+        let how = if cluster.version == "2.5" { FailureMode::Kill } else { how };
+        let source = cluster.source(&[]);
+        let mut nodes: Vec<&str> = source.cluster.nodes().map(|(name, _)| name).collect();
+        nodes.retain(|node| !source.cluster.state.down.contains(*node));
+        let lost: SortedSet<&str> = victims.iter().map(|index| *index.get(&nodes)).collect();
+        let lose = vec![lost.into_iter().collect::<Vec<_>>().join(", ")];
+        let question = Question { lose, how, seeds: 1..=2, ..Question::default() };
+        let counted = survey(&source, &question);
+        let counted = &counted.columns[1].losses[0];
+
+        let runner = QuestionRunner { source: &source, folder: Path::new(""), name: "full" };
+        // Clients of a silent broker may need several timeouts to find another one.
+        let observe_for = (how != FailureMode::Kill).then_some(Duration::from_secs(180));
+        let question = Question { seeds: 7..=7, observe_for, ..question };
+        let (experiment, runs) = runner.run_all(&question).expect("it can be asked");
+        let run = &runs[0];
+        let mut refusing = SortedSet::new();
+        let mut unreadable = SortedSet::new();
+        for tested in &experiment.topics {
+            let partition = TopicPartition::new(&*tested.topic.name, 0);
+            let open = |waits: &SortedMap<TopicPartition, Vec<Wait>>| {
+                let mut waits = waits.get(&partition).into_iter().flatten();
+                waits.find(|wait| wait.is_interruption && wait.to.is_none()).cloned()
+            };
+            let has_started = |client| run.started_clients.contains(client);
+            if !has_started(&tested.producer) || open(&run.produce_waits).is_some() {
+                refusing.insert(tested.topic.name.clone());
+            }
+            let cannot_read = open(&run.consume_waits).is_some_and(|wait| wait.cannot_read);
+            if !has_started(&tested.consumer) || cannot_read {
+                unreadable.insert(tested.topic.name.clone());
+            }
+        }
+        let shown = [(Harm::StopsWriting, refusing), (Harm::StopsReading, unreadable)];
+        for (harm, simulated) in shown {
+            // There, partitions hold up each other, and the worst case is counted.
+            if cluster.version == "2.5" && !run.final_state.quorum {
+                prop_assert!(simulated.iter().all(|topic| harmed(counted, harm).contains(topic)));
+            } else {
+                prop_assert_eq!(harmed(counted, harm), simulated);
+            }
+        }
+        let losing: SortedSet<String> = run.lost.keys().map(|(topic, _)| topic.clone()).collect();
+        prop_assert_eq!(harmed(counted, Harm::LosesRecords), losing);
+    }
+}
+
+proptest! {
+    #![proptest_config(cases(4))]
+
+    /// The files of the fixes are read again, and judged by arithmetic as well as by the gate.
+    #[test]
+    fn the_fixes_let_it_survive_any_zone(cluster in small_cluster()) {
+        let mut cluster = SmallCluster { down: None, ..cluster };
+        // Four brokers in three zones cannot keep three replicas in sync.
+        cluster.topics.retain(|(replicas, _)| replicas.len() <= 3);
+        let source = cluster.source(&[]);
+        let lose = vec!["any zone".to_owned()];
+        let question = Question { lose, seeds: 1..=1, ..Question::default() };
+        let options = SurveyOptions::default();
+        let mut surveyor = Surveyor::new(&question, &options, &|_, _| {});
+        let mut before = surveyor.survey(&source).expect("it can be asked");
+        surveyor.add_fixes(&source, &mut before).expect("it can be asked");
+        let files = [("reassignment.json", before.reassignment()), ("configs.sh", before.script())];
+        let file = |(name, text): (&str, Option<String>)| {
+            Some(Source { name: name.to_owned(), text: text? })
+        };
+        let mended = cluster.source(&files.into_iter().filter_map(file).collect::<Vec<_>>());
+        for topic in &mended.cluster.topics {
+            for zone in 0..3 {
+                let left = topic.assignment[&0].iter().filter(|id| *id % 3 != zone).count();
+                prop_assert!(left >= mended.cluster.min_insync_replicas(topic), "{:?}", topic);
+            }
+        }
+        let gate = Gate::new(&survey(&mended, &question), &[], false);
+        prop_assert_eq!(gate.verdict, Verdict::Pass, "{:?}", gate);
+    }
+}
+
+#[test]
+fn a_lost_disk_takes_the_only_copy_and_stops_what_waits_for_it() {
+    let topics = vec![(vec![1], 1), (vec![1, 2], 2), (vec![1, 2, 3], 2)];
+    for (version, quorum) in [("2.5", Quorum::ZooKeeper), ("4.1", Quorum::Dedicated)] {
+        let topics = topics.clone();
+        let source = SmallCluster { version, quorum, brokers: 3, down: None, topics }.source(&[]);
+        let lose = vec!["kafka-1".to_owned()];
+        let question =
+            Question { lose, how: FailureMode::Wipe, seeds: 1..=1, ..Question::default() };
+        let survey = survey(&source, &question);
+        let loss = &survey.columns[1].losses[0];
+        assert_eq!(harmed(loss, Harm::LosesRecords), SortedSet::from(["t0".to_owned()]));
+        assert!(harmed(loss, Harm::StopsWriting).contains("t1"), "{loss:?}");
+        assert!(!harmed(loss, Harm::StopsWriting).contains("t2"), "{loss:?}");
+        let answer = crate::answer(&question, &source, Path::new(""), "disk");
+        let lost = answer.expect("it can be asked").records.lost_by_topic;
+        assert_eq!(lost.keys().collect::<Vec<_>>(), ["t0"], "{version}");
+    }
+}
+
+#[test]
+fn a_broker_that_is_down_is_missed_by_topics_whose_replicas_are_not_known() {
+    let topics = vec![(vec![1, 2], 1)];
+    let cluster = SmallCluster {
+        version: "4.1",
+        quorum: Quorum::Dedicated,
+        brokers: 3,
+        down: Some(3),
+        topics,
+    };
+    let question =
+        Question { lose: vec!["kafka-2".to_owned()], seeds: 1..=1, ..Question::default() };
+    let survey = survey(&cluster.source(&[]), &question);
+    assert!(survey.columns[0].losses[0].damage.is_empty());
+    let damage = &survey.columns[1].losses[0].damage;
+    let stopped: Vec<&str> = damage.iter().map(|one| &*one.subject).collect();
+    assert_eq!(stopped, ["__transaction_state"], "only that needs two replicas in sync");
+}
+
+#[test]
+fn new_controllers_mend_a_zone_with_two_of_three_combined_nodes() {
+    let topics = vec![(vec![1, 2, 3], 2)];
+    let cluster =
+        SmallCluster { version: "4.1", quorum: Quorum::Combined, brokers: 4, down: None, topics };
+    let mut source = cluster.source(&[]);
+    source.cluster.zones.insert("kafka-4".to_owned(), "c".to_owned());
+    source.cluster.zones.insert("kafka-2".to_owned(), "b".to_owned());
+    let lose = vec!["any zone".to_owned()];
+    let question = Question { lose, seeds: 1..=1, ..Question::default() };
+    let options = SurveyOptions::default();
+    let mut surveyor = Surveyor::new(&question, &options, &|_, _| {});
+    let mut survey = surveyor.survey(&source).expect("it can be asked");
+    surveyor.add_fixes(&source, &mut survey).expect("it can be asked");
+    let fix = &survey.fixes[0];
+    assert!(fix.change.starts_with("run three dedicated controllers"), "{fix:?}");
+    assert!(!fix.after.contains("admin commands"), "{fix:?}");
+}
