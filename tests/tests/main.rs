@@ -6,7 +6,6 @@ mod check_list;
 mod data_and_limits;
 mod determinism;
 mod failing_scenarios;
-mod foreign_zookeeper_client;
 mod harmless_changes;
 mod known_behaviours;
 mod lying_peers;

@@ -5,6 +5,8 @@
 //! This crate is not a default member of the workspace, because librdkafka has to be compiled:
 //! `cargo test -p librdkafka-tests`.
 
+mod zookeeper;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
