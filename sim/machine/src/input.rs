@@ -6,17 +6,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Serialize, Serializer};
 
-use crate::DiskError;
+use crate::{DiskError, Ticket};
 
 /// One end of a connection, unique within one process of a node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct Conn(pub u64);
-
-/// A pending disk request, unique within one process of a node.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(transparent)]
-pub struct Ticket(pub u64);
 
 /// How a new connection came about.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -98,11 +93,5 @@ pub fn as_hex<S: Serializer>(bytes: &Bytes, serializer: S) -> Result<S::Ok, S::E
 impl fmt::Debug for Conn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "c{}", self.0)
-    }
-}
-
-impl fmt::Debug for Ticket {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "t{}", self.0)
     }
 }

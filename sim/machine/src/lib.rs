@@ -9,6 +9,7 @@
 #![warn(missing_docs)]
 
 pub mod address;
+mod atomic_file_write;
 mod context;
 mod countdown;
 mod defect;
@@ -24,13 +25,14 @@ mod time;
 mod timers;
 mod work_time;
 
+pub use atomic_file_write::{AtomicFileWrite, AtomicWriteState};
 pub use context::{Context, Environment, SocketCall};
 pub use countdown::{Countdowns, Tally, Timeout};
 pub use defect::Defect;
-pub use disk::{AtomicFileWrite, AtomicWriteState, Disk, DiskAccess, DiskError, parent_dir};
+pub use disk::{Disk, DiskAccess, DiskError, Ticket, parent_dir};
 pub use event::{Event, Level};
 pub use frame_decoder::{FrameDecoder, FrameTooLong};
-pub use input::{CloseReason, Conn, Input, ListenError, Peer, Ticket, as_hex};
+pub use input::{CloseReason, Conn, Input, ListenError, Peer, as_hex};
 pub use rng::{Rng, RngKey};
 pub use sorted_map::{Entry, SortedMap, SortedSet};
 pub use time::{Duration, Instant, WallTime};

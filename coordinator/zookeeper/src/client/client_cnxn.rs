@@ -21,7 +21,7 @@ use machine::{CloseReason, Conn, Duration, FrameDecoder, Input, Instant};
 
 use super::connect_string::StaticHostProvider;
 use super::zk_watch_manager::ZkWatchManager;
-use super::{ConnectString, Cx, operation};
+use super::{ClientError, ConnectString, Cx, operation};
 use crate::error_code;
 use crate::event::ClientCnxnEvent;
 use crate::id::{SessionId, Zxid};
@@ -38,16 +38,6 @@ const MAX_RECONNECT_PAUSE_MS: u64 = 1_000;
 const MAX_SEND_PING_INTERVAL: Duration = Duration::from_millis(10_000);
 
 const NO_PASSWORD: Bytes = Bytes::from_static(&[0; PASSWORD_LENGTH]);
-
-/// Why a request has no response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ClientError {
-    /// The server returned an error, one of [`crate::error_code`].
-    ServerError(i32),
-    /// There was no connection, or it was lost: the request may or may not have been executed.
-    ConnectionLoss,
-    SessionExpired,
-}
 
 /// What happens to a session, reported to its owner.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,12 +6,14 @@
 //! examples.
 
 mod client_cnxn;
+mod client_error;
 mod connect_string;
 mod operation;
 mod session_state;
 mod zk_watch_manager;
 
-pub use client_cnxn::{ClientCnxn, ClientError, SessionEvent};
+pub use client_cnxn::{ClientCnxn, SessionEvent};
+pub use client_error::ClientError;
 pub use connect_string::{ConnectString, ConnectStringError};
 pub use session_state::SessionState;
 
