@@ -230,7 +230,28 @@ fn written_out(import: &str) -> Vec<String> {
     parts.flat_map(|part| written_out(&format!("{}{}", prefix.trim(), part.trim()))).collect()
 }
 
-/// The module to which a path refers, as seen from `here`.
+/// The paths that the `use` statements of a module import.
+fn imported_paths(text: &str) -> impl Iterator<Item = String> {
+    let statements = text.split("use ").skip(1).filter_map(|rest| rest.split(';').next());
+    // A trailing comma leaves a path without a name.
+    statements.flat_map(written_out).filter(|path| !path.ends_with("::"))
+}
+
+/// The module of this crate that defines what `module` imports under this name, if there is one.
+fn follow_import(modules: &Modules, module: &[String], name: &str) -> Option<Vec<String>> {
+    let definitions = ["struct", "enum", "trait", "type", "fn", "const", "static"];
+    imported_paths(&modules[module]).find_map(|path| {
+        let (parent, last) = path.rsplit_once("::")?;
+        let source = target(modules, module, parent).filter(|source| source != module)?;
+        let words = || identifiers(&modules[&source]).collect::<Vec<_>>();
+        let defines = |pair: &[&str]| definitions.contains(&pair[0]) && pair[1] == name;
+        let is_imported = last == name || last == "*" && words().windows(2).any(defines);
+        is_imported.then(|| target(modules, module, &format!("{parent}::{name}")))?
+    })
+}
+
+/// The module that defines the item to which a path refers, as seen from `here`. Re-exports are
+/// followed.
 fn target(modules: &Modules, here: &[String], path: &str) -> Option<Vec<String>> {
     let mut parts: Vec<_> = path.split("::").map(str::to_owned).collect();
     let mut from = here.to_vec();
@@ -251,10 +272,11 @@ fn target(modules: &Modules, here: &[String], path: &str) -> Option<Vec<String>>
         }
     }
     from.extend(parts.into_iter().skip(1));
+    let mut item = None;
     while !modules.contains_key(&from) {
-        from.pop()?;
+        item = Some(from.pop()?);
     }
-    Some(from)
+    item.and_then(|name| follow_import(modules, &from, &name)).or(Some(from))
 }
 
 type Imports = BTreeMap<Vec<String>, BTreeSet<Vec<String>>>;
@@ -274,10 +296,9 @@ fn reached<'a>(imports: &'a Imports, from: &'a Vec<String>) -> BTreeSet<&'a Vec<
 fn circles(modules: &Modules) -> Vec<BTreeSet<Vec<String>>> {
     let mut imports = Imports::new();
     for (here, text) in modules {
-        let uses = text.split("use ").skip(1).filter_map(|rest| rest.split(';').next());
         let named = text.split(|symbol: char| !symbol.is_alphanumeric() && !"_:".contains(symbol));
         let named = named.filter(|word| word.starts_with("crate::") || word.starts_with("super::"));
-        for path in uses.flat_map(written_out).chain(named.map(str::to_owned)) {
+        for path in imported_paths(text).chain(named.map(str::to_owned)) {
             let Some(there) = target(modules, here, &path) else { continue };
             let shared = here.iter().zip(&there).take_while(|(one, other)| one == other).count();
             if shared < here.len() && shared < there.len() {
@@ -338,6 +359,23 @@ fn a_circle_is_found() {
     modules.extend([file("wire/frame", "use crate::{id, log::{segment::{self, Segment}, Log}};")]);
     let circle = BTreeSet::from([vec!["log".to_owned()], vec!["wire".to_owned()]]);
     assert_eq!(circles(&modules), [circle]);
+}
+
+#[test]
+fn a_cycle_through_re_exports_is_found() {
+    let file = |path: &str, text: &str| {
+        (path.split_terminator('/').map(str::to_owned).collect::<Vec<_>>(), text.to_owned())
+    };
+    for re_export in ["pub use testing::Scenario;", "pub use testing::scenario::*;"] {
+        let modules = Modules::from([
+            file("", re_export),
+            file("testing", "pub use scenario::Scenario;"),
+            file("testing/scenario", "use crate::chaos::draw;\npub struct Scenario;"),
+            file("chaos", "use crate::Scenario;"),
+        ]);
+        let cycle = BTreeSet::from([vec!["chaos".to_owned()], vec!["testing".to_owned()]]);
+        assert_eq!(circles(&modules), [cycle], "{re_export}");
+    }
 }
 
 #[test]
