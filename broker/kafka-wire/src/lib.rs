@@ -3,6 +3,21 @@
 //!
 //! The [`messages`] are generated from Kafka's schemas, except for the two most frequent ones
 //! ([`produce`], [`fetch`]). No announced length or count is trusted.
+//!
+//! The generator (`generate-messages`) writes only declarations, which [`codec`] reads and writes.
+//! No published crate has all the messages: `kafka-protocol` 0.18 ends with Kafka 4.1 and lacks the
+//! requests and versions that 4.0 removed. The tests use it as a second implementation.
+//!
+//! # Releases
+//!
+//! Everything that differs between Kafka releases is in [`release::table`]: quorum types, API
+//! versions, configuration keys and defaults, mechanisms, and the behaviour of clients and tools.
+//! Each row is the previous one with its changes. Code asks its release for a fact
+//! (`release.client_defaults.linger`) and never compares versions. The row `fixed` is not a real
+//! release: it is the protocol of 2.5 with its known bugs fixed.
+//!
+//! A release offers the same versions as the real one for every API that is implemented, except
+//! that a ZooKeeper controller's requests stop at the last version that changes behaviour.
 
 mod api_error;
 pub mod api_versions;

@@ -3,6 +3,15 @@
 //!
 //! Nodes cannot access it, and it is never built from their internal state. Checks, conditions,
 //! diagnoses and reports ask it. It does not judge.
+//!
+//! - `faults.rs` records faults as intervals on nodes.
+//! - `waits.rs` records how long clients wait, and has the only definition of an outage.
+//! - `kafka/metadata.rs` has Kafka's metadata. During a migration, the history reads both ZooKeeper
+//!   and the metadata log, and uses the one that owns the metadata (`kafka/migration.rs`).
+//! - `raft.rs` has the tree of all batches of the metadata log. `kafka/metadata_log.rs` replays the
+//!   committed ones.
+//!
+//! Logs are recorded as they were written: a compacted batch is mapped back to its first checksum.
 
 pub mod committed_state;
 pub mod data_transfers;

@@ -5,6 +5,13 @@
 //! The result is the cluster that would actually run, including all mistakes, with findings about
 //! them. Only files that Compose or Java reject end the import. Assumptions are reported, and
 //! nothing is corrected.
+//!
+//! There are two kinds of importer. Compose and properties files contain real addresses, whose
+//! mistakes are simulated. Operators, charts, cloud resources and snapshots only declare nodes and
+//! settings: they fill a `DeclaredCluster` (`declared.rs`), which generates the addresses.
+//!
+//! Files that are shared in a link are not searched for secrets, because a search misses unknown
+//! forms. Instead, `essentials.rs` erases everything that does not change the imported cluster.
 
 mod assembly;
 mod assumed_servers;

@@ -3,6 +3,16 @@
 //!
 //! The documentation of each check contains the rule, its reason, and the simplest way to break it.
 //! `scenarios/failing` contains a scenario for each check in which it fails.
+//!
+//! - `kafka`, `raft`, `zk` and `liveness.rs` query the history. `declare_check!` gives each
+//!   invariant its name, rule, subscription and exemptions.
+//! - `outside.rs` reports the findings of the black-box model in the crate `guarantees`, which
+//!   compares a final read-back with all requests and responses and knows nothing about faults.
+//! - `exemption.rs` lists the conditions under which a fault exempts an invariant. Reports show
+//!   when they applied.
+//! - `known` recognises a violation that follows from a known issue of the release. It labels the
+//!   violation and never suppresses it.
+//! - `obstacles.rs` records what blocked a waiting client, for the diagnosis.
 
 mod anomaly;
 mod check;

@@ -1,5 +1,10 @@
 //! Rehearses an operation: undisturbed, with a failure in each stage, and undone after each. Every
 //! run is an ordinary scenario. A gate is justified by a run that is worse without it.
+//!
+//! An operation is a list of stages. Each cell of its table is a scenario that consists of these
+//! stages, one failure, and possibly a rollback. The runbook takes its configuration changes from
+//! the same steps, and random runs follow the same stages, so everything that is recommended has
+//! been simulated.
 
 #![allow(missing_docs, reason = "it only serves the command")]
 

@@ -3,6 +3,9 @@
 //!
 //! A request may come from a stranger's link. It cannot read files, and its answer is limited to
 //! what a page can show.
+//!
+//! The page sends all actions so far. `lessons::playground` makes a scenario of them and runs it
+//! from the start, and the page animates the result.
 
 use std::path::PathBuf;
 

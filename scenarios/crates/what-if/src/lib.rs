@@ -13,6 +13,12 @@
 //!
 //! Questions about many losses or a large cluster are answered by a [`Surveyor`], which runs such
 //! experiments on a reduced cluster.
+//!
+//! It groups equivalent nodes, losses and partitions (`survey/kinds.rs`), simulates a reduced
+//! cluster for each group of losses (`survey/reduced.rs`), and multiplies the results
+//! (`survey/tally.rs`). The number of runs therefore does not grow with the cluster. The result is
+//! plain data ([`matrix`]), from which the verdict, the page and the CI gate are derived. A fix
+//! changes the cluster, which is then analysed again.
 
 mod answer;
 
