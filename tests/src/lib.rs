@@ -6,11 +6,12 @@ use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use cluster::Cluster;
 use live::{LiveCluster, NodeSpec};
 use report::run::Run;
 use runner::RunObserver;
-use scenario::parse_seeds;
 use scenario::plan;
+use scenario::{ScenarioFile, TargetCluster, parse_seeds};
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::quorum_peer::QuorumPeer;
 use zookeeper::release::table;
@@ -137,4 +138,12 @@ pub fn start_ensemble(live: &mut LiveCluster, folder: &Path) -> String {
         live.start(spec, move |_| QuorumPeer::new(config.clone())).expect("a node starts");
     }
     servers.map(|(_, name, port)| format!("{name}:{port}")).join(",")
+}
+
+/// Parses a scenario file that must be valid, and builds its cluster.
+pub fn load(path: &Path) -> (ScenarioFile, Cluster) {
+    let text = std::fs::read_to_string(path).expect("the file can be read");
+    let script = scenario::parse(&text, &path.display().to_string()).expect("it is valid");
+    let cluster = TargetCluster::FromScenario.resolve(&script).expect("its cluster is valid");
+    (script, cluster)
 }

@@ -122,9 +122,9 @@ fn a_failure_shrinks_to_its_step() {
     let error = answer_error(request("Produce").nth(3), "KAFKA_STORAGE_ERROR");
     let scenario =
         scenario(toy("ignores-errors")).step(error).step(pause("toy").at("8s").lasting("1s"));
-    let scenario = scenario.build().expect("it is valid");
-    let cluster = scenario.cluster().expect("it has one");
-    let shrunk = shrink::shrink(scenario.script(), &cluster, 1, &mut |_| {}).expect("it fails");
+    let script = scenario::parse(&scenario.to_toml(), "built").expect("it is valid");
+    let cluster = script.build_cluster(None).expect("it has one");
+    let shrunk = shrink::shrink(&script, &cluster, 1, &mut |_| {}).expect("it fails");
     assert_eq!(shrunk.steps, (2, 1));
     assert_eq!(shrunk.violation.check, "result-lost");
 }

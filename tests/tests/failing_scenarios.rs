@@ -33,9 +33,8 @@ fn every_failing_scenario_fails_the_check_it_is_named_after() {
 #[test]
 fn random_faults_leave_out_members_that_the_timeline_would_add() {
     let path = root().join("scenarios/library/more-members-than-partitions.toml");
-    let scenario = Scenario::open(path).expect("it is valid");
-    let cluster = scenario.cluster().expect("it defines its own cluster");
-    let source = ChaosSource::Scenario(scenario.script().clone().into(), cluster.into());
+    let (script, cluster) = tests::load(&path);
+    let source = ChaosSource::Scenario(script.into(), cluster.into());
     for seed in 1..=12 {
         let (drawn, _) = source.draw(seed).expect("all its nodes exist");
         assert!(!drawn.source.contains("worker-3"), "{}", drawn.source);

@@ -60,12 +60,14 @@ fn run_on(path: &Path, platform: &str, seed: u64) -> Option<Run> {
     let is_lacking = |one: &Diagnostic| {
         one.code == "E0319" || one.message.contains("does not have the consumer protocol")
     };
-    let scenario = match Scenario::open(path).expect("it is valid").on_platform(platform) {
+    let (script, cluster) = tests::load(path);
+    let target = platform.parse().expect("it is a platform");
+    let script = match scenario::move_to_platform(&script, &cluster, target) {
         Err(error) if error.diagnostics().iter().any(is_lacking) => return None,
         moved => moved.expect("nothing else depends on the platform"),
     };
-    let cluster = scenario.cluster().expect("it defines its own cluster");
-    let plan = scenario::plan::make_plan(scenario.script(), &cluster, seed);
+    let cluster = scenario::TargetCluster::FromScenario.resolve(&script).expect("it is valid");
+    let plan = scenario::plan::make_plan(&script, &cluster, seed);
     // From another release, its upgrade would be a downgrade.
     let mut changes = plan.steps.iter().filter_map(|step| step.action.change.as_ref());
     if changes.any(|change| change.kafka_version.is_some()) {
@@ -79,7 +81,7 @@ fn run_on(path: &Path, platform: &str, seed: u64) -> Option<Run> {
 fn the_library_plays_on_the_other_kind_of_quorum() {
     let mut played = 0;
     for path in library_sample().iter().filter(|path| !stem(path).contains("reference-load")) {
-        let own = Scenario::open(path).and_then(|it| it.cluster()).expect("it is valid");
+        let (_, own) = tests::load(path);
         let platform = if own.is_kraft() { "kafka-3.9-zookeeper" } else { "kafka-4.4-kraft" };
         let Some(run) = run_on(path, platform, 1) else { continue };
         assert_ne!(run.verdict, Verdict::Fail, "{}: {}", run.title(), problems(&run));
@@ -154,7 +156,7 @@ fn seventeen_failures_end_as_the_rules_of_each_platform_say() {
 
 fn section(path: &Path, table: &PlatformTable) -> String {
     let name = stem(path);
-    let scenario = Scenario::open(path).expect("it is valid");
+    let (script, _) = tests::load(path);
     let (number, words) = name.trim_start_matches('0').split_once('-').unwrap_or_default();
     let title =
         words[..1].to_uppercase() + &words[1..].replace('-', " ").replace("in sync", "in-sync");
@@ -162,7 +164,7 @@ fn section(path: &Path, table: &PlatformTable) -> String {
     format!(
         "\n## {number}. {title}\n\n{}\n\n| [scenario](../../scenarios/platforms/{name}.toml) | 2.3 | 2.5 | 3.9 ZooKeeper | \
          3.9 KRaft | 4.4 KRaft |\n|---|---|---|---|---|---|\n{}",
-        scenario.script().about,
+        script.about,
         rows.collect::<String>()
     )
 }

@@ -547,6 +547,7 @@ fn nothing_is_left_undone_or_silenced() {
         concat!("unimple", "mented!("),
         concat!("allow(", "dead_code"),
         concat!("allow(", "clippy"),
+        concat!("doc(", "hidden)"),
         concat!(".unw", "rap()"),
         concat!("std::thread::sl", "eep"),
     ];

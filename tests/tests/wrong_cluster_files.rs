@@ -14,12 +14,11 @@ use tests::{problems, root, scenarios, stem};
 
 fn passes(path: &Path, seed: u64) -> Result<(), String> {
     let name = path.display();
-    let scenario = Scenario::open(path).map_err(|error| error.to_string())?;
-    let cluster = scenario.cluster().map_err(|error| error.to_string())?;
+    let (script, cluster) = tests::load(path);
     if !cluster.findings.iter().any(|one| one.severity == Severity::Error) {
         return Err(format!("{name}: no errors are found in its files"));
     }
-    let plan = plan::make_plan(scenario.script(), &cluster, seed);
+    let plan = plan::make_plan(&script, &cluster, seed);
     let run = runner::run(&plan, &cluster, &mut RunObserver::default());
     match run.verdict {
         Verdict::Pass => Ok(()),

@@ -72,7 +72,7 @@ impl Search {
         assert!(self.verdict == Verdict::Pass, "{answer}\n{}", self.scenario);
     }
 
-    #[doc(hidden)]
+    /// The result as terminal text. With `lists_points`, it lists every injection point.
     pub fn render(&self, lists_points: bool, style: &Style) -> String {
         let run = &self.run;
         let headline =

@@ -186,13 +186,13 @@ impl<'a, E> Context<'a, E> {
         }
     }
 
-    #[doc(hidden)]
+    /// Whether this bug is injected. Only the macro `defect!` calls this.
     #[inline]
     pub fn has_defect(&self, defect: impl Defect) -> bool {
         self.defects.contains(defect)
     }
 
-    #[doc(hidden)]
+    /// Whether any bug is injected. Only the macro `invariant!` calls this.
     pub fn has_defects(&self) -> bool {
         !self.defects.is_empty()
     }

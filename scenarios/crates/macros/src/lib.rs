@@ -91,7 +91,12 @@ impl MacroInput {
         let count = files.len();
         text.push_str(&format!(
             "#[test] fn every_scenario_file_has_its_test() {{
-                let found = ::rehearsal::testing::files({folder:?});
+                let found = ::std::fs::read_dir({folder:?})
+                    .into_iter()
+                    .flatten()
+                    .flatten()
+                    .filter(|entry| entry.path().extension().is_some_and(|it| it == \"toml\"))
+                    .count();
                 assert_eq!(found, {count}, \"files came to or left `{{}}` since this test was \\
                     compiled: save the file that calls rehearsal::tests! again\", {folder:?});
             }}\n"

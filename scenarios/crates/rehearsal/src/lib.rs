@@ -25,8 +25,8 @@
 //! | [`Sim`] | a run that the test drives step by step |
 //! | [`Run`] | the result: verdict, violations, interruptions |
 //!
-//! What this documentation shows follows semantic versioning. The hidden modules, and the other
-//! `rehearsal-…` crates, serve the command `rehearsal` and may change in any release.
+//! This crate follows semantic versioning. The other `rehearsal-…` crates are internal and may
+//! change in any release.
 //!
 //! With many seeds, let Cargo optimise the simulation. That makes the first build several times
 //! longer, and each run several times faster:
@@ -38,20 +38,28 @@
 
 #![warn(missing_docs)]
 
-#[doc(hidden)]
-pub mod testing;
+mod cluster_state;
+mod failure;
+#[cfg(feature = "guests")]
+mod guest_program;
+mod runnable_scenario;
+mod seeds;
+mod sim;
 
 pub use rehearsal_macros::tests;
 #[doc(inline)]
 pub use report::run::{Run, Verdict};
 #[doc(inline)]
 pub use scenario::{ScenarioError, TargetCluster};
-#[doc(inline)]
-pub use testing::{ClusterState, PassedRuns, Scenario, ScenarioFailure, Sim, TimedOut};
+
+pub use cluster_state::ClusterState;
+pub use failure::ScenarioFailure;
+pub use runnable_scenario::{PassedRuns, Scenario};
+pub use sim::{Sim, TimedOut};
 
 /// Builds scenarios in Rust.
 pub mod build {
-    pub use crate::testing::Build;
+    pub use crate::runnable_scenario::Build;
     pub use scenario::build::*;
 }
 
@@ -81,5 +89,5 @@ pub mod guest {
     pub use ::guest::{GuestStream, rand, task, time};
 
     #[doc(inline)]
-    pub use crate::testing::{GuestOutcome, Net};
+    pub use crate::guest_program::{GuestOutcome, Net};
 }

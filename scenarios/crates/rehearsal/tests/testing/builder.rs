@@ -13,16 +13,17 @@ fn plan_of(script: &ScenarioFile, seed: u64) -> plan::Plan {
 
 fn assert_same(built: &Builder, file: &str) {
     let path = format!("../../library/{file}.toml");
-    let written = Scenario::open(path).expect("a file of the library");
-    let built = built.build().expect("it is a scenario");
+    let text = std::fs::read_to_string(&path).expect("a file of the library");
+    let written = scenario::parse(&text, &path).expect("the library is valid");
+    let built = scenario::parse(&built.to_toml(), "built").expect("it is a scenario");
     assert_eq!(
-        built.script().build_cluster(None),
-        written.script().build_cluster(None),
+        built.build_cluster(None),
+        written.build_cluster(None),
         "{file}: another cluster was built"
     );
     for seed in 1..=3 {
-        let built = plan_of(built.script(), seed);
-        let written = plan_of(written.script(), seed);
+        let built = plan_of(&built, seed);
+        let written = plan_of(&written, seed);
         assert_eq!(built, plan::Plan { about: built.about.clone(), ..written }, "{file}");
     }
 }

@@ -11,9 +11,9 @@ use runner::cluster_view::ClusterView;
 use runner::interactive::InteractiveRun;
 use scenario::{ScenarioFile, plan};
 
-use super::cluster_state::ClusterState;
 use crate::ScenarioError;
 use crate::build::{self, Step};
+use crate::cluster_state::ClusterState;
 
 /// How long a test waits for a condition by default.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -53,7 +53,7 @@ pub struct Sim {
 pub struct TimedOut(String);
 
 impl Sim {
-    pub(super) fn new(
+    pub(crate) fn new(
         run: InteractiveRun,
         script: ScenarioFile,
         cluster: Cluster,

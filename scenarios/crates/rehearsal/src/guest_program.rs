@@ -69,8 +69,8 @@ impl<E: std::fmt::Display + Send + 'static> GuestOutcome for Result<(), E> {
 
 /// A guest program that is not yet bound to a cluster.
 #[derive(Clone)]
-pub(super) struct GuestSpec {
-    pub(super) name: String,
+pub(crate) struct GuestSpec {
+    pub(crate) name: String,
     program: Arc<dyn Fn(Net) -> GuestFuture + Send + Sync>,
     is_awaited: bool,
 }
@@ -82,7 +82,7 @@ impl std::fmt::Debug for GuestSpec {
 }
 
 impl GuestSpec {
-    pub(super) fn new<F, L>(name: &str, program: F) -> Self
+    pub(crate) fn new<F, L>(name: &str, program: F) -> Self
     where
         F: Fn(Net) -> L + Send + Sync + 'static,
         L: Future<Output: GuestOutcome> + Send + 'static,
@@ -94,7 +94,7 @@ impl GuestSpec {
         Self { name: name.to_owned(), program, is_awaited: L::Output::IS_AWAITED }
     }
 
-    pub(super) fn on_cluster(&self, cluster: &Cluster) -> ScheduledGuest {
+    pub(crate) fn on_cluster(&self, cluster: &Cluster) -> ScheduledGuest {
         let brokers: Arc<[String]> = cluster.brokers.iter().map(Broker::client_address).collect();
         let zookeeper: Arc<str> = cluster.connect_string.as_str().into();
         let program = self.program.clone();

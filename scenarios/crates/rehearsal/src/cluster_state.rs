@@ -12,7 +12,7 @@ use scenario::selector::NodeState;
 
 /// The actual state of a running cluster, regardless of what single nodes believe. The state of
 /// Kafka is what ZooKeeper or the KRaft controllers have committed.
-pub struct ClusterState<'a>(pub(super) &'a ClusterView<'a>);
+pub struct ClusterState<'a>(pub(crate) &'a ClusterView<'a>);
 
 impl ClusterState<'_> {
     fn kafka(&self) -> &KafkaState {

@@ -7,8 +7,8 @@ use render::{html, text};
 use report::run::{Run, Verdict};
 use report::style::Style;
 
-use super::seeds::{SEED_VARIABLE, SEEDS_VARIABLE};
 use crate::ScenarioError;
+use crate::seeds::{SEED_VARIABLE, SEEDS_VARIABLE};
 
 /// Describes why a scenario failed. `{}` and `{:?}` show the verdict, the first failure with the
 /// events before it, and the commands that reproduce the run.
@@ -21,7 +21,7 @@ pub struct ScenarioFailure {
 impl ScenarioFailure {
     /// A failed run, after `passed` runs that did not fail. `command` reproduces it outside of the
     /// test.
-    pub(super) fn new(run: Run, command: Option<String>, passed: usize) -> Self {
+    pub(crate) fn new(run: Run, command: Option<String>, passed: usize) -> Self {
         let commands: Vec<_> = std::iter::once(run.reproduce.clone()).chain(command).collect();
         let mut text = text::failure(&run, &commands, &Style::default());
         if passed > 0 {
@@ -40,7 +40,7 @@ impl ScenarioFailure {
         Self { run: Some(Box::new(run)), text }
     }
 
-    pub(super) fn mark_not_reached(mark: &str, runs: usize) -> Self {
+    pub(crate) fn mark_not_reached(mark: &str, runs: usize) -> Self {
         let text = format!(
             "INCONCLUSIVE  none of {runs} runs reached the mark `{mark}`\n\
              The scenario expects that some run does: try more seeds ({SEEDS_VARIABLE}=1..500), or \
@@ -87,12 +87,12 @@ impl fmt::Debug for ScenarioFailure {
 impl std::error::Error for ScenarioFailure {}
 
 /// The folder for reports about failed tests, if one is set in the environment.
-pub(super) fn report_folder() -> Option<PathBuf> {
+pub(crate) fn report_folder() -> Option<PathBuf> {
     std::env::var_os("REHEARSAL_HTML").map(PathBuf::from)
 }
 
 /// The command that reruns the current test with this seed.
-pub(super) fn rerun_command(seed: u64) -> String {
+pub(crate) fn rerun_command(seed: u64) -> String {
     let thread = std::thread::current();
     let test = thread.name().filter(|name| *name != "main");
     let test = test.map(|test| format!(" {test}")).unwrap_or_default();

@@ -9,12 +9,12 @@ use report::run::{Run, Verdict};
 use scenario::ScenarioFile;
 use scenario::plan::{self, Plan};
 
-use super::failure::{self, ScenarioFailure};
-#[cfg(feature = "guests")]
-use super::guest::{GuestOutcome, GuestSpec, Net};
-use super::seeds::seeds_to_run;
-use super::sim::Sim;
 use crate::build::Builder;
+use crate::failure::{self, ScenarioFailure};
+#[cfg(feature = "guests")]
+use crate::guest_program::{GuestOutcome, GuestSpec, Net};
+use crate::seeds::seeds_to_run;
+use crate::sim::Sim;
 use crate::{ScenarioError, TargetCluster};
 use explore::chaos::ChaosSource;
 use explore::diagnosis;
@@ -112,8 +112,8 @@ impl Scenario {
         })
     }
 
-    /// Runs the scenario on this cluster instead of its own. Accepts a [`Cluster`], or the paths of
-    /// one or more files to import. Errors in these files are reported by the run.
+    /// Runs the scenario on this cluster instead of its own. Accepts the paths of one or more
+    /// files to import. Errors in these files are reported by the run.
     #[must_use]
     pub fn on(mut self, cluster: impl Into<TargetCluster>) -> Self {
         self.target = cluster.into();
@@ -182,25 +182,11 @@ impl Scenario {
         self
     }
 
-    /// The parsed scenario file.
-    #[doc(hidden)]
-    pub fn script(&self) -> &ScenarioFile {
-        &self.script
-    }
-
-    /// The cluster on which the scenario runs.
-    ///
-    /// # Errors
-    /// The files are invalid, or the scenario refers to something that this cluster does not have.
-    #[doc(hidden)]
-    pub fn cluster(&self) -> Result<Cluster, ScenarioError> {
-        self.target.resolve(&self.script)
-    }
-
     /// Runs the scenario with every seed, and returns all runs regardless of their verdicts.
     ///
     /// # Errors
-    /// The errors of [`Self::cluster`], or the seeds in the environment variables are invalid.
+    /// The cluster's files are invalid, the scenario refers to something that the cluster does not
+    /// have, or the seeds are invalid.
     pub fn run(&self) -> Result<Vec<Run>, ScenarioError> {
         let cluster = self.cluster()?;
         Ok(seeds_to_run(&self.seeds)?.map(|seed| self.run_on(&cluster, seed)).collect())
@@ -264,7 +250,8 @@ impl Scenario {
     /// ```
     ///
     /// # Errors
-    /// The errors of [`Self::cluster`].
+    /// The cluster's files are invalid, or the scenario refers to something that the cluster does
+    /// not have.
     pub fn start(&self, seed: u64) -> Result<Sim, ScenarioError> {
         let cluster = self.cluster()?;
         let run = self.interactive(&cluster, seed, failure::rerun_command(seed));
@@ -283,6 +270,10 @@ impl Scenario {
             &self.target,
             &SearchOptions { seed, ..SearchOptions::default() },
         )
+    }
+
+    fn cluster(&self) -> Result<Cluster, ScenarioError> {
+        self.target.resolve(&self.script)
     }
 
     fn run_on(&self, cluster: &Cluster, seed: u64) -> Run {
