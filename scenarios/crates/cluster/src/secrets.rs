@@ -26,50 +26,55 @@ const SECRET_WORDS: [&str; 12] = [
 
 /// A name that ends with one of these words is about a secret and does not contain it
 /// (`password.encoder.iterations`, `ssl.keystore.password.file`).
-const HARMLESS_ENDS: [&str; 24] = [
-    "algorithm",
-    "class",
-    "count",
-    "enable",
-    "enabled",
-    "endpoint",
-    "file",
-    "filename",
-    "format",
-    "hours",
-    "id",
-    "interval",
-    "iterations",
-    "length",
-    "location",
-    "mechanism",
-    "ms",
-    "name",
-    "path",
-    "provider",
-    "seconds",
-    "size",
-    "type",
-    "url",
-];
+fn is_harmless_end(word: &str) -> bool {
+    matches!(
+        word,
+        "algorithm"
+            | "class"
+            | "count"
+            | "enable"
+            | "enabled"
+            | "endpoint"
+            | "file"
+            | "filename"
+            | "format"
+            | "hours"
+            | "id"
+            | "interval"
+            | "iterations"
+            | "length"
+            | "location"
+            | "mechanism"
+            | "ms"
+            | "name"
+            | "path"
+            | "provider"
+            | "seconds"
+            | "size"
+            | "type"
+            | "url"
+    )
+}
 
 /// Whether a setting or variable with this name contains a secret.
 pub fn is_secret(name: &str) -> bool {
     let name = name.to_lowercase();
-    let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
-    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
-    let Some(last) = words.last().filter(|last| !HARMLESS_ENDS.contains(last)) else {
+    let words = name.rsplit(|letter: char| !letter.is_ascii_alphanumeric());
+    let mut words = words.filter(|word| !word.is_empty());
+    let Some(last) = words.next().filter(|last| !is_harmless_end(last)) else {
         return false;
     };
-    let is_secret = |word: &&str| SECRET_WORDS.iter().any(|secret| word.ends_with(secret));
+    let previous = words.clone().next();
+    let is_secret = |word: &str| SECRET_WORDS.iter().any(|secret| word.ends_with(secret));
     // `PWD` alone is the working directory.
-    let is_abbreviated = *last == "pw" || (*last == "pwd" && words.len() > 1);
+    let is_abbreviated = last == "pw" || (last == "pwd" && previous.is_some());
     is_abbreviated
         || last.ends_with("key")
-        || matches!(*last, "authorization" | "credential" | "sig")
+        || matches!(last, "authorization" | "credential" | "sig")
         || last.ends_with("signature")
-        || words.ends_with(&["user", "info"])
-        || words.iter().any(is_secret)
+        || (previous, last) == (Some("user"), "info")
+        || is_secret(last)
+        || words.any(is_secret)
 }
 
 /// The value of a setting or variable as reports show it.
@@ -200,6 +205,12 @@ impl LineScanner<'_> {
     fn value_of(&self, name: &Range<usize>) -> Option<Range<usize>> {
         let before = &self.line[..name.start];
         let after = &self.line[name.end..];
+        // Most words are followed by nothing that could introduce a value.
+        let is_port =
+            after.strip_prefix(':').is_some_and(|rest| rest.starts_with(char::is_numeric));
+        if after.is_empty() || is_port {
+            return None;
+        }
         let word = &self.line[name.clone()];
         let is_jaas_user = word.starts_with("user_") && after.starts_with("=\"");
         let is_odbc_password = before.ends_with(';') && word.eq_ignore_ascii_case("pwd");
