@@ -78,7 +78,7 @@ impl DynamicBrokerConfig {
             return SortedMap::new();
         }
         let defaults = config
-            .topic_keys()
+            .topic_keys_where(|key| key.broker_key.is_some_and(|name| self.get(name).is_some()))
             .filter_map(|key| Some((key.name.to_owned(), self.get(key.broker_key?)?.clone())));
         defaults.collect()
     }

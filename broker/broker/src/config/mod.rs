@@ -367,8 +367,18 @@ impl fmt::Display for ConfigWarning {
 impl KafkaConfig {
     /// The topic configs of its release.
     pub(crate) fn topic_keys(&self) -> impl Iterator<Item = &'static TopicKey> {
-        let modelled = TOPIC_KEYS.iter().filter(|key| has_topic_key(key, self.release));
-        let unmodelled = UNMODELLED_TOPIC_KEYS.iter().map(|(key, _)| key);
+        self.topic_keys_where(|_| true)
+    }
+
+    /// Like filtering [`Self::topic_keys`], but asks the release only about keys that are wanted.
+    fn topic_keys_where(
+        &self,
+        is_wanted: impl Fn(&TopicKey) -> bool + Copy,
+    ) -> impl Iterator<Item = &'static TopicKey> {
+        let modelled =
+            TOPIC_KEYS.iter().filter(move |key| is_wanted(key) && has_topic_key(key, self.release));
+        let unmodelled =
+            UNMODELLED_TOPIC_KEYS.iter().map(|(key, _)| key).filter(move |key| is_wanted(key));
         modelled.chain(unmodelled.filter(|key| self.topic_defaults.verbatim.contains_key(key.name)))
     }
 

@@ -94,8 +94,8 @@ impl BrokerProperties {
 
     fn value(&self, name: &str) -> Option<&str> {
         let key = keys::broker_key(name)?;
-        let given = if key.exists_in(self.release) { self.originals.get(name) } else { None };
-        given.map(String::as_str).or(key.default(self.release))
+        let given = self.originals.get(name).filter(|_| key.exists_in(self.release));
+        given.map(String::as_str).or_else(|| key.default(self.release))
     }
 
     fn list(&self, name: &str) -> impl Iterator<Item = &str> {
