@@ -1,6 +1,7 @@
 //! The state of a cluster at one offset of the metadata log (`MetadataImage`), and what has changed
 //! since an earlier one (`MetadataDelta`).
 
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -20,7 +21,7 @@ pub const BROKER_RESOURCE: i8 = 4;
 /// The feature that enables eligible leader replicas (KIP-966).
 pub const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MetadataImage {
     /// Levels above 0, by name. Empty until the first controller has written the bootstrap records.
     pub features: SortedMap<String, i16>,
@@ -38,7 +39,7 @@ pub struct MetadataImage {
     topic_names: SortedMap<Uuid, Arc<str>>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TopicImage {
     pub id: Uuid,
     /// By number.
@@ -312,8 +313,11 @@ impl MetadataImage {
     }
 
     /// Equal images have equal checksums. It covers every field, also one that a snapshot forgets.
+    /// The value depends on the platform, so it is only compared within one run.
     pub fn checksum(&self) -> u32 {
-        crc32c::crc32c(format!("{self:?}").as_bytes())
+        let mut hasher = crc32c::Crc32cHasher::default();
+        self.hash(&mut hasher);
+        hasher.finish() as u32
     }
 
     /// Replaces this image by the result of these record values. All of it counts as changed.

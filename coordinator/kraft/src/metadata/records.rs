@@ -15,7 +15,7 @@ pub const RECOVERING: i8 = 1;
 pub const RECOVERED: i8 = 0;
 
 /// How far the metadata has moved from ZooKeeper into the log (KIP-866).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, serde::Serialize)]
 pub enum ZkMigrationState {
     /// This quorum can never take it over.
     #[default]
@@ -27,6 +27,7 @@ pub enum ZkMigrationState {
 }
 
 message_structs! {
+    #[derive(Hash)]
     struct ListenerEndpoint {
         name: String,
         host: String,
@@ -34,6 +35,7 @@ message_structs! {
         security_protocol: i16,
     }
 
+    #[derive(Hash)]
     struct SupportedFeature {
         name: String,
         min_supported_version: i16,
@@ -41,6 +43,7 @@ message_structs! {
     }
 
     /// A `RegisterBrokerRecord`. In an image, later changes are included.
+    #[derive(Hash)]
     struct BrokerRegistration {
         broker_id: BrokerId,
         is_migrating_zk_broker: bool [2..],
@@ -56,6 +59,7 @@ message_structs! {
         log_dirs: Vec<Uuid> [3..] as tag 0,
     }
 
+    #[derive(Hash)]
     struct BrokerRegistrationChangeRecord {
         broker_id: BrokerId,
         broker_epoch: BrokerEpoch,
@@ -64,17 +68,20 @@ message_structs! {
         in_controlled_shutdown: bool [1..] as tag 1,
     }
 
+    #[derive(Hash)]
     struct UnregisterBrokerRecord {
         broker_id: BrokerId,
         broker_epoch: BrokerEpoch,
     }
 
+    #[derive(Hash)]
     struct TopicRecord {
         name: String,
         topic_id: Uuid,
     }
 
     /// A `PartitionRecord`. In an image, later changes are included.
+    #[derive(Hash)]
     struct PartitionRegistration {
         partition_id: i32,
         topic_id: Uuid,
@@ -97,6 +104,7 @@ message_structs! {
     }
 
     /// Fields with their default value change nothing.
+    #[derive(Hash)]
     struct PartitionChangeRecord {
         partition_id: i32,
         topic_id: Uuid,
@@ -111,6 +119,7 @@ message_structs! {
         directories: Option<Vec<Uuid>> [1..] as tag 8,
     }
 
+    #[derive(Hash)]
     struct ConfigRecord {
         resource_type: i8,
         resource_name: String,
@@ -119,15 +128,18 @@ message_structs! {
         value: Option<String>,
     }
 
+    #[derive(Hash)]
     struct RemoveTopicRecord {
         topic_id: Uuid,
     }
 
+    #[derive(Hash)]
     struct FeatureLevelRecord {
         name: String,
         feature_level: i16,
     }
 
+    #[derive(Hash)]
     struct ProducerIdsRecord {
         broker_id: BrokerId,
         broker_epoch: BrokerEpoch,
@@ -135,15 +147,18 @@ message_structs! {
         next_producer_id: i64,
     }
 
+    #[derive(Hash)]
     struct ZkMigrationStateRecord {
         zk_migration_state: i8,
     }
 
+    #[derive(Hash)]
     struct BeginTransactionRecord {
         name: Option<String> as tag 0,
     }
 
     /// A `RegisterControllerRecord` (KIP-919).
+    #[derive(Hash)]
     struct ControllerRegistration {
         controller_id: BrokerId,
         incarnation_id: Uuid,
@@ -152,15 +167,18 @@ message_structs! {
         features: Vec<SupportedFeature>,
     }
 
+    #[derive(Hash)]
     struct UnregisterControllerRecord {
         controller_id: BrokerId,
     }
 
+    #[derive(Hash)]
     struct ClearElrRecord {
         /// Empty for all topics.
         topic_name: String,
     }
 
+    #[derive(Hash)]
     struct EmptyRecord {}
 }
 
@@ -168,7 +186,7 @@ const FRAME_VERSION: u8 = 1;
 
 macro_rules! metadata_records {
     ($($name:ident($record:ty) = $key:literal,)*) => {
-        #[derive(Clone, Debug, PartialEq, Eq)]
+        #[derive(Clone, Debug, PartialEq, Eq, Hash)]
         pub enum MetadataRecord { $($name($record),)* }
 
         impl MetadataRecord {
