@@ -70,7 +70,7 @@ fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
 
 /// The crates of this workspace from bottom to top, each with its folder and the workspace crates
 /// on which it may depend. Those may be given as a group: see [`is_in_group`].
-const CRATES: [(&str, &str, &[&str]); 35] = [
+const CRATES: [(&str, &str, &[&str]); 36] = [
     ("machine", "sim/machine", &[]),
     ("world", "sim/world", &["machine"]),
     ("live", "sim/live", &["machine"]),
@@ -115,7 +115,8 @@ const CRATES: [(&str, &str, &[&str]); 35] = [
         "scenarios/crates/cli",
         &["input", "engine", "analyses", "render", "live", "launcher", "snapshot", "web"],
     ),
-    ("tests", "tests", &["input", "engine", "analyses", "live", "launcher", "rehearsal"]),
+    ("tests", "tests", &["input", "engine", "live"]),
+    ("xtask", "tests/xtask", &["input", "engine", "explore", "launcher", "tests"]),
 ];
 const PROTOCOLS: [&str; 7] =
     ["machine", "zookeeper", "kraft", "kafka-wire", "kafka-client", "kafka-proxy", "broker"];

@@ -4,6 +4,7 @@ Each difference must be in DIFFERENCES.md, and each entry there must still be on
 import argparse
 import hashlib
 import json
+import os
 import re
 import signal
 import subprocess
@@ -92,7 +93,9 @@ def ask(bootstrap, controller, java_options, kill):
 def ask_real_kafka(binary, platform):
     quorum = "controllers" if platform.endswith("kraft") else "zookeeper"
     section = f'platform = "{platform}"\n{quorum} = 1\nbrokers = 2\nkafka-config = {SETTINGS}'
-    command = [binary.with_name("real_kafka"), f"[cluster]\n{section}"]
+    # `cargo xtask clients` sets XTASK.
+    xtask = os.environ.get("XTASK", binary.with_name("xtask"))
+    command = [xtask, "real-kafka", f"[cluster]\n{section}"]
     with subprocess.Popen(command, stdin=PIPE, stdout=PIPE, text=True) as kafka:
         ready = json.loads(kafka.stdout.readline())
         options = [f"-Djdk.net.hosts.file={ready['hosts']}"]

@@ -2,10 +2,7 @@
 //! with random faults, and writes `docs/reference/defects.md`.
 //!
 //! ```text
-//! cargo run --release --bin defects                      writes the table
-//! cargo run --release --bin defects -- --only follower   only defects whose names contain a word
-//! cargo run --release --bin defects -- --check           writes nothing, for CI
-//! cargo run --release --bin defects -- --shrink          reduces the run that caught each defect
+//! cargo run --release -p xtask -- defects
 //! ```
 //! Each defect is tried alone: with the seed that caught it last time, which is kept in
 //! `tests/defects.json`, and with the first few seeds. The injected ones that are left are rare, so
@@ -24,6 +21,7 @@ use std::sync::Mutex;
 use std::time::Instant;
 use std::{fs, thread};
 
+use clap::Args;
 use cluster::Cluster;
 use explore::chaos::ChaosSource;
 use runner::{RunObserver, check_list};
@@ -34,9 +32,6 @@ use scenario::{ScenarioFile, plan};
 use serde::{Deserialize, Serialize};
 use tests::defects::{FailingScenario, INJECTED, declared_defects};
 use tests::{check_named, root, scenarios, stem};
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The number of seeds with which each defect is tried alone.
 const SINGLE_SEEDS: u64 = 5;
@@ -353,7 +348,7 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
          scenario are tried with five seeds only. An injected defect is kept because a lesson\n\
          uses it, or because it is the only proof that a check can report one of its\n\
          violations.\n\n\
-         Written by `cargo run --release --bin defects`.\n",
+         Written by `cargo run --release -p xtask -- defects`.\n",
     );
     for (title, is_historical) in [("historical behaviours", true), ("injected defects", false)] {
         let defects: Vec<_> =
@@ -402,15 +397,24 @@ fn gaps(defects: &[Defect], table: &Detections) -> Vec<String> {
     gaps
 }
 
-fn main() -> ExitCode {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let option = |name: &str| {
-        let place = args.iter().position(|arg| arg == name)?;
-        args.get(place + 1).cloned()
-    };
-    let seeds = option("--seeds").unwrap_or_else(|| "1..2000".to_owned());
-    let seeds = parse_seeds(&seeds).expect("seeds are written as 1..100");
-    let only = option("--only").unwrap_or_default();
+#[derive(Args)]
+pub struct DefectsArgs {
+    /// The seeds to search
+    #[arg(long, value_name = "A..B", default_value = "1..2000", value_parser = parse_seeds)]
+    seeds: RangeInclusive<u64>,
+    /// Only bugs whose names contain one of these comma-separated words
+    #[arg(long, value_name = "WORDS")]
+    only: Option<String>,
+    /// Write no files, for CI
+    #[arg(long)]
+    check: bool,
+    /// Shrink the run that detected each bug, and print it
+    #[arg(long)]
+    shrink: bool,
+}
+
+pub fn main(args: DefectsArgs) -> ExitCode {
+    let only = args.only.unwrap_or_default();
     let data = root().join("tests/defects.json");
     let report = root().join("docs/reference/defects.md");
     let known = fs::read_to_string(&data).unwrap_or_else(|_| "{}".to_owned());
@@ -419,16 +423,15 @@ fn main() -> ExitCode {
     let is_chosen = |name: &str| only.split(',').any(|word| name.contains(word));
     let chosen: Vec<_> = all.iter().filter(|one| is_chosen(&one.name())).collect();
 
-    if args.iter().any(|arg| arg == "--shrink") {
+    if args.shrink {
         let caught = chosen.iter().filter_map(|one| Some((one, table.get(&one.name())?.seed)));
         in_parallel(caught, |(defect, seed)| print_shrunk(defect, seed));
         return ExitCode::SUCCESS;
     }
-    let is_check = args.iter().any(|arg| arg == "--check");
-    let found = search(&chosen, &table, seeds);
+    let found = search(&chosen, &table, args.seeds);
     table.retain(|name, _| !is_chosen(name) && all.iter().any(|one| one.name() == *name));
     table.extend(found);
-    if !is_check {
+    if !args.check {
         let json = serde_json::to_string_pretty(&table).expect("a table is plain data");
         fs::write(&data, json + "\n").expect("the repository can be written");
         fs::write(report, markdown(&all, &table)).expect("the repository can be written");

@@ -10,9 +10,8 @@ use cluster::Broker;
 use launcher::{Distribution, EventKind, KafkaVersion, LaunchOptions, RealCluster, Sandbox};
 use scenario::platform::Platform;
 
-fn main() {
-    let text = std::env::args().nth(1).expect("the argument describes a cluster");
-    let section = scenario::read_cluster(&text, "").expect("the description is valid");
+pub fn main(text: &str) {
+    let section = scenario::read_cluster(text, "").expect("the description is valid");
     let cluster = section.build_cluster(None).expect("it needs no files");
     let platform = Platform::of(&cluster).expect("it has brokers");
     let version = KafkaVersion(platform.version.real_version);

@@ -3,11 +3,11 @@
 //! and a few minutes.
 //!
 //! ```text
-//! cargo build --release && target/release/up_beside_kafka [RECORDS]
+//! cargo xtask up-beside-kafka [RECORDS]
 //! ```
 
 use std::io::{BufRead, BufReader};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -36,14 +36,13 @@ struct Tools {
 /// Rows of the table: what was measured, and the result.
 type Figures = Vec<(&'static str, String)>;
 
-fn main() {
-    let records = std::env::args().nth(1).unwrap_or("2000000".to_owned());
+pub fn main(rehearsal: &Path, records: &str) {
     let version = KafkaVersion(Platform::KRAFT.version.real_version);
     let sandbox = Sandbox::new().expect("there is a temporary folder");
     let jars = Distribution::get(version, &sandbox, &|| {}).expect("Maven has Kafka");
     let tools = Tools { jars: jars.with_production_jvm(), sandbox };
-    let real = measure_real_kafka(&tools, &records);
-    let ours = measure_up(&tools, &records);
+    let real = measure_real_kafka(&tools, records);
+    let ours = measure_up(rehearsal, &tools, records);
     println!("| | Kafka {version} | `rehearsal up` |\n|---|---|---|");
     for ((name, real), (_, ours)) in real.iter().zip(&ours) {
         println!("| {name} | {real} | {ours} |");
@@ -68,9 +67,8 @@ fn measure_real_kafka(tools: &Tools, records: &str) -> Figures {
     measure(&subject, tools, records)
 }
 
-fn measure_up(tools: &Tools, records: &str) -> Figures {
-    let program = std::env::current_exe().expect("it has a path").with_file_name("rehearsal");
-    let mut command = tools.sandbox.command(&program);
+fn measure_up(rehearsal: &Path, tools: &Tools, records: &str) -> Figures {
+    let mut command = tools.sandbox.command(rehearsal);
     command
         .args(["up", "--controllers", "1", "--json", "--data"])
         .arg(tools.sandbox.dir().join("up"));

@@ -2,7 +2,7 @@
 //! certificates. It needs a JDK and Maven, and takes about two minutes.
 //!
 //! ```text
-//! cargo build --release && target/release/real_snapshot [KAFKA-VERSION]
+//! cargo xtask real-snapshot [KAFKA-VERSION]
 //! ```
 
 use std::collections::BTreeSet;
@@ -29,14 +29,14 @@ kafka-config = { "offsets.topic.num.partitions" = 4, "min.insync.replicas" = 2 }
 "#;
 
 struct Test {
+    rehearsal: PathBuf,
     kafka: RealCluster,
     folder: PathBuf,
     tools_run: usize,
 }
 
-fn main() {
-    let version = std::env::args().nth(1).unwrap_or("4.4.0".to_owned());
-    let mut test = Test::start(&version);
+pub fn main(rehearsal: PathBuf, version: &str) {
+    let mut test = Test::start(rehearsal, version);
     test.create_topics();
 
     println!("a snapshot with a broker down equals what Kafka's tools print, with every login");
@@ -102,7 +102,7 @@ fn make_keys(folder: &Path) {
 }
 
 impl Test {
-    fn start(version: &str) -> Self {
+    fn start(rehearsal: PathBuf, version: &str) -> Self {
         let sandbox = Sandbox::new().expect("there is a temporary folder");
         let folder = sandbox.dir().join("client");
         fs::create_dir(&folder).expect("the sandbox can be written");
@@ -136,7 +136,7 @@ impl Test {
         let section = scenario::read_cluster(CLUSTER, "").expect("it is valid");
         let cluster = section.build_cluster(None).expect("it needs no files");
         let kafka = RealCluster::start(&cluster, kafka, sandbox, &options).expect("Kafka starts");
-        Self { kafka, folder, tools_run: 0 }
+        Self { rehearsal, kafka, folder, tools_run: 0 }
     }
 
     /// Runs a main class, which has to succeed.
@@ -197,10 +197,8 @@ impl Test {
         });
     }
 
-    /// Runs the command that was built beside this program.
     fn rehearsal(&self, arguments: &[&str]) -> Output {
-        let program = std::env::current_exe().expect("it has a path").with_file_name("rehearsal");
-        Command::new(program)
+        Command::new(&self.rehearsal)
             .current_dir(&self.folder)
             .args(arguments)
             .output()

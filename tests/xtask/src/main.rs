@@ -1,0 +1,91 @@
+//! `cargo xtask`: the maintenance tasks of this repository.
+
+mod command;
+mod coverage;
+mod defects;
+mod real_kafka;
+mod real_snapshot;
+mod record;
+mod try_fixes;
+mod up_beside_kafka;
+
+use std::process::ExitCode;
+
+use anyhow::Result;
+use clap::Parser;
+
+use command::{ScriptArgs, build_rehearsal};
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Maintenance tasks. CONTRIBUTING.md says what each task requires.
+#[derive(Parser)]
+#[command(bin_name = "cargo xtask")]
+enum Task {
+    /// Verify that every injected bug is detected, and write docs/reference/defects.md
+    Defects(defects::DefectsArgs),
+    /// Measure which lines of the protocol crates the default sweeps reach
+    Coverage(coverage::CoverageArgs),
+    /// Run scenarios on real Kafka and replace their recordings
+    Record {
+        /// Files in scenarios/real/recordings, with or without the extension [default: all]
+        names: Vec<String>,
+    },
+    /// Test the fixes that docs/found-in-kafka proposes, in a copy of the repository
+    TryFixes,
+    /// Test `snapshot` and `what-if` against real Kafka with TLS and SASL
+    RealSnapshot {
+        #[arg(default_value = "4.4.0")]
+        kafka_version: String,
+    },
+    /// Benchmark `rehearsal up` and real Kafka under the same load
+    UpBesideKafka {
+        /// Records per round
+        #[arg(default_value_t = 2_000_000)]
+        records: u64,
+    },
+    /// Start a real Kafka cluster; used by `clients differential`
+    RealKafka {
+        /// The [cluster] section of a scenario, as TOML text
+        cluster: String,
+    },
+    /// Test `rehearsal up` with real client libraries
+    Clients(ScriptArgs),
+    /// Test `rehearsal test` with the example applications in scenarios/gallery
+    Gallery(ScriptArgs),
+    /// Generate broker/kafka-wire/src/messages.rs from two kafka-clients jars
+    GenerateMessages(ScriptArgs),
+    /// Build the static site
+    Site(ScriptArgs),
+    /// Regenerate the screenshots in docs/pictures
+    Pictures(ScriptArgs),
+    /// Benchmark an HTML report in a browser
+    BenchmarkReport(ScriptArgs),
+    /// Benchmark the static site in a browser
+    BenchmarkSite(ScriptArgs),
+}
+
+fn main() -> Result<ExitCode> {
+    match Task::parse() {
+        Task::Defects(args) => return Ok(defects::main(args)),
+        Task::Coverage(args) => coverage::main(&args)?,
+        Task::Record { names } => record::main(&names)?,
+        Task::TryFixes => try_fixes::main()?,
+        Task::RealSnapshot { kafka_version } => {
+            real_snapshot::main(build_rehearsal(&tests::root())?, &kafka_version);
+        }
+        Task::UpBesideKafka { records } => {
+            up_beside_kafka::main(&build_rehearsal(&tests::root())?, &records.to_string());
+        }
+        Task::RealKafka { cluster } => real_kafka::main(&cluster),
+        Task::Clients(args) => return args.run("tests/clients/run"),
+        Task::Gallery(args) => return args.run("scenarios/gallery/run"),
+        Task::GenerateMessages(args) => return args.run("broker/kafka-wire/generate-messages"),
+        Task::Site(args) => return args.run_node("site.mjs"),
+        Task::Pictures(args) => return args.run_node("pictures.mjs"),
+        Task::BenchmarkReport(args) => return args.run_node("benchmark.mjs"),
+        Task::BenchmarkSite(args) => return args.run_node("benchmark-site.mjs"),
+    }
+    Ok(ExitCode::SUCCESS)
+}
