@@ -174,7 +174,7 @@ A real run has the same order if one seed has the same facts for every partition
 client, each in the same order. Times are counted from the last step.
 [How close is it to Kafka?](../explanation/fidelity.md) says what this does not show.
 
-`scenarios/real/record` makes the recordings, and
+`cargo xtask record` makes the recordings, and
 `INSTA_UPDATE=always cargo test --test main real_kafka` makes this page from them.
 ";
 
