@@ -1,10 +1,36 @@
 //! Executes a plan: [`deploy`] builds the simulated world, and [`run`] advances it, injects faults
 //! and evaluates invariants and expectations.
 
+mod application_run;
 pub mod check_list;
 mod cluster_errors;
+pub mod cluster_view;
+mod declared_topics;
 pub mod deploy;
+mod expectations;
+mod fault_injection;
+pub mod interactive;
+mod liveness_probe;
+mod metadata_loss;
+pub mod outages;
+mod read_back;
+pub mod real_run;
+mod recovery;
+mod restart_manager;
+mod roller;
+mod run_log;
 mod runner;
+mod schedule;
+mod setup;
+mod step_effects;
+mod story_recorder;
+mod summary;
+mod traffic;
+mod verdict;
 
 pub use cluster_errors::add_cluster_errors;
-pub use runner::*;
+pub use cluster_view::SimWorldQuery;
+pub use runner::{
+    EventListener, RunObserver, add_traffic, run, run_for_final_state, run_with_deployment,
+};
+pub use traffic::TrafficWindow;

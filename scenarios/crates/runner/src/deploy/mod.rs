@@ -119,7 +119,7 @@ pub struct Deployment {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Processes {
     Simulated,
-    /// The world only keeps track of faults. See [`crate::runner::real_run`].
+    /// The world only keeps track of faults. See [`crate::real_run`].
     Real,
 }
 

@@ -11,7 +11,7 @@ use scenario::plan::{ExpectedOutage, Plan};
 use scenario::time::{Anchor, TimePoint, Window};
 use world::NodeId;
 
-use super::cluster_view::{ClusterView, StepFirings};
+use crate::cluster_view::{ClusterView, StepFirings};
 
 /// Something that a client of the scenario does.
 #[derive(Clone, Debug)]

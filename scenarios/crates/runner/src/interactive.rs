@@ -8,10 +8,10 @@ use machine::Instant;
 use report::run::Run;
 use scenario::plan::{Plan, Step};
 
-use super::cluster_view::ClusterView;
-use super::schedule::ScheduledAction;
-use super::{FinalReadBack, RunObserver, Runner, StepOutcome};
+use crate::cluster_view::ClusterView;
 use crate::deploy::Processes;
+use crate::runner::{FinalReadBack, RunObserver, Runner, StepOutcome};
+use crate::schedule::ScheduledAction;
 
 /// A guest program of a test.
 #[cfg(feature = "guests")]

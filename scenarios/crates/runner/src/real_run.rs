@@ -15,8 +15,9 @@ use report::run::Run;
 use scenario::plan::Plan;
 use world::{Fault, NodeId};
 
-use super::{FinalReadBack, RunObserver, Runner, SimWorldQuery, StepOutcome};
+use crate::cluster_view::SimWorldQuery;
 use crate::deploy::{Deployment, Processes};
+use crate::runner::{FinalReadBack, RunObserver, Runner, StepOutcome};
 
 pub struct RealRun<'w> {
     runner: Runner<'w>,

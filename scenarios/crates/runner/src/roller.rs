@@ -17,11 +17,11 @@ use world::{Fault, NodeId};
 
 use crate::deploy::Deployment;
 
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The first back-off of Kubernetes.
 const CRASH_BACKOFF: Duration = Duration::from_secs(10);
 
-pub(super) enum RollAction {
+pub(crate) enum RollAction {
     Apply(ActionKind, NodeId),
     Ask(Command),
     /// What it is waiting for.
@@ -44,7 +44,7 @@ enum GateStatus {
     Asks(Command),
 }
 
-pub(super) struct Roller {
+pub(crate) struct Roller {
     roll: Roll,
     /// The node of its admin client.
     pub tool: NodeId,

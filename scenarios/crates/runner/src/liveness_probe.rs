@@ -4,12 +4,12 @@
 use report::timeline::TimelineKind;
 use world::{Fault, NodeId};
 
-use super::Runner;
-use super::schedule::ScheduledAction;
+use crate::runner::Runner;
+use crate::schedule::ScheduledAction;
 
 impl Runner<'_> {
     /// Called when a process has started.
-    pub(super) fn schedule_liveness_probe(&mut self, node: NodeId) {
+    pub(crate) fn schedule_liveness_probe(&mut self, node: NodeId) {
         if let Some(fails_after) = self.liveness_probe
             && self.deployment.brokers.contains(&node)
         {
@@ -21,7 +21,7 @@ impl Runner<'_> {
         }
     }
 
-    pub(super) fn probe_liveness(&mut self, node: NodeId, incarnation: u64) {
+    pub(crate) fn probe_liveness(&mut self, node: NodeId, incarnation: u64) {
         let world = &self.deployment.world;
         let kill = Fault::Kill { node };
         let is_running = world.incarnation(node) == incarnation && world.would_change(&kill);

@@ -23,9 +23,9 @@ use scenario::cluster_query::{ClusterQuery, KafkaQuery, NodeState};
 use scenario::known_behaviour::KnownBehaviour;
 use scenario::plan::Plan;
 
-use super::cluster_view::{ClusterView, SimWorldQuery};
-use super::outages;
+use crate::cluster_view::{ClusterView, SimWorldQuery};
 use crate::deploy::{Deployment, NodeView};
+use crate::outages;
 
 /// Everything must have worked for this time.
 const STABLE_TIME: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const REASONS_MAX: usize = 4;
 
 #[derive(Debug)]
-pub(super) struct RecoveryTracker {
+pub(crate) struct RecoveryTracker {
     /// [`Instant::NEVER`] without a `recovers`, and once it is judged.
     next_check_at: Instant,
     works_since: Option<Instant>,
@@ -45,7 +45,7 @@ pub(super) struct RecoveryTracker {
 
 /// What does not work, in words.
 #[derive(Debug, Default)]
-pub(super) struct RecoveryStatus {
+pub(crate) struct RecoveryStatus {
     /// Each with its anomaly, if a known behaviour can lead to it.
     pub broken: Vec<(Option<Anomaly>, String)>,
     /// What cannot work, by which rule.

@@ -8,29 +8,6 @@
 //! history ─► checks, expectations, outages, timeline
 //! ```
 
-mod application_run;
-pub mod cluster_view;
-mod declared_topics;
-mod expectations;
-mod fault_injection;
-pub mod interactive;
-mod liveness_probe;
-mod metadata_loss;
-pub mod outages;
-mod read_back;
-pub mod real_run;
-mod recovery;
-mod restart_manager;
-mod roller;
-mod run_log;
-mod schedule;
-mod setup;
-mod step_effects;
-mod story_recorder;
-mod summary;
-mod traffic;
-mod verdict;
-
 use std::io::Write;
 use std::sync::Arc;
 
@@ -49,26 +26,25 @@ use scenario::plan::{Client, Plan, Step, Trigger};
 use scenario::selector::Selector;
 use world::{Fault, NodeId, Output, Trace};
 
+use crate::application_run::{self, ApplicationRun, StoryProgress};
 use crate::check_list::{self, KnownBehaviour};
+use crate::cluster_view::{ClusterView, SimWorldQuery, StepFiring, StepFirings};
+use crate::declared_topics::DeclaredTopics;
 use crate::deploy::{self, Deployment, Node, Processes};
-use application_run::{ApplicationRun, StoryProgress};
-pub use cluster_view::SimWorldQuery;
-use cluster_view::{ClusterView, StepFiring, StepFirings};
-use declared_topics::DeclaredTopics;
-use expectations::ExpectationTracker;
-use fault_injection::Isolations;
-use metadata_loss::MetadataLoss;
-use outages::JudgedOutages;
-use recovery::RecoveryTracker;
-use restart_manager::RestartManager;
-use roller::{RollAction, Roller};
-use run_log::RunLog;
-use schedule::{Schedule, ScheduledAction};
-use setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
-use step_effects::{Execution, StepEffects};
-use story_recorder::StoryRecorder;
-use traffic::TrafficRecorder;
-pub use traffic::TrafficWindow;
+use crate::expectations::ExpectationTracker;
+use crate::fault_injection::{self, Isolations};
+use crate::metadata_loss::MetadataLoss;
+use crate::outages::{self, JudgedOutages};
+use crate::recovery::RecoveryTracker;
+use crate::restart_manager::RestartManager;
+use crate::roller::{self, RollAction, Roller};
+use crate::run_log::RunLog;
+use crate::schedule::{Schedule, ScheduledAction};
+use crate::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
+use crate::step_effects::{self, Execution, StepEffects};
+use crate::story_recorder::StoryRecorder;
+use crate::traffic::{TrafficRecorder, TrafficWindow};
+use crate::{summary, verdict};
 
 /// Callbacks and outputs of a run.
 #[derive(Default)]
@@ -149,7 +125,7 @@ fn run_to_end<'w>(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'w>
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum FinalReadBack {
+pub(crate) enum FinalReadBack {
     Run,
     Skip,
 }
@@ -181,15 +157,15 @@ const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(4 * 3_600);
 const VIOLATIONS_MAX: usize = 20;
 
 /// A run in progress.
-pub struct Runner<'w> {
-    plan: Arc<Plan>,
+pub(crate) struct Runner<'w> {
+    pub(crate) plan: Arc<Plan>,
     observer: RunObserver<'w>,
-    deployment: Deployment,
+    pub(crate) deployment: Deployment,
     schedule: Schedule,
     setup: SetupPhase,
-    firings: StepFirings,
-    checks: CheckSet,
-    known: KnownCauses,
+    pub(crate) firings: StepFirings,
+    pub(crate) checks: CheckSet,
+    pub(crate) known: KnownCauses,
     /// Whether an accepted known behaviour has corrupted data, which ends the run.
     is_cut_short: bool,
     /// Why clients have missed a part of the story.
@@ -198,17 +174,17 @@ pub struct Runner<'w> {
 
     recovery: RecoveryTracker,
     restart_manager: RestartManager,
-    liveness_probe: Option<Duration>,
+    pub(crate) liveness_probe: Option<Duration>,
     step_effects: StepEffects,
     declared_topics: DeclaredTopics,
     metadata_loss: MetadataLoss,
-    log: RunLog,
+    pub(crate) log: RunLog,
     story: Option<StoryRecorder>,
     traffic: Option<Box<TrafficRecorder>>,
     trace: Option<Trace<Vec<u8>>>,
     next_progress_at: Instant,
     /// Guest programs that must finish before the run ends.
-    unfinished_guests: SortedSet<String>,
+    pub(crate) unfinished_guests: SortedSet<String>,
     /// From the start of the application on.
     application: Option<Box<ApplicationRun>>,
     /// By step: the client whose request has triggered it.
@@ -219,11 +195,11 @@ pub struct Runner<'w> {
     /// Why a KRaft cluster last had no active controller; `None` before it had one.
     controller_problem: Option<Option<String>>,
     /// In a real run: the faults that are still to be applied to the real processes.
-    real_faults: Option<Vec<Fault>>,
+    pub(crate) real_faults: Option<Vec<Fault>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StepOutcome {
+pub(crate) enum StepOutcome {
     Progressed,
     /// Nothing is due before the given time.
     ReachedLimit,
@@ -232,7 +208,7 @@ pub enum StepOutcome {
 }
 
 impl<'w> Runner<'w> {
-    fn new(
+    pub(crate) fn new(
         plan: Arc<Plan>,
         cluster: &Cluster,
         observer: RunObserver<'w>,
@@ -296,7 +272,7 @@ impl<'w> Runner<'w> {
     }
 
     /// Starts ZooKeeper servers, controllers and brokers.
-    fn boot_servers(&mut self) {
+    pub(crate) fn boot_servers(&mut self) {
         let Deployment { servers, controllers, brokers, .. } = &self.deployment;
         for node in [&servers[..], controllers, brokers].concat() {
             if self.deployment.new_nodes.contains(&node) {
@@ -311,7 +287,7 @@ impl<'w> Runner<'w> {
     }
 
     /// The end of the scenario. An application ends the run before that, when it has caught up.
-    fn end_time(&self) -> Instant {
+    pub(crate) fn end_time(&self) -> Instant {
         let extension =
             if self.plan.application.is_some() { CATCH_UP_TIME_MAX } else { Duration::ZERO };
         Instant::ZERO + self.plan.duration + extension
@@ -323,16 +299,16 @@ impl<'w> Runner<'w> {
         self.is_cut_short || self.recovery.ends_run(&self.plan)
     }
 
-    fn now(&self) -> Instant {
+    pub(crate) fn now(&self) -> Instant {
         self.deployment.world.now()
     }
 
-    fn view(&self) -> ClusterView<'_> {
+    pub(crate) fn view(&self) -> ClusterView<'_> {
         ClusterView { plan: &self.plan, deployment: &self.deployment, firings: &self.firings }
     }
 
     /// The time of the next step of the world or scheduled action.
-    fn next_at(&self) -> Option<Instant> {
+    pub(crate) fn next_at(&self) -> Option<Instant> {
         self.schedule.next_at().into_iter().chain(self.deployment.world.next_at()).min()
     }
 
@@ -340,7 +316,7 @@ impl<'w> Runner<'w> {
 
     /// Executes one step of the world or one scheduled action, whichever is due first, unless it is
     /// due after `until`.
-    fn step(&mut self, until: Instant) -> StepOutcome {
+    pub(crate) fn step(&mut self, until: Instant) -> StepOutcome {
         let is_over = match &self.application {
             Some(application) => self.is_cut_short || application.is_done(),
             None => self.ends_early(),
@@ -419,7 +395,7 @@ impl<'w> Runner<'w> {
         }
     }
 
-    fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
+    pub(crate) fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
         let Deployment { history, world, marked_nodes, release, .. } = &mut self.deployment;
         history.apply_event(at, node, event);
         if let Some(listener) = &mut self.observer.on_event {
@@ -508,7 +484,12 @@ impl<'w> Runner<'w> {
         self.controller_problem = Some(problem);
     }
 
-    fn add_failures(&mut self, failures: Vec<CheckFailure>, at: Instant, is_event: bool) {
+    pub(crate) fn add_failures(
+        &mut self,
+        failures: Vec<CheckFailure>,
+        at: Instant,
+        is_event: bool,
+    ) {
         for failure in failures {
             if self.is_cut_short {
                 return;
@@ -587,7 +568,7 @@ impl<'w> Runner<'w> {
 
     /// Evaluates everything that depends on the state of the cluster.
     #[inline]
-    fn evaluate(&mut self, now: Instant) {
+    pub(crate) fn evaluate(&mut self, now: Instant) {
         self.on_time_advanced(now);
         if self.setup != SetupPhase::Done
             || self.schedule.has_triggers()
@@ -650,7 +631,7 @@ impl<'w> Runner<'w> {
 
     // -- scheduled actions
 
-    fn schedule(&mut self, at: Instant, action: ScheduledAction) {
+    pub(crate) fn schedule(&mut self, at: Instant, action: ScheduledAction) {
         self.schedule.add(at.max(self.now()), action);
     }
 
@@ -707,7 +688,7 @@ impl<'w> Runner<'w> {
     }
 
     #[inline(never)]
-    fn run_scheduled(&mut self, action: ScheduledAction) {
+    pub(crate) fn run_scheduled(&mut self, action: ScheduledAction) {
         let now = self.now();
         self.deployment.history.now = now;
         match action {
@@ -959,7 +940,7 @@ impl<'w> Runner<'w> {
 
     // -- faults
 
-    fn apply_fault(&mut self, fault: &Fault) {
+    pub(crate) fn apply_fault(&mut self, fault: &Fault) {
         if let Fault::Boot { node } | Fault::Restart { node } = *fault
             && self.deployment.world.would_change(fault)
             && let Some(new_address) = self.deployment.apply_changes(node, &self.plan)
@@ -1041,7 +1022,7 @@ impl<'w> Runner<'w> {
         Some(Box::new(judgement.report))
     }
 
-    fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
+    pub(crate) fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
         let end = self.now();
         let has_ended_early = self.ends_early();
         self.deployment.history.now = end;

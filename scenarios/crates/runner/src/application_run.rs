@@ -18,12 +18,12 @@ use kafka_wire::topic_names;
 use machine::{Duration, Instant, Machine};
 use world::{Fault, NodeId};
 
-use super::cluster_view::SimWorldQuery;
-use super::restart_manager::RestartManager;
-use super::run_log::RunLog;
+use crate::cluster_view::SimWorldQuery;
 use crate::deploy::{Deployment, Feed, NodeView};
+use crate::restart_manager::RestartManager;
+use crate::run_log::RunLog;
 
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a program may take for its first request.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the input waits for a program that fetches only some of the partitions.
@@ -45,14 +45,14 @@ enum Phase {
 }
 
 /// How far the timeline is.
-pub(super) struct StoryProgress {
+pub(crate) struct StoryProgress {
     /// The scenario's `duration` has passed, or its cluster has recovered.
     pub is_over: bool,
     pub has_pending_steps: bool,
     pub last_step_at: Option<Instant>,
 }
 
-pub(super) struct ApplicationRun {
+pub(crate) struct ApplicationRun {
     site: Rc<BridgeConfig>,
     phase: Phase,
     /// When the phase began.

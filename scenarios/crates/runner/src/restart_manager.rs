@@ -18,7 +18,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
-pub(super) struct RestartManager(SortedMap<NodeId, RestartedContainer>);
+pub(crate) struct RestartManager(SortedMap<NodeId, RestartedContainer>);
 
 struct RestartedContainer {
     policy: RestartPolicy,

@@ -18,7 +18,7 @@ const TRAIL_LENGTH: usize = 12;
 const VIOLATIONS_PER_CHECK: usize = 3;
 
 #[derive(Default)]
-pub(super) struct RunLog {
+pub(crate) struct RunLog {
     pub timeline: Timeline,
     pub steps: Vec<ExecutedStep>,
     pub violations: Vec<Violation>,
@@ -45,7 +45,7 @@ pub(super) struct RunLog {
 }
 
 impl RunLog {
-    pub(super) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &Plan) -> Self {
         Self {
             differences: plan.is_moved.then(Vec::new),
             accepted_behaviours: plan.expectations.known.clone(),
@@ -55,7 +55,7 @@ impl RunLog {
     }
 
     /// Adds a line about something that happens in the current step.
-    pub(super) fn add_line(
+    pub(crate) fn add_line(
         &mut self,
         at: Instant,
         kind: TimelineKind,
@@ -66,12 +66,12 @@ impl RunLog {
         self.add_entry(entry);
     }
 
-    pub(super) fn add_entry(&mut self, entry: TimelineEntry) {
+    pub(crate) fn add_entry(&mut self, entry: TimelineEntry) {
         self.timeline.add(TimelineEntry { step: self.timeline.current_step(), ..entry });
     }
 
     /// Steps that changed nothing are no faults: they lead to nothing, and decide nothing.
-    pub(super) fn mark_idle_steps(&mut self) {
+    pub(crate) fn mark_idle_steps(&mut self) {
         let entries = self.timeline.entries_mut().filter(|entry| entry.kind == TimelineKind::Fault);
         for (entry, step) in entries.zip(&self.steps) {
             if !step.had_effect() {
@@ -82,7 +82,7 @@ impl RunLog {
     }
 
     /// An expectation of the scenario is not met.
-    pub(super) fn add_unmet(&mut self, at: Instant, message: String, is_event: bool) {
+    pub(crate) fn add_unmet(&mut self, at: Instant, message: String, is_event: bool) {
         match &mut self.differences {
             Some(differences) => differences.push(message),
             None => self.add_violation(&check_list::EXPECT, at, message, is_event),
@@ -91,7 +91,7 @@ impl RunLog {
 
     /// Something that the scenario itself demands or forbids. `is_event`: whether the current step
     /// has violated the rule, and not the passing of time.
-    pub(super) fn add_violation(
+    pub(crate) fn add_violation(
         &mut self,
         check: &'static CheckDescription,
         at: Instant,
@@ -107,7 +107,7 @@ impl RunLog {
     }
 
     /// An invariant is broken, by this known behaviour or by something else.
-    pub(super) fn add_broken_invariant(
+    pub(crate) fn add_broken_invariant(
         &mut self,
         failure: CheckFailure,
         known: Option<KnownBehaviour>,
@@ -124,7 +124,7 @@ impl RunLog {
     }
 
     /// No behaviour of a real release explains that an assertion of ours has failed.
-    pub(super) fn add_panic(&mut self, message: String, at: Instant) {
+    pub(crate) fn add_panic(&mut self, message: String, at: Instant) {
         let kind =
             if self.is_faithful { ViolationKind::Unexplained } else { ViolationKind::Scenario };
         self.add(
@@ -136,7 +136,7 @@ impl RunLog {
         self.has_panicked = true;
     }
 
-    pub(super) fn accepts(&self, name: &str) -> bool {
+    pub(crate) fn accepts(&self, name: &str) -> bool {
         self.accepted_behaviours.iter().any(|behaviour| behaviour.name() == name)
     }
 

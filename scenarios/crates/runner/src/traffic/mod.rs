@@ -41,7 +41,7 @@ impl TrafficWindow {
     }
 }
 
-pub(super) struct TrafficRecorder {
+pub(crate) struct TrafficRecorder {
     window: TrafficWindow,
     traffic: Traffic,
     connections: Vec<Connection>,
@@ -76,7 +76,7 @@ struct Stream {
 }
 
 impl TrafficRecorder {
-    pub(super) fn new(window: TrafficWindow) -> Self {
+    pub(crate) fn new(window: TrafficWindow) -> Self {
         let from = window.from.as_micros();
         Self {
             window,
@@ -92,7 +92,7 @@ impl TrafficRecorder {
     }
 
     /// Whether the story is to have the logs of this moment, so that they fit the messages.
-    pub(super) fn takes_sample(&mut self, now: Instant) -> bool {
+    pub(crate) fn takes_sample(&mut self, now: Instant) -> bool {
         let is_due = self.is_recording(now) && self.next_sample_at <= now;
         if is_due {
             self.next_sample_at = now + self.window.spacing.divided_by(4);
@@ -104,7 +104,7 @@ impl TrafficRecorder {
         (self.traffic.from..self.traffic.until).contains(&now.as_micros())
     }
 
-    pub(super) fn on_step(&mut self, step: &Step<NodeEvent>, deployment: &Deployment) {
+    pub(crate) fn on_step(&mut self, step: &Step<NodeEvent>, deployment: &Deployment) {
         if self.traffic.messages.len() >= self.window.messages_max {
             self.traffic.until = self.traffic.until.min(step.at.as_micros() + 1);
         }
@@ -281,7 +281,7 @@ impl TrafficRecorder {
         self.running.insert(owner, running);
     }
 
-    pub(super) fn finish(self, end: Instant, deployment: &Deployment) -> Traffic {
+    pub(crate) fn finish(self, end: Instant, deployment: &Deployment) -> Traffic {
         let world = &deployment.world;
         let mut traffic = self.traffic;
         traffic.until = traffic.until.min(end.as_micros());

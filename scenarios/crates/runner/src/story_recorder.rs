@@ -21,17 +21,16 @@ use scenario::plan::Plan;
 use world::{Fault, HostId, NodeId, World};
 use zookeeper::event::ClientCnxnEvent;
 
-use super::SimWorldQuery;
-use super::cluster_view::active_controller;
-use super::outages::ExpectedInterruption;
+use crate::cluster_view::{SimWorldQuery, active_controller};
 use crate::deploy::{Deployment, Node};
+use crate::outages::ExpectedInterruption;
 
 /// How many samples of the logs a run has, not counting elections and truncations.
 const SAMPLES: u64 = 400;
 /// A run with more changes than this is only sampled at regular intervals.
 const SAMPLES_MAX: usize = 4_000;
 
-pub(super) struct StoryRecorder {
+pub(crate) struct StoryRecorder {
     story: Story,
     roles: Vec<NodeRole>,
     /// On KRaft, the nodes of [`Story::servers`].
@@ -58,7 +57,7 @@ enum NodeRole {
 }
 
 impl StoryRecorder {
-    pub(super) fn new(plan: &Plan, cluster: &Cluster, deployment: &Deployment) -> Self {
+    pub(crate) fn new(plan: &Plan, cluster: &Cluster, deployment: &Deployment) -> Self {
         let Deployment { world, history, .. } = deployment;
         let mut roles = vec![NodeRole::Other; world.nodes().count()];
         let host = |node: NodeId| world.host_of(node).0;
@@ -180,7 +179,7 @@ impl StoryRecorder {
     }
 
     /// `state` already includes this event.
-    pub(super) fn on_event(
+    pub(crate) fn on_event(
         &mut self,
         now: Instant,
         node: NodeId,
@@ -254,7 +253,7 @@ impl StoryRecorder {
     }
 
     /// A fault was applied, or a process has ended.
-    pub(super) fn on_fault(
+    pub(crate) fn on_fault(
         &mut self,
         now: Instant,
         fault: Option<&Fault>,
@@ -315,7 +314,7 @@ impl StoryRecorder {
     }
 
     /// A step of the scenario was executed.
-    pub(super) fn on_step(
+    pub(crate) fn on_step(
         &mut self,
         now: Instant,
         id: &str,
@@ -662,7 +661,7 @@ impl StoryRecorder {
 
     // -- samples
 
-    pub(super) fn sample(&mut self, now: Instant, state: &History) {
+    pub(crate) fn sample(&mut self, now: Instant, state: &History) {
         let at = now.as_micros();
         while self.next_sample_at <= now {
             self.next_sample_at += self.sample_interval.max(Duration::from_millis(1));
@@ -712,7 +711,7 @@ impl StoryRecorder {
 
     // -- the end
 
-    pub(super) fn finish(
+    pub(crate) fn finish(
         mut self,
         end: Instant,
         state: &History,

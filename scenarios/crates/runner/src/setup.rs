@@ -13,14 +13,14 @@ const BROKER_START_TIMEOUT: Duration = Duration::from_secs(30);
 /// A follower whose first fetch arrives before its leader is ready waits for
 /// `replica.fetch.backoff.ms` (1 s), which also delays the first acks=all requests. Clients start
 /// after that.
-pub(super) const FIRST_FETCH_BACKOFF: Duration = Duration::from_secs(2);
+pub(crate) const FIRST_FETCH_BACKOFF: Duration = Duration::from_secs(2);
 
 /// Topics are created one by one. If there are more than this, several are created at once, so that
 /// the setup takes no longer.
 const ROUNDS_MAX: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SetupPhase {
+pub(crate) enum SetupPhase {
     WaitingForBrokers,
     /// Those from this index in the plan on.
     CreatingTopics(usize),
@@ -28,18 +28,18 @@ pub(super) enum SetupPhase {
 }
 
 /// What comes next.
-pub(super) enum SetupStep {
+pub(crate) enum SetupStep {
     CreateTopics(Vec<NodeId>),
     StartClients,
 }
 
 impl SetupPhase {
-    pub(super) fn new(deployment: &Deployment) -> Self {
+    pub(crate) fn new(deployment: &Deployment) -> Self {
         if deployment.brokers.is_empty() { Self::Done } else { Self::WaitingForBrokers }
     }
 
     /// Advances to the next phase if the current one is complete.
-    pub(super) fn advance(&mut self, now: Instant, deployment: &Deployment) -> Option<SetupStep> {
+    pub(crate) fn advance(&mut self, now: Instant, deployment: &Deployment) -> Option<SetupStep> {
         let has_exited = |node: NodeId| deployment.world.exit_of(node).is_some();
         let creators = &deployment.topic_creators;
         let round =

@@ -11,7 +11,7 @@ use world::NodeId;
 use crate::deploy::Deployment;
 
 #[derive(Default)]
-pub(super) struct DeclaredTopics {
+pub(crate) struct DeclaredTopics {
     /// Those that the setup has tried to create, as indices into the plan.
     attempted: SortedSet<usize>,
     problems: Vec<String>,

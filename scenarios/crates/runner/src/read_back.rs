@@ -13,9 +13,10 @@ use machine::{Duration, Instant};
 use report::run::Suspension;
 use world::{Fault, NodeId, Output};
 
-use super::{Runner, SimWorldQuery};
 use crate::check_list;
+use crate::cluster_view::SimWorldQuery;
 use crate::deploy::Deployment;
+use crate::runner::Runner;
 
 /// The pause before everything is read again, if a broker seems to be behind or has not answered.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -25,7 +26,7 @@ const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(16 * 60);
 impl Runner<'_> {
     /// Adds the violations that a read-back shows, and returns what it could not judge. Afterwards
     /// the world is later than the history.
-    pub(super) fn read_back(&mut self) -> Vec<Suspension> {
+    pub(crate) fn read_back(&mut self) -> Vec<Suspension> {
         let end = self.now();
         let history_at_end = self.deployment.history.clone();
         let client = self.deployment.add_final_read_back();

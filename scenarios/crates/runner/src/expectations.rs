@@ -6,7 +6,7 @@ use scenario::Located;
 use scenario::plan::{Plan, WindowedCondition};
 use scenario::time::{TimePoint, Window};
 
-use super::cluster_view::ClusterView;
+use crate::cluster_view::ClusterView;
 
 #[derive(Debug)]
 pub struct ExpectationTracker {

@@ -6,10 +6,10 @@ use scenario::action::Action;
 use scenario::plan::{Plan, Step, Trigger};
 use world::NodeId;
 
-use super::cluster_view::ClusterView;
+use crate::cluster_view::ClusterView;
 
 #[derive(Clone, Debug)]
-pub(super) enum ScheduledAction {
+pub(crate) enum ScheduledAction {
     StartClient(NodeId),
     /// Docker starts a container again after it has exited.
     RestartContainer(NodeId),
@@ -33,7 +33,7 @@ pub(super) enum ScheduledAction {
 }
 
 #[derive(Default)]
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     /// Ordered by time, then by insertion.
     due: SortedMap<(Instant, u64), ScheduledAction>,
     next_id: u64,
@@ -51,7 +51,7 @@ struct ConditionTrigger {
 
 impl Schedule {
     /// Adds all steps of a plan that depend on a time or a condition.
-    pub(super) fn add_steps(&mut self, plan: &Plan) {
+    pub(crate) fn add_steps(&mut self, plan: &Plan) {
         for (index, step) in plan.steps.iter().enumerate() {
             match &step.trigger {
                 Trigger::At(at) => self.add(*at, ScheduledAction::RunStep(index)),
@@ -64,21 +64,21 @@ impl Schedule {
         }
     }
 
-    pub(super) fn add(&mut self, at: Instant, action: ScheduledAction) {
+    pub(crate) fn add(&mut self, at: Instant, action: ScheduledAction) {
         self.due.insert((at, self.next_id), action);
         self.next_id += 1;
     }
 
-    pub(super) fn next_at(&self) -> Option<Instant> {
+    pub(crate) fn next_at(&self) -> Option<Instant> {
         self.due.first_key_value().map(|((at, _), _)| *at)
     }
 
-    pub(super) fn pop(&mut self) -> Option<ScheduledAction> {
+    pub(crate) fn pop(&mut self) -> Option<ScheduledAction> {
         self.due.pop_first().map(|(_, action)| action)
     }
 
     /// Schedules the steps that have waited for this mark, and returns them.
-    pub(super) fn mark_reached<'p>(
+    pub(crate) fn mark_reached<'p>(
         &mut self,
         mark: &str,
         now: Instant,
@@ -101,7 +101,7 @@ impl Schedule {
     }
 
     /// Whether a step, or the end of one, has its time and is still to come.
-    pub(super) fn has_pending_steps(&self) -> bool {
+    pub(crate) fn has_pending_steps(&self) -> bool {
         self.due.values().any(|it| {
             matches!(
                 it,
@@ -113,12 +113,12 @@ impl Schedule {
         })
     }
 
-    pub(super) fn has_triggers(&self) -> bool {
+    pub(crate) fn has_triggers(&self) -> bool {
         !self.triggers.is_empty()
     }
 
     /// Schedules steps whose conditions have become true.
-    pub(super) fn check_triggers(&mut self, now: Instant, view: &ClusterView<'_>) {
+    pub(crate) fn check_triggers(&mut self, now: Instant, view: &ClusterView<'_>) {
         let mut due = Vec::new();
         for (index, waiting) in &mut self.triggers {
             let Trigger::When { condition, after, times } = &view.plan.steps[*index].trigger else {

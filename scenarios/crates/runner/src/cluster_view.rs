@@ -123,7 +123,7 @@ impl ClusterView<'_> {
     }
 
     /// Why a KRaft cluster has no active controller; `None` if it has one.
-    pub(super) fn why_no_controller(&self) -> Option<String> {
+    pub(crate) fn why_no_controller(&self) -> Option<String> {
         if self.controller().is_some() {
             return None;
         }
@@ -175,18 +175,18 @@ impl ClusterView<'_> {
     }
 
     /// Why the process of a node has ended, if it does not run.
-    pub(super) fn exit_reason(&self, name: &str) -> Option<String> {
+    pub(crate) fn exit_reason(&self, name: &str) -> Option<String> {
         let node = self.node(name)?;
         let (code, why) = self.deployment.world.exit_of(node)?;
         (!self.deployment.world.is_up(node)).then(|| format!("exit {code}, {why}"))
     }
 
-    pub(super) fn is_being_deleted(&self, topic: &str) -> bool {
+    pub(crate) fn is_being_deleted(&self, topic: &str) -> bool {
         self.kafka().topics_to_be_deleted.contains(topic)
     }
 
     /// How many in-sync replicas a partition needs for acks=all.
-    pub(super) fn effective_min_isr(&self, name: &TopicPartition) -> usize {
+    pub(crate) fn effective_min_isr(&self, name: &TopicPartition) -> usize {
         let partition = self.kafka().find_partition(&name.topic, name.partition);
         self.kafka().effective_min_isr(partition.expect("its topic lists it"))
     }
@@ -196,7 +196,7 @@ impl ClusterView<'_> {
     }
 
     /// When the step was last executed.
-    pub(super) fn last_fired_at(&self, step: &str) -> Option<Instant> {
+    pub(crate) fn last_fired_at(&self, step: &str) -> Option<Instant> {
         self.last_firing(step).map(|firing| firing.at)
     }
 }
@@ -397,7 +397,7 @@ impl ClusterQuery for ClusterView<'_> {
 }
 
 /// The leader of the KRaft quorum, once its controller has become active.
-pub(super) fn active_controller(state: &History, world: &World<Node>) -> Option<NodeId> {
+pub(crate) fn active_controller(state: &History, world: &World<Node>) -> Option<NodeId> {
     let leader = state.raft.leader(&SimWorldQuery(world))?;
     state.kafka.controller_node().filter(|node| *node == leader)
 }

@@ -13,11 +13,11 @@ use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::selector::Selector;
 use world::{Fault, NodeId};
 
-use super::restart_manager::RestartManager;
 use crate::deploy::Deployment;
+use crate::restart_manager::RestartManager;
 
 /// An action that is about to be executed, with the nodes that its selectors match.
-pub(super) struct Execution<'a> {
+pub(crate) struct Execution<'a> {
     pub action: &'a Action,
     pub targets: &'a [String],
     pub peers: &'a [String],
@@ -27,7 +27,7 @@ pub(super) struct Execution<'a> {
 }
 
 #[derive(Default)]
-pub(super) struct StepEffects {
+pub(crate) struct StepEffects {
     /// One for each executed step, in their order.
     outcomes: Vec<Outcome>,
     /// The process of each node that was last asked to stop.
@@ -309,7 +309,7 @@ impl Outcome {
 }
 
 /// Remarks about steps that left some of their nodes as they were.
-pub(super) fn partial_effects(steps: &[ExecutedStep]) -> impl Iterator<Item = String> {
+pub(crate) fn partial_effects(steps: &[ExecutedStep]) -> impl Iterator<Item = String> {
     steps.iter().filter_map(|step| {
         let StepEffect::Partial(why) = &step.effect else { return None };
         let at = Instant::from_micros(step.at);

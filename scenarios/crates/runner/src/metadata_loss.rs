@@ -12,7 +12,7 @@ use crate::deploy::Deployment;
 const HINT: &str =
     "; `allowed-losses` with `{ records = \"metadata\", rule = \"E5\" }` would allow it";
 
-pub(super) struct MetadataLoss {
+pub(crate) struct MetadataLoss {
     /// `None` if the scenario does not allow it.
     allowed: Option<AllowedMetadataLoss>,
 }

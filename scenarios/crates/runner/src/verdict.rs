@@ -7,12 +7,12 @@ use report::run::{AllowedLoss, Expectation};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
-use super::cluster_view::ClusterView;
+use crate::cluster_view::ClusterView;
 
 /// Returns the allowed losses, each with the number of records that were actually lost, and the
 /// losses that the scenario does not allow. Results of the application are left to its own
 /// verdict, which knows whether it has written them again.
-pub(super) fn judge_losses(
+pub(crate) fn judge_losses(
     plan: &Plan,
     checks: &mut CheckSet,
 ) -> (Vec<AllowedLoss>, Vec<(CheckFailure, Instant)>) {
@@ -43,7 +43,7 @@ pub(super) fn judge_losses(
 
 /// Compares the results of admin tools with the expectations of their steps. Returns all
 /// expectations and those that failed.
-pub(super) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Vec<String>) {
+pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Vec<String>) {
     let mut expectations = Vec::new();
     let mut failed = Vec::new();
     for (index, node) in &view.deployment.step_admins {
