@@ -10,7 +10,6 @@ pub mod deploy;
 mod expectations;
 mod fault_injection;
 pub mod interactive;
-mod liveness_probe;
 mod metadata_loss;
 pub mod outages;
 mod read_back;

@@ -7,10 +7,19 @@
 //!
 //! The first restart comes after 100 ms. The pause doubles each time, up to a minute, and begins
 //! anew after a process has run for 10 s (moby: `RestartManager.ShouldRestart`).
+//!
+//! A liveness probe works as in Kubernetes: a broker that does not serve in time after its start is
+//! killed and started again.
 
 use cluster::{Container, RestartPolicy};
 use machine::{Duration, Instant, SortedMap};
-use world::NodeId;
+use report::timeline::TimelineKind;
+use world::{Fault, NodeId};
+
+use crate::deploy::Deployment;
+use crate::roller::Rollers;
+use crate::run_log::RunLog;
+use crate::schedule::{Schedule, ScheduledAction};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
@@ -18,7 +27,11 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
-pub(crate) struct RestartManager(SortedMap<NodeId, RestartedContainer>);
+pub(crate) struct RestartManager {
+    containers: SortedMap<NodeId, RestartedContainer>,
+    /// How long after its start a broker has to serve.
+    liveness_probe: Option<Duration>,
+}
 
 struct RestartedContainer {
     policy: RestartPolicy,
@@ -33,7 +46,10 @@ struct RestartedContainer {
 }
 
 impl RestartManager {
-    pub fn new(containers: &SortedMap<NodeId, Container>) -> Self {
+    pub fn new(
+        containers: &SortedMap<NodeId, Container>,
+        liveness_probe: Option<Duration>,
+    ) -> Self {
         let restarted = containers.iter().map(|(node, container)| {
             let restarted = RestartedContainer {
                 policy: container.restart_policy,
@@ -45,12 +61,72 @@ impl RestartManager {
             };
             (*node, restarted)
         });
-        Self(restarted.collect())
+        Self { containers: restarted.collect(), liveness_probe }
+    }
+
+    /// Tells Docker which containers a step starts and stops.
+    pub fn before_fault(
+        &mut self,
+        fault: &Fault,
+        deployment: &Deployment,
+        rollers: &Rollers,
+        schedule: &mut Schedule,
+    ) {
+        let Deployment { world, containers, .. } = deployment;
+        let now = world.now();
+        match fault {
+            Fault::Boot { node } | Fault::Restart { node } => {
+                self.started(*node, now);
+            }
+            Fault::Kill { node } => self.stopped(*node),
+            Fault::Stop { node } => {
+                self.stopped(*node);
+                if let Some(container) = containers.get(node)
+                    && !rollers.is_stopping(*node)
+                {
+                    let kill = ScheduledAction::KillContainer(*node, world.incarnation(*node));
+                    schedule.add(now + container.stop_grace_period, kill);
+                }
+            }
+            Fault::PowerLoss { host } => {
+                let nodes = world.nodes().filter(|node| world.host_of(*node) == *host);
+                nodes.for_each(|node| self.stopped(node));
+            }
+            _ => {}
+        }
+    }
+
+    /// Called when a process has started.
+    pub fn schedule_liveness_probe(
+        &self,
+        node: NodeId,
+        deployment: &Deployment,
+        schedule: &mut Schedule,
+    ) {
+        let Deployment { world, brokers, .. } = deployment;
+        if let Some(fails_after) = self.liveness_probe
+            && brokers.contains(&node)
+        {
+            let probe = ScheduledAction::ProbeLiveness(node, world.incarnation(node));
+            schedule.add(world.now() + fails_after, probe);
+        }
+    }
+
+    /// The pause after an exit is over. Returns whether the container must be restarted.
+    pub fn end_pause(&mut self, node: NodeId, deployment: &Deployment, log: &mut RunLog) -> bool {
+        let world = &deployment.world;
+        let is_up = world.machine(node).is_some();
+        let is_restarted = !is_up && self.restart(node, world.now());
+        if is_restarted {
+            let message = "is started again by its restart policy".to_owned();
+            log.add_line(world.now(), TimelineKind::Event, world.name_of(node), message);
+        }
+        is_restarted
     }
 
     /// The container was started by a step, or with the cluster.
     pub fn started(&mut self, node: NodeId, now: Instant) {
-        if let Some(container) = self.0.get_mut(&node) {
+        if let Some(container) = self.containers.get_mut(&node) {
             container.started_at = now;
             container.is_stopped = false;
             container.pause = Duration::ZERO;
@@ -60,8 +136,8 @@ impl RestartManager {
     }
 
     /// A step has stopped the container, or its host.
-    pub fn stopped(&mut self, node: NodeId) {
-        if let Some(container) = self.0.get_mut(&node) {
+    fn stopped(&mut self, node: NodeId) {
+        if let Some(container) = self.containers.get_mut(&node) {
             container.is_stopped = true;
             container.is_waiting = false;
         }
@@ -69,7 +145,7 @@ impl RestartManager {
 
     /// The process has exited by itself. Returns the pause until it is started again.
     pub fn exited(&mut self, node: NodeId, code: i32, now: Instant) -> Option<Duration> {
-        let container = self.0.get_mut(&node).filter(|container| !container.is_stopped)?;
+        let container = self.containers.get_mut(&node).filter(|container| !container.is_stopped)?;
         let is_restarted = match container.policy {
             RestartPolicy::No => false,
             RestartPolicy::Always => true,
@@ -91,8 +167,8 @@ impl RestartManager {
     }
 
     /// Whether a restart that was scheduled is still due.
-    pub fn restart(&mut self, node: NodeId, now: Instant) -> bool {
-        let container = self.0.get_mut(&node).filter(|container| !container.is_stopped);
+    fn restart(&mut self, node: NodeId, now: Instant) -> bool {
+        let container = self.containers.get_mut(&node).filter(|container| !container.is_stopped);
         let Some(container) = container else { return false };
         container.started_at = now;
         container.is_waiting = false;
@@ -101,18 +177,56 @@ impl RestartManager {
 
     /// Whether a step has stopped the container.
     pub fn is_stopped(&self, node: NodeId) -> bool {
-        self.0.get(&node).is_some_and(|container| container.is_stopped)
+        self.containers.get(&node).is_some_and(|container| container.is_stopped)
     }
 
     /// Whether the policy is about to start the container again.
     pub fn is_waiting(&self, node: NodeId) -> bool {
-        self.0.get(&node).is_some_and(|container| container.is_waiting)
+        self.containers.get(&node).is_some_and(|container| container.is_waiting)
     }
 
     /// Whether the policy, and not a step, has started the container last.
     pub fn has_restarted(&self, node: NodeId) -> bool {
-        self.0.get(&node).is_some_and(|container| container.restarts > 0 && !container.is_stopped)
+        self.containers
+            .get(&node)
+            .is_some_and(|container| container.restarts > 0 && !container.is_stopped)
     }
+}
+
+/// The grace period of `docker stop` is over. Returns whether the process must be killed.
+pub(crate) fn end_grace_period(
+    node: NodeId,
+    incarnation: u64,
+    deployment: &Deployment,
+    log: &mut RunLog,
+) -> bool {
+    let world = &deployment.world;
+    let is_running = world.machine(node).is_some() && world.incarnation(node) == incarnation;
+    if is_running {
+        let message = "is killed: it did not stop within its grace period".to_owned();
+        log.add_line(world.now(), TimelineKind::Event, world.name_of(node), message);
+    }
+    is_running
+}
+
+/// Returns whether the probe has failed, so that the broker must be killed and restarted.
+pub(crate) fn probe_liveness(
+    node: NodeId,
+    incarnation: u64,
+    deployment: &Deployment,
+    log: &mut RunLog,
+) -> bool {
+    let world = &deployment.world;
+    let is_running =
+        world.incarnation(node) == incarnation && world.would_change(&Fault::Kill { node });
+    let broker = deployment.history.kafka.broker_on(node);
+    let has_failed =
+        is_running && broker.is_some_and(|broker| !broker.is_serving && !broker.is_stopping);
+    if has_failed {
+        let message = "is killed and started again: its liveness probe has failed".to_owned();
+        log.add_line(world.now(), TimelineKind::KeyEvent, world.name_of(node), message);
+    }
+    has_failed
 }
 
 #[cfg(test)]
@@ -123,7 +237,7 @@ mod tests {
 
     fn manager(restart_policy: RestartPolicy) -> RestartManager {
         let container = Container { restart_policy, ..Container::default() };
-        RestartManager::new(&[(NODE, container)].into())
+        RestartManager::new(&[(NODE, container)].into(), None)
     }
 
     /// The pauses in ms before the restarts of a process that exits after it has run this long.

@@ -10,18 +10,110 @@ use std::collections::VecDeque;
 
 use kafka_client::{Command, RollCheck};
 use kafka_wire::id::BrokerId;
-use machine::{Duration, Instant};
-use scenario::action::ActionKind;
+use machine::{Duration, Instant, SortedMap};
+use report::timeline::TimelineKind;
+use scenario::action::{Action, ActionKind};
+use scenario::plan::Step;
 use scenario::roll::{Gate, Roll, RollOrder};
+use scenario::selector::Selector;
 use world::{Fault, NodeId};
 
 use crate::deploy::Deployment;
+use crate::run_log::RunLog;
+use crate::schedule::{Schedule, ScheduledAction};
 
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const IN_PROGRESS: &str = "is in progress";
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The first back-off of Kubernetes.
 const CRASH_BACKOFF: Duration = Duration::from_secs(10);
 
-pub(crate) enum RollAction {
+/// The rolls in progress, by the index of their step.
+#[derive(Default)]
+pub(crate) struct Rollers(SortedMap<usize, Roller>);
+
+/// What a roll does to the cluster.
+pub(crate) enum RollEffect {
+    /// Stops, kills, wipes or restarts a node.
+    Execute(Box<Step>),
+    /// Starts the admin client of the roll.
+    Apply(Fault),
+}
+
+impl Rollers {
+    /// Starts the roll of the step with this index. `tool` is the node of its admin client.
+    pub fn start(
+        &mut self,
+        index: usize,
+        step: &Step,
+        roll: &Roll,
+        tool: NodeId,
+        nodes: Vec<NodeId>,
+        deployment: &mut Deployment,
+    ) {
+        // A roll of the same nodes is abandoned, as in a rollback.
+        self.0.retain(|_, earlier| !earlier.has_any_of(&nodes));
+        self.0.insert(index, Roller::new(roll.clone(), tool, nodes, deployment));
+        deployment.unfinished_rolls.insert(step.id.clone(), IN_PROGRESS.to_owned());
+    }
+
+    /// Whether the node is the admin client of a roll.
+    pub fn is_tool(&self, node: NodeId) -> bool {
+        self.0.values().any(|roller| roller.tool == node)
+    }
+
+    /// Whether a roll is waiting for the node to stop.
+    pub fn is_stopping(&self, node: NodeId) -> bool {
+        self.0.values().any(|roller| roller.is_stopping(node))
+    }
+
+    /// Continues the roll of the step with this index, and schedules the next poll.
+    pub fn poll(
+        &mut self,
+        index: usize,
+        step: &Step,
+        deployment: &mut Deployment,
+        schedule: &mut Schedule,
+        log: &mut RunLog,
+    ) -> Option<RollEffect> {
+        let now = deployment.world.now();
+        let roller = self.0.get_mut(&index)?;
+        let tool = roller.tool;
+        let action = roller.poll(now, deployment);
+        if matches!(action, Some(RollAction::Done | RollAction::GivenUp(_))) {
+            self.0.remove(&index);
+        }
+        schedule.add(now + POLL_INTERVAL, ScheduledAction::PollRoll(index));
+        let unfinished = &mut deployment.unfinished_rolls;
+        match action? {
+            RollAction::Apply(kind, node) => {
+                unfinished.insert(step.id.clone(), IN_PROGRESS.to_owned());
+                let targets = Selector::Nodes(vec![deployment.world.name_of(node).to_owned()]);
+                let change =
+                    if kind == ActionKind::Restart { step.action.change.clone() } else { None };
+                let action = Action { kind, targets, peers: None, change };
+                let step = Step { action, is_best_effort: true, ..step.clone() };
+                Some(RollEffect::Execute(Box::new(step)))
+            }
+            RollAction::Ask(command) => {
+                Some(RollEffect::Apply(deployment.start_check(tool, command)))
+            }
+            RollAction::Blocked(text) | RollAction::GivenUp(text) => {
+                let previous = unfinished.insert(step.id.clone(), text.clone());
+                if previous.as_ref() != Some(&text) {
+                    log.add_line(now, TimelineKind::Event, &step.id, text);
+                }
+                None
+            }
+            RollAction::Done => {
+                unfinished.remove(&step.id);
+                log.add_line(now, TimelineKind::KeyEvent, &step.id, "has ended".to_owned());
+                None
+            }
+        }
+    }
+}
+
+enum RollAction {
     Apply(ActionKind, NodeId),
     Ask(Command),
     /// What it is waiting for.
@@ -44,10 +136,10 @@ enum GateStatus {
     Asks(Command),
 }
 
-pub(crate) struct Roller {
+struct Roller {
     roll: Roll,
     /// The node of its admin client.
-    pub tool: NodeId,
+    tool: NodeId,
     all: Vec<NodeId>,
     /// The first one is being restarted.
     remaining: VecDeque<NodeId>,
@@ -58,7 +150,7 @@ pub(crate) struct Roller {
 }
 
 impl Roller {
-    pub fn new(roll: Roll, tool: NodeId, mut all: Vec<NodeId>, deployment: &Deployment) -> Self {
+    fn new(roll: Roll, tool: NodeId, mut all: Vec<NodeId>, deployment: &Deployment) -> Self {
         match roll.order {
             RollOrder::Listed => {}
             RollOrder::Reverse => all.reverse(),
@@ -77,15 +169,15 @@ impl Roller {
         }
     }
 
-    pub fn has_any_of(&self, nodes: &[NodeId]) -> bool {
+    fn has_any_of(&self, nodes: &[NodeId]) -> bool {
         self.all.iter().any(|node| nodes.contains(node))
     }
 
-    pub fn is_stopping(&self, node: NodeId) -> bool {
+    fn is_stopping(&self, node: NodeId) -> bool {
         self.remaining.front() == Some(&node) && matches!(self.state, RollerState::Stopping { .. })
     }
 
-    pub fn poll(&mut self, now: Instant, deployment: &Deployment) -> Option<RollAction> {
+    fn poll(&mut self, now: Instant, deployment: &Deployment) -> Option<RollAction> {
         let Some(&node) = self.remaining.front() else { return Some(RollAction::Done) };
         let is_down = |node| deployment.world.would_change(&Fault::Restart { node });
         let kind = match &mut self.state {

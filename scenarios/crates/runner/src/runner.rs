@@ -23,7 +23,6 @@ use report::run::{ExecutedStep, Run, StepEffect, Verdict};
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Client, Plan, Step, Trigger};
-use scenario::selector::Selector;
 use world::{Fault, NodeId, Output, Trace};
 
 use crate::application_run::{self, ApplicationRun, StoryProgress};
@@ -36,8 +35,8 @@ use crate::fault_injection::{self, Isolations};
 use crate::metadata_loss::MetadataLoss;
 use crate::outages::{self, JudgedOutages};
 use crate::recovery::RecoveryTracker;
-use crate::restart_manager::RestartManager;
-use crate::roller::{self, RollAction, Roller};
+use crate::restart_manager::{self, RestartManager};
+use crate::roller::{RollEffect, Rollers};
 use crate::run_log::RunLog;
 use crate::schedule::{Schedule, ScheduledAction};
 use crate::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
@@ -146,7 +145,6 @@ fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
     ServerProperties(all)
 }
 
-const IN_PROGRESS: &str = "is in progress";
 /// How often progress is reported, in simulated time.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Clients may start this much later than a step without missing anything of note.
@@ -174,7 +172,6 @@ pub(crate) struct Runner<'w> {
 
     recovery: RecoveryTracker,
     restart_manager: RestartManager,
-    pub(crate) liveness_probe: Option<Duration>,
     step_effects: StepEffects,
     declared_topics: DeclaredTopics,
     metadata_loss: MetadataLoss,
@@ -190,8 +187,7 @@ pub(crate) struct Runner<'w> {
     /// By step: the client whose request has triggered it.
     senders: SortedMap<String, String>,
     isolations: Isolations,
-    /// By the index of their step.
-    rollers: SortedMap<usize, Roller>,
+    rollers: Rollers,
     /// Why a KRaft cluster last had no active controller; `None` before it had one.
     controller_problem: Option<Option<String>>,
     /// In a real run: the faults that are still to be applied to the real processes.
@@ -248,8 +244,10 @@ impl<'w> Runner<'w> {
             expectations: ExpectationTracker::new(&plan),
 
             recovery: RecoveryTracker::new(&plan),
-            restart_manager: RestartManager::new(&deployment.containers),
-            liveness_probe: cluster.hardware.liveness_probe,
+            restart_manager: RestartManager::new(
+                &deployment.containers,
+                cluster.hardware.liveness_probe,
+            ),
             step_effects: StepEffects::default(),
             declared_topics: DeclaredTopics::default(),
             metadata_loss: MetadataLoss::new(&plan),
@@ -262,7 +260,7 @@ impl<'w> Runner<'w> {
             application: None,
             senders: SortedMap::new(),
             isolations: Isolations::default(),
-            rollers: SortedMap::new(),
+            rollers: Rollers::default(),
             controller_problem: None,
             real_faults: is_real.then(Vec::new),
             observer,
@@ -411,7 +409,7 @@ impl<'w> Runner<'w> {
         let kind = match event.level() {
             Level::Debug => None,
             // A roll tells the results of its checks itself.
-            _ if self.rollers.values().any(|roller| roller.tool == node) => None,
+            _ if self.rollers.is_tool(node) => None,
             Level::Info => Some(TimelineKind::Event),
             Level::Notice | Level::Warning => Some(TimelineKind::KeyEvent),
         };
@@ -612,8 +610,8 @@ impl<'w> Runner<'w> {
             story.on_fault(now, None, history, world);
         }
         // The events of Kafka clients already report how they ended.
-        let is_client = matches!(world.machine(node), Some(Node::KafkaClient(_)))
-            || self.rollers.values().any(|roller| roller.tool == node);
+        let is_client =
+            matches!(world.machine(node), Some(Node::KafkaClient(_))) || self.rollers.is_tool(node);
         if let Some((code, why)) = world.exit_of(node)
             && !is_client
         {
@@ -653,10 +651,7 @@ impl<'w> Runner<'w> {
         };
         let application = self.application.as_mut().expect("it has started");
         let faults = application.poll(&story, &self.deployment, &self.restart_manager);
-        for fault in &faults {
-            self.control_containers(fault, now);
-            self.apply_fault(fault);
-        }
+        self.inject(&faults);
         self.schedule(now + application_run::POLL_INTERVAL, ScheduledAction::PollApplication);
     }
 
@@ -694,25 +689,32 @@ impl<'w> Runner<'w> {
         match action {
             ScheduledAction::StartClient(node) => self.apply_fault(&Fault::Boot { node }),
             ScheduledAction::RestartContainer(node) => {
-                let is_up = self.deployment.world.machine(node).is_some();
-                if !is_up && self.restart_manager.restart(node, now) {
-                    let name = self.deployment.world.name_of(node);
-                    let message = "is started again by its restart policy";
-                    self.log.add_line(now, TimelineKind::Event, name, message.to_owned());
+                if self.restart_manager.end_pause(node, &self.deployment, &mut self.log) {
                     self.apply_fault(&Fault::Restart { node });
                 }
             }
             ScheduledAction::KillContainer(node, incarnation) => {
-                let world = &self.deployment.world;
-                if world.machine(node).is_some() && world.incarnation(node) == incarnation {
-                    let message = "is killed: it did not stop within its grace period";
-                    let name = world.name_of(node);
-                    self.log.add_line(now, TimelineKind::Event, name, message.to_owned());
+                if restart_manager::end_grace_period(
+                    node,
+                    incarnation,
+                    &self.deployment,
+                    &mut self.log,
+                ) {
                     self.apply_fault(&Fault::Kill { node });
                     self.start_after_exit(node, now);
                 }
             }
-            ScheduledAction::ProbeLiveness(node, process) => self.probe_liveness(node, process),
+            ScheduledAction::ProbeLiveness(node, incarnation) => {
+                if restart_manager::probe_liveness(
+                    node,
+                    incarnation,
+                    &self.deployment,
+                    &mut self.log,
+                ) {
+                    self.apply_fault(&Fault::Kill { node });
+                    self.apply_fault(&Fault::Restart { node });
+                }
+            }
             ScheduledAction::StartAfterExit(node) => self.start_after_exit(node, now),
             ScheduledAction::RunStep(index) => self.run_step(index, now),
             ScheduledAction::UndoStep(index, undo) => {
@@ -778,11 +780,7 @@ impl<'w> Runner<'w> {
         if !is_left_out && let Some((_, node)) = admins.find(|(step, _)| *step == index) {
             let node = *node;
             if let ActionKind::Roll(roll) = &step.action.kind {
-                // A roll of the same nodes is abandoned, as in a rollback.
-                self.rollers.retain(|_, earlier| !earlier.has_any_of(&nodes));
-                self.rollers
-                    .insert(index, Roller::new((**roll).clone(), node, nodes, &self.deployment));
-                self.deployment.unfinished_rolls.insert(step.id.clone(), IN_PROGRESS.to_owned());
+                self.rollers.start(index, step, roll, node, nodes, &mut self.deployment);
                 self.schedule(now, ScheduledAction::PollRoll(index));
             } else if !step.action.kind.has_targets()
                 || self.deployment.choose_target(node, &target).is_some()
@@ -794,39 +792,13 @@ impl<'w> Runner<'w> {
     }
 
     fn poll_roll(&mut self, index: usize, now: Instant) {
-        let plan = self.plan.clone();
-        let step = &plan.steps[index];
-        let Some(roller) = self.rollers.get_mut(&index) else { return };
-        let tool = roller.tool;
-        let action = roller.poll(now, &self.deployment);
-        if matches!(action, Some(RollAction::Done | RollAction::GivenUp(_))) {
-            self.rollers.remove(&index);
-        }
-        self.schedule(now + roller::POLL_INTERVAL, ScheduledAction::PollRoll(index));
-        let unfinished = &mut self.deployment.unfinished_rolls;
-        match action {
+        let Self { plan, deployment, schedule, rollers, log, .. } = self;
+        match rollers.poll(index, &plan.steps[index], deployment, schedule, log) {
             None => {}
-            Some(RollAction::Apply(kind, node)) => {
-                unfinished.insert(step.id.clone(), IN_PROGRESS.to_owned());
-                let targets = Selector::Nodes(vec![self.deployment.world.name_of(node).to_owned()]);
-                let change =
-                    if kind == ActionKind::Restart { step.action.change.clone() } else { None };
-                let action = Action { kind, targets, peers: None, change };
-                self.execute(&Step { action, is_best_effort: true, ..step.clone() }, None, now);
+            Some(RollEffect::Execute(step)) => {
+                self.execute(&step, None, now);
             }
-            Some(RollAction::Ask(command)) => {
-                self.apply_fault(&self.deployment.start_check(tool, command))
-            }
-            Some(RollAction::Blocked(text) | RollAction::GivenUp(text)) => {
-                let previous = unfinished.insert(step.id.clone(), text.clone());
-                if previous.as_ref() != Some(&text) {
-                    self.log.add_line(now, TimelineKind::Event, &step.id, text);
-                }
-            }
-            Some(RollAction::Done) => {
-                unfinished.remove(&step.id);
-                self.log.add_line(now, TimelineKind::KeyEvent, &step.id, "has ended".to_owned());
-            }
+            Some(RollEffect::Apply(fault)) => self.apply_fault(&fault),
         }
     }
 
@@ -887,10 +859,7 @@ impl<'w> Runner<'w> {
                 step_effects.node_changed(node, is_possible, deployment);
             }
         }
-        for fault in &faults {
-            self.control_containers(fault, now);
-            self.apply_fault(fault);
-        }
+        self.inject(&faults);
         let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
         text.extend(action.change.iter().map(|change| format!(" with {change}")));
         if let (Trigger::OnRequest { pattern, after: Duration::ZERO, .. }, None) =
@@ -913,32 +882,16 @@ impl<'w> Runner<'w> {
         StepFiring { at: now, targets, peers }
     }
 
-    /// Tells Docker which containers a step starts and stops.
-    fn control_containers(&mut self, fault: &Fault, now: Instant) {
-        let Deployment { world, containers, .. } = &self.deployment;
-        match fault {
-            Fault::Boot { node } | Fault::Restart { node } => {
-                self.restart_manager.started(*node, now);
-            }
-            Fault::Kill { node } => self.restart_manager.stopped(*node),
-            Fault::Stop { node } => {
-                self.restart_manager.stopped(*node);
-                if let Some(container) = containers.get(node)
-                    && !self.rollers.values().any(|roller| roller.is_stopping(*node))
-                {
-                    let kill = ScheduledAction::KillContainer(*node, world.incarnation(*node));
-                    self.schedule(now + container.stop_grace_period, kill);
-                }
-            }
-            Fault::PowerLoss { host } => {
-                let nodes = world.nodes().filter(|node| world.host_of(*node) == *host);
-                nodes.for_each(|node| self.restart_manager.stopped(node));
-            }
-            _ => {}
+    // -- faults
+
+    /// Applies the faults of a step or of the application, which override restart policies.
+    fn inject(&mut self, faults: &[Fault]) {
+        for fault in faults {
+            let Self { restart_manager, deployment, rollers, schedule, .. } = self;
+            restart_manager.before_fault(fault, deployment, rollers, schedule);
+            self.apply_fault(fault);
         }
     }
-
-    // -- faults
 
     pub(crate) fn apply_fault(&mut self, fault: &Fault) {
         if let Fault::Boot { node } | Fault::Restart { node } = *fault
@@ -995,7 +948,11 @@ impl<'w> Runner<'w> {
             for (_, Client { work, .. }) in clients.filter(|(it, _)| **it == node) {
                 self.checks.kafka_client_started(node, work.written_topics().chain(work.topic()));
             }
-            self.schedule_liveness_probe(node);
+            self.restart_manager.schedule_liveness_probe(
+                node,
+                &self.deployment,
+                &mut self.schedule,
+            );
         }
         let Deployment { world, history, .. } = &self.deployment;
         if let Some(story) = &mut self.story {
