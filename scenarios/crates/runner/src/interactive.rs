@@ -10,7 +10,8 @@ use scenario::plan::{Plan, Step};
 
 use crate::cluster_view::ClusterView;
 use crate::deploy::Processes;
-use crate::runner::{FinalReadBack, RunObserver, Runner, StepOutcome};
+use crate::recorder::RunObserver;
+use crate::runner::{FinalReadBack, Runner, StepOutcome};
 use crate::schedule::ScheduledAction;
 
 /// A guest program of a test.

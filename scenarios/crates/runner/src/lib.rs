@@ -14,6 +14,7 @@ mod metadata_loss;
 pub mod outages;
 mod read_back;
 pub mod real_run;
+mod recorder;
 mod recovery;
 mod restart_manager;
 mod roller;
@@ -29,7 +30,6 @@ mod verdict;
 
 pub use cluster_errors::add_cluster_errors;
 pub use cluster_view::SimWorldQuery;
-pub use runner::{
-    EventListener, RunObserver, add_traffic, run, run_for_final_state, run_with_deployment,
-};
+pub use recorder::{EventListener, RunObserver};
+pub use runner::{add_traffic, run, run_for_final_state, run_with_deployment};
 pub use traffic::TrafficWindow;

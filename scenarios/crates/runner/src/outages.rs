@@ -282,7 +282,7 @@ mod tests {
     use report::run::{Run, Verdict};
     use scenario::plan;
 
-    use crate::runner::{RunObserver, run};
+    use crate::{RunObserver, run};
 
     #[test]
     fn outages_end_with_their_client_and_start_anew() {

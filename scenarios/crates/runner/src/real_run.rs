@@ -17,7 +17,8 @@ use world::{Fault, NodeId};
 
 use crate::cluster_view::SimWorldQuery;
 use crate::deploy::{Deployment, Processes};
-use crate::runner::{FinalReadBack, RunObserver, Runner, StepOutcome};
+use crate::recorder::RunObserver;
+use crate::runner::{FinalReadBack, Runner, StepOutcome};
 
 pub struct RealRun<'w> {
     runner: Runner<'w>,

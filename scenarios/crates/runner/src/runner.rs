@@ -8,13 +8,12 @@
 //! history ─► checks, expectations, outages, timeline
 //! ```
 
-use std::io::Write;
 use std::sync::Arc;
 
 use application::Bridge;
 use cluster::Cluster;
 use guarantees::{KafkaModel, ServerProperties};
-use history::{History, MetadataOwner, NodeEvent};
+use history::{MetadataOwner, NodeEvent};
 use invariants::{ALL_CHECKS, Anomaly, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses};
 use kafka_proxy::RuleFired;
 use machine::{Duration, Event, Instant, Level, SortedMap, SortedSet};
@@ -23,7 +22,7 @@ use report::run::{ExecutedStep, Run, StepEffect, Verdict};
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Client, Plan, Step, Trigger};
-use world::{Fault, NodeId, Output, Trace};
+use world::{Fault, NodeId, Output};
 
 use crate::application_run::{self, ApplicationRun, StoryProgress};
 use crate::check_list::{self, KnownBehaviour};
@@ -34,6 +33,7 @@ use crate::expectations::ExpectationTracker;
 use crate::fault_injection::{self, Isolations};
 use crate::metadata_loss::MetadataLoss;
 use crate::outages::{self, JudgedOutages};
+use crate::recorder::{Recorder, RunObserver};
 use crate::recovery::RecoveryTracker;
 use crate::restart_manager::{self, RestartManager};
 use crate::roller::{RollEffect, Rollers};
@@ -41,29 +41,8 @@ use crate::run_log::RunLog;
 use crate::schedule::{Schedule, ScheduledAction};
 use crate::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::step_effects::{self, Execution, StepEffects};
-use crate::story_recorder::StoryRecorder;
-use crate::traffic::{TrafficRecorder, TrafficWindow};
+use crate::traffic::TrafficWindow;
 use crate::{summary, verdict};
-
-/// Callbacks and outputs of a run.
-#[derive(Default)]
-pub struct RunObserver<'a> {
-    /// Receives the complete trace at the end of the run. The trace is kept in memory until then.
-    pub trace: Option<&'a mut dyn Write>,
-    /// Called periodically with the simulated time.
-    pub on_progress: Option<&'a mut dyn FnMut(Instant)>,
-    /// Called for every event.
-    pub on_event: Option<&'a mut EventListener<'a>>,
-    /// The command that reproduces this run.
-    pub reproduce_command: String,
-    /// Whether to record [`Run::story`], for a report as a web page.
-    pub records_story: bool,
-    /// The time in which the story also has the messages and timeouts.
-    pub traffic: Option<TrafficWindow>,
-}
-
-/// Called with the name of a node, its event, and the history that includes it.
-pub type EventListener<'a> = dyn FnMut(&str, &NodeEvent, &History) + 'a;
 
 /// Runs a plan on a cluster until it ends or there are too many violations. Takes the outputs out
 /// of `observer`.
@@ -145,8 +124,6 @@ fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
     ServerProperties(all)
 }
 
-/// How often progress is reported, in simulated time.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Clients may start this much later than a step without missing anything of note.
 const LATE_START: Duration = Duration::from_secs(5);
 /// How long an application may go on after the `duration` of its scenario.
@@ -157,7 +134,6 @@ const VIOLATIONS_MAX: usize = 20;
 /// A run in progress.
 pub(crate) struct Runner<'w> {
     pub(crate) plan: Arc<Plan>,
-    observer: RunObserver<'w>,
     pub(crate) deployment: Deployment,
     schedule: Schedule,
     setup: SetupPhase,
@@ -176,10 +152,7 @@ pub(crate) struct Runner<'w> {
     declared_topics: DeclaredTopics,
     metadata_loss: MetadataLoss,
     pub(crate) log: RunLog,
-    story: Option<StoryRecorder>,
-    traffic: Option<Box<TrafficRecorder>>,
-    trace: Option<Trace<Vec<u8>>>,
-    next_progress_at: Instant,
+    recorder: Recorder<'w>,
     /// Guest programs that must finish before the run ends.
     pub(crate) unfinished_guests: SortedSet<String>,
     /// From the start of the application on.
@@ -213,10 +186,7 @@ impl<'w> Runner<'w> {
         let mut deployment = deploy::deploy(&plan, cluster, processes);
         let is_real = processes == Processes::Real;
         let checks = if is_real { CHECKS_OF_REAL_RUNS } else { ALL_CHECKS };
-        let trace = observer.trace.is_some();
-        let trace = trace
-            .then(|| Trace::new(Vec::new(), plan.seed).expect("writing to memory cannot fail"));
-        if trace.is_none() && observer.traffic.is_none() {
+        if observer.trace.is_none() && observer.traffic.is_none() {
             deployment.world.record_only_exits();
         }
         let mut schedule = Schedule::default();
@@ -252,10 +222,7 @@ impl<'w> Runner<'w> {
             declared_topics: DeclaredTopics::default(),
             metadata_loss: MetadataLoss::new(&plan),
             log: RunLog::new(&plan),
-            story: observer.records_story.then(|| StoryRecorder::new(&plan, cluster, &deployment)),
-            traffic: observer.traffic.map(|window| Box::new(TrafficRecorder::new(window))),
-            trace,
-            next_progress_at: Instant::ZERO,
+            recorder: Recorder::new(observer, &plan, cluster, &deployment),
             unfinished_guests: SortedSet::new(),
             application: None,
             senders: SortedMap::new(),
@@ -263,7 +230,6 @@ impl<'w> Runner<'w> {
             rollers: Rollers::default(),
             controller_problem: None,
             real_faults: is_real.then(Vec::new),
-            observer,
             plan,
             deployment,
         }
@@ -346,9 +312,9 @@ impl<'w> Runner<'w> {
         let exited = step.outputs.iter().any(|output| matches!(output, Output::Exited { .. }));
         let is_quiet = step.events.is_empty() && panicked.is_none();
         self.log.timeline.add_step(node.0, step.cause);
-        if self.trace.is_some() || self.traffic.is_some() {
+        if self.recorder.records_io() {
             let step = step.clone();
-            self.record_io(&step);
+            self.recorder.record_io(&step, &self.deployment);
         }
         if is_quiet {
             // Most steps have no events. Only time limits need to be checked then.
@@ -366,11 +332,7 @@ impl<'w> Runner<'w> {
         for event in &events {
             self.on_event(at, node, event);
         }
-        if let (Some(story), Some(traffic)) = (&mut self.story, &mut self.traffic)
-            && traffic.takes_sample(at)
-        {
-            story.sample(at, &self.deployment.history);
-        }
+        self.recorder.sample(at, &self.deployment.history);
         self.deployment.world.recycle_events(events);
         if let Some(message) = &panicked {
             self.node_panicked(node, message, at);
@@ -382,23 +344,10 @@ impl<'w> Runner<'w> {
         true
     }
 
-    #[cold]
-    fn record_io(&mut self, step: &world::Step<NodeEvent>) {
-        if let Some(trace) = &mut self.trace {
-            let name = self.deployment.world.name_of(step.node);
-            trace.step(name, step).expect("writing to memory cannot fail");
-        }
-        if let Some(traffic) = &mut self.traffic {
-            traffic.on_step(step, &self.deployment);
-        }
-    }
-
     pub(crate) fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
         let Deployment { history, world, marked_nodes, release, .. } = &mut self.deployment;
         history.apply_event(at, node, event);
-        if let Some(listener) = &mut self.observer.on_event {
-            listener(world.name_of(node), event, history);
-        }
+        self.recorder.notify_listener(node, event, history, world);
         self.known.on_event(node, event, history);
         if let Some(mark) = event.coverage_mark() {
             self.log.marks.insert(mark);
@@ -443,10 +392,7 @@ impl<'w> Runner<'w> {
             self.note_missing_controller(at);
             self.log.timeline.mark_notable(node.0);
         }
-        if let Some(story) = &mut self.story {
-            let Deployment { history, world, .. } = &self.deployment;
-            story.on_event(at, node, event, history, world);
-        }
+        self.recorder.on_event(at, node, event, &self.deployment);
     }
 
     /// Schedules the step that has waited for a request of this client.
@@ -532,7 +478,9 @@ impl<'w> Runner<'w> {
     /// Checks time limits, if one can have passed.
     #[inline(always)]
     fn on_time_advanced(&mut self, now: Instant) {
-        if self.checks.is_tick_due(now) || self.recovery.is_due(now) || now >= self.next_progress_at
+        if self.checks.is_tick_due(now)
+            || self.recovery.is_due(now)
+            || self.recorder.is_progress_due(now)
         {
             self.check_time_limits(now);
         }
@@ -556,12 +504,7 @@ impl<'w> Runner<'w> {
                 self.log.add_broken_invariant(failure, behaviour, now, false);
             }
         }
-        if now >= self.next_progress_at {
-            self.next_progress_at = now + PROGRESS_INTERVAL;
-            if let Some(on_progress) = &mut self.observer.on_progress {
-                on_progress(now);
-            }
-        }
+        self.recorder.report_progress(now);
     }
 
     /// Evaluates everything that depends on the state of the cluster.
@@ -605,10 +548,8 @@ impl<'w> Runner<'w> {
         if self.step_effects.has_waiting_start(node) {
             self.schedule(now, ScheduledAction::StartAfterExit(node));
         }
-        let Deployment { world, history, .. } = &self.deployment;
-        if let Some(story) = &mut self.story {
-            story.on_fault(now, None, history, world);
-        }
+        self.recorder.after_fault(now, None, &self.deployment);
+        let world = &self.deployment.world;
         // The events of Kafka clients already report how they ended.
         let is_client =
             matches!(world.machine(node), Some(Node::KafkaClient(_))) || self.rollers.is_tool(node);
@@ -871,9 +812,7 @@ impl<'w> Runner<'w> {
         let nodes: Vec<_> = targets.iter().chain(&peers).cloned().collect();
         let entry = TimelineEntry::new(now.as_micros(), TimelineKind::Fault, id, text.clone());
         self.log.add_entry(TimelineEntry { targets: nodes.clone(), ..entry });
-        if let Some(story) = &mut self.story {
-            story.on_step(now, id, &text, &action.kind, &nodes);
-        }
+        self.recorder.on_step(now, id, &text, &action.kind, &nodes);
         let id = id.to_owned();
         let at = now.as_micros();
         // The effect is set at the end of the run.
@@ -901,9 +840,7 @@ impl<'w> Runner<'w> {
             self.apply_fault(&new_address);
         }
         let now = self.now();
-        if let Some(trace) = &mut self.trace {
-            trace.fault(now, fault).expect("writing to memory cannot fail");
-        }
+        self.recorder.before_fault(now, fault);
         let world = &self.deployment.world;
         let on_host = |host| world.nodes().filter(move |node| world.host_of(*node) == host);
         let killed: Vec<NodeId> = match fault {
@@ -954,10 +891,7 @@ impl<'w> Runner<'w> {
                 &mut self.schedule,
             );
         }
-        let Deployment { world, history, .. } = &self.deployment;
-        if let Some(story) = &mut self.story {
-            story.on_fault(now, Some(fault), history, world);
-        }
+        self.recorder.after_fault(now, Some(fault), &self.deployment);
     }
 
     // -- the end
@@ -1071,11 +1005,8 @@ impl<'w> Runner<'w> {
                 self.deployment.notices.push(notice);
             }
         }
-        if let (Some(out), Some(trace)) = (&mut self.observer.trace, self.trace.take()) {
-            let bytes = trace.into_inner().expect("writing to memory cannot fail");
-            if let Err(error) = out.write_all(&bytes) {
-                undecided.push(format!("the trace could not be written: {error}"));
-            }
+        if let Err(error) = self.recorder.write_trace() {
+            undecided.push(format!("the trace could not be written: {error}"));
         }
         self.deployment.notices.extend(self.recovery.take_excused());
         let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
@@ -1098,13 +1029,9 @@ impl<'w> Runner<'w> {
             (true, false) => Verdict::Inconclusive,
             (true, true) => Verdict::Pass,
         };
-        let story = self.story.map(|story| {
-            let expected = outages::expected_interruptions(&self.plan, &self.firings, end);
-            let state = &self.deployment.history;
-            let mut story = story.finish(end, state, expected, &self.log.timeline);
-            story.traffic = self.traffic.map(|traffic| traffic.finish(end, &self.deployment));
-            Box::new(story)
-        });
+        let view =
+            ClusterView { plan: &self.plan, deployment: &self.deployment, firings: &self.firings };
+        let story = self.recorder.finish_story(end, &view, &self.log.timeline);
         let run = Run {
             scenario: self.plan.scenario.clone(),
             seed: self.plan.seed,
@@ -1133,7 +1060,7 @@ impl<'w> Runner<'w> {
             metadata_loss,
             remarks: std::mem::take(&mut self.deployment.notices),
             statistics,
-            reproduce: self.observer.reproduce_command,
+            reproduce: self.recorder.into_reproduce_command(),
             shrink: None,
             confirm: None,
             story,
