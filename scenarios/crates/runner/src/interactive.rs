@@ -97,7 +97,7 @@ impl InteractiveRun {
         runner.deployment.add_step_admin(index, &step);
         plan.steps.push(step);
         runner.run_scheduled(ScheduledAction::RunStep(index));
-        runner.firings[&id].last().map(|firing| firing.targets.clone()).unwrap_or_default()
+        runner.steps.firings[&id].last().map(|firing| firing.targets.clone()).unwrap_or_default()
     }
 
     /// Runs to the end of the scenario and judges the run.

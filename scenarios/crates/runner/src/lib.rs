@@ -23,6 +23,7 @@ mod runner;
 mod schedule;
 mod setup;
 mod step_effects;
+mod step_executor;
 mod story_recorder;
 mod summary;
 mod traffic;

@@ -1,16 +1,18 @@
 //! Collects the results of a run in progress: the timeline, executed steps, violations and coverage
 //! marks.
 
+use history::MetadataOwner;
 use invariants::{Anomaly, CheckFailure};
 use kafka_client::cluster_contents::FetchedLog;
 use kafka_wire::id::TopicPartition;
 use machine::{Instant, SortedMap, SortedSet};
 use report::known::ViolationKind;
-use report::run::{ExecutedStep, Violation};
+use report::run::{ExecutedStep, StepEffect, Violation};
 use report::timeline::{Timeline, TimelineEntry, TimelineKind};
 use scenario::plan::Plan;
 
 use crate::check_list::{self, CheckDescription, KnownBehaviour};
+use crate::cluster_view::ClusterView;
 
 /// The number of timeline entries that are shown with a violation.
 const TRAIL_LENGTH: usize = 12;
@@ -42,6 +44,8 @@ pub(crate) struct RunLog {
     pub unread: Option<Vec<TopicPartition>>,
     /// What it has last read of the topics of the application.
     pub application_logs: SortedMap<TopicPartition, FetchedLog>,
+    /// Why a KRaft cluster last had no active controller; `None` before it had one.
+    controller_problem: Option<Option<String>>,
 }
 
 impl RunLog {
@@ -68,6 +72,34 @@ impl RunLog {
 
     pub(crate) fn add_entry(&mut self, entry: TimelineEntry) {
         self.timeline.add(TimelineEntry { step: self.timeline.current_step(), ..entry });
+    }
+
+    /// Adds an executed step. Its effect is set at the end of the run.
+    pub(crate) fn add_step(&mut self, now: Instant, id: String, text: String, nodes: Vec<String>) {
+        let at = now.as_micros();
+        let entry = TimelineEntry::new(at, TimelineKind::Fault, &id, text.clone());
+        self.add_entry(TimelineEntry { targets: nodes.clone(), ..entry });
+        self.steps.push(ExecutedStep { id, at, action: text, nodes, effect: StepEffect::Full });
+    }
+
+    /// Adds a line when a KRaft cluster loses its active controller, or the reason changes.
+    pub(crate) fn note_missing_controller(&mut self, now: Instant, view: &ClusterView<'_>) {
+        if view.metadata_owner() != MetadataOwner::KRaft {
+            return;
+        }
+        let problem = view.why_no_controller();
+        if self.controller_problem.as_ref().map_or(problem.is_some(), |known| *known == problem) {
+            return;
+        }
+        if let Some(why) = &problem {
+            self.add_line(
+                now,
+                TimelineKind::KeyEvent,
+                "quorum",
+                format!("no active controller: {why}"),
+            );
+        }
+        self.controller_problem = Some(problem);
     }
 
     /// Steps that changed nothing are no faults: they lead to nothing, and decide nothing.

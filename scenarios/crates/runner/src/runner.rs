@@ -13,12 +13,11 @@ use std::sync::Arc;
 use application::Bridge;
 use cluster::Cluster;
 use guarantees::{KafkaModel, ServerProperties};
-use history::{MetadataOwner, NodeEvent};
+use history::NodeEvent;
 use invariants::{ALL_CHECKS, Anomaly, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses};
-use kafka_proxy::RuleFired;
-use machine::{Duration, Event, Instant, Level, SortedMap, SortedSet};
+use machine::{Duration, Event, Instant, Level, SortedSet};
 use report::application::ApplicationReport;
-use report::run::{ExecutedStep, Run, StepEffect, Verdict};
+use report::run::{Run, Verdict};
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Client, Plan, Step, Trigger};
@@ -26,11 +25,10 @@ use world::{Fault, NodeId, Output};
 
 use crate::application_run::{self, ApplicationRun, StoryProgress};
 use crate::check_list::{self, KnownBehaviour};
-use crate::cluster_view::{ClusterView, SimWorldQuery, StepFiring, StepFirings};
+use crate::cluster_view::{ClusterView, SimWorldQuery, StepFiring};
 use crate::declared_topics::DeclaredTopics;
 use crate::deploy::{self, Deployment, Node, Processes};
 use crate::expectations::ExpectationTracker;
-use crate::fault_injection::{self, Isolations};
 use crate::metadata_loss::MetadataLoss;
 use crate::outages::{self, JudgedOutages};
 use crate::recorder::{Recorder, RunObserver};
@@ -40,7 +38,7 @@ use crate::roller::{RollEffect, Rollers};
 use crate::run_log::RunLog;
 use crate::schedule::{Schedule, ScheduledAction};
 use crate::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
-use crate::step_effects::{self, Execution, StepEffects};
+use crate::step_executor::{self, PreparedStep, StepExecutor};
 use crate::traffic::TrafficWindow;
 use crate::{summary, verdict};
 
@@ -137,7 +135,7 @@ pub(crate) struct Runner<'w> {
     pub(crate) deployment: Deployment,
     schedule: Schedule,
     setup: SetupPhase,
-    pub(crate) firings: StepFirings,
+    pub(crate) steps: StepExecutor,
     pub(crate) checks: CheckSet,
     pub(crate) known: KnownCauses,
     /// Whether an accepted known behaviour has corrupted data, which ends the run.
@@ -148,7 +146,6 @@ pub(crate) struct Runner<'w> {
 
     recovery: RecoveryTracker,
     restart_manager: RestartManager,
-    step_effects: StepEffects,
     declared_topics: DeclaredTopics,
     metadata_loss: MetadataLoss,
     pub(crate) log: RunLog,
@@ -157,12 +154,7 @@ pub(crate) struct Runner<'w> {
     pub(crate) unfinished_guests: SortedSet<String>,
     /// From the start of the application on.
     application: Option<Box<ApplicationRun>>,
-    /// By step: the client whose request has triggered it.
-    senders: SortedMap<String, String>,
-    isolations: Isolations,
     rollers: Rollers,
-    /// Why a KRaft cluster last had no active controller; `None` before it had one.
-    controller_problem: Option<Option<String>>,
     /// In a real run: the faults that are still to be applied to the real processes.
     pub(crate) real_faults: Option<Vec<Fault>>,
 }
@@ -203,7 +195,7 @@ impl<'w> Runner<'w> {
         Self {
             schedule,
             setup: SetupPhase::new(&deployment),
-            firings: StepFirings::new(),
+            steps: StepExecutor::default(),
             checks: CheckSet::with_model(
                 checks,
                 KafkaModel::new(server_properties(cluster, &plan)),
@@ -218,17 +210,13 @@ impl<'w> Runner<'w> {
                 &deployment.containers,
                 cluster.hardware.liveness_probe,
             ),
-            step_effects: StepEffects::default(),
             declared_topics: DeclaredTopics::default(),
             metadata_loss: MetadataLoss::new(&plan),
             log: RunLog::new(&plan),
             recorder: Recorder::new(observer, &plan, cluster, &deployment),
             unfinished_guests: SortedSet::new(),
             application: None,
-            senders: SortedMap::new(),
-            isolations: Isolations::default(),
             rollers: Rollers::default(),
-            controller_problem: None,
             real_faults: is_real.then(Vec::new),
             plan,
             deployment,
@@ -268,7 +256,7 @@ impl<'w> Runner<'w> {
     }
 
     pub(crate) fn view(&self) -> ClusterView<'_> {
-        ClusterView { plan: &self.plan, deployment: &self.deployment, firings: &self.firings }
+        self.steps.view(&self.plan, &self.deployment)
     }
 
     /// The time of the next step of the world or scheduled action.
@@ -383,49 +371,23 @@ impl<'w> Runner<'w> {
                 application.on_feeder_event(event);
             }
         } else if let NodeEvent::Proxy(fired) = event {
-            self.request_reached(node, fired, at);
+            self.steps.request_reached(
+                node,
+                fired,
+                at,
+                &self.plan,
+                &mut self.deployment,
+                &mut self.schedule,
+            );
         }
         if !failures.is_empty() {
             self.add_failures(failures, at, true);
         }
         if kind.is_some() {
-            self.note_missing_controller(at);
+            self.log.note_missing_controller(at, &self.steps.view(&self.plan, &self.deployment));
             self.log.timeline.mark_notable(node.0);
         }
         self.recorder.on_event(at, node, event, &self.deployment);
-    }
-
-    /// Schedules the step that has waited for a request of this client.
-    #[cold]
-    fn request_reached(&mut self, client: NodeId, fired: &RuleFired, now: Instant) {
-        let Step { id, trigger, .. } = &self.plan.steps[fired.step];
-        let Trigger::OnRequest { after, .. } = trigger else { unreachable!("only it has a rule") };
-        let Deployment { world, marked_nodes, .. } = &mut self.deployment;
-        if let Some((broker, _)) = world.listener_at(client, &fired.address) {
-            marked_nodes.insert(id.clone(), broker);
-        }
-        self.senders.insert(id.clone(), world.name_of(client).to_owned());
-        self.schedule(now + *after, ScheduledAction::RunStep(fired.step));
-    }
-
-    /// Adds a line when a KRaft cluster loses its active controller, or the reason changes.
-    fn note_missing_controller(&mut self, now: Instant) {
-        if self.view().metadata_owner() != MetadataOwner::KRaft {
-            return;
-        }
-        let problem = self.view().why_no_controller();
-        if self.controller_problem.as_ref().map_or(problem.is_some(), |known| *known == problem) {
-            return;
-        }
-        if let Some(why) = &problem {
-            self.log.add_line(
-                now,
-                TimelineKind::KeyEvent,
-                "quorum",
-                format!("no active controller: {why}"),
-            );
-        }
-        self.controller_problem = Some(problem);
     }
 
     pub(crate) fn add_failures(
@@ -497,8 +459,8 @@ impl<'w> Runner<'w> {
         self.add_failures(failures, now, false);
 
         if self.recovery.is_due(now) {
-            let Self { plan, deployment, firings, recovery, known, .. } = self;
-            let view = ClusterView { plan, deployment, firings };
+            let Self { plan, deployment, steps, recovery, known, .. } = self;
+            let view = steps.view(plan, deployment);
             for (behaviour, message) in recovery.check(now, &view, known) {
                 let failure = CheckFailure { check: &check_list::RECOVERY, message, anomaly: None };
                 self.log.add_broken_invariant(failure, behaviour, now, false);
@@ -529,8 +491,8 @@ impl<'w> Runner<'w> {
                 SetupStep::StartClients => self.start_kafka_clients(now + FIRST_FETCH_BACKOFF),
             }
         }
-        let Self { plan, deployment, firings, schedule, expectations, log, .. } = self;
-        let view = ClusterView { plan, deployment, firings };
+        let Self { plan, deployment, steps, schedule, expectations, log, .. } = self;
+        let view = steps.view(plan, deployment);
         schedule.check_triggers(now, &view);
         for message in expectations.check_now(now, &view) {
             log.add_unmet(now, message, true);
@@ -543,9 +505,9 @@ impl<'w> Runner<'w> {
         }
         self.deployment.history.process_exited(node);
         self.known.process_exited(node, &self.deployment.history);
-        self.step_effects.process_exited(node, &self.deployment);
+        self.steps.effects.process_exited(node, &self.deployment);
         self.declared_topics.process_exited(node, &self.plan, &self.deployment);
-        if self.step_effects.has_waiting_start(node) {
+        if self.steps.effects.has_waiting_start(node) {
             self.schedule(now, ScheduledAction::StartAfterExit(node));
         }
         self.recorder.after_fault(now, None, &self.deployment);
@@ -670,7 +632,7 @@ impl<'w> Runner<'w> {
 
     /// Carries out a `restart` that has waited for the end of the process.
     fn start_after_exit(&mut self, node: NodeId, now: Instant) {
-        if self.step_effects.take_waiting_start(node) {
+        if self.steps.effects.take_waiting_start(node) {
             let message = "is started again, now that it has exited".to_owned();
             let name = self.deployment.world.name_of(node);
             self.log.add_line(now, TimelineKind::KeyEvent, name, message);
@@ -684,38 +646,17 @@ impl<'w> Runner<'w> {
         let step = &plan.steps[index];
         let is_left_out = plan.left_out.contains(&step.id);
         let firing = if is_left_out {
-            self.resolve(&step.action, now)
+            step_executor::resolve(&step.action, now, &self.view())
         } else {
             self.execute(step, None, now)
         };
-        if !is_left_out && let Some((after, undo)) = &step.undo {
-            // Undo the action on the same nodes, even if the selector would now match others.
-            let undo = fault_injection::with_fixed_targets(undo, &firing.targets, &firing.peers);
-            self.schedule(now + *after, ScheduledAction::UndoStep(index, Box::new(undo)));
-        }
         let nodes: Vec<_> = firing
             .targets
             .iter()
             .filter_map(|name| self.deployment.nodes.get(name).copied())
             .collect();
         let target = firing.targets.first().cloned().unwrap_or_default();
-        let firings = self.firings.entry(step.id.clone()).or_default();
-        firings.push(firing);
-        let is_first = firings.len() == 1;
-        if is_first {
-            for (other, after) in plan.steps.iter().enumerate() {
-                if let Trigger::After { step: anchor, offset } = &after.trigger
-                    && *anchor == step.id
-                {
-                    let at = now + Duration::from_micros(*offset);
-                    self.schedule(at, ScheduledAction::RunStep(other));
-                }
-            }
-        }
-        let fired = |id: &str| (id == step.id).then_some(now);
-        for at in ExpectationTracker::evaluation_times(&plan, fired) {
-            self.schedule(at, ScheduledAction::Evaluate);
-        }
+        self.steps.record_firing(index, firing, &plan, &mut self.schedule);
         // Start the admin tool, or restart it if it was already used.
         let mut admins = self.deployment.step_admins.iter();
         if !is_left_out && let Some((_, node)) = admins.find(|(step, _)| *step == index) {
@@ -726,7 +667,7 @@ impl<'w> Runner<'w> {
             } else if !step.action.kind.has_targets()
                 || self.deployment.choose_target(node, &target).is_some()
             {
-                self.step_effects.tool_starts(node);
+                self.steps.effects.tool_starts(node);
                 self.apply_fault(&Fault::Restart { node });
             }
         }
@@ -743,82 +684,17 @@ impl<'w> Runner<'w> {
         }
     }
 
-    /// The nodes that the selectors of an action match now.
-    fn resolve(&self, action: &Action, now: Instant) -> StepFiring {
-        let view = self.view();
-        let mut targets = action.targets.resolve(&view);
-        if action.kind.changes_voters() {
-            targets.retain(|node| self.plan.servers.contains(node));
-            targets.truncate(1);
-        } else if let ActionKind::Admin(_) = action.kind {
-            let Deployment { nodes, brokers, .. } = &self.deployment;
-            targets.retain(|name| nodes.get(name).is_some_and(|it| brokers.contains(it)));
-            targets.truncate(1);
-        }
-        let peers = action.peers.as_ref().map(|peers| peers.resolve(&view)).unwrap_or_default();
-        StepFiring { at: now, targets, peers }
-    }
-
     /// Applies the action of a step, or the one that undoes it.
     fn execute(&mut self, step: &Step, undo: Option<&Action>, now: Instant) -> StepFiring {
-        let action = undo.unwrap_or(&step.action);
-        let id = &if undo.is_some() { format!("{} ends", step.id) } else { step.id.clone() };
-        let StepFiring { mut targets, peers, .. } = self.resolve(action, now);
-        if let ActionKind::Request { lasts, .. } = action.kind {
-            self.schedule(now + lasts, ScheduledAction::RequestFaultEnds);
-            targets.push(self.senders[id].clone());
-        }
-        if let (ActionKind::ForceStandalone, [survivor]) = (&action.kind, &targets[..]) {
-            self.deployment.kraft_nodes.force_standalone(self.deployment.nodes[survivor]);
-        }
-        let mut faults = fault_injection::faults_of(
-            &action.kind,
-            &targets,
-            &peers,
-            &self.plan,
-            &self.deployment,
-        );
-        self.isolations.apply(&action.kind, &targets, &self.deployment, &mut faults);
-        let execution = Execution {
-            action,
-            targets: &targets,
-            peers: &peers,
-            is_best_effort: step.is_best_effort,
-            is_undo: undo.is_some(),
-        };
-        let Self { step_effects, deployment, restart_manager, .. } = self;
-        step_effects.before_faults(&execution, &mut faults, deployment, restart_manager);
-        if let Some(change) = &action.change
-            && action.kind == ActionKind::Restart
-        {
-            for node in targets
-                .iter()
-                .filter_map(|it| deployment.nodes.get(it).copied())
-                .collect::<Vec<_>>()
-            {
-                let is_possible = deployment.change_node(node, change, id);
-                step_effects.node_changed(node, is_possible, deployment);
-            }
-        }
+        let Self { plan, deployment, schedule, steps, restart_manager, .. } = self;
+        let PreparedStep { id, firing, faults, text } =
+            steps.prepare(step, undo, plan, deployment, schedule, restart_manager);
         self.inject(&faults);
-        let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
-        text.extend(action.change.iter().map(|change| format!(" with {change}")));
-        if let (Trigger::OnRequest { pattern, after: Duration::ZERO, .. }, None) =
-            (&step.trigger, undo)
-        {
-            text = fault_injection::with_request(&text, &action.kind, pattern, &self.senders[id]);
-        }
-
-        let nodes: Vec<_> = targets.iter().chain(&peers).cloned().collect();
-        let entry = TimelineEntry::new(now.as_micros(), TimelineKind::Fault, id, text.clone());
-        self.log.add_entry(TimelineEntry { targets: nodes.clone(), ..entry });
-        self.recorder.on_step(now, id, &text, &action.kind, &nodes);
-        let id = id.to_owned();
-        let at = now.as_micros();
-        // The effect is set at the end of the run.
-        self.log.steps.push(ExecutedStep { id, at, action: text, nodes, effect: StepEffect::Full });
-        self.note_missing_controller(now);
-        StepFiring { at: now, targets, peers }
+        let nodes: Vec<_> = firing.targets.iter().chain(&firing.peers).cloned().collect();
+        self.recorder.on_step(now, &id, &text, &undo.unwrap_or(&step.action).kind, &nodes);
+        self.log.add_step(now, id, text, nodes);
+        self.log.note_missing_controller(now, &self.steps.view(&self.plan, &self.deployment));
+        firing
     }
 
     // -- faults
@@ -950,11 +826,7 @@ impl<'w> Runner<'w> {
         }
         let mut undecided =
             std::mem::take(&mut self.declared_topics).finish(&self.plan, &self.deployment);
-        undecided.extend(
-            std::mem::take(&mut self.step_effects).finish(&mut self.log.steps, &self.deployment),
-        );
-        self.deployment.notices.extend(step_effects::partial_effects(&self.log.steps));
-        self.log.mark_idle_steps();
+        undecided.extend(self.steps.finish(&mut self.deployment, &mut self.log));
         for step in &self.plan.steps {
             if let Some(status) = self.deployment.unfinished_rolls.get(&step.id) {
                 let remarks = if step.is_best_effort || self.is_cut_short {
@@ -969,7 +841,7 @@ impl<'w> Runner<'w> {
                     step.trigger,
                     Trigger::OnMark { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
                 );
-            if !self.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
+            if !self.steps.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
                 undecided.push(format!(
                     "step `{}` was never executed: its trigger did not fire",
                     step.id
@@ -1029,8 +901,7 @@ impl<'w> Runner<'w> {
             (true, false) => Verdict::Inconclusive,
             (true, true) => Verdict::Pass,
         };
-        let view =
-            ClusterView { plan: &self.plan, deployment: &self.deployment, firings: &self.firings };
+        let view = self.steps.view(&self.plan, &self.deployment);
         let story = self.recorder.finish_story(end, &view, &self.log.timeline);
         let run = Run {
             scenario: self.plan.scenario.clone(),
