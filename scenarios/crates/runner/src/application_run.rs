@@ -16,6 +16,7 @@ use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{Offset, TransactionResult};
 use kafka_wire::topic_names;
 use machine::{Duration, Instant, Machine};
+use report::application::ApplicationReport;
 use world::{Fault, NodeId};
 
 use crate::cluster_view::SimWorldQuery;
@@ -367,7 +368,7 @@ impl ApplicationRun {
         None
     }
 
-    pub fn judge(&self, log: &RunLog, deployment: &Deployment) -> Judgement {
+    fn judge(&self, log: &RunLog, deployment: &Deployment) -> Judgement {
         let logs = self.why_undecided(log, deployment).map_or(Ok(&log.application_logs), Err);
         let ending =
             RunEnd { logs, has_stalled: self.has_stalled, obstacle: self.obstacle.clone() };
@@ -380,4 +381,23 @@ impl ApplicationRun {
         }
         judgement
     }
+}
+
+/// Adds the violations of the application, after its topics have been read back. `started` is
+/// `None` if the run has ended before the application's start.
+pub(crate) fn finish(
+    started: Option<Box<ApplicationRun>>,
+    end: Instant,
+    deployment: &Deployment,
+    log: &mut RunLog,
+    undecided: &mut Vec<String>,
+) -> Option<Box<ApplicationReport>> {
+    let site = deployment.site.clone()?;
+    let application = started.unwrap_or_else(|| ApplicationRun::new(site, end).into());
+    let judgement = application.judge(log, deployment);
+    for (check, message) in judgement.violations {
+        log.add_violation(check, end, message, false);
+    }
+    undecided.splice(0..0, judgement.undecided);
+    Some(Box::new(judgement.report))
 }

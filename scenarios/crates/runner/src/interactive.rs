@@ -124,7 +124,7 @@ mod guests {
         let mut runtime = GuestRuntime::new(runner.plan.seed);
         for ScheduledGuest { name, program, is_awaited } in guests {
             runtime.add_guest(program.clone(), |guest| runner.deployment.add_guest(name, guest));
-            runner.unfinished_guests.extend(is_awaited.then(|| name.clone()));
+            runner.evaluator.unfinished_guests.extend(is_awaited.then(|| name.clone()));
         }
         runtime
     }
@@ -177,7 +177,7 @@ mod guests {
         fn guest_exited(&mut self, guest: NodeId, result: Result<(), String>) {
             let now = self.runner.now();
             let name = self.runner.deployment.world.name_of(guest).to_owned();
-            self.runner.unfinished_guests.remove(&name);
+            self.runner.evaluator.unfinished_guests.remove(&name);
             let log = &mut self.runner.log;
             if let Err(why) = result {
                 log.add_violation(&crate::check_list::GUEST, now, format!("{name}: {why}"), true);

@@ -7,6 +7,7 @@ mod cluster_errors;
 pub mod cluster_view;
 mod declared_topics;
 pub mod deploy;
+mod evaluator;
 mod expectations;
 mod fault_injection;
 pub mod interactive;

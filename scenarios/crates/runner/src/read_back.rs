@@ -5,30 +5,38 @@
 //! the fingerprint, the timeline or the history of the run.
 
 use history::NodeEvent;
-use invariants::{CheckFailure, OutdatedAnswer};
+use invariants::{CheckFailure, CheckSet, KnownCauses, OutdatedAnswer};
 use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant};
 use report::run::Suspension;
+use scenario::plan::Plan;
 use world::{Fault, NodeId, Output};
 
 use crate::check_list;
 use crate::cluster_view::SimWorldQuery;
 use crate::deploy::Deployment;
-use crate::runner::Runner;
+use crate::run_log::RunLog;
 
 /// The pause before everything is read again, if a broker seems to be behind or has not answered.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// `transaction.max.timeout.ms`, and time for the coordinator to notice.
 const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(16 * 60);
 
-impl Runner<'_> {
-    /// Adds the violations that a read-back shows, and returns what it could not judge. Afterwards
-    /// the world is later than the history.
-    pub(crate) fn read_back(&mut self) -> Vec<Suspension> {
+/// What a read-back in progress works on.
+pub(crate) struct ReadBack<'a> {
+    pub plan: &'a Plan,
+    pub deployment: &'a mut Deployment,
+    pub checks: &'a mut CheckSet,
+    pub known: &'a mut KnownCauses,
+    pub log: &'a mut RunLog,
+}
+
+impl ReadBack<'_> {
+    /// Advances the world and the history until everything is read, and returns the failures.
+    pub fn run(mut self) -> Vec<CheckFailure> {
         let end = self.now();
-        let history_at_end = self.deployment.history.clone();
         let client = self.deployment.add_final_read_back();
         let mut failures = self.read_once(client);
         let limits = &self.deployment.history.kafka.limits;
@@ -59,17 +67,16 @@ impl Runner<'_> {
             let earlier = std::mem::replace(&mut outdated, self.checks.take_outdated_answers());
             outdated.retain(|answer: &OutdatedAnswer| earlier.iter().any(|it| it.is_like(answer)));
         }
-        self.add_failures(failures, end, false);
-        self.deployment.history = history_at_end;
-        match &self.log.unread {
-            Some(partitions) => partitions.iter().map(|it| not_read(Some(it), end)).collect(),
-            None => vec![not_read(None, end)],
-        }
+        failures
+    }
+
+    fn now(&self) -> Instant {
+        self.deployment.world.now()
     }
 
     /// Whether something was not read, and a broker runs that could take it over.
     fn may_read_more(&self) -> bool {
-        let Deployment { world, brokers, history, .. } = &self.deployment;
+        let Deployment { world, brokers, history, .. } = &*self.deployment;
         let Some(unread) = &self.log.unread else {
             return brokers.iter().any(|broker| world.is_up(*broker));
         };
@@ -101,7 +108,7 @@ impl Runner<'_> {
 
     /// Lets the world go on until a time, or until this client exits.
     fn advance_unobserved(&mut self, until: Instant, client: Option<NodeId>) -> Vec<CheckFailure> {
-        let Self { plan, deployment, checks, known, log, .. } = self;
+        let Self { plan, deployment, checks, known, log } = self;
         let world = &mut deployment.world;
         let history = &mut deployment.history;
         let mut failures = Vec::new();
@@ -146,6 +153,14 @@ impl Runner<'_> {
         }
         world.advance_to(until);
         failures
+    }
+}
+
+/// One exemption for each partition that the read-back could not read.
+pub(crate) fn exemptions(log: &RunLog, end: Instant) -> Vec<Suspension> {
+    match &log.unread {
+        Some(partitions) => partitions.iter().map(|name| not_read(Some(name), end)).collect(),
+        None => vec![not_read(None, end)],
     }
 }
 

@@ -79,24 +79,25 @@ impl<'w> RealRun<'w> {
     /// Tells only the checks from outside what a client has done, because its process or the run
     /// has ended since.
     pub fn report_late(&mut self, node: NodeId, event: &KafkaClientEvent) {
-        let Runner { checks, deployment, .. } = &mut self.runner;
+        let Runner { evaluator, deployment, .. } = &mut self.runner;
         let world = SimWorldQuery(&deployment.world);
-        let failures = checks.on_kafka_client_event(node, event, &deployment.history, &world);
+        let failures =
+            evaluator.checks.on_kafka_client_event(node, event, &deployment.history, &world);
         self.runner.add_failures(failures, self.runner.now(), false);
     }
 
     /// What the last read-back has found that a broker which is behind could have answered.
     pub fn take_outdated_answers(&mut self) -> Vec<OutdatedAnswer> {
-        self.runner.checks.take_outdated_answers()
+        self.runner.evaluator.checks.take_outdated_answers()
     }
 
     /// These answers were repeated. They are violations if the brokers that gave them are healthy
     /// and connected; otherwise their messages are returned.
     pub fn judge_outdated_answers(&mut self, answers: Vec<OutdatedAnswer>) -> Vec<String> {
-        let Runner { checks, deployment, .. } = &mut self.runner;
+        let Runner { evaluator, deployment, .. } = &mut self.runner;
         let world = SimWorldQuery(&deployment.world);
         let failures = answers.into_iter().map(|answer| answer.failure);
-        if checks.read_brokers_stable_for(&deployment.history, &world).is_none() {
+        if evaluator.checks.read_brokers_stable_for(&deployment.history, &world).is_none() {
             return failures.map(|failure| failure.message).collect();
         }
         self.runner.add_failures(failures.collect(), self.runner.now(), false);

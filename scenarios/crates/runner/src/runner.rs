@@ -1,4 +1,5 @@
-//! Runs a plan: advances the simulated world, injects faults, and evaluates all checks.
+//! The event loop of a run: advances the simulated world, passes its events on, and applies the
+//! faults that steps, rolls, restart policies and the application ask for.
 //!
 //! ```text
 //! next scheduled action ─┐
@@ -12,27 +13,21 @@ use std::sync::Arc;
 
 use application::Bridge;
 use cluster::Cluster;
-use guarantees::{KafkaModel, ServerProperties};
 use history::NodeEvent;
-use invariants::{ALL_CHECKS, Anomaly, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses};
-use machine::{Duration, Event, Instant, Level, SortedSet};
-use report::application::ApplicationReport;
-use report::run::{Run, Verdict};
+use invariants::CheckFailure;
+use machine::{Duration, Event, Instant, Level};
+use report::run::Run;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
-use scenario::plan::{Client, Plan, Step, Trigger};
+use scenario::plan::{Plan, Step};
 use world::{Fault, NodeId, Output};
 
 use crate::application_run::{self, ApplicationRun, StoryProgress};
-use crate::check_list::{self, KnownBehaviour};
 use crate::cluster_view::{ClusterView, SimWorldQuery, StepFiring};
-use crate::declared_topics::DeclaredTopics;
 use crate::deploy::{self, Deployment, Node, Processes};
+use crate::evaluator::{Evaluation, Evaluator};
 use crate::expectations::ExpectationTracker;
-use crate::metadata_loss::MetadataLoss;
-use crate::outages::{self, JudgedOutages};
 use crate::recorder::{Recorder, RunObserver};
-use crate::recovery::RecoveryTracker;
 use crate::restart_manager::{self, RestartManager};
 use crate::roller::{RollEffect, Rollers};
 use crate::run_log::RunLog;
@@ -106,24 +101,6 @@ pub(crate) enum FinalReadBack {
     Skip,
 }
 
-/// Those of the beginning, and all that steps could make of them.
-fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
-    let of_server = |server: &cluster::Broker| {
-        server.properties.iter().map(|it| (it.key.clone(), it.value.clone())).collect()
-    };
-    let mut all = Vec::new();
-    for mut server in cluster.brokers.iter().chain(&cluster.controllers).cloned() {
-        all.push(of_server(&server));
-        for change in plan.steps.iter().flat_map(|step| &step.action.change) {
-            change.apply_to(&mut server, cluster, "");
-            all.push(of_server(&server));
-        }
-    }
-    ServerProperties(all)
-}
-
-/// Clients may start this much later than a step without missing anything of note.
-const LATE_START: Duration = Duration::from_secs(5);
 /// How long an application may go on after the `duration` of its scenario.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(4 * 3_600);
 /// A run ends early after this number of violations, not counting those by known behaviours.
@@ -136,22 +113,10 @@ pub(crate) struct Runner<'w> {
     schedule: Schedule,
     setup: SetupPhase,
     pub(crate) steps: StepExecutor,
-    pub(crate) checks: CheckSet,
-    pub(crate) known: KnownCauses,
-    /// Whether an accepted known behaviour has corrupted data, which ends the run.
-    is_cut_short: bool,
-    /// Why clients have missed a part of the story.
-    late_start: Option<String>,
-    expectations: ExpectationTracker,
-
-    recovery: RecoveryTracker,
+    pub(crate) evaluator: Evaluator,
     restart_manager: RestartManager,
-    declared_topics: DeclaredTopics,
-    metadata_loss: MetadataLoss,
     pub(crate) log: RunLog,
     recorder: Recorder<'w>,
-    /// Guest programs that must finish before the run ends.
-    pub(crate) unfinished_guests: SortedSet<String>,
     /// From the start of the application on.
     application: Option<Box<ApplicationRun>>,
     rollers: Rollers,
@@ -177,7 +142,6 @@ impl<'w> Runner<'w> {
     ) -> Self {
         let mut deployment = deploy::deploy(&plan, cluster, processes);
         let is_real = processes == Processes::Real;
-        let checks = if is_real { CHECKS_OF_REAL_RUNS } else { ALL_CHECKS };
         if observer.trace.is_none() && observer.traffic.is_none() {
             deployment.world.record_only_exits();
         }
@@ -196,25 +160,13 @@ impl<'w> Runner<'w> {
             schedule,
             setup: SetupPhase::new(&deployment),
             steps: StepExecutor::default(),
-            checks: CheckSet::with_model(
-                checks,
-                KafkaModel::new(server_properties(cluster, &plan)),
-            ),
-            known: KnownCauses::default(),
-            is_cut_short: false,
-            late_start: None,
-            expectations: ExpectationTracker::new(&plan),
-
-            recovery: RecoveryTracker::new(&plan),
+            evaluator: Evaluator::new(&plan, cluster, processes),
             restart_manager: RestartManager::new(
                 &deployment.containers,
                 cluster.hardware.liveness_probe,
             ),
-            declared_topics: DeclaredTopics::default(),
-            metadata_loss: MetadataLoss::new(&plan),
             log: RunLog::new(&plan),
             recorder: Recorder::new(observer, &plan, cluster, &deployment),
-            unfinished_guests: SortedSet::new(),
             application: None,
             rollers: Rollers::default(),
             real_faults: is_real.then(Vec::new),
@@ -245,12 +197,6 @@ impl<'w> Runner<'w> {
         Instant::ZERO + self.plan.duration + extension
     }
 
-    /// Whether the rest of the scenario is left out.
-    #[inline]
-    fn ends_early(&self) -> bool {
-        self.is_cut_short || self.recovery.ends_run(&self.plan)
-    }
-
     pub(crate) fn now(&self) -> Instant {
         self.deployment.world.now()
     }
@@ -270,8 +216,8 @@ impl<'w> Runner<'w> {
     /// due after `until`.
     pub(crate) fn step(&mut self, until: Instant) -> StepOutcome {
         let is_over = match &self.application {
-            Some(application) => self.is_cut_short || application.is_done(),
-            None => self.ends_early(),
+            Some(application) => self.evaluator.is_cut_short() || application.is_done(),
+            None => self.evaluator.ends_early(&self.plan),
         };
         if self.log.other_violations >= VIOLATIONS_MAX || is_over {
             return StepOutcome::Finished;
@@ -323,7 +269,7 @@ impl<'w> Runner<'w> {
         self.recorder.sample(at, &self.deployment.history);
         self.deployment.world.recycle_events(events);
         if let Some(message) = &panicked {
-            self.node_panicked(node, message, at);
+            self.evaluator.node_panicked(node, message, at, &self.deployment, &mut self.log);
         }
         if exited || panicked.is_some() {
             self.process_exited(node, at);
@@ -336,7 +282,6 @@ impl<'w> Runner<'w> {
         let Deployment { history, world, marked_nodes, release, .. } = &mut self.deployment;
         history.apply_event(at, node, event);
         self.recorder.notify_listener(node, event, history, world);
-        self.known.on_event(node, event, history);
         if let Some(mark) = event.coverage_mark() {
             self.log.marks.insert(mark);
             for step in self.schedule.mark_reached(mark, at, &self.plan) {
@@ -357,14 +302,8 @@ impl<'w> Runner<'w> {
             self.log.add_entry(TimelineEntry { rule: event.rule(), partition, ..entry });
         }
 
-        let mut failures = self.checks.on_event(node, event, history, &SimWorldQuery(world));
+        let failures = self.evaluator.check_event(node, event, &self.deployment);
         if let NodeEvent::KafkaClient(event) = event {
-            failures.extend(self.checks.on_kafka_client_event(
-                node,
-                event,
-                history,
-                &SimWorldQuery(world),
-            ));
             if let Some(application) = &mut self.application
                 && self.deployment.feeder == Some(node)
             {
@@ -396,76 +335,21 @@ impl<'w> Runner<'w> {
         at: Instant,
         is_event: bool,
     ) {
-        for failure in failures {
-            if self.is_cut_short {
-                return;
-            }
-            let Deployment { history, world, .. } = &self.deployment;
-            let Some(failure) = self.metadata_loss.judge(failure, at, history) else { continue };
-            if invariants::metadata_loss::explains(failure.check, at, history) {
-                self.log.add_violation(failure.check, at, failure.message, is_event);
-                continue;
-            }
-            let explain = |anomaly| self.known.explain(anomaly, history, &SimWorldQuery(world));
-            let known = failure.anomaly.as_ref().and_then(explain);
-            let corrupts_data = failure.anomaly.as_ref().is_some_and(Anomaly::corrupts_data);
-            self.log.add_broken_invariant(failure, known, at, is_event);
-            if corrupts_data && let Some(behaviour) = known {
-                self.data_corrupted(behaviour);
-            }
-        }
-    }
-
-    /// The node has stopped in the middle of an input, so nothing that follows can be judged.
-    #[cold]
-    fn node_panicked(&mut self, node: NodeId, message: &str, at: Instant) {
-        let name = self.deployment.world.name_of(node);
-        self.log.add_panic(format!("an assertion of {name} has failed: {message}"), at);
-        self.is_cut_short = true;
-    }
-
-    /// Nothing that follows can be judged, so a run that accepts the behaviour ends here.
-    fn data_corrupted(&mut self, behaviour: KnownBehaviour) {
-        self.log.is_corrupted = true;
-        if self.log.accepts(behaviour.name()) && !self.is_cut_short {
-            self.is_cut_short = true;
-            let now = self.now();
-            let name = behaviour.name();
-            let notice = format!("the run ends at {now}: after {name}, a server has wrong data");
-            self.log.add_line(now, TimelineKind::KeyEvent, "run", notice.clone());
-            self.deployment.notices.push(notice);
-        }
+        self.evaluator.add_failures(failures, at, is_event, &mut self.deployment, &mut self.log);
     }
 
     /// Checks time limits, if one can have passed.
     #[inline(always)]
     fn on_time_advanced(&mut self, now: Instant) {
-        if self.checks.is_tick_due(now)
-            || self.recovery.is_due(now)
-            || self.recorder.is_progress_due(now)
-        {
+        if self.evaluator.is_due(now) || self.recorder.is_progress_due(now) {
             self.check_time_limits(now);
         }
     }
 
     #[inline(never)]
     fn check_time_limits(&mut self, now: Instant) {
-        let Deployment { history, world, obstacles, .. } = &mut self.deployment;
-        if self.checks.is_tick_due(now) {
-            obstacles.update(history, &SimWorldQuery(world));
-        }
-        let failures = self.checks.on_time_advanced(history, &SimWorldQuery(world));
-
-        self.add_failures(failures, now, false);
-
-        if self.recovery.is_due(now) {
-            let Self { plan, deployment, steps, recovery, known, .. } = self;
-            let view = steps.view(plan, deployment);
-            for (behaviour, message) in recovery.check(now, &view, known) {
-                let failure = CheckFailure { check: &check_list::RECOVERY, message, anomaly: None };
-                self.log.add_broken_invariant(failure, behaviour, now, false);
-            }
-        }
+        let Self { plan, deployment, steps, evaluator, log, .. } = self;
+        evaluator.check_time_limits(now, plan, deployment, steps, log);
         self.recorder.report_progress(now);
     }
 
@@ -475,7 +359,7 @@ impl<'w> Runner<'w> {
         self.on_time_advanced(now);
         if self.setup != SetupPhase::Done
             || self.schedule.has_triggers()
-            || self.expectations.has_conditions()
+            || self.evaluator.has_conditions()
         {
             self.evaluate_conditions(now);
         }
@@ -491,12 +375,10 @@ impl<'w> Runner<'w> {
                 SetupStep::StartClients => self.start_kafka_clients(now + FIRST_FETCH_BACKOFF),
             }
         }
-        let Self { plan, deployment, steps, schedule, expectations, log, .. } = self;
+        let Self { plan, deployment, steps, schedule, evaluator, log, .. } = self;
         let view = steps.view(plan, deployment);
         schedule.check_triggers(now, &view);
-        for message in expectations.check_now(now, &view) {
-            log.add_unmet(now, message, true);
-        }
+        evaluator.check_conditions(now, &view, log);
     }
 
     fn process_exited(&mut self, node: NodeId, now: Instant) {
@@ -504,9 +386,8 @@ impl<'w> Runner<'w> {
             self.deployment.history.kafka.client_crashes(node, now);
         }
         self.deployment.history.process_exited(node);
-        self.known.process_exited(node, &self.deployment.history);
+        self.evaluator.process_exited(node, &self.plan, &self.deployment);
         self.steps.effects.process_exited(node, &self.deployment);
-        self.declared_topics.process_exited(node, &self.plan, &self.deployment);
         if self.steps.effects.has_waiting_start(node) {
             self.schedule(now, ScheduledAction::StartAfterExit(node));
         }
@@ -548,7 +429,8 @@ impl<'w> Runner<'w> {
 
     fn poll_application(&mut self, now: Instant) {
         let story = StoryProgress {
-            is_over: now >= Instant::ZERO + self.plan.duration || self.ends_early(),
+            is_over: now >= Instant::ZERO + self.plan.duration
+                || self.evaluator.ends_early(&self.plan),
             has_pending_steps: self.schedule.has_pending_steps(),
             last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at)),
         };
@@ -564,24 +446,8 @@ impl<'w> Runner<'w> {
         for (client, node) in plan.clients.iter().zip(self.deployment.clients.clone()) {
             if let (Some(_), Some(start)) = (client.work.topic(), client.start) {
                 self.schedule(start.max(at), ScheduledAction::StartClient(node));
-                self.note_late_start(start, at);
+                self.evaluator.note_late_start(start, at, &plan, &self.log);
             }
-        }
-    }
-
-    /// A client that was due at `start` has missed a part of the story, because its topics only
-    /// existed at `at`.
-    fn note_late_start(&mut self, start: Instant, at: Instant) {
-        let is_scripted =
-            |id: &String| self.plan.steps.iter().any(|it| it.id == *id && !it.is_best_effort);
-        if let Some(step) = self.log.steps.iter().find(|step| is_scripted(&step.id))
-            && start.max(Instant::from_micros(step.at)) + LATE_START < at
-        {
-            self.late_start = Some(format!(
-                "clients started only at {at}, because step `{}` came before their topics were \
-                 created",
-                step.id
-            ));
         }
     }
 
@@ -750,17 +616,14 @@ impl<'w> Runner<'w> {
         state.now = now;
         for node in &killed {
             state.process_exited(*node);
-            self.known.process_exited(*node, state);
+            self.evaluator.process_killed(*node, state);
         }
         state.apply_fault(fault, &SimWorldQuery(world));
         if let Some((node, before)) = started
             && world.incarnation(node) != before
         {
             state.process_started(node);
-            let clients = self.deployment.clients.iter().zip(&self.plan.clients);
-            for (_, Client { work, .. }) in clients.filter(|(it, _)| **it == node) {
-                self.checks.kafka_client_started(node, work.written_topics().chain(work.topic()));
-            }
+            self.evaluator.process_started(node, &self.plan, &self.deployment);
             self.restart_manager.schedule_liveness_probe(
                 node,
                 &self.deployment,
@@ -772,141 +635,38 @@ impl<'w> Runner<'w> {
 
     // -- the end
 
-    /// Adds the violations of the application, after its topics have been read back.
-    fn judge_application(
-        &mut self,
-        end: Instant,
-        undecided: &mut Vec<String>,
-    ) -> Option<Box<ApplicationReport>> {
-        let site = self.deployment.site.clone()?;
-        let application =
-            self.application.get_or_insert_with(|| ApplicationRun::new(site, end).into());
-        let judgement = application.judge(&self.log, &self.deployment);
-        for (check, message) in judgement.violations {
-            self.log.add_violation(check, end, message, false);
-        }
-        undecided.splice(0..0, judgement.undecided);
-        Some(Box::new(judgement.report))
-    }
-
     pub(crate) fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
         let end = self.now();
-        let has_ended_early = self.ends_early();
         self.deployment.history.now = end;
-        let Deployment { history, world, obstacles, .. } = &mut self.deployment;
-        obstacles.update(history, &SimWorldQuery(world));
-        let failures = self.checks.finish(history, &SimWorldQuery(world));
-        self.add_failures(failures, end, false);
-        let (losses, violations) = verdict::judge_losses(&self.plan, &mut self.checks);
-        for (CheckFailure { check, message, .. }, at) in violations {
-            self.log.add_violation(check, at, message, false);
-        }
-        let view = self.view();
-        let (admin_steps, mut failed) = verdict::judge_admin_steps(&view);
-        let mut results = self.expectations.evaluate(&view);
-        results.expectations.extend(admin_steps);
-        failed.append(&mut results.failed);
-        for message in failed {
-            self.log.add_unmet(end, message, false);
-        }
-        let JudgedOutages { outages, timeline, never_worked, mut unexpected } =
-            outages::judge(&self.view());
-        timeline.into_iter().for_each(|entry| self.log.timeline.add(entry));
-        if let Some(differences) = &mut self.log.differences {
-            differences.extend(unexpected.drain(..).map(|(_, message)| message));
-        }
-        for (at, message) in never_worked.into_iter().chain(unexpected) {
-            self.log.add_violation(&check_list::OUTAGE, at, message, false);
-        }
-        let (metadata_loss, failures) = self.metadata_loss.finish(&self.deployment);
-        for (CheckFailure { check, message, .. }, at) in failures {
-            self.log.add_violation(check, at, message, false);
-            // What follows from the loss comes after it.
-            self.log.violations.sort_by_key(|violation| violation.at);
-        }
-        let mut undecided =
-            std::mem::take(&mut self.declared_topics).finish(&self.plan, &self.deployment);
-        undecided.extend(self.steps.finish(&mut self.deployment, &mut self.log));
-        for step in &self.plan.steps {
-            if let Some(status) = self.deployment.unfinished_rolls.get(&step.id) {
-                let remarks = if step.is_best_effort || self.is_cut_short {
-                    &mut self.deployment.notices
-                } else {
-                    &mut undecided
-                };
-                remarks.push(format!("the roll `{}` has not ended: it {status}", step.id));
-            }
-            let may_miss = step.is_best_effort
-                && matches!(
-                    step.trigger,
-                    Trigger::OnMark { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
-                );
-            if !self.steps.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
-                undecided.push(format!(
-                    "step `{}` was never executed: its trigger did not fire",
-                    step.id
-                ));
-            }
-        }
-        if self.recovery.is_undecided()
-            && !self.is_cut_short
-            && self.log.accepted.is_empty()
-            && undecided.is_empty()
-            && self.application.is_none()
-        {
-            let mut rolls = self.deployment.unfinished_rolls.iter();
-            let why =
-                rolls.next().map(|(id, status)| format!(": `{id}` {status}")).unwrap_or_default();
-            undecided.push(format!("the time for `recovers` has never begun{why}"));
-        }
-        undecided.extend(self.late_start.take());
-        if !has_ended_early {
-            for client in &self.plan.clients {
-                if let Some(start) = client.start.filter(|start| *start >= end) {
-                    undecided.push(format!("client `{}` would only start at {start}", client.id));
-                }
-            }
-        }
-        undecided.dedup();
-        undecided.extend(results.undecided);
-        let late = self.unfinished_guests.iter();
-        undecided.extend(late.map(|guest| format!("guest `{guest}` was still running at the end")));
-        for guest in &self.plan.guests {
-            if !self.deployment.nodes.contains_key(guest) {
-                let notice = format!("guest `{guest}` is a program of a test and did not run");
-                self.deployment.notices.push(notice);
-            }
-        }
+        let Self { plan, deployment, steps, evaluator, log, application, .. } = &mut self;
+        let Evaluation { expectations, outages, losses, metadata_loss, mut undecided } =
+            evaluator.finish(plan, deployment, steps, log, application.is_some());
         if let Err(error) = self.recorder.write_trace() {
             undecided.push(format!("the trace could not be written: {error}"));
         }
-        self.deployment.notices.extend(self.recovery.take_excused());
         let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
         let clients = summary::clients(&self.plan, &self.deployment);
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());
-        let mut unread = Vec::new();
-        // After a violation it would only show the consequences. Guests need their test to go on.
-        if read_back == FinalReadBack::Run
-            && !self.deployment.brokers.is_empty()
-            && self.log.violations.is_empty()
-            && !self.is_cut_short
-            && self.deployment.guests.is_empty()
-        {
-            unread = self.read_back();
-        }
-        let application = self.judge_application(end, &mut undecided);
-        let verdict = match (self.log.violations.is_empty(), undecided.is_empty()) {
-            (false, _) => Verdict::Fail,
-            (true, false) => Verdict::Inconclusive,
-            (true, true) => Verdict::Pass,
+        let unread = match read_back {
+            FinalReadBack::Run => {
+                self.evaluator.read_back(&self.plan, &mut self.deployment, &mut self.log)
+            }
+            FinalReadBack::Skip => Vec::new(),
         };
+        let application = application_run::finish(
+            self.application,
+            end,
+            &self.deployment,
+            &mut self.log,
+            &mut undecided,
+        );
         let view = self.steps.view(&self.plan, &self.deployment);
         let story = self.recorder.finish_story(end, &view, &self.log.timeline);
         let run = Run {
             scenario: self.plan.scenario.clone(),
             seed: self.plan.seed,
-            verdict,
+            verdict: verdict::of(&self.log.violations, &undecided),
             fingerprint,
             violations: self.log.violations,
             accepted: self.log.accepted,
@@ -919,9 +679,10 @@ impl<'w> Runner<'w> {
             readers: summary::readers(&self.deployment.history.kafka),
             application,
             diagnoses: Vec::new(),
-            suspensions: [summary::suspensions(&self.checks, &self.deployment), unread].concat(),
+            suspensions: [summary::suspensions(&self.evaluator.checks, &self.deployment), unread]
+                .concat(),
             steps: self.log.steps,
-            expectations: results.expectations,
+            expectations,
             marks: self.log.marks.iter().map(|mark| (*mark).to_owned()).collect(),
             timeline: self.log.timeline,
             final_state,

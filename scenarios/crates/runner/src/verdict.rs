@@ -1,13 +1,22 @@
 //! Results that are only evaluated at the end of a run: lost records compared with the allowed
-//! losses, and the results of admin tools.
+//! losses, the results of admin tools, and the verdict.
 
 use invariants::{CheckFailure, CheckSet};
 use machine::Instant;
-use report::run::{AllowedLoss, Expectation};
+use report::run::{AllowedLoss, Expectation, Verdict, Violation};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
 use crate::cluster_view::ClusterView;
+
+/// `undecided` has the reasons why the run is inconclusive.
+pub(crate) fn of(violations: &[Violation], undecided: &[String]) -> Verdict {
+    match (violations.is_empty(), undecided.is_empty()) {
+        (false, _) => Verdict::Fail,
+        (true, false) => Verdict::Inconclusive,
+        (true, true) => Verdict::Pass,
+    }
+}
 
 /// Returns the allowed losses, each with the number of records that were actually lost, and the
 /// losses that the scenario does not allow. Results of the application are left to its own

@@ -1,0 +1,433 @@
+//! Evaluates a run: invariants after every event, expectations after every state change, and at the
+//! end also outages, losses and the reasons why the run is inconclusive.
+
+use cluster::Cluster;
+use guarantees::{KafkaModel, ServerProperties};
+use history::{History, NodeEvent};
+use invariants::{ALL_CHECKS, Anomaly, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses};
+use machine::{Duration, Instant, SortedSet};
+use report::run::{AllowedLoss, AllowedMetadataLoss, Expectation, Outage, Suspension};
+use report::timeline::TimelineKind;
+use scenario::plan::{Client, Plan, Trigger};
+use world::NodeId;
+
+use crate::check_list::{self, KnownBehaviour};
+use crate::cluster_view::{ClusterView, SimWorldQuery};
+use crate::declared_topics::DeclaredTopics;
+use crate::deploy::{Deployment, Processes};
+use crate::expectations::{ExpectationResults, ExpectationTracker};
+use crate::metadata_loss::MetadataLoss;
+use crate::outages::{self, JudgedOutages};
+use crate::read_back::{self, ReadBack};
+use crate::recovery::RecoveryTracker;
+use crate::run_log::RunLog;
+use crate::step_executor::StepExecutor;
+use crate::verdict;
+
+/// Clients may start this much later than a step without missing anything of note.
+const LATE_START: Duration = Duration::from_secs(5);
+
+/// Adds the violations that it finds to the [`RunLog`].
+pub(crate) struct Evaluator {
+    pub checks: CheckSet,
+    known: KnownCauses,
+    /// Whether an accepted known behaviour has corrupted data, which ends the run.
+    is_cut_short: bool,
+    /// Why clients have missed a part of the story.
+    late_start: Option<String>,
+    expectations: ExpectationTracker,
+    recovery: RecoveryTracker,
+    declared_topics: DeclaredTopics,
+    metadata_loss: MetadataLoss,
+    /// Guest programs that must finish before the run ends.
+    pub unfinished_guests: SortedSet<String>,
+}
+
+/// The results of a run besides its violations.
+pub(crate) struct Evaluation {
+    pub expectations: Vec<Expectation>,
+    pub outages: Vec<Outage>,
+    pub losses: Vec<AllowedLoss>,
+    pub metadata_loss: Option<AllowedMetadataLoss>,
+    /// Why the run is inconclusive.
+    pub undecided: Vec<String>,
+}
+
+impl Evaluator {
+    pub fn new(plan: &Plan, cluster: &Cluster, processes: Processes) -> Self {
+        let checks = if processes == Processes::Real { CHECKS_OF_REAL_RUNS } else { ALL_CHECKS };
+        Self {
+            checks: CheckSet::with_model(checks, KafkaModel::new(server_properties(cluster, plan))),
+            known: KnownCauses::default(),
+            is_cut_short: false,
+            late_start: None,
+            expectations: ExpectationTracker::new(plan),
+            recovery: RecoveryTracker::new(plan),
+            declared_topics: DeclaredTopics::default(),
+            metadata_loss: MetadataLoss::new(plan),
+            unfinished_guests: SortedSet::new(),
+        }
+    }
+
+    #[inline]
+    pub fn is_cut_short(&self) -> bool {
+        self.is_cut_short
+    }
+
+    /// Whether the rest of the scenario is left out.
+    #[inline]
+    pub fn ends_early(&self, plan: &Plan) -> bool {
+        self.is_cut_short || self.recovery.ends_run(plan)
+    }
+
+    // -- during the run
+
+    /// Checks an event that the history already includes. The failures are for
+    /// [`Self::add_failures`].
+    #[inline]
+    pub fn check_event(
+        &mut self,
+        node: NodeId,
+        event: &NodeEvent,
+        deployment: &Deployment,
+    ) -> Vec<CheckFailure> {
+        let history = &deployment.history;
+        let world = SimWorldQuery(&deployment.world);
+        self.known.on_event(node, event, history);
+        let mut failures = self.checks.on_event(node, event, history, &world);
+        if let NodeEvent::KafkaClient(event) = event {
+            failures.extend(self.checks.on_kafka_client_event(node, event, history, &world));
+        }
+        failures
+    }
+
+    pub fn add_failures(
+        &mut self,
+        failures: Vec<CheckFailure>,
+        at: Instant,
+        is_event: bool,
+        deployment: &mut Deployment,
+        log: &mut RunLog,
+    ) {
+        for failure in failures {
+            if self.is_cut_short {
+                return;
+            }
+            let Deployment { history, world, .. } = &*deployment;
+            let Some(failure) = self.metadata_loss.judge(failure, at, history) else { continue };
+            if invariants::metadata_loss::explains(failure.check, at, history) {
+                log.add_violation(failure.check, at, failure.message, is_event);
+                continue;
+            }
+            let explain = |anomaly| self.known.explain(anomaly, history, &SimWorldQuery(world));
+            let known = failure.anomaly.as_ref().and_then(explain);
+            let corrupts_data = failure.anomaly.as_ref().is_some_and(Anomaly::corrupts_data);
+            log.add_broken_invariant(failure, known, at, is_event);
+            if corrupts_data && let Some(behaviour) = known {
+                self.data_corrupted(behaviour, deployment, log);
+            }
+        }
+    }
+
+    /// The node has stopped in the middle of an input, so nothing that follows can be judged.
+    #[cold]
+    pub fn node_panicked(
+        &mut self,
+        node: NodeId,
+        message: &str,
+        at: Instant,
+        deployment: &Deployment,
+        log: &mut RunLog,
+    ) {
+        let name = deployment.world.name_of(node);
+        log.add_panic(format!("an assertion of {name} has failed: {message}"), at);
+        self.is_cut_short = true;
+    }
+
+    /// Nothing that follows can be judged, so a run that accepts the behaviour ends here.
+    fn data_corrupted(
+        &mut self,
+        behaviour: KnownBehaviour,
+        deployment: &mut Deployment,
+        log: &mut RunLog,
+    ) {
+        log.is_corrupted = true;
+        if log.accepts(behaviour.name()) && !self.is_cut_short {
+            self.is_cut_short = true;
+            let now = deployment.world.now();
+            let name = behaviour.name();
+            let notice = format!("the run ends at {now}: after {name}, a server has wrong data");
+            log.add_line(now, TimelineKind::KeyEvent, "run", notice.clone());
+            deployment.notices.push(notice);
+        }
+    }
+
+    /// Whether a time limit can have passed.
+    #[inline(always)]
+    pub fn is_due(&self, now: Instant) -> bool {
+        self.checks.is_tick_due(now) || self.recovery.is_due(now)
+    }
+
+    pub fn check_time_limits(
+        &mut self,
+        now: Instant,
+        plan: &Plan,
+        deployment: &mut Deployment,
+        steps: &StepExecutor,
+        log: &mut RunLog,
+    ) {
+        let Deployment { history, world, obstacles, .. } = deployment;
+        if self.checks.is_tick_due(now) {
+            obstacles.update(history, &SimWorldQuery(world));
+        }
+        let failures = self.checks.on_time_advanced(history, &SimWorldQuery(world));
+        self.add_failures(failures, now, false, deployment, log);
+
+        if self.recovery.is_due(now) {
+            let view = steps.view(plan, deployment);
+            for (behaviour, message) in self.recovery.check(now, &view, &self.known) {
+                let failure = CheckFailure { check: &check_list::RECOVERY, message, anomaly: None };
+                log.add_broken_invariant(failure, behaviour, now, false);
+            }
+        }
+    }
+
+    /// Whether there is anything for [`Self::check_conditions`] to check.
+    #[inline]
+    pub fn has_conditions(&self) -> bool {
+        self.expectations.has_conditions()
+    }
+
+    pub fn check_conditions(&mut self, now: Instant, view: &ClusterView<'_>, log: &mut RunLog) {
+        for message in self.expectations.check_now(now, view) {
+            log.add_unmet(now, message, true);
+        }
+    }
+
+    pub fn process_started(&mut self, node: NodeId, plan: &Plan, deployment: &Deployment) {
+        let clients = deployment.clients.iter().zip(&plan.clients);
+        for (_, Client { work, .. }) in clients.filter(|(client, _)| **client == node) {
+            self.checks.kafka_client_started(node, work.written_topics().chain(work.topic()));
+        }
+    }
+
+    pub fn process_exited(&mut self, node: NodeId, plan: &Plan, deployment: &Deployment) {
+        self.known.process_exited(node, &deployment.history);
+        self.declared_topics.process_exited(node, plan, deployment);
+    }
+
+    pub fn process_killed(&mut self, node: NodeId, history: &History) {
+        self.known.process_exited(node, history);
+    }
+
+    /// A client that was due at `start` has missed a part of the story, because its topics only
+    /// existed at `at`.
+    pub fn note_late_start(&mut self, start: Instant, at: Instant, plan: &Plan, log: &RunLog) {
+        let is_scripted =
+            |id: &String| plan.steps.iter().any(|it| it.id == *id && !it.is_best_effort);
+        if let Some(step) = log.steps.iter().find(|step| is_scripted(&step.id))
+            && start.max(Instant::from_micros(step.at)) + LATE_START < at
+        {
+            self.late_start = Some(format!(
+                "clients started only at {at}, because step `{}` came before their topics were \
+                 created",
+                step.id
+            ));
+        }
+    }
+
+    // -- at the end
+
+    /// Evaluates everything but the read-back and the application.
+    pub fn finish(
+        &mut self,
+        plan: &Plan,
+        deployment: &mut Deployment,
+        steps: &mut StepExecutor,
+        log: &mut RunLog,
+        has_application: bool,
+    ) -> Evaluation {
+        let end = deployment.world.now();
+        let has_ended_early = self.ends_early(plan);
+        let losses = self.finish_invariants(end, plan, deployment, log);
+        let view = steps.view(plan, deployment);
+        let results = self.finish_expectations(end, &view, log);
+        let outages = finish_outages(&view, log);
+        let metadata_loss = self.finish_metadata_loss(deployment, log);
+
+        let mut undecided = std::mem::take(&mut self.declared_topics).finish(plan, deployment);
+        undecided.extend(steps.finish(deployment, log));
+        undecided.extend(self.unfinished_steps(plan, deployment, steps, has_ended_early));
+        if self.recovery.is_undecided()
+            && !self.is_cut_short
+            && log.accepted.is_empty()
+            && undecided.is_empty()
+            && !has_application
+        {
+            let mut rolls = deployment.unfinished_rolls.iter();
+            let why =
+                rolls.next().map(|(id, status)| format!(": `{id}` {status}")).unwrap_or_default();
+            undecided.push(format!("the time for `recovers` has never begun{why}"));
+        }
+        undecided.extend(self.late_start.take());
+        if !has_ended_early {
+            for client in &plan.clients {
+                if let Some(start) = client.start.filter(|start| *start >= end) {
+                    undecided.push(format!("client `{}` would only start at {start}", client.id));
+                }
+            }
+        }
+        undecided.dedup();
+        undecided.extend(results.undecided);
+        undecided.extend(self.finish_guests(plan, deployment));
+        deployment.notices.extend(self.recovery.take_excused());
+        Evaluation { expectations: results.expectations, outages, losses, metadata_loss, undecided }
+    }
+
+    fn finish_invariants(
+        &mut self,
+        end: Instant,
+        plan: &Plan,
+        deployment: &mut Deployment,
+        log: &mut RunLog,
+    ) -> Vec<AllowedLoss> {
+        let Deployment { history, world, obstacles, .. } = deployment;
+        obstacles.update(history, &SimWorldQuery(world));
+        let failures = self.checks.finish(history, &SimWorldQuery(world));
+        self.add_failures(failures, end, false, deployment, log);
+        let (losses, violations) = verdict::judge_losses(plan, &mut self.checks);
+        for (CheckFailure { check, message, .. }, at) in violations {
+            log.add_violation(check, at, message, false);
+        }
+        losses
+    }
+
+    fn finish_expectations(
+        &self,
+        end: Instant,
+        view: &ClusterView<'_>,
+        log: &mut RunLog,
+    ) -> ExpectationResults {
+        let (admin_steps, mut failed) = verdict::judge_admin_steps(view);
+        let mut results = self.expectations.evaluate(view);
+        results.expectations.extend(admin_steps);
+        failed.append(&mut results.failed);
+        for message in failed {
+            log.add_unmet(end, message, false);
+        }
+        results
+    }
+
+    fn finish_metadata_loss(
+        &mut self,
+        deployment: &Deployment,
+        log: &mut RunLog,
+    ) -> Option<AllowedMetadataLoss> {
+        let (metadata_loss, failures) = self.metadata_loss.finish(deployment);
+        for (CheckFailure { check, message, .. }, at) in failures {
+            log.add_violation(check, at, message, false);
+            // What follows from the loss comes after it.
+            log.violations.sort_by_key(|violation| violation.at);
+        }
+        metadata_loss
+    }
+
+    /// The rolls that have not ended and the steps that were never executed, if they make the run
+    /// inconclusive.
+    fn unfinished_steps(
+        &self,
+        plan: &Plan,
+        deployment: &mut Deployment,
+        steps: &StepExecutor,
+        has_ended_early: bool,
+    ) -> Vec<String> {
+        let mut undecided = Vec::new();
+        for step in &plan.steps {
+            if let Some(status) = deployment.unfinished_rolls.get(&step.id) {
+                let remarks = if step.is_best_effort || self.is_cut_short {
+                    &mut deployment.notices
+                } else {
+                    &mut undecided
+                };
+                remarks.push(format!("the roll `{}` has not ended: it {status}", step.id));
+            }
+            let may_miss = step.is_best_effort
+                && matches!(
+                    step.trigger,
+                    Trigger::OnMark { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
+                );
+            if !steps.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
+                undecided.push(format!(
+                    "step `{}` was never executed: its trigger did not fire",
+                    step.id
+                ));
+            }
+        }
+        undecided
+    }
+
+    /// The guests that make the run inconclusive.
+    fn finish_guests(&self, plan: &Plan, deployment: &mut Deployment) -> Vec<String> {
+        for guest in &plan.guests {
+            if !deployment.nodes.contains_key(guest) {
+                let notice = format!("guest `{guest}` is a program of a test and did not run");
+                deployment.notices.push(notice);
+            }
+        }
+        let late = self.unfinished_guests.iter();
+        late.map(|guest| format!("guest `{guest}` was still running at the end")).collect()
+    }
+
+    /// Adds the violations that a read-back shows, and returns what it could not judge. Afterwards
+    /// the world is later than the history.
+    pub fn read_back(
+        &mut self,
+        plan: &Plan,
+        deployment: &mut Deployment,
+        log: &mut RunLog,
+    ) -> Vec<Suspension> {
+        // After a violation it would only show the consequences. Guests need their test to go on.
+        if deployment.brokers.is_empty()
+            || !log.violations.is_empty()
+            || self.is_cut_short
+            || !deployment.guests.is_empty()
+        {
+            return Vec::new();
+        }
+        let end = deployment.world.now();
+        let history_at_end = deployment.history.clone();
+        let Self { checks, known, .. } = self;
+        let failures = ReadBack { plan, deployment, checks, known, log }.run();
+        self.add_failures(failures, end, false, deployment, log);
+        deployment.history = history_at_end;
+        read_back::exemptions(log, end)
+    }
+}
+
+fn finish_outages(view: &ClusterView<'_>, log: &mut RunLog) -> Vec<Outage> {
+    let JudgedOutages { outages, timeline, never_worked, mut unexpected } = outages::judge(view);
+    timeline.into_iter().for_each(|entry| log.timeline.add(entry));
+    if let Some(differences) = &mut log.differences {
+        differences.extend(unexpected.drain(..).map(|(_, message)| message));
+    }
+    for (at, message) in never_worked.into_iter().chain(unexpected) {
+        log.add_violation(&check_list::OUTAGE, at, message, false);
+    }
+    outages
+}
+
+/// Those of the beginning, and all that steps could make of them.
+fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
+    let of_server = |server: &cluster::Broker| {
+        server.properties.iter().map(|it| (it.key.clone(), it.value.clone())).collect()
+    };
+    let mut all = Vec::new();
+    for mut server in cluster.brokers.iter().chain(&cluster.controllers).cloned() {
+        all.push(of_server(&server));
+        for change in plan.steps.iter().flat_map(|step| &step.action.change) {
+            change.apply_to(&mut server, cluster, "");
+            all.push(of_server(&server));
+        }
+    }
+    ServerProperties(all)
+}
